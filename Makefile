@@ -63,7 +63,7 @@ test-e2e: $(READY) ## Install the built image on real kubelets, and test it ther
 	tools/cluster/run.sh $(E2E) -m "not full"
 
 test-e2e-full: $(READY) ## The same, with the whole truth table and the slow scenarios
-	E2E_RELEASES="8e440519 0b362c58" tools/cluster/run.sh \
+	E2E_RELEASES="8e440519 0b362c58 657edd85" tools/cluster/run.sh \
 		sh -c '$(E2E) && $(BIN)/pytest -q --e2e tests/e2e/test_advice.py tests/e2e/test_zones.py'
 
 truth-table: $(READY) ## Compare what chaosd says of kills with what a client met (RUNS=5 repeats it)

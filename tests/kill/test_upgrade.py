@@ -6,17 +6,30 @@ import json
 import subprocess
 import sys
 from dataclasses import replace
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
+from msgspec.structs import replace as replace_fields
 
+from chaosd.config.model import Action
+from chaosd.history.records import PIECES, read_piece
+from chaosd.history.store import NAMES
+from chaosd.ledger.faults import Thaw
 from chaosd.ledger.ledger import VERSION, StepState, Verdict
+from chaosd.ledger.rules import halt
+from chaosd.ledger.store import decode
+from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.cluster_side import cordon
+from chaosd.sandbox.scenarios import add
+from tests.kill.aftermath import SELDOM
+from tests.kill.cluster_side import NAMESPACE, cordon
 from tests.kill.drains import drains, held, pods_on, taints
-from tests.kill.scene import Scene, configured
+from tests.kill.helper_side import HELPER, HELPERS, helpers, lost
+from tests.kill.scene import Scene, codes, configured, policy
+from tests.kill.troubles import STOP
 from tests.stored import RELEASES, stored
 from tests.support import scenarios
 from tests.support.releases import check_out
@@ -39,9 +52,9 @@ def upgraded(version: int, **step: Any) -> tuple[Scene, str]:
     document = json.loads(stored(f"ledger-{version}-draining.json"))
     (drain,) = (intent for intent in document["intents"].values() if "undo" in intent)
     drain["steps"][-1] |= step
-    policy = replace(drains(deadline=timedelta(minutes=30)), name="drain")
+    draining = replace(drains(deadline=timedelta(minutes=30)), name="drain")
     start = datetime.fromisoformat(drain["reservedAt"]) + timedelta(seconds=2)
-    scene = Scene(configured(policy), pool, start=start.replace(microsecond=0))
+    scene = Scene(configured(draining), pool, start=start.replace(microsecond=0))
     scene.leader().stop()
     with scene.cluster.edit("nodes", "", NODE) as node:
         taint = {"key": "chaosd.io/drain", "value": drain["id"], "effect": "NoSchedule"}
@@ -72,6 +85,90 @@ def test_an_unknown_step_blocks_until_a_helper_would_be_too_late() -> None:
     scene.run(20)
     intent = scene.ledger().intents[drain]
     assert intent.steps[1].state is StepState.UNCLEAR
+
+
+def upgraded_during_a_freeze() -> tuple[Scene, str]:
+    """A new daemon while the helper pod of release 657edd85 holds a freeze, and its id."""
+
+    def fill(cluster: Cluster) -> None:
+        scenarios.namespace(cluster, HELPERS)
+        scenarios.deployment(cluster, "shop", "web", 3, opt_in=True)
+
+    text, helper = stored("ledger-4-frozen.json"), stored("helper-4-frozen.json")
+    (freeze,) = decode(text).intents.values()
+    freezes = policy(action=Action.FREEZE, schedule=SELDOM, deadline=timedelta(minutes=5))
+    freezes = replace(freezes, hold=timedelta(seconds=freeze.hold))
+    scene = Scene(configured(freezes, helper=HELPER), fill, start=freeze.reserved_at)
+    scene.leader().stop()
+    pod = scene.cluster.all("pods")[0]
+    (web,) = scene.cluster.all("deployments.apps")
+    for then, now in {
+        freeze.victim.name: pod["metadata"]["name"],
+        freeze.victim.uid: pod["metadata"]["uid"],
+        freeze.victim.node: pod["spec"]["nodeName"],
+        freeze.victim.identity: pod["status"]["containerStatuses"][0]["containerID"],
+        freeze.uids[freeze.workload]: web["metadata"]["uid"],
+    }.items():
+        text, helper = text.replace(then, now), helper.replace(then, now)
+    scene.cluster.add("pods", json.loads(helper))
+    scene.run(14)
+    assert scene.cluster.freezer.frozen(scene.now())
+    scene.write(text)
+    scene.process("new", without=["timetable"])
+    return scene, freeze.id
+
+
+def test_a_freeze_that_a_release_began_is_held_to_its_end_and_judged() -> None:
+    scene, freeze = upgraded_during_a_freeze()
+    scene.run(15)
+    assert scene.cluster.freezer.frozen(scene.now())
+    scene.run(45)
+    intent = scene.ledger().outcomes[freeze]
+    assert (intent.verdict, intent.owes_thaw) == (Verdict.RECOVERED, False)
+    assert intent.freeze
+    assert intent.freeze.thaw is Thaw.HELD
+    assert (helpers(scene), lost(scene)) == ([], [])
+
+
+def test_a_halt_ends_a_freeze_that_a_release_began() -> None:
+    scene, _ = upgraded_during_a_freeze()
+    scene.run(5)
+    scene.rewrite(lambda ledger: halt(ledger, STOP))
+    scene.run(5)
+    assert not scene.cluster.freezer.frozen(scene.now())
+    assert lost(scene) == []
+
+
+def test_the_history_of_a_release_opens_whole_and_is_added_to() -> None:
+    kills, sums = (stored(f"history-1-657edd85-{name}.txt") for name in ("kills", "sums"))
+    piece = read_piece(kills)
+    assert [msgspec.json.encode(kill).decode() for kill in piece.kills()] == list(piece.lines)
+
+    def fill(cluster: Cluster) -> None:
+        scenarios.deployment(cluster, "shop", "web", 3, opt_in=True)
+        for name, text in {NAMES[piece.period % PIECES]: kills, NAMES[-1]: sums}.items():
+            add(cluster, "configmaps", NAMESPACE, name, {"binaryData": {"history.zlib": text}})
+        ledger = {"data": {"ledger.json": stored("ledger-4-halted.json")}}
+        add(cluster, "configmaps", NAMESPACE, "chaosd-ledger", ledger)
+
+    start = datetime(2026, 12, 26, 2, 1, tzinfo=UTC)
+    scene = Scene(configured(policy(schedule=SELDOM)), fill, start=start)
+    process = scene.leader()
+    assert Code.HALTED in codes(process.attempt())
+    scene.rewrite(lambda ledger: replace_fields(ledger, halt=None))
+    scene.run(5)
+    assert process.attempt().result == "killed"
+    scene.run(30)
+    scene.clock.advance(1200)
+    scene.run(15)
+    item = scene.cluster.get("configmaps", NAMESPACE, NAMES[piece.period % PIECES])
+    assert item is not None
+    *earlier, new = read_piece(item["binaryData"]["history.zlib"]).kills()
+    assert earlier == list(piece.kills())
+    assert [kill.action for kill in earlier] == ["evict", "evictSeveral", "freeze", "freeze"]
+    assert earlier[0].shown.bystanders
+    assert [hurt.workload for hurt in earlier[0].shown.bystanders.hurt] == ["shop/Deployment/api"]
+    assert (new.workload, new.verdict) == ("shop/Deployment/web", "recovered")
 
 
 # ---- rollbacks

@@ -20,6 +20,7 @@ from tests.ledger.ledgers import HOUR, NOW, SECOND, WEB, codes, did, policy, stu
 from tests.stored import stored
 
 LEDGERS = ["2-draining", "2-halted", "3-draining", "3-halted", "3-days"]
+LEDGERS += ["4-draining", "4-frozen", "4-halted"]
 WRITTEN = datetime(2026, 12, 26, 1, 40, tzinfo=UTC)
 NAMES_OF_PROCESSES = {"holder", "term", "told", "verdictTold", "takenBy"}
 
@@ -66,6 +67,17 @@ def test_halts_limits_and_cooldowns_go_on(version: int) -> None:
     resting = policy(cooldown=HOUR)
     assert codes(gap_reasons(ledger, resting, "good/Deployment/app", WRITTEN)) == [Code.COOLDOWN]
     assert codes(gap_reasons(ledger, resting, "weak/Deployment/app", WRITTEN)) == [Code.UNRECOVERED]
+
+
+def test_halts_and_limits_of_format_4_go_on() -> None:
+    ledger = decode(stored("ledger-4-halted.json"))
+    later = WRITTEN + HOUR
+    assert ledger.halt is not None
+    assert ledger.halt.why == "change freeze 4711"
+    assert ledger.paused_now(later)["cart"].why == "team is away"
+    assert used(ledger, later, dry_run=False).day == 5  # `take: 2` counts twice
+    resting = policy(cooldown=2 * HOUR)
+    assert codes(gap_reasons(ledger, resting, "shop/Deployment/db", later)) == [Code.COOLDOWN]
 
 
 def test_the_kills_per_day_stay_for_400_days() -> None:

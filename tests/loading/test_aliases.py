@@ -28,7 +28,7 @@ def loaded(text, **environ):
 @pytest.mark.parametrize("release", RELEASES)
 def test_the_examples_of_each_release_are_valid(release, tmp_path):
     examples = sorted(check_out(release, tmp_path, "config").glob("config/*.yaml"))
-    assert len(examples) == 7
+    assert len(examples) >= 7
     image = "registry.example/chaosd@sha256:" + "a" * 64  # the chart sets it
     for example in examples:
         loaded(example.read_text(), CHAOSD_HELPER__IMAGE=image)

@@ -2,18 +2,23 @@
 
 | Files | Release | State |
 | --- | --- | --- |
+| ledger-4-*, helper-4-*, history-1-657edd85-* | 657edd85 | see below; on a simulated cluster |
 | ledger-3-* | 8e440519 | see below; `days` is `halted`, pruned by it two days later |
-| ledger-2-*, history-1-* | 0b362c58 | see below |
+| ledger-2-*, history-1-kills, history-1-sums | 0b362c58 | see below |
 
-`draining`: weak/Deployment/app did not recover, and node general-1 is being drained. `halted`: the
-drain is over, policy strict is paused, and everything is halted.
+Formats 2 and 3. `draining`: weak/Deployment/app did not recover, and node general-1 is being
+drained. `halted`: the drain is over, policy strict is paused, and everything is halted.
+
+Format 4. `draining`: node general-1 was just tainted. `frozen`: in namespace shop, a kill of db
+hurt api, two pods of cart were taken, a freeze of cache is over, and the helper pod holds one of
+web. `halted`, and the history: that freeze is over too, cart is paused, and everything is halted.
 """
 
 from __future__ import annotations
 
 from pathlib import Path
 
-RELEASES = {3: "8e440519", 2: "0b362c58"}
+RELEASES = {4: "657edd85", 3: "8e440519", 2: "0b362c58"}
 """The commit of the release that wrote each format of the ledger."""
 
 

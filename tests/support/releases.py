@@ -11,7 +11,8 @@ from tests.deploy.tools import lacks
 
 FIRST = "8e440519"
 PREVIOUS = "0b362c58"
-RELEASES = (FIRST, PREVIOUS)
+LATEST = "657edd85"
+RELEASES = (FIRST, PREVIOUS, LATEST)
 
 
 def check_out(commit: str, folder: Path, *paths: str) -> Path:

@@ -32,7 +32,7 @@ version=$(sed -n 's/^appVersion: *"\{0,1\}\([^"]*\)"\{0,1\}$/\1/p' deploy/chart/
 export E2E_IMAGE=registry.example/chaosd:$version
 export E2E_WORKLOAD_IMAGE=registry.example/workloads:e2e
 # The releases, by commit, that the tests upgrade from.
-export E2E_RELEASES=${E2E_RELEASES-0b362c58}
+export E2E_RELEASES=${E2E_RELEASES-657edd85}
 work=$(mktemp -d "${TMPDIR:-/tmp}/e2e-XXXXXX")
 archives=${E2E_ARCHIVES:-$work}
 cluster=(tools/cluster/"$E2E_CLUSTER".sh "$work")
