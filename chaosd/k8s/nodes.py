@@ -16,6 +16,12 @@ STATUS_DRAIN_TAINT = "status-taint.cluster-autoscaler.kubernetes.io/chaosd-drain
 template for new nodes (cluster-autoscaler/utils/taints/taints.go)."""
 DRAIN_TAINTS = (DRAIN_TAINT, STATUS_DRAIN_TAINT)
 CONTROL_PLANE = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
+API_ROLES = (*CONTROL_PLANE, "node-role.kubernetes.io/controlplane")
+"""The labels of nodes that run an API server. The last is RKE's."""
+ETCD_ROLE = "node-role.kubernetes.io/etcd"
+"""k3s, RKE and RKE2 set it on nodes that run etcd, which need not run an API server.
+https://docs.k3s.io/installation/server-roles"""
+CONTROL_PLANE_ROLES = (*API_ROLES, ETCD_ROLE)
 
 
 class NodeSpec(Record, frozen=True):
@@ -79,8 +85,22 @@ class Node(Object, frozen=True):
 
     @property
     def control_plane(self) -> bool:
-        """Whether it runs the cluster's own control plane, by its labels (kubeadm's)."""
-        return any(key in self.labels for key in CONTROL_PLANE)
+        """Whether it runs the cluster's own control plane or its etcd, by its labels."""
+        return self.has_api_role or self.has_etcd_role
+
+    @property
+    def has_api_role(self) -> bool:
+        return any(key in self.labels for key in API_ROLES)
+
+    @property
+    def has_etcd_role(self) -> bool:
+        return ETCD_ROLE in self.labels
+
+    @property
+    def is_etcd_unhealthy(self) -> bool:
+        """Whether k3s or RKE2 report that its etcd member has no vote. Others report nothing."""
+        voter = find_condition(self.status.conditions, "EtcdIsVoter")
+        return self.has_etcd_role and voter.status in ("False", "Unknown")
 
     @property
     def runs_helpers(self) -> bool:

@@ -15,11 +15,13 @@ MAX_GAP = timedelta(seconds=20)
 GRACE = timedelta(seconds=30)
 """How long after ``strike_by`` a helper pod may still act, since its image may have to be pulled.
 There is no grace for etcd and the control plane: the check of the others must be fresh."""
+CONTROL_PLANE_LOCK = "machines/control-plane"
+"""Held by the reboot of a control plane node, which may run an etcd member that nobody declared."""
 
 
 def not_after(intent: Intent, step: Step) -> datetime:
     """The time after which a step's helper refuses to act. It is never past the window."""
-    hits_etcd = any(lock.startswith(f"{ETCD}/") for lock in intent.locks)
+    hits_etcd = any(lock.startswith((f"{ETCD}/", CONTROL_PLANE_LOCK)) for lock in intent.locks)
     is_critical = hits_etcd or intent.target is TargetKind.CONTROL_PLANE
     latest = step.strike_by if is_critical else step.strike_by + GRACE
     return min(latest, intent.window_until) if intent.window_until else latest

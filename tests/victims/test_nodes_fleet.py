@@ -191,11 +191,11 @@ def test_control_planes_in_a_zone(taints: tuple[Taint, ...], expected: list[Code
     ],
 )
 def test_the_last_of_the_control_plane(other: dict[str, object], expected: list[Code]) -> None:
-    """Another one has to be left, in service."""
-    masters = [node(name, labels=MASTER, taints=KEPT_FREE) for name in ("m1", "m2")]
+    """Of three, the other two have to be left, in service."""
+    masters = [node(name, labels=MASTER, taints=KEPT_FREE) for name in ("m1", "m2", "m3")]
     changed = node("m2", **{"labels": MASTER, **other})
     rules = NodeRules(max_unavailable=9, min_nodes=0)
-    assert codes(asked(masters[0], [changed, node("n1")], rules)) == expected
+    assert codes(asked(masters[0], [changed, masters[2], node("n1")], rules)) == expected
     assert codes(asked(masters[0], masters[1:], rules, frozenset({"m2"}))) == [Code.CONTROL_PLANE]
 
 
@@ -268,6 +268,8 @@ def test_whatever_goes_leaves_what_the_rules_ask(
             expected.add(Code.MIN_NODES)
         if zone and not rules.last_of_zone and zone not in [item.labels.get(ZONE) for item in left]:
             expected.add(Code.LAST_OF_ZONE)
-        if victim.control_plane and not any(item.control_plane for item in left):
+        servers = sum(item.control_plane for item, _ in latest.values())
+        servers_left = sum(item.control_plane for item in left)
+        if victim.control_plane and servers_left < max(2, servers - 1):
             expected.add(Code.CONTROL_PLANE)
         assert codes(result.reasons(victim)) == sorted(expected)

@@ -7,7 +7,7 @@ from functools import cached_property, partial
 
 from chaosd.config.model import Action, BudgetMode
 from chaosd.k8s.meta import NODE, PARTS
-from chaosd.k8s.nodes import STATUS_DRAIN_TAINT, Node
+from chaosd.k8s.nodes import CONTROL_PLANE_ROLES, STATUS_DRAIN_TAINT, Node
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.kube.cluster import ClusterClient
@@ -23,11 +23,13 @@ from chaosd.victims.node.blockers import (
 )
 from chaosd.victims.node.capacity import capacity_reasons
 from chaosd.victims.node.cloud import Ec2
-from chaosd.victims.node.eligibility import Fleet, NodeFilter
+from chaosd.victims.node.eligibility import Fleet, NodeFilter, is_in_service
 from chaosd.victims.node.machine import final_step
+from chaosd.victims.node.quorum import control_plane_reasons
 from chaosd.victims.node.recovery import pool_lock
 from chaosd.victims.opt_in import eviction_opt_outs, opt_in_state
 from chaosd.victims.target import Examined, Impact, Scope, node_victim
+from chaosd.victims.timing import CONTROL_PLANE_LOCK
 from chaosd.victims.workloads import (
     BARE,
     pods_on,
@@ -40,7 +42,9 @@ from chaosd.victims.workloads import (
 def read_fleet(reads: ClusterClient, scope: Scope, rules: NodeFilter) -> Fleet:
     """Read all nodes. Those that open intents have taken count as unavailable."""
     nodes = (node for page in reads.nodes("") for node in page)
-    return Fleet(scope.policy.node, nodes, rules.selected, scope.struck)
+    policy = scope.policy
+    stops_machines = policy.action is not Action.DRAIN
+    return Fleet(policy.node, nodes, rules.selected, scope.struck, stops_machines=stops_machines)
 
 
 class DrawnNode:
@@ -93,7 +97,7 @@ class DrawnNode:
             victim, first = final_step(node, policy.action)
         return Examined(
             victim=victim,
-            impact=self._impact(owned, pool_lock(policy.node.pool, pool)),
+            impact=self._impact(node, owned, pool_lock(policy.node.pool, pool)),
             desired=self.fleet.ready_in_pool(pool),
             first=first,
             undoes=victim if self._drains else None,
@@ -143,6 +147,18 @@ class DrawnNode:
         opt_outs = eviction_opt_outs("the node", node.annotations)
         return (*self._rules.lasting_reasons(node), *opt_outs)
 
+    def read_quorum_reasons(self, node: Node) -> Reasons:
+        """Why the control plane needs this node's machine now. Only its own nodes are listed."""
+        if not node.control_plane:
+            return ()
+        pages = (page for role in CONTROL_PLANE_ROLES for page in self._reads.nodes(role))
+        nodes = {other.name: other for page in pages for other in page}
+
+        def is_available(other: Node) -> bool:
+            return is_in_service(other) and other.name not in self._scope.struck
+
+        return tuple(control_plane_reasons(node, nodes.values(), is_available, stops_machine=True))
+
     def with_workloads(self, pods: Sequence[Pod]) -> list[Owned]:
         """Pair each pod with its workload, following ReplicaSets and Jobs to their owners."""
         owned = [(pod, workload_of(pod)) for pod in pods]
@@ -152,16 +168,18 @@ class DrawnNode:
         owners = {part.key: part.owner.key(part.key.namespace) for part in parts if part.owner}
         return [(pod, owners.get(key, key)) for pod, key in owned]
 
-    def _impact(self, owned: Sequence[Owned], pool: str) -> Impact:
+    def _impact(self, node: Node, owned: Sequence[Owned], pool: str) -> Impact:
         """What goes down: the pods that a drain would evict, and the machine if it is hit."""
         down = [(pod, workload) for pod, workload in owned if not is_left_by_drain(pod)]
+        stops_machine = self._policy.action is not Action.DRAIN
+        quorum_locks = (CONTROL_PLANE_LOCK,) if stops_machine and node.control_plane else ()
         return Impact(
             pods=tuple(str(pod) for pod, _ in down),
-            machines=(self._name,) if self._policy.action is not Action.DRAIN else (),
+            machines=(self._name,) if stops_machine else (),
             disks_lost=self._policy.action is Action.TERMINATE,
             workloads=tuple(dict.fromkeys(str(workload) for _, workload in down if workload)),
             nodes=(self._name,),
-            locks=(f"{NODE}/{self._name}", pool),
+            locks=(f"{NODE}/{self._name}", pool, *quorum_locks),
         )
 
     def _budget_reasons(self, pods: Sequence[Pod]) -> Reasons:

@@ -7,12 +7,13 @@ from collections.abc import Callable, Iterable, Iterator
 from datetime import datetime
 
 from chaosd.config.model import Action, Configuration, NodeRules, Policy
-from chaosd.k8s.nodes import CONTROL_PLANE, Node
+from chaosd.k8s.nodes import CONTROL_PLANE_ROLES, Node
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import listed
 from chaosd.victims.eligibility import age_reasons, describe_mismatch
 from chaosd.victims.names import name_matches
 from chaosd.victims.node.capacity import BLOCKING_EFFECTS
+from chaosd.victims.node.quorum import control_plane_reasons
 from chaosd.victims.opt_in import eviction_opt_outs, label_state, vetoes
 from chaosd.victims.target import Scope
 
@@ -99,7 +100,7 @@ class Fleet:
     """All nodes, for one policy: how many are unavailable, and what one more loss would leave.
 
     ``selected`` says which nodes the policy selects. ``held`` are those that open intents have
-    taken; they count as unavailable.
+    taken; they count as unavailable. ``stops_machines`` is False if the policy only drains.
     """
 
     def __init__(
@@ -108,7 +109,10 @@ class Fleet:
         nodes: Iterable[Node],
         selected: Callable[[Node], bool],
         held: frozenset[str] = frozenset(),
+        *,
+        stops_machines: bool = True,
     ) -> None:
+        self._stops_machines = stops_machines
         self._rules = rules
         self._held = held
         # A list that had to be started again brings some of them twice.
@@ -122,7 +126,7 @@ class Fleet:
         self._pools = Counter(map(self.pool_of, self.left.values()))
         takes_pods = (node for node in self.left.values() if not _is_reserved(node))
         self._zones = Counter(node.labels.get(ZONE) for node in takes_pods)
-        self._control_planes = sum(node.control_plane for node in self.left.values())
+        self._control_plane = [node for node in self.nodes.values() if node.control_plane]
 
     def pool_of(self, node: Node) -> str:
         """The value of the policy's pool label. Nodes without it form a pool named "".
@@ -164,15 +168,19 @@ class Fleet:
         if zone and not rules.last_of_zone and self._zones[zone] - counts_in_zone < 1:
             detail = f"no other Ready node would take pods in zone {zone}"
             yield Reason(Code.LAST_OF_ZONE, f"{detail}; node.lastOfZone allows that")
-        if node.control_plane and self._control_planes - is_available < 1:
-            detail = "no other Ready node of the control plane would be left"
-            yield Reason(Code.CONTROL_PLANE, detail)
+        yield from control_plane_reasons(
+            node,
+            self._control_plane,
+            lambda other: other.name in self.left,
+            stops_machine=self._stops_machines,
+        )
 
 
 def _is_reserved(node: Node) -> bool:
     """Whether it keeps ordinary pods off for the sake of the control plane."""
     return node.control_plane and any(
-        taint.key in CONTROL_PLANE and taint.effect in BLOCKING_EFFECTS for taint in node.taints
+        taint.key in CONTROL_PLANE_ROLES and taint.effect in BLOCKING_EFFECTS
+        for taint in node.taints
     )
 
 

@@ -86,6 +86,7 @@ class NodeTarget(Target):
         reasons = drawn.lasting_reasons(node)
         if step.action in FINAL_ACTIONS:
             reasons += drawn.pod_blockers(drawn.with_workloads(pods_on(self._reads, node.name)))
+            reasons += drawn.read_quorum_reasons(node)
         if reasons or step.victim.kind == NODE:
             return Examined(reasons, replace(step.victim, resource_version=node.resource_version))
         return Examined(recheck_pod(self._reads, scope, step), step.victim)

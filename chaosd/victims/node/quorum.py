@@ -1,0 +1,44 @@
+"""Whether the control plane can do without one of its nodes, judged by the nodes alone. Pure.
+
+Talos and k3s run etcd in no pod, so only a node's roles show that it may be a member.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+
+from chaosd.k8s.nodes import Node
+from chaosd.reasons import Code, Reason
+from chaosd.text import listed
+
+
+def control_plane_reasons(
+    node: Node, nodes: Iterable[Node], is_available: Callable[[Node], bool], *, stops_machine: bool
+) -> Iterator[Reason]:
+    """Why the control plane needs ``node``. ``nodes`` are at least all of the control plane's.
+
+    A drain stops no etcd member, so only ``stops_machine`` needs the quorum.
+    """
+    if not node.control_plane:
+        return
+    others = [other for other in nodes if other.control_plane and other.name != node.name]
+    api_servers = (other for other in others if other.has_api_role)
+    if node.has_api_role and not any(map(is_available, api_servers)):
+        yield Reason(Code.CONTROL_PLANE, "no other Ready node of the control plane would be left")
+    elif stops_machine and (detail := _quorum_risk(node, others, is_available)):
+        yield Reason(Code.CONTROL_PLANE, detail)
+
+
+def _quorum_risk(
+    node: Node, others: list[Node], is_available: Callable[[Node], bool]
+) -> str | None:
+    """Why etcd might lose its quorum with the machine of ``node``, or None."""
+    down = [other.name for other in others if not is_available(other) or other.is_etcd_unhealthy]
+    if down:
+        return f"all other control plane nodes must be in service, but not: {listed(sorted(down))}"
+    # If no node has the role etcd, each node of the control plane may be a member.
+    members = [other for other in (node, *others) if other.has_etcd_role] or [node, *others]
+    left = sum(member is not node for member in members)
+    if 2 * left <= len(members):
+        return f"{left} of {len(members)} nodes that may run etcd would be left: no majority"
+    return None
