@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from msgspec import Struct, field
@@ -84,28 +84,30 @@ class Container(k8s_pods.Container, frozen=True):
         """The probes that have to pass before it is Ready."""
         return [probe for probe in (self.readiness_probe, self.startup_probe) if probe]
 
-    def _port_names(self, port: int) -> set[int | str]:
-        """The number and the names by which a probe can refer to a port."""
-        return {port, *(known.name for known in self.ports or () if known.container_port == port)}
+    def _ports_checked(self, check: CheckedPort | None) -> list[int]:
+        """The port that a probe refers to, by number or by name; empty if there is none."""
+        if check is None:
+            return []
+        if isinstance(check.port, int):
+            return [check.port]
+        return [port.container_port for port in self.ports or () if port.name == check.port]
 
-    def http_probe(self, port: int) -> CheckedPort | None:
-        """The HTTP request that the kubelet sends to that port, if it sends one."""
-        probes = (self.readiness_probe, self.liveness_probe)
+    def http_probes(self) -> dict[int, CheckedPort]:
+        """The HTTP requests that the kubelet sends, by port. The readiness probe's wins."""
+        probes = (self.liveness_probe, self.readiness_probe)
         requests = (probe.http_get for probe in probes if probe and probe.http_get)
-        return next(
-            (request for request in requests if request.port in self._port_names(port)), None
-        )
+        return {port: request for request in requests for port in self._ports_checked(request)}
 
-    def protocol(self, port: int) -> str | None:
-        """Which kind of HTTP a port speaks, by the kubelet's probes or by its name."""
-        if request := self.http_probe(port):
-            return request.scheme.lower()
-        names = self._port_names(port)
-        probes = (self.readiness_probe, self.liveness_probe)
-        if any(probe and probe.grpc and probe.grpc.port in names for probe in probes):
-            return "grpc"
-        protocols = (_parse_protocol(name) for name in names if isinstance(name, str))
-        return next(filter(None, protocols), None)
+    def protocols(self) -> dict[int, str]:
+        """Which kind of HTTP each port speaks, by the kubelet's probes or else by its name."""
+        protocols = {
+            port.container_port: protocol
+            for port in reversed(self.ports or ())
+            if (protocol := _parse_protocol(port.name))
+        }
+        for probe in filter(None, (self.readiness_probe, self.liveness_probe)):
+            protocols |= dict.fromkeys(self._ports_checked(probe.grpc), "grpc")
+        return protocols | {port: get.scheme.lower() for port, get in self.http_probes().items()}
 
 
 class ServingSpec(PodSpec, frozen=True):
@@ -126,43 +128,52 @@ class ServingPod(Pod, frozen=True):
         return next(iter(names), ambient)
 
 
+class EndpointConditions(Record, frozen=True):
+    ready: bool | None = None
+    serving: bool | None = None
+    terminating: bool | None = None
+
+
+class PodReference(Record, frozen=True):
+    uid: str = ""
+    name: str = ""
+
+
 class Endpoint(Record, frozen=True):
     addresses: tuple[str, ...] | None = None
-    conditions: dict[str, bool | None] | None = None
+    conditions: EndpointConditions | None = None
     hints: dict[str, Any] | None = None
     node_name: str | None = None
-    target_ref: dict[str, Any] | None = None
+    target_ref: PodReference | None = None
 
     @property
     def uid(self) -> str:
         """The UID of its pod."""
-        return str((self.target_ref or {}).get("uid", ""))
+        return self.target_ref.uid if self.target_ref else ""
 
     @property
     def pod(self) -> str:
         """The name of its pod."""
-        return str((self.target_ref or {}).get("name", ""))
+        return self.target_ref.name if self.target_ref else ""
 
     @property
     def is_terminating(self) -> bool:
         """Whether its pod was told to stop."""
-        return bool((self.conditions or {}).get("terminating"))
+        return bool(self.conditions and self.conditions.terminating)
 
     @property
     def ready(self) -> bool:
         """Whether its pod is Ready and stays. Some Services say ``ready`` of all their pods."""
-        conditions = self.conditions or {}
-        serving = conditions.get("serving")
-        if serving is None:
-            serving = conditions.get("ready")
+        conditions = self.conditions or EndpointConditions()
+        serving = conditions.ready if conditions.serving is None else conditions.serving
         return serving is not False and not self.is_terminating
 
     @property
     def serves(self) -> bool:
         """Whether kube-proxy can send requests to it: without a ready pod, it falls back to those
         that are terminating and still pass their probe."""
-        conditions = self.conditions or {}
-        return conditions.get("ready") is not False or bool(conditions.get("serving"))
+        conditions = self.conditions or EndpointConditions()
+        return conditions.ready is not False or bool(conditions.serving)
 
 
 class EndpointPort(Record, frozen=True):
@@ -175,6 +186,7 @@ class EndpointPort(Record, frozen=True):
 class ServiceSlice(Object, frozen=True):
     """discovery.k8s.io/v1 EndpointSlice: some of the pods that serve a Service, and where."""
 
+    address_type: str = ""
     endpoints: tuple[Endpoint, ...] | None = None
     ports: tuple[EndpointPort, ...] | None = None
 
@@ -239,47 +251,114 @@ class Serving(Struct, frozen=True):
         return grace is not None and grace < self.grace
 
 
+class _HttpPort(Struct, frozen=True):
+    """A port of a Service that speaks HTTP, and the container behind it."""
+
+    number: int
+    name: str
+    container: Container
+    protocol: str
+
+
+class _PodPorts:
+    """An index of a pod's ports. A pod and a slice can each have thousands."""
+
+    def __init__(self, pod: ServingPod) -> None:
+        containers = pod.spec.containers or ()
+        self._first = containers[0] if containers else Container()
+        self._protocols: dict[int, str] = {}
+        self._containers: dict[int, Container] = {}
+        declaring: dict[int, Container] = {}
+        for container in reversed(containers):  # so that the first one wins
+            protocols = container.protocols()
+            self._protocols |= protocols
+            self._containers |= dict.fromkeys(protocols, container)
+            declaring |= {port.container_port: container for port in container.ports or ()}
+        self._containers |= declaring
+
+    def find_http(self, part: ServiceSlice) -> _HttpPort | None:
+        """Find the first port of a slice that speaks HTTP.
+
+        Metrics ports are skipped: a missed scrape is not a failed request.
+        """
+        for port in part.ports or ():
+            name = port.name or ""
+            if not port.port or port.protocol != "TCP" or "metrics" in name:
+                continue
+            protocol = self._protocols.get(port.port) or _parse_protocol(port.app_protocol or name)
+            if protocol:
+                container = self._containers.get(port.port, self._first)
+                return _HttpPort(port.port, name, container, protocol)
+        return None
+
+
+class _Membership(Struct, frozen=True):
+    """A slice that lists the pod."""
+
+    service: str
+    is_headless: bool
+    port: _HttpPort | None
+
+
 def serving(pod: ServingPod, slices: Iterable[ServiceSlice]) -> Serving:
     """Find where a pod serves HTTP or gRPC. chaosd connects to no other kind of port.
 
     Of several Services, the one with the most pods wins. In a tie, a headless one comes last.
+    ``slices`` may be all of a namespace, so none is kept.
     """
     grace = pod.spec.termination_grace_period_seconds
-    all_slices = list(slices)
-    pods = defaultdict[str, set[str]](set)
-    for part in all_slices:
-        pods[part.service] |= {endpoint.uid for endpoint in part.all}
-    own_slices = [
-        part for part in all_slices if any(endpoint.uid == pod.uid for endpoint in part.all)
-    ]
-    own_slices.sort(key=lambda part: (-len(pods[part.service]), _HEADLESS in part.labels))
-    if not own_slices:
+    memberships, pods = _scan(pod, slices)
+    if not memberships:
         return Serving(grace=grace, blind="it is behind no Service")
-    for part in own_slices:
-        for port, container, protocol in _http_ports(pod, part):
-            request = container.http_probe(port.port or 0)
-            return Serving(
-                service=part.service,
-                port=port.port or 0,
-                container=container.name,
-                grace=grace,
-                blind=f"{pod.proxy} accepts them in its place" if pod.proxy else "",
-                alone=len(pods[part.service]) == 1,
-                port_name=port.name or "",
-                protocol=protocol,
-                unprobed=_why_unprobed(container),
-                probe_path=request.path if request else None,
-                has_pre_stop=container.pre_stop is not None,
-            )
-    service = own_slices[0].service
-    probed = any(container.gates for container in pod.spec.containers or ())
+    best = min(memberships, key=lambda own: (not own.port, -pods[own.service], own.is_headless))
+    service = best.service
+    if (port := best.port) is None:
+        probed = any(container.gates for container in pod.spec.containers or ())
+        return Serving(
+            service=service,
+            grace=grace,
+            blind=f"no port of Service {service} says that it speaks HTTP or gRPC",
+            alone=pods[service] == 1,
+            unprobed=None if probed else "it has no readiness probe",
+        )
+    request = port.container.http_probes().get(port.number)
     return Serving(
         service=service,
+        port=port.number,
+        container=port.container.name,
         grace=grace,
-        blind=f"no port of Service {service} says that it speaks HTTP or gRPC",
-        alone=len(pods[service]) == 1,
-        unprobed=None if probed else "it has no readiness probe",
+        blind=f"{pod.proxy} accepts them in its place" if pod.proxy else "",
+        alone=pods[service] == 1,
+        port_name=port.name,
+        protocol=port.protocol,
+        unprobed=_why_unprobed(port.container),
+        probe_path=request.path if request else None,
+        has_pre_stop=port.container.pre_stop is not None,
     )
+
+
+def _scan(
+    pod: ServingPod, slices: Iterable[ServiceSlice]
+) -> tuple[list[_Membership], Counter[str]]:
+    """Return the slices that list the pod, and how many pods each of their Services has."""
+    ports = _PodPorts(pod)
+    memberships = []
+    others: dict[tuple[str, str, str], int] = {}  # by slice, since a list can return one twice
+    for part in slices:
+        if not part.service:
+            continue
+        uids = {endpoint.uid for endpoint in part.all}
+        others[part.service, part.address_type, part.name] = len(uids - {pod.uid})
+        if pod.uid in uids:
+            is_headless = _HEADLESS in part.labels
+            memberships.append(_Membership(part.service, is_headless, ports.find_http(part)))
+    by_family = Counter[tuple[str, str]]()
+    for (service, family, _), count in others.items():
+        by_family[service, family] += count
+    pods = Counter[str]()
+    for (service, _), count in by_family.items():  # two address families list each pod twice
+        pods[service] = max(pods[service], 1 + count)
+    return memberships, pods
 
 
 def _why_unprobed(container: Container) -> str | None:
@@ -288,31 +367,6 @@ def _why_unprobed(container: Container) -> str | None:
     if all(probe.tcp_socket for probe in container.gates):
         return f"the readiness probe of container {container.name} only connects"
     return None
-
-
-def _http_ports(
-    pod: ServingPod, part: ServiceSlice
-) -> Iterator[tuple[EndpointPort, Container, str]]:
-    """Yield the ports of a slice that speak HTTP, with their containers and protocols.
-
-    Metrics ports are skipped: a missed scrape is not a failed request.
-    """
-    containers = pod.spec.containers or ()
-    for port in part.ports or ():
-        if not port.port or port.protocol != "TCP" or "metrics" in (port.name or ""):
-            continue
-        protocols = {candidate.name: candidate.protocol(port.port) for candidate in containers}
-        declaring = [
-            candidate
-            for candidate in containers
-            if any(declared.container_port == port.port for declared in candidate.ports or ())
-        ]
-        named = _parse_protocol(port.app_protocol or port.name or "")
-        probed = [candidate for candidate in containers if protocols[candidate.name]]
-        container = next(iter((*declaring, *probed, *containers)), Container())
-        protocol = next(filter(None, (*protocols.values(), named)), None)
-        if protocol:
-            yield port, container, protocol
 
 
 def _parse_protocol(name: str) -> str | None:

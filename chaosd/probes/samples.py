@@ -6,7 +6,7 @@ All times are on the boot clock.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
 
 from msgspec.structs import replace
@@ -44,6 +44,7 @@ POD_TIMEOUT = 1.0
 _BACKOFF_SHARE = 0.01
 """The pause between samples grows to this share of the time since the kill. Results keep their
 relative precision, and even a pod that takes an hour is sampled fewer than a thousand times."""
+_SLICES_PER_PAGE = 100  # each has up to 100 endpoints, or 1,000 if the cluster is set up so
 _SNAPSHOT_INTERVAL = 0.5
 _DRAIN_SNAPSHOT_INTERVAL = 1.0  # in a drain, which has many Services to read
 _MAX_DRAIN_WAIT = 600.0
@@ -85,9 +86,8 @@ class ServiceSamples:
         self._node = node
         self.subject = subject
         self.pod = api.get(PODS, subject.workload.namespace, subject.pod, ServingPod)
-        slices = self._list_slices("")
-        self.serving = serving(self.pod, slices)
-        own = [part for part in slices if part.service == self.serving.service]
+        self.serving = serving(self.pod, self._list_slices(""))
+        own = list(self._list_slices(self.serving.service)) if self.serving.service else []
         self.endpoints = [endpoint for part in own for endpoint in part.all]
         self.port_names = sorted({port.name or "" for part in own for port in part.ports or ()})
         self._ready_before = _count_ready(self.endpoints)
@@ -112,11 +112,13 @@ class ServiceSamples:
         """For a freeze, when it began and ended; None until it is over."""
         self.done = False
 
-    def _list_slices(self, service: str) -> list[ServiceSlice]:
+    def _list_slices(self, service: str) -> Iterator[ServiceSlice]:
         """List the EndpointSlices of a Service, or of the whole namespace for ""."""
         labels = f"{SERVICE}={service}" if service else ""
-        pages = self._api.pages(ENDPOINT_SLICES, self.pod.namespace, ServiceSlice, labels=labels)
-        return [part for page in pages for part in page]
+        for page in self._api.pages(
+            ENDPOINT_SLICES, self.pod.namespace, ServiceSlice, labels=labels, limit=_SLICES_PER_PAGE
+        ):
+            yield from page
 
     def _choose_route(self, endpoints: Sequence[Endpoint]) -> Route:
         served = self.serving
@@ -177,7 +179,7 @@ class ServiceSamples:
         ):
             return None
         try:
-            slices = self._list_slices(self.serving.service)
+            slices = list(self._list_slices(self.serving.service))
         except CallFailed:
             return None
         self.endpoints = [endpoint for part in slices for endpoint in part.all]

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import tracemalloc
+from collections.abc import Iterator
 from itertools import permutations
 from typing import Any
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 
 from chaosd.config.model import Action, BudgetMode, TargetKind
 from chaosd.k8s.meta import WorkloadKey
@@ -14,12 +17,16 @@ from chaosd.k8s.pods import Pod
 from chaosd.ledger.shown import Method
 from chaosd.probes.plan import Subject, allows_measuring, is_measured
 from chaosd.probes.routes import (
+    Container,
+    ContainerPort,
     Endpoint,
+    EndpointPort,
     Request,
     Route,
     Service,
     ServiceSlice,
     ServingPod,
+    ServingSpec,
     route_of,
     serving,
 )
@@ -73,6 +80,46 @@ def test_of_several_services_the_one_for_all_callers_counts(port: str) -> None:
     own, usual = behind("web-1", "1", name=port), behind(name=port)
     for slices in permutations([own, behind("web-headless", name=port), usual]):
         assert serving(pod(), slices).service == "web"
+
+
+def test_the_slices_of_other_services_are_not_kept() -> None:
+    """Held at once, these 20,000 endpoints take over 5 MiB."""
+
+    def namespace() -> Iterator[ServiceSlice]:
+        yield behind(name="http")
+        for number in range(200):
+            yield behind(f"other-{number}", "".join(map(chr, range(0x100, 0x164))), name="http")
+
+    tracemalloc.start()
+    try:
+        assert serving(pod(), namespace()).service == "web"
+        assert tracemalloc.get_traced_memory()[1] < 2**20
+    finally:
+        tracemalloc.stop()
+
+
+def test_finding_a_port_reads_each_port_of_the_pod_only_a_few_times() -> None:
+    """A tenant can give a pod and its Service thousands of ports."""
+    reads = []
+
+    class Counted(ContainerPort, frozen=True):
+        def __getattribute__(self, name: str) -> Any:
+            reads.append(name)
+            return super().__getattribute__(name)
+
+    numbers = range(1, 301)
+    container = Container(name="main", ports=tuple(Counted(container_port=n) for n in numbers))
+    many = replace(pod(), spec=ServingSpec(containers=(container,)))
+    ports = (*(EndpointPort(f"tcp-{n}", n) for n in numbers), EndpointPort("http", 8080))
+    assert serving(many, [replace(behind(), ports=ports)]).port == 8080
+    assert len(reads) < 10 * len(numbers)
+
+
+def test_a_service_with_two_address_families_counts_each_pod_once() -> None:
+    dual = [replace(behind("dual", "12"), address_type=family) for family in ("IPv4", "IPv6")]
+    assert serving(pod(), [*dual, behind("web", "123")]).service == "web"
+    alone = [replace(behind("web", "1"), address_type=family) for family in ("IPv4", "IPv6")]
+    assert serving(pod(), alone).alone
 
 
 def test_a_sidecar_answers_in_the_place_of_its_pod() -> None:
