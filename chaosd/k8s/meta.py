@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any
@@ -18,6 +19,14 @@ API_GROUPS = {
     **dict.fromkeys(("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet"), "apps"),
     **dict.fromkeys(("Job", "CronJob"), "batch"),
 }
+
+# What the kind and the name of an object that exists can be. The API server doesn't check this in a
+# reference to one: any text that isn't empty passes.
+_KIND = r"[A-Za-z][A-Za-z0-9-]{0,62}"
+_GROUP = r"[A-Za-z0-9.-]{0,253}"
+_NAME = r"[!-$&-.0-~]{1,253}"  # printable ASCII, without " ", "%" and "/"
+_OWNER = re.compile(rf"(?:{_GROUP}/)?[A-Za-z0-9-]{{0,63}} {_KIND} {_NAME} [!-~]{{0,128}}")
+_MAX_KEY_LENGTH = 63 + 1 + (63 + 1 + 253) + 1 + 253  # namespace/Kind.group/name
 
 
 def without_null(value: Any) -> Any:
@@ -57,6 +66,15 @@ class WorkloadKey(Struct, frozen=True, order=True):
         return cls(*parts)
 
 
+def is_workload_key(text: str) -> bool:
+    """Whether a workload, also a plug-in's, can have this key: it is short, printable and parses."""
+    try:
+        is_plain = len(text) <= _MAX_KEY_LENGTH and text.isprintable()
+        return is_plain and str(WorkloadKey.parse(text)) == text
+    except ValueError:
+        return False
+
+
 class Record(Struct, rename="camel", frozen=True, gc=False):
     """A part of an API object as it is sent. Used by itself where only its presence matters."""
 
@@ -69,6 +87,12 @@ class Owner(Record, frozen=True):
     uid: str
     api_version: str = ""
     controller: bool | None = None
+
+    @property
+    def can_exist(self) -> bool:
+        """Whether an object can have this API version, kind, name and UID."""
+        text = f"{self.api_version} {self.kind} {self.name} {self.uid}"
+        return _OWNER.fullmatch(text) is not None and self.name not in (".", "..")
 
     def key(self, namespace: str) -> WorkloadKey:
         """The owner as a workload key.
@@ -142,11 +166,17 @@ class Object(Record, frozen=True):
 
     @property
     def owner(self) -> Owner | None:
-        """Its controller."""
+        """Its controller. One that can't exist controls nothing, and is never made a key."""
         for owner in self.metadata.owner_references or ():
             if owner.controller:
-                return owner
+                return owner if owner.can_exist else None
         return None
+
+    @property
+    def has_odd_owner(self) -> bool:
+        """Whether it names a controller that can't exist."""
+        owners = self.metadata.owner_references or ()
+        return any(owner.controller and not owner.can_exist for owner in owners)
 
 
 class Condition(Record, frozen=True):

@@ -249,7 +249,7 @@ def _describe_failure(error: CallFailed) -> str:
 def _is_watched(pod: Pod) -> bool:
     """A Job's pods stop being Ready whenever they finish."""
     is_own = HELPER_LABEL in pod.labels or CHAOSD_LABEL in pod.labels.items()
-    return not (is_own or pod.finished or workload_of(pod).kind == "Job")
+    return not (is_own or pod.finished or pod.has_odd_owner or workload_of(pod).kind == "Job")
 
 
 def _key_of(pod: Pod) -> WorkloadKey:

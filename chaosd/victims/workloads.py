@@ -55,7 +55,7 @@ def workload_of(pod: Pod) -> WorkloadKey:
     if owner is None:
         return WorkloadKey(pod.namespace, BARE, pod.name)
     suffix = "-" + pod.labels.get(_HASH_LABEL, "")
-    has_hash_suffix = len(suffix) > 1 and owner.name.endswith(suffix)
+    has_hash_suffix = 1 < len(suffix) < len(owner.name) and owner.name.endswith(suffix)
     if has_hash_suffix and owner.kind == "ReplicaSet" and owner.api_version == "apps/v1":
         return WorkloadKey(pod.namespace, "Deployment", owner.name.removesuffix(suffix))
     return owner.key(pod.namespace)
