@@ -11,6 +11,7 @@ from chaosd.ledger.ledger import Verdict
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.objects import set_condition
+from chaosd.sandbox.pods import REBOOT as REBOOT_SECONDS
 from chaosd.victims.timing import not_after
 from tests.kill.drains import drains
 from tests.kill.helper_side import HELPER, HELPERS, helpers
@@ -112,9 +113,12 @@ def test_a_drain_stops_no_member_and_needs_no_majority() -> None:
 def test_a_server_that_chaosd_has_just_rebooted_counts_as_down() -> None:
     """Without a drain it has no taint, and it stays Ready until its kubelet is missed."""
     scene = servers(TALOS, TALOS, TALOS, pdb=BudgetMode.BYPASS)
+    with scene.cluster.edit("nodes", "", "s0") as node:
+        node["metadata"].setdefault("annotations", {})[REBOOT_SECONDS] = "60"
     process = scene.leader()
     process.attempt(policy="nodes")
-    scene.run(5)
+    scene.run(45)
+    assert only(scene).machine_struck
     scenarios.set_node_ready(scene.cluster, "s0", True)
     with scene.cluster.edit("nodes", "", "s1") as node:
         node["metadata"]["labels"]["chaosd.io/enabled"] = "true"
@@ -128,7 +132,7 @@ def test_the_others_are_checked_again_right_before_the_reboot() -> None:
         scenarios.set_node_ready(scene.cluster, "s2", False)
 
     scene = servers(TALOS, TALOS, TALOS, pdb=BudgetMode.BYPASS)
-    hook = Hook(f"PUT {LEDGER}", another_fails, 0)
+    hook = Hook(f"PATCH {LEDGER}", another_fails, 0)
     process = scene.leader(through=hook)
     hook.left = 1  # the reservation
     process.attempt(policy="nodes")
