@@ -260,8 +260,7 @@ class Explainer:
         return spare_reasons(self._failed, self.targets[TargetKind.POD], scope, workloads)
 
     def _scope(self, policy: Policy) -> Scope:
-        struck = self.ledger.victim_nodes()
-        return Scope(self.configuration, policy, self.clock.now(), struck)
+        return Scope(self.configuration, policy, self.clock.now()).with_ledger(self.ledger)
 
 
 def _unique(*reasons: Reason) -> Reasons:

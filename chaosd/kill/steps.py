@@ -63,7 +63,7 @@ class Steps:
             if not planned:
                 if context.clock.boot() < self._next_step_at.get(intent.id, 0.0):
                     return
-                scope = Scope(configuration, policy, now, current.ledger.victim_nodes())
+                scope = Scope(configuration, policy, now).with_ledger(current.ledger, intent.id)
                 planned.append(context.targets[intent.target].next(scope, intent))
             step = planned.pop(0)
             planned += step.then

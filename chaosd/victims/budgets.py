@@ -5,7 +5,7 @@ chaosd works that out first, because even a refused eviction can use up the budg
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
@@ -13,6 +13,22 @@ from chaosd.k8s.budgets import Budget
 from chaosd.k8s.pods import Phase, Pod
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import listed
+
+
+class _ChargedBudget(Budget, frozen=True):
+    """A budget that allows fewer disruptions than its stored status says."""
+
+    unseen: tuple[str, ...] = ()
+    """The names of the pods that it was charged for."""
+
+
+def charge_unseen(budget: Budget, pods: Sequence[str]) -> Budget:
+    """Use up one disruption for each of these pods, which were killed without an eviction."""
+    if not pods:
+        return budget
+    allowed = max(0, budget.status.disruptions_allowed - len(pods))
+    status = replace(budget.status, disruptions_allowed=allowed)
+    return _ChargedBudget(budget.metadata, budget.spec, status, tuple(sorted(pods)))
 
 
 def budgets_of(pod: Pod, budgets: Iterable[Budget]) -> tuple[Budget, ...]:
@@ -91,6 +107,8 @@ def _refusals(pod: Pod, budget: Budget) -> Iterator[Reason]:
         counts = f"{status.desired_healthy} healthy pods and has {status.current_healthy} currently"
         names = listed(sorted(disrupted))
         pending = f", waiting for {names} to terminate" if disrupted else ""
+        if isinstance(budget, _ChargedBudget):
+            pending += f", but may not show the kill of {listed(budget.unseen)} yet"
         yield Reason(
             Code.DISRUPTION_BUDGET, f"the disruption budget {name} needs {counts}{pending}"
         )

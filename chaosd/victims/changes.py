@@ -35,6 +35,7 @@ from chaosd.victims.target import (
     Undone,
     hold_detail,
 )
+from chaosd.victims.unseen import read_budgets
 from chaosd.victims.workloads import read_workload
 
 STRUCK = "chaosd.io/struck"
@@ -90,7 +91,8 @@ class ChangedWorkloads(PodTarget):
         if mark := workload.annotations.get(STRUCK):
             detail = f"it has the annotation {STRUCK}, so it may still be changed: {clipped(mark)}"
             reasons.append(Reason(Code.LOCKED, detail))
-        budgets = self._reads.budgets(key.namespace) if policy.pdb is not BudgetMode.BYPASS else ()
+        bypasses = policy.pdb is BudgetMode.BYPASS
+        budgets = () if bypasses else read_budgets(self._reads, scope, key.namespace)
         for pod in pods:  # all of them go at once
             reasons += budget_reasons(pod, budgets)
             budgets = budgets_after_eviction(pod, budgets)

@@ -10,6 +10,7 @@ from datetime import datetime, timedelta
 from typing import Any, ClassVar, Protocol
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from chaosd.config.model import Configuration, Policy
 from chaosd.k8s.meta import NODE, WorkloadKey
@@ -19,6 +20,7 @@ from chaosd.ledger.faults import Freeze, Group, Role
 from chaosd.ledger.ledger import (
     UNKNOWN,
     Intent,
+    Ledger,
     Result,
     Revision,
     Step,
@@ -117,6 +119,13 @@ class Scope(Struct, frozen=True):
     """The current time. Use it instead of the system clock."""
     struck: frozenset[str] = frozenset()
     """The names of nodes that open intents have taken. They count as unavailable."""
+    other_intents: tuple[Intent, ...] = ()
+    """The open intents, without the one that asks. Budgets may not show their kills yet."""
+
+    def with_ledger(self, ledger: Ledger, own_id: str = "") -> Scope:
+        """Add what the ledger's open intents take down. ``own_id`` is the intent that asks."""
+        others = tuple(intent for intent in ledger.intents.values() if intent.id != own_id)
+        return replace(self, struck=ledger.victim_nodes(), other_intents=others)
 
 
 class Struck(Struct, frozen=True):

@@ -43,6 +43,7 @@ from chaosd.victims.target import (
     node_victim,
     pod_victim,
 )
+from chaosd.victims.unseen import read_budgets, recheck_budgets
 from chaosd.victims.workloads import workload_of
 
 MEMBER = "Member"
@@ -175,7 +176,7 @@ class EtcdTarget(Target):
         respects_budgets = scope.policy.pdb is not BudgetMode.BYPASS
         owner = workload_of(pod)
         workload = self._reads.workload(owner) if owner.kind in self._reads.kinds else None
-        budgets = self._reads.budgets(pod.namespace) if respects_budgets else ()
+        budgets = read_budgets(self._reads, scope, pod.namespace) if respects_budgets else ()
         return Examined(
             (*(unhealthy_reasons(workload) if workload else ()), *budget_reasons(pod, budgets)),
             pod_victim(pod),
@@ -203,6 +204,8 @@ class EtcdTarget(Target):
         reasons += _node_vetoes(scope, node) if node else ()
         if victim.kind not in (MEMBER, NODE):
             reasons += recheck_pod(self._reads, scope, step, is_member=True)
+        if step.action is StepAction.EVICT and not reasons:
+            reasons = recheck_budgets(self._reads, scope, intent, step)
         return Examined(reasons, victim)
 
     def _is_victim(

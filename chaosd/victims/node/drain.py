@@ -153,7 +153,7 @@ class Drain:
 
     def _budgets_in(self, namespace: str) -> Sequence[Budget]:
         if namespace not in self._budgets:
-            self._budgets[namespace] = self._reads.budgets(namespace)
+            self._budgets[namespace] = self._drawn.read_budgets(namespace)
         return self._budgets[namespace]
 
     def _last_step(self, pod: Pod) -> Step | None:

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from functools import cached_property, partial
 
 from chaosd.config.model import Action, BudgetMode
+from chaosd.k8s.budgets import Budget
 from chaosd.k8s.meta import NODE, PARTS
 from chaosd.k8s.nodes import CONTROL_PLANE_ROLES, STATUS_DRAIN_TAINT, Node
 from chaosd.k8s.pods import Pod
@@ -30,6 +31,7 @@ from chaosd.victims.node.recovery import pool_lock
 from chaosd.victims.opt_in import eviction_opt_outs, opt_in_state
 from chaosd.victims.target import Examined, Impact, Scope, node_victim
 from chaosd.victims.timing import CONTROL_PLANE_LOCK
+from chaosd.victims.unseen import read_budgets
 from chaosd.victims.workloads import (
     BARE,
     pods_on,
@@ -159,6 +161,10 @@ class DrawnNode:
 
         return tuple(control_plane_reasons(node, nodes.values(), is_available, stops_machine=True))
 
+    def read_budgets(self, namespace: str) -> Sequence[Budget]:
+        """A namespace's budgets, less what chaosd's other kills have used up."""
+        return read_budgets(self._reads, self._scope, namespace)
+
     def with_workloads(self, pods: Sequence[Pod]) -> list[Owned]:
         """Pair each pod with its workload, following ReplicaSets and Jobs to their owners."""
         owned = [(pod, workload_of(pod)) for pod in pods]
@@ -186,7 +192,7 @@ class DrawnNode:
         if not self._respects_budgets:
             return ()
         namespaces = dict.fromkeys(pod.namespace for pod in pods if not pod.finished)
-        budgets = [budget for namespace in namespaces for budget in self._reads.budgets(namespace)]
+        budgets = [budget for namespace in namespaces for budget in self.read_budgets(namespace)]
         return budget_reasons_of(pods, budgets, self._policy.action)
 
     def _capacity_reasons(self, pods: Sequence[Pod]) -> Reasons:

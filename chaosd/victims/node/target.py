@@ -28,6 +28,7 @@ from chaosd.victims.pod.eviction import (
 )
 from chaosd.victims.recovery import read_recovery
 from chaosd.victims.target import Candidate, Examined, Next, Recovery, Scope, Struck, Target, Undone
+from chaosd.victims.unseen import recheck_budgets
 from chaosd.victims.workloads import chaosd_annotations, pods_on
 
 
@@ -89,7 +90,8 @@ class NodeTarget(Target):
             reasons += drawn.read_quorum_reasons(node)
         if reasons or step.victim.kind == NODE:
             return Examined(reasons, replace(step.victim, resource_version=node.resource_version))
-        return Examined(recheck_pod(self._reads, scope, step), step.victim)
+        reasons = recheck_pod(self._reads, scope, step)
+        return Examined(reasons or recheck_budgets(self._reads, scope, intent, step), step.victim)
 
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
         match step.action:

@@ -24,6 +24,7 @@ from chaosd.victims.pod.drawn import CAUSED_BY_KILL, DrawnWorkload, read_pod_rea
 from chaosd.victims.pod.eviction import removal_action
 from chaosd.victims.recovery import spec_change
 from chaosd.victims.target import Next, Scope, pod_victim
+from chaosd.victims.unseen import read_budgets
 from chaosd.victims.workloads import WorkloadPods
 
 _MAX_GAP = timedelta(seconds=30)
@@ -74,7 +75,7 @@ def choose_group(
         return Reason(Code.TOO_FEW_REPLICAS, detail)
     bypasses = drawn.rules.policy.pdb is BudgetMode.BYPASS
     is_all = count == drawn.desired
-    refusal = _first_refusal(pods, reads.budgets(pod.namespace))
+    refusal = _first_refusal(pods, read_budgets(reads, drawn.rules.scope, pod.namespace))
     if refusal and not bypasses:
         return refusal
     is_outage = is_all or (count > 1 and refusal is not None)
@@ -156,7 +157,7 @@ def next_pod(reads: ClusterClient, scope: Scope, intent: Intent, drawn: DrawnWor
     if pod is None:
         return Next(why="no other pod of it may be killed")
     if intent.pdb is not BudgetMode.BYPASS:
-        budgets = budgets_of(pod, reads.budgets(pod.namespace))
+        budgets = budgets_of(pod, read_budgets(reads, scope, pod.namespace))
         if intent.drill and not budgets:
             return Next(why="no PodDisruptionBudget covers it any more")
         if refusals := budget_reasons(pod, budgets):
@@ -209,7 +210,7 @@ def _remaining_pods(intent: Intent, workload: WorkloadPods) -> list[Pod]:
 
 
 def recheck_consent(
-    reads: ClusterClient, intent: Intent, step: Step, workload: WorkloadPods | None
+    reads: ClusterClient, scope: Scope, intent: Intent, step: Step, workload: WorkloadPods | None
 ) -> Reasons:
     """Check right before a step of a ``take`` that its owner allows what the step does.
 
@@ -229,17 +230,17 @@ def recheck_consent(
     if not serving:
         return (_no_consent("the policy would take its last Ready pod", bypasses=bypasses),)
     down = (workload.workload.desired or intent.desired) - serving
-    if bypasses and intent.pods_planned > 1 and _is_beyond_budget(reads, pod, down):
+    if bypasses and intent.pods_planned > 1 and _is_beyond_budget(reads, scope, pod, down):
         return (_no_consent("the policy would take more pods than its budget allows now"),)
     return ()
 
 
-def _is_beyond_budget(reads: ClusterClient, pod: Pod, down: int) -> bool:
+def _is_beyond_budget(reads: ClusterClient, scope: Scope, pod: Pod, down: int) -> bool:
     """Whether deleting ``pod`` breaks a budget. Its workload is then ``down`` pods short.
 
     A deletion doesn't ask the budget, so its status may not show the earlier ones yet.
     """
-    budgets = budgets_of(pod, reads.budgets(pod.namespace))
+    budgets = budgets_of(pod, read_budgets(reads, scope, pod.namespace))
     return bool(budget_reasons(pod, budgets)) or any(
         budget.status.expected_pods - down < budget.status.desired_healthy for budget in budgets
     )

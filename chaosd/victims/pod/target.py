@@ -20,7 +20,7 @@ from chaosd.victims.eligibility import Filter, job_reasons
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.pod.drawn import DrawnWorkload, container_of, read_pod_reasons
 from chaosd.victims.pod.eviction import fence_step, recheck_pod, removal_action, send_step
-from chaosd.victims.pod.freeze import fence_freeze, last_resort, read_budget_sharers, start_freeze
+from chaosd.victims.pod.freeze import fence_freeze, last_resort, start_freeze
 from chaosd.victims.pod.roles import read_roles, recheck_role
 from chaosd.victims.pod.take import choose_drill, choose_group, next_pod, recheck_consent
 from chaosd.victims.pod.thaw import find_strays, thaw, thaw_stray
@@ -37,6 +37,7 @@ from chaosd.victims.target import (
     Undone,
     pod_victim,
 )
+from chaosd.victims.unseen import read_budgets, recheck_budgets
 from chaosd.victims.workloads import Survey, candidate_of, read_namespace_state, read_workload
 
 
@@ -97,8 +98,7 @@ class PodTarget(Target):
     def examine(self, scope: Scope, candidate: Candidate) -> Examined:
         """Check one pod, with its budgets and its node. ``candidate.seen`` is not read again.
 
-        Under ``pdb: respect`` the budgets must allow one disruption. For a crash or a freeze this
-        is the only check of budgets, because the API server has no say in what a helper pod does.
+        Under ``pdb: respect`` the budgets must allow one disruption.
         """
         key = candidate.workload
         name = candidate.key.partition("/")[2]
@@ -113,7 +113,8 @@ class PodTarget(Target):
         container_reasons: Reasons = ()
         if not drawn.rules.evicts:
             container, container_reasons = container_of(pod, policy.container)
-        budgets = () if policy.pdb is BudgetMode.BYPASS else self._reads.budgets(key.namespace)
+        bypasses = policy.pdb is BudgetMode.BYPASS
+        budgets = () if bypasses else read_budgets(self._reads, scope, key.namespace)
         reasons = (
             *drawn.shared(),
             *read_pod_reasons(self._reads, drawn, pod),
@@ -132,7 +133,7 @@ class PodTarget(Target):
         container: str,
         budgets: Sequence[Budget],
     ) -> Examined:
-        """Add what the policy's action takes or holds besides the eligible ``pod``."""
+        """Add what the policy's action takes besides the eligible ``pod``."""
         policy = drawn.rules.policy
         victims: Sequence[Pod] | Reason = (pod,)
         group = None
@@ -145,11 +146,7 @@ class PodTarget(Target):
             return Examined((victims,))
         if would_fail := job_reasons(drawn.workload, len(victims), evicted=drawn.rules.evicts):
             return Examined(would_fail)
-        planned = replace(_plan_kill(drawn, key, victims, container), group=group)
-        if policy.action is not Action.FREEZE:
-            return planned
-        locks = (*planned.impact.locks, *read_budget_sharers(self._reads, drawn, pod))
-        return replace(planned, impact=replace(planned.impact, locks=locks))
+        return replace(_plan_kill(drawn, key, victims, container), group=group)
 
     def next(self, scope: Scope, intent: Intent) -> Next:
         """The next of several pods, or the last resort for a pod that stays frozen."""
@@ -164,11 +161,12 @@ class PodTarget(Target):
 
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
         reasons = recheck_pod(self._reads, scope, step)
+        reasons = reasons or recheck_budgets(self._reads, scope, intent, step)
         if step.number == 1 and not reasons:  # a frozen leader has lost its role by the last resort
             reasons = recheck_role(self._reads, scope, intent, step)
         if intent.group and not reasons:
             workload = read_workload(self._reads, WorkloadKey.parse(intent.workload))
-            reasons = recheck_consent(self._reads, intent, step, workload)
+            reasons = recheck_consent(self._reads, scope, intent, step, workload)
         return Examined(reasons, step.victim)
 
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
