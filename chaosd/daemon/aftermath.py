@@ -77,7 +77,11 @@ class Aftermath:
             return context.after(_IDLE_POLL_SECONDS)
         ledger = current.ledger
         now = context.clock.now()
-        kills = [intent for intent in ledger.all_intents() if intent.result is Result.KILLED]
+        kills = [
+            intent
+            for intent in ledger.all_intents()
+            if intent.result is Result.KILLED and not intent.is_abridged
+        ]
         self._follow_failovers(kills)
         self._compare_bystanders(kills, ledger, now)
         self._end_first_reads(ledger, now)

@@ -153,7 +153,7 @@ class Api:
         """One kill. Only one that has left the ledger needs the API server."""
         now = self.now
         ledger = self._ledger_or_empty()
-        if intent := ledger.find(query.id):
+        if (intent := ledger.find(query.id)) and (intent.dry_run or not intent.is_abridged):
             return story_of_intent(intent, now)
         if not _KILL_ID.fullmatch(query.id):
             raise HTTPException(HTTPStatus.NOT_FOUND, _NO_KILL_ID)

@@ -85,6 +85,8 @@ def _judge(intent: Intent, kind: FailureKind) -> tuple[Ending, str]:
         return Ending.INCONCLUSIVE, f"{name} can't be judged after {kill} ({intent.seen})."
     served = serving_of(intent)[0]
     recovered = f"recovered in {intent.recovery_seconds:.0f} s"
+    if intent.is_abridged:
+        return Ending.INCONCLUSIVE, f"{name} {recovered}; {intent.seen}."
     if served is Served.NO:
         return Ending.FAILED, f"{name} did not survive {kill}, although it {recovered}."
     if intent.probes:
@@ -111,7 +113,7 @@ def _details(intent: Intent) -> Iterator[str]:
 def complete_by(intent: Intent, *, is_measured: bool = True) -> datetime:
     """When all measurements of an intent with a verdict are stored, or will never be."""
     judged_at = intent.verdict_at or intent.recover_by
-    if intent.verdict not in (Verdict.RECOVERED, Verdict.NOT_RECOVERED):
+    if intent.is_abridged or intent.verdict not in (Verdict.RECOVERED, Verdict.NOT_RECOVERED):
         return intent.reserved_at
     shown = intent.shown
     times = [intent.reserved_at]

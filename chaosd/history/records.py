@@ -17,7 +17,8 @@ from msgspec.structs import replace
 from chaosd.config.model import Action, TargetKind
 from chaosd.history.kinds import kind_of_failure, shortfall_of
 from chaosd.history.times import Times
-from chaosd.k8s.meta import NODE
+from chaosd.k8s.meta import NODE, is_workload_key
+from chaosd.ledger.bounds import MAX_TEXT_BYTES, bound_pods, bound_shown
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import (
     CAUSE_UNKNOWN,
@@ -110,12 +111,15 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
 
     @classmethod
     def of(cls, intent: Intent) -> Kill | None:
-        """What an intent did; None if it touched nothing, as a dry run or a refused eviction."""
+        """What an intent did; None if it touched nothing, as a dry run or a refused eviction.
+
+        An abridged intent gives None too: its record is in the history.
+        """
         # Only the last steps are kept, but a second one comes only after the first was done.
         touched = any(step.state in _TOUCHED or step.number > 1 for step in intent.steps)
         in_doubt = _steps_in_doubt(intent)
         done = intent.result in (Result.KILLED, Result.UNCLEAR)
-        if intent.dry_run or not (done or touched or in_doubt):
+        if intent.dry_run or intent.is_abridged or not (done or touched or in_doubt):
             return None
         recovered = intent.verdict is Verdict.RECOVERED
         has_cause = intent.cause and intent.verdict is Verdict.NOT_RECOVERED
@@ -181,6 +185,21 @@ def _taken_for_certain(intent: Intent) -> dict[str, tuple[str, ...]]:
         if certain or not pods or intent.machine_struck:
             taken[workload] = certain
     return taken
+
+
+def _bounded(kill: Kill, line: str) -> Kill:
+    """Apply the ledger's bounds to a record of an earlier release. Few need it, and it is slow."""
+    bystanders = kill.shown.bystanders
+    hurt = (hurt.workload for hurt in bystanders.hurt) if bystanders else ()
+    keys = (*hurt, *kill.others, *kill.maybe)
+    if len(line) < 2 * MAX_TEXT_BYTES and all(map(is_workload_key, keys)):
+        return kill
+    return replace(
+        kill,
+        others=bound_pods(kill.others, kill.workload),
+        maybe=bound_pods(kill.maybe, kill.workload),
+        shown=bound_shown(kill.shown, kill.workload),
+    )
 
 
 def _with_true_cause(kill: Kill) -> Kill:
@@ -388,7 +407,8 @@ class Piece(Struct, frozen=True):
         """Yield the kills that this version can read."""
         for line in self.lines:
             try:
-                yield _with_true_cause(_with_true_action(_KILL_DECODER.decode(line)))
+                kill = _bounded(_KILL_DECODER.decode(line), line)
+                yield _with_true_cause(_with_true_action(kill))
             except (ValueError, RecursionError):
                 continue
 
@@ -463,7 +483,8 @@ def read_sums(text: str) -> Sums:
     """Read what :func:`encode_sums` wrote. Raises HistoryUnreadable."""
     sums = _decode(_SUMS_DECODER, unpack(text))
     _check_version(sums.version)
-    return sums
+    workloads = {name: total for name, total in sums.workloads.items() if is_workload_key(name)}
+    return replace(sums, workloads=workloads)
 
 
 def _check_version(version: int) -> None:

@@ -67,7 +67,7 @@ class WorkloadKey(Struct, frozen=True, order=True):
 
 
 def is_workload_key(text: str) -> bool:
-    """Whether a workload, also a plug-in's, can have this key: it is short, printable and parses."""
+    """Whether a workload, also a plug-in's, can have this key: short, printable, and parsable."""
     try:
         is_plain = len(text) <= _MAX_KEY_LENGTH and text.isprintable()
         return is_plain and str(WorkloadKey.parse(text)) == text

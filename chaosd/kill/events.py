@@ -107,6 +107,8 @@ class EventPublisher:
 
     def _recent_stages(self, intent: Intent, now: datetime) -> Iterator[tuple[_Key, datetime]]:
         """Yield what has lately become known of an intent, and when."""
+        if intent.is_abridged:
+            return iter(())
         # Being forgiven is a new verdict. An unclear result that is resolved is no new result.
         times: dict[_Key, datetime | None] = {
             _Stage.RESULT: intent.settled_at if intent.result else None,

@@ -24,6 +24,7 @@ from chaosd.ledger.store import (
     Versioned,
     decode,
     encode,
+    fit,
     fresh_revision,
 )
 
@@ -131,7 +132,7 @@ def restore_set_aside(
     """
     merged = start_orphaned_cooldowns(merge(seen.ledger, earlier.ledger))
     kept = _halted(merged, earlier.ledger.halt, who, now)
-    text = encode(replace(kept, revision=kept.revision + 1))
+    _, text = fit(replace(kept, revision=kept.revision + 1))
     ledger.swap(document, text, {SET_ASIDE_ANNOTATION: None})
     return Repaired(changed=True, lost=earlier.lost, copy=seen.set_aside or "", halted=True)
 
@@ -139,7 +140,8 @@ def restore_set_aside(
 def shrink(ledger: Versioned, document: Document, seen: Inspection, now: datetime) -> Repaired:
     """Drop expired entries now, as a leader would soon. Raises CallFailed."""
     pruned = prune(seen.ledger, now, _LONGEST_COOLDOWN)
-    written = ledger.swap(document, encode(replace(pruned, revision=pruned.revision + 1)))
+    _, text = fit(replace(pruned, revision=pruned.revision + 1))
+    written = ledger.swap(document, text)
     return Repaired(changed=pruned != seen.ledger or len(written.text) < len(document.text))
 
 

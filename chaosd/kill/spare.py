@@ -21,7 +21,8 @@ from chaosd.victims.target import Scope, Target
 
 Failures = Mapping[tuple[str, FailureKind], Failure]
 _READ_EVERY = 3600.0
-"""Seconds. The ledger has everything that happened since the history was read."""
+"""Seconds. The ledger has everything that happened since the history was read, unless it is
+abridged."""
 _KINDS_OF_A_TAKE = (FailureKind.EVICT, FailureKind.EVICT_SEVERAL, FailureKind.EVICT_ALL)
 
 
@@ -33,12 +34,15 @@ class KnownFailures:
         self._clock = clock
         self._stored: Failures = {}
         self._read_at = -math.inf
+        self._abridged: frozenset[str] = frozenset()
 
     def open(self, ledger: Ledger, zone: str) -> Failures:
         """Return the failures of the last 90 days that nobody has forgiven. Raises CallFailed."""
-        if self._clock.boot() - self._read_at > _READ_EVERY:
+        abridged = frozenset(key for key, old in ledger.outcomes.items() if old.is_abridged)
+        if self._clock.boot() - self._read_at > _READ_EVERY or not abridged <= self._abridged:
             self._stored = open_failures(self._history.kills(lambda _: None), zone)
             self._read_at = self._clock.boot()
+            self._abridged = abridged
         recent = open_failures(filter(None, map(Kill.of, ledger.all_intents())), zone)
         oldest = self._clock.now() - EVIDENCE_SPAN
         return {

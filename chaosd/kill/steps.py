@@ -118,7 +118,11 @@ class Steps:
         was_executing = intent.id in context.work.executing
         context.work.executing.add(intent.id)
         try:
-            context.store.swap(current, changed)
+            if intent.owes_thaw:  # the last resort for a frozen pod may use the room that is kept
+                context.store.swap(current, changed)
+            elif reasons := context.store.reserve(current, changed):
+                context.report.stepped(intent, IntentEvent.WAITING, why=str(reasons[0]))
+                return False
             settled = self._executor.execute(changed.intents[intent.id])
             # Pods that have to be down together don't wait for Events. Those come with the result.
             if settled and not settled.group and settled.steps[-1].state is StepState.KILLED:

@@ -361,6 +361,9 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The pods that its policy's ``take`` asked for; None for one pod, and for a budget drill."""
     role: Role | None = None
     """The role for which its pod was chosen; None if any pod would do."""
+    is_abridged: bool = False
+    """Whether it was cut down to what limits need, because the ledger was full. Only the history
+    then says what it took and showed."""
 
     def __post_init__(self) -> None:
         """Reject malformed workload names here, because every reader parses them."""
@@ -431,10 +434,8 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     def only_pods(self) -> bool:
         """False for a node, and for an etcd member: a kill of its pod also locks its cluster."""
         namespace = WorkloadKey.parse(self.workload).namespace
-        locks = {*self.locks} - {self.workload}
-        if self.freeze:  # it also locks the workloads that share its budget
-            locks = {lock for lock in locks if not lock.startswith(f"{namespace}/")}
-        return bool(namespace) and not locks
+        # What it locks in its own namespace only shares a budget with it.
+        return bool(namespace) and all(lock.startswith(f"{namespace}/") for lock in self.locks)
 
     @property
     def struck(self) -> tuple[str, ...]:
@@ -587,7 +588,7 @@ class Ledger(Struct, frozen=True, rename="camel"):
     began: _Time | None = None
     """When its first leader began; it has no earlier kills. None if an older chaosd created it."""
     pruned_until: _Time | None = None
-    """When the newest pruned outcome closed, not counting dry runs."""
+    """When the newest pruned or abridged outcome closed, not counting dry runs."""
     packed_outcomes: str = ""
     """Only in the stored text of a large ledger: see :mod:`chaosd.ledger.packing`."""
 

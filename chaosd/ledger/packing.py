@@ -59,7 +59,7 @@ def unpack(stored: Ledger) -> Ledger:
     return replace(stored, outcomes=older | stored.outcomes, packed_outcomes="")
 
 
-def to_json(value: Ledger | Intent) -> bytes:
+def to_json(value: msgspec.Struct) -> bytes:
     """Encode as compact JSON. Lone surrogates, which a terminal can pass in, become "?"."""
     try:
         return msgspec.json.encode(value)

@@ -370,7 +370,7 @@ def note_probe(
 def note_shown(ledger: Ledger, intent_id: str, shown: Shown) -> Ledger:
     """Record what a kill showed about its workload."""
     intent = ledger.find(intent_id)
-    if intent is None:
+    if intent is None or intent.is_abridged:
         return ledger
     return put_intent(ledger, replace(intent, shown=intent.shown.updated(shown)))
 

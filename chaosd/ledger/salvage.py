@@ -20,6 +20,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.ledger import rules
+from chaosd.ledger.bounds import bound_ledger
 from chaosd.ledger.ledger import (
     VERSION,
     Halt,
@@ -83,7 +84,7 @@ def salvage(text: str) -> Salvage:
     with suppress(ValueError):
         ledger = replace(ledger, forgiven=msgspec.convert({"forgiven": forgiven}, Ledger).forgiven)
     reader.lost += [f"the start of {name}" for name in _SECTIONS if reader.find(name) is None]
-    return Salvage(ledger, tuple(dict.fromkeys(reader.lost)))
+    return Salvage(bound_ledger(ledger), tuple(dict.fromkeys(reader.lost)))
 
 
 def read_number(text: str, name: str) -> int | None:

@@ -14,6 +14,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.calls import Conflict, ServerFault, Unanswered
+from chaosd.ledger.abridge import abridge, ever_shorter, with_short_texts
+from chaosd.ledger.bounds import bound_intent, bound_ledger
 from chaosd.ledger.ledger import VERSION, Halt, Intent, Ledger
 from chaosd.ledger.migrations import migrate
 from chaosd.ledger.packing import pack, to_json, unpack
@@ -22,6 +24,12 @@ from chaosd.reasons import Code, Reason, Reasons
 
 MAX_BYTES = 900 * 1024
 """Above this, nothing new begins. The rest of a ConfigMap's 1 MiB is for what is under way."""
+_MAX_RESERVED_BYTES = 940 * 1024
+"""No intent or step is reserved that would make it larger. The rest is for results and halts."""
+_CRITICAL_BYTES = 990 * 1024
+"""Above this, any detail gives way, so that a halt still fits."""
+_ROOMY_BYTES = 700 * 1024
+"""How small abridging makes a full ledger, so that the next writes need not do it again."""
 HALT_ANNOTATION = "chaosd.io/halt"
 SET_ASIDE_ANNOTATION = "chaosd.io/set-aside"
 """Names the ConfigMap with the ledger that this one replaced, until a repair or a resume."""
@@ -150,9 +158,29 @@ class LedgerStore:
 
         Raises Conflict if something has, and Unanswered or ServerFault if the outcome is unknown.
         """
-        ledger = replace(ledger, version=VERSION, revision=current.ledger.revision + 1)
         annotations = dict.fromkeys((HALT_ANNOTATION, SET_ASIDE_ANNOTATION)) if unhalt else None
-        document = self._versioned.swap(current.document, encode(ledger), annotations)
+        return self._write(current, *_next_revision(current, ledger), annotations)
+
+    def reserve(self, current: LedgerVersion, ledger: Ledger) -> Reasons:
+        """Write a ledger with a new intent or step, as :meth:`swap` does.
+
+        If that would leave no room for results and halts, write nothing and return the reason.
+        """
+        ledger, text = _next_revision(current, ledger)
+        if (size := _size(text)) > _MAX_RESERVED_BYTES:
+            detail = f"its record would fill the ledger ({size // 1024} KiB)"
+            return (Reason(Code.LEDGER_FULL, detail),)
+        self._write(current, ledger, text, None)
+        return ()
+
+    def _write(
+        self,
+        current: LedgerVersion,
+        ledger: Ledger,
+        text: str,
+        annotations: Mapping[str, str | None] | None,
+    ) -> LedgerVersion:
+        document = self._versioned.swap(current.document, text, annotations)
         written = LedgerVersion(document, ledger)
         self._remember(written)
         return written
@@ -169,6 +197,8 @@ class LedgerStore:
         for attempt in range(_MAX_TRIES):
             current = self.read() if attempt else self.newest()
             changed = change(current.ledger)
+            if isinstance(changed, Ledger):  # or a long text would be news every time
+                changed = bound_ledger(changed, current.ledger)
             annotated = unhalt and current.annotation_halt is not None
             if isinstance(changed, Refusal) or (changed == current.ledger and not annotated):
                 if attempt:
@@ -269,6 +299,33 @@ def encode(ledger: Ledger) -> str:
     return (raw if len(raw) < _MAX_UNCOMPRESSED_BYTES else to_json(pack(ledger))).decode()
 
 
+def _next_revision(current: LedgerVersion, ledger: Ledger) -> tuple[Ledger, str]:
+    ledger = replace(ledger, version=VERSION, revision=current.ledger.revision + 1)
+    return fit(bound_ledger(ledger, current.ledger))
+
+
+def fit(ledger: Ledger) -> tuple[Ledger, str]:
+    """Return the ledger and its text, with as many outcomes abridged as a full one needs."""
+    text = encode(ledger)
+    size = _size(text)
+    if size <= MAX_BYTES:
+        return ledger, text
+    shortest = abridge(ledger, len(ledger.outcomes))
+    least = _size(encode(shortest))
+    if least > MAX_BYTES:
+        if size <= _CRITICAL_BYTES:
+            return ledger, text  # something else fills it, so the outcomes would be cut in vain
+        shortest = with_short_texts(shortest)
+        return shortest, encode(shortest)
+    goal = max(_ROOMY_BYTES, (least + MAX_BYTES) // 2)
+    versions = ((shorter, encode(shorter)) for shorter in ever_shorter(ledger))
+    return next((shorter, text) for shorter, text in versions if _size(text) <= goal)
+
+
+def _size(text: str) -> int:
+    return len(text.encode())
+
+
 def full_reasons(size: int) -> Reasons:
     """Return a reason if a ledger of ``size`` bytes is too full for new reservations."""
     if size <= MAX_BYTES:
@@ -281,10 +338,14 @@ def full_reasons(size: int) -> Reasons:
 
 
 def decode(text: str) -> Ledger:
-    """Parse what :func:`encode` wrote, in this release or an earlier one.
+    """Parse what :func:`encode` wrote, in this release or an earlier one, and bound it.
 
     Raises ValueError if the text is damaged, and LedgerNewer.
     """
+    return bound_ledger(_parse(text))
+
+
+def _parse(text: str) -> Ledger:
     if not text.strip():
         raise ValueError("it is empty")
     try:
@@ -312,5 +373,5 @@ def open_intents(text: str) -> dict[str, Intent]:
             end = json.JSONDecoder().raw_decode(text, match.end())[1]
             intent = msgspec.json.decode(text[match.end() : end], type=Intent)
             if intent.closed_at is None and not intent.placebo:
-                intents[intent.id] = intent
+                intents[intent.id] = bound_intent(intent)
     return intents

@@ -213,6 +213,7 @@ def _notify_verdicts(situation: Situation) -> Iterator[Notification]:
         elif (
             situation.kills
             and intent.verdict is Verdict.RECOVERED
+            and not intent.is_abridged
             and situation.now - intent.verdict_at < _MAX_RECOVERY_AGE
             and (_has_result(intent) or situation.now - intent.verdict_at >= _SERVICE_CHECK_TIME)
         ):

@@ -75,7 +75,7 @@ def intents(draw: st.DrawFn, number: int) -> Intent:
         verdict=draw(st.none() | st.sampled_from(Verdict)),
         closed_at=draw(SOME_TIME),
         seen=draw(TEXTS),
-        uids=draw(st.dictionaries(TEXTS, TEXTS, max_size=1)),
+        uids=draw(st.dictionaries(WORKLOADS, TEXTS, max_size=1)),
     )
 
 

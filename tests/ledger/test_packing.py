@@ -107,7 +107,7 @@ def test_halts_and_what_is_under_way_stay_readable_in_a_packed_ledger() -> None:
 
 
 def test_what_is_too_much_to_unpack_fills_the_ledger_instead() -> None:
-    ledger = many_outcomes(MAX_UNPACKED_BYTES // 10_000 + 100, "x" * 10_000)
+    ledger = many_outcomes(MAX_UNPACKED_BYTES // 2_000 + 100, "x" * 2_000)
     text = encode(ledger)
     assert full_reasons(len(text))
     assert decode(text) == ledger

@@ -1,0 +1,180 @@
+"""Bounds on what the ledger and the history hold of other people's objects.
+
+Whoever can write a pod can put a megabyte into a finalizer, a probe or an owner's name, and chaosd
+quotes these in its descriptions. So the bounds are applied here, to all that is read or written,
+and not where a sentence is made.
+
+Descriptions are clipped. Names, UIDs and keys never are, because a clipped one names another
+object. A victim whose names are too long is refused, and an impossible key is dropped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, TypeVar
+
+from msgspec import Struct, structs
+from msgspec.structs import replace
+
+from chaosd.k8s.meta import is_workload_key
+from chaosd.ledger.ledger import Intent, Ledger, Placebos, Step, Victim
+from chaosd.ledger.packing import to_json
+from chaosd.ledger.shown import Bystanders, Shown, Weakness
+from chaosd.reasons import Code, Reason, Reasons
+from chaosd.text import clipped
+
+MAX_TEXT_BYTES = 2000
+"""Of one description, in UTF-8. chaosd's own longest, a suggested fix, has under half of that."""
+_MAX_NAME_LENGTH = 512
+"""Kubernetes allows 253 characters in a name. A cloud's ID of a machine can be longer."""
+_ELLIPSIS = "..."
+_FIX_TOO_LONG = "The suggested fix was too long to store."
+_T = TypeVar("_T")
+
+
+def clip(text: str, most: int = MAX_TEXT_BYTES) -> str:
+    """Cut a description to ``most`` bytes."""
+    if len(text) * 4 <= most or len(text.encode(errors="replace")) <= most:
+        return text
+    start = text[:most].encode(errors="replace")[: most - len(_ELLIPSIS)]
+    return start.decode(errors="ignore") + _ELLIPSIS
+
+
+def bound_ledger(ledger: Ledger, known: Ledger | None = None) -> Ledger:
+    """Apply the bounds. The intents that it shares with the ``known`` ledger have them already."""
+    known = known or Ledger()
+    return replace(
+        ledger,
+        halt=_clip_all(ledger.halt),
+        paused=_clip_all(ledger.paused),
+        requests=_clip_all(ledger.requests),
+        intents=_bound_intents(ledger.intents, known.intents),
+        outcomes=_bound_intents(ledger.outcomes, known.outcomes),
+        placebos=_bound_placebos(ledger.placebos),
+    )
+
+
+def _bound_intents(intents: Mapping[str, Intent], known: Mapping[str, Intent]) -> dict[str, Intent]:
+    return {
+        key: intent if known.get(key) is intent else bound_intent(intent)
+        for key, intent in intents.items()
+    }
+
+
+def _bound_placebos(placebos: Placebos) -> Placebos:
+    recent = tuple(_clip_all(_without_odd_keys(run)) for run in placebos.cascades.recent)
+    return replace(
+        placebos,
+        open=_bound_intents(placebos.open, {}),
+        last=clip(placebos.last),
+        cascades=replace(placebos.cascades, recent=recent),
+    )
+
+
+def bound_intent(intent: Intent, most: int = MAX_TEXT_BYTES) -> Intent:
+    """Clip an intent's descriptions to ``most`` bytes each, and drop its odd keys."""
+    undo = intent.undo
+    freeze = intent.freeze
+    is_closed = intent.closed_at is not None
+    return replace(
+        intent,
+        victim=_without_long_identity(intent.victim) if is_closed else intent.victim,
+        steps=tuple(_bound_step(step, most, is_closed=is_closed) for step in intent.steps),
+        detail=clip(intent.detail, most),
+        seen=clip(intent.seen, most),
+        cause=clip(intent.cause, most),
+        ended_by=clip(intent.ended_by, most),
+        probes=_clip_all(intent.probes, most),
+        undo=undo and replace(undo, detail=clip(undo.detail, most)),
+        freeze=freeze and replace(freeze, detail=clip(freeze.detail, most)),
+        workloads=tuple(filter(is_workload_key, intent.workloads)),
+        incomplete=tuple(filter(is_workload_key, intent.incomplete)),
+        uids=_by_valid_key(intent.uids, intent.workload),
+        took=bound_pods(intent.took, intent.workload),
+        shown=bound_shown(intent.shown, intent.workload, most),
+    )
+
+
+def _bound_step(step: Step, most: int, *, is_closed: bool) -> Step:
+    """A pod that an earlier release took from an odd workload stands for itself."""
+    names = (step.workload, str(step.victim.key)) if step.workload else ()
+    return replace(
+        step,
+        victim=_without_long_identity(step.victim) if is_closed else step.victim,
+        detail=clip(step.detail, most),
+        workload=next(filter(is_workload_key, names), ""),
+    )
+
+
+def _without_long_identity(victim: Victim) -> Victim:
+    return victim if len(victim.identity) <= _MAX_NAME_LENGTH else replace(victim, identity="")
+
+
+def bound_pods(pods: Mapping[str, tuple[str, ...]], own: str) -> dict[str, tuple[str, ...]]:
+    """Bound the pods that a kill of the workload ``own`` took, by workload.
+
+    Those of an odd workload stand for themselves, so that a question about them is still answered.
+    """
+    bounded: dict[str, tuple[str, ...]] = {}
+    for workload, names in pods.items():
+        if workload == own or is_workload_key(workload):
+            bounded[workload] = names
+        else:
+            namespace = workload.partition("/")[0]
+            by_pod = {f"{namespace}/Pod/{name}": (name,) for name in names}
+            bounded |= _by_valid_key(by_pod, own)
+    return bounded
+
+
+def bound_shown(shown: Shown, own: str, most: int = MAX_TEXT_BYTES) -> Shown:
+    """Bound what a kill of the workload ``own`` showed. chaosd acts on none of its texts."""
+    valid = replace(
+        shown,
+        weaknesses=tuple(map(_without_long_fix, shown.weaknesses)),
+        checks=_by_valid_key(shown.checks, own),
+        moments=_by_valid_key(shown.moments, own),
+        bystanders=None,
+    )
+    bystanders = shown.bystanders and _without_odd_keys(shown.bystanders)
+    # The keys of bystanders are values, which a small ``most`` would clip.
+    return replace(_clip_all(valid, most), bystanders=_clip_all(bystanders))
+
+
+def _without_long_fix(weakness: Weakness) -> Weakness:
+    """Half of a patch would do harm."""
+    is_whole = clip(weakness.remedy) == weakness.remedy
+    return weakness if is_whole else replace(weakness, remedy=_FIX_TOO_LONG)
+
+
+def _without_odd_keys(bystanders: Bystanders) -> Bystanders:
+    hurt = tuple(hurt for hurt in bystanders.hurt if is_workload_key(hurt.workload))
+    if (dropped := len(bystanders.hurt) - len(hurt)) == 0:
+        return bystanders
+    why = ", ".join(filter(None, ("an owner has a name that no workload can have", bystanders.why)))
+    return replace(bystanders, hurt=hurt, watched=max(0, bystanders.watched - dropped), why=why)
+
+
+def _by_valid_key(by_workload: Mapping[str, _T], own: str) -> dict[str, _T]:
+    return {key: value for key, value in by_workload.items() if key == own or is_workload_key(key)}
+
+
+def _clip_all(value: _T, most: int = MAX_TEXT_BYTES) -> _T:
+    """Clip every text in a record, however deep. Keys of mappings and enums stay."""
+    bounded: Any = value
+    if type(value) is str:
+        bounded = clip(value, most)
+    elif isinstance(value, tuple) and value:
+        bounded = tuple(_clip_all(item, most) for item in value)
+    elif isinstance(value, dict) and value:
+        bounded = {key: _clip_all(item, most) for key, item in value.items()}
+    elif isinstance(value, Struct) and len(to_json(value)) > most:
+        bounded = type(value)(*(_clip_all(field, most) for field in structs.astuple(value)))
+    return value if bounded == value else bounded
+
+
+def long_name_reasons(victim: Victim | None) -> Reasons:
+    """Return a reason if a victim's names are too long for the ledger, as a forged container ID."""
+    if victim is None or all(len(name) <= _MAX_NAME_LENGTH for name in structs.astuple(victim)):
+        return ()
+    detail = f"{clipped(str(victim), 330)} has an ID of over {_MAX_NAME_LENGTH} characters"
+    return (Reason(Code.UNREADABLE, detail),)
