@@ -21,6 +21,7 @@ from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import listed
 from chaosd.victims.budgets import budget_reasons, budgets_of
 from chaosd.victims.eligibility import CHAOSD_LABEL, etcd_signs, job_reasons
+from chaosd.victims.majority import majority_reason
 from chaosd.victims.opt_in import (
     PAUSED_UNTIL,
     UNMARKED,
@@ -124,6 +125,33 @@ def budget_reasons_of(pods: Iterable[Pod], budgets: Sequence[Budget], action: Ac
                 names = ", ".join(sorted(budget.name for budget in covering))
                 detail = f"the disruption budget {names} covers what no drain evicts"
                 yield Reason(Code.DISRUPTION_BUDGET, detail), pod
+
+    return _group_by_code(reasons_with_pods())
+
+
+def majority_reasons(
+    pods: Iterable[Owned],
+    workloads: Mapping[WorkloadKey, Workload | None],
+    budgets: Sequence[Budget],
+) -> Reasons:
+    """A reason if a StatefulSet would lose its majority with the node's ``pods``.
+
+    ``budgets`` are those that a drain respects. It evicts no more pods at once than they allow.
+    """
+    ready_pods: dict[WorkloadKey, list[Pod]] = {}
+    for pod, key in pods:
+        if key and pod.ready and not pod.deleting:
+            ready_pods.setdefault(key, []).append(pod)
+
+    def reasons_with_pods() -> Iterator[tuple[Reason, Pod]]:
+        for key, members in ready_pods.items():
+            if (workload := workloads.get(key)) is None:
+                continue
+            covering = budgets_of(members[0], budgets)
+            allowed = (budget.status.disruptions_allowed for budget in covering)
+            at_once = min([len(members), *allowed])
+            if reason := majority_reason(workload, (workload.counts.ready or 0) - at_once):
+                yield from ((reason, pod) for pod in members)
 
     return _group_by_code(reasons_with_pods())
 

@@ -7,7 +7,7 @@ from functools import cached_property, partial
 
 from chaosd.config.model import Action, BudgetMode
 from chaosd.k8s.budgets import Budget
-from chaosd.k8s.meta import NODE, PARTS
+from chaosd.k8s.meta import NODE, PARTS, WorkloadKey
 from chaosd.k8s.nodes import CONTROL_PLANE_ROLES, STATUS_DRAIN_TAINT, Node
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
@@ -20,6 +20,7 @@ from chaosd.victims.node.blockers import (
     Surroundings,
     budget_reasons_of,
     is_left_by_drain,
+    majority_reasons,
     pods_reasons,
 )
 from chaosd.victims.node.capacity import capacity_reasons
@@ -60,7 +61,7 @@ class DrawnNode:
         self._own = own
         self._name = name
         self._jobs: Mapping[str, Workload] = {}
-        self._incomplete: tuple[str, ...] = ()
+        self._workloads: Mapping[WorkloadKey, Workload | None] = {}
         self._respects_budgets = scope.policy.pdb is not BudgetMode.BYPASS
         # Whether the pods are moved away first.
         self._drains = scope.policy.action is Action.DRAIN or self._respects_budgets
@@ -79,10 +80,13 @@ class DrawnNode:
         pods = pods_on(self._reads, self._name)
         policy = self._policy
         owned = self.with_workloads(pods)
+        blockers = self.pod_blockers(owned)
+        budgets = self._respected_budgets(pods)
         pod_reasons = (
-            *self.pod_blockers(owned),
-            *self._budget_reasons(pods),
-        ) or self._capacity_reasons(pods)
+            (*blockers, *budget_reasons_of(pods, budgets, policy.action))
+            or majority_reasons(owned, self._workloads, budgets)
+            or self._capacity_reasons(pods)
+        )
         node = self._reads.node(self._name)
         if node is None:
             return Examined((Reason(Code.GONE, f"there is no node {self._name}"),))
@@ -103,7 +107,11 @@ class DrawnNode:
             desired=self.fleet.ready_in_pool(pool),
             first=first,
             undoes=victim if self._drains else None,
-            incomplete=self._incomplete,
+            incomplete=tuple(
+                str(key)
+                for key, workload in self._workloads.items()
+                if workload and workload.counts.short
+            ),
         )
 
     def pod_blockers(
@@ -123,9 +131,7 @@ class DrawnNode:
         workloads = {
             key: read_workload_object(reads, key, pod) for key, pod in pod_by_workload.items()
         }
-        self._incomplete = tuple(
-            str(key) for key, workload in workloads.items() if workload and workload.counts.short
-        )
+        self._workloads = workloads
         has_claims = any(pod.claims for pod, _ in to_check)
         surroundings = Surroundings(
             opt_in=scope.configuration.opt_in,
@@ -188,12 +194,11 @@ class DrawnNode:
             locks=(f"{NODE}/{self._name}", pool, *quorum_locks),
         )
 
-    def _budget_reasons(self, pods: Sequence[Pod]) -> Reasons:
+    def _respected_budgets(self, pods: Sequence[Pod]) -> Sequence[Budget]:
         if not self._respects_budgets:
             return ()
         namespaces = dict.fromkeys(pod.namespace for pod in pods if not pod.finished)
-        budgets = [budget for namespace in namespaces for budget in self.read_budgets(namespace)]
-        return budget_reasons_of(pods, budgets, self._policy.action)
+        return [budget for namespace in namespaces for budget in self.read_budgets(namespace)]
 
     def _capacity_reasons(self, pods: Sequence[Pod]) -> Reasons:
         """Why the pods would not fit elsewhere.

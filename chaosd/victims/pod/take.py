@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
 from itertools import islice
 
-from chaosd.config.model import ALLOW_OUTAGE, BudgetMode
+from chaosd.config.model import BudgetMode
 from chaosd.config.take import MAX_PODS, Take
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.pods import Pod
@@ -20,6 +20,7 @@ from chaosd.ledger.ledger import Intent, Step, StepAction
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import several
 from chaosd.victims.budgets import budget_reasons, budgets_after_eviction, budgets_of
+from chaosd.victims.majority import CONSENT, has_consent, majority_reason
 from chaosd.victims.pod.drawn import CAUSED_BY_KILL, DrawnWorkload, read_pod_reasons
 from chaosd.victims.pod.eviction import removal_action
 from chaosd.victims.recovery import spec_change
@@ -56,7 +57,7 @@ def choose_drill(
     if len(pods) < allowed:
         detail = f"its budget lets {allowed} pods go at once, and only {len(pods)} may be killed"
         return Reason(Code.DISRUPTION_BUDGET, detail)
-    return pods
+    return majority_reason(drawn.workload, drawn.desired - allowed) or pods
 
 
 def choose_group(
@@ -79,9 +80,11 @@ def choose_group(
     if refusal and not bypasses:
         return refusal
     is_outage = is_all or (count > 1 and refusal is not None)
-    if is_outage and not (bypasses and _has_consent(drawn)):
+    if is_outage and not (bypasses and has_consent(drawn.workload)):
         what = "all of its pods" if is_all else f"{count} pods, more than its budget allows"
         return _no_consent(f"the policy would take {what}", bypasses=bypasses)
+    if no_majority := majority_reason(drawn.workload, drawn.desired - count):
+        return no_majority
     return pods, Group(count, is_all, is_outage)
 
 
@@ -131,14 +134,8 @@ def _first_refusal(pods: Sequence[Pod], budgets: Sequence[Budget]) -> Reason | N
     return None
 
 
-def _has_consent(workload: WorkloadPods) -> bool:
-    """Whether the owner allows an outage. Only the workload's own annotation counts."""
-    return workload.workload.annotations.get(ALLOW_OUTAGE) == "true"
-
-
 def _no_consent(what: str, *, bypasses: bool = True) -> Reason:
-    annotation = f'the annotation {ALLOW_OUTAGE}: "true" on the workload'
-    needs = annotation if bypasses else f"pdb: bypass, and {annotation}"
+    needs = CONSENT if bypasses else f"pdb: bypass, and {CONSENT}"
     return Reason(Code.OUTAGE_NOT_ALLOWED, f"{what}, which needs {needs}")
 
 
@@ -212,7 +209,7 @@ def _remaining_pods(intent: Intent, workload: WorkloadPods) -> list[Pod]:
 def recheck_consent(
     reads: ClusterClient, scope: Scope, intent: Intent, step: Step, workload: WorkloadPods | None
 ) -> Reasons:
-    """Check right before a step of a ``take`` that its owner allows what the step does.
+    """Check right before a step of a ``take`` or a drill that its owner allows what the step does.
 
     Whether it is an outage is worked out again, because the workload and its budget may have
     changed, and because others can write to the ledger.
@@ -222,13 +219,17 @@ def recheck_consent(
     if workload is None or pod is None:
         return (Reason(Code.GONE, "the pod is gone"),)
     bypasses = step.action is StepAction.DELETE
-    if bypasses and _has_consent(workload):
+    if bypasses and has_consent(workload.workload):
         return ()
     if intent.group and intent.group.is_outage:
         return (_no_consent("the policy would cause an outage"),)
     serving = sum(other.ready and not other.deleting for other in pods if other is not pod)
     if not serving:
         return (_no_consent("the policy would take its last Ready pod", bypasses=bypasses),)
+    steps_to_come = max(0, intent.pods_planned - len(intent.steps))
+    no_majority = majority_reason(workload.workload, serving - steps_to_come)
+    if no_majority and intent.pods_planned > 1:
+        return (no_majority,)
     down = (workload.workload.desired or intent.desired) - serving
     if bypasses and intent.pods_planned > 1 and _is_beyond_budget(reads, scope, pod, down):
         return (_no_consent("the policy would take more pods than its budget allows now"),)

@@ -1,0 +1,29 @@
+"""Whether a StatefulSet keeps a majority of its pods, and its owner's consent if not. Pure.
+
+Its pods may vote, as in Raft, and nothing in Kubernetes says whether they do. A budget is no
+consent: ``maxUnavailable: 50%`` is rounded up, and lets two of three pods go.
+"""
+
+from __future__ import annotations
+
+from chaosd.config.model import ALLOW_OUTAGE
+from chaosd.k8s.workloads import Workload
+from chaosd.reasons import Code, Reason
+
+CONSENT = f'the annotation {ALLOW_OUTAGE}: "true" on the workload'
+
+
+def has_consent(workload: Workload) -> bool:
+    """Whether the owner allows an outage. Only the workload's own annotation counts."""
+    return workload.annotations.get(ALLOW_OUTAGE) == "true"
+
+
+def majority_reason(workload: Workload, left: int) -> Reason | None:
+    """Why ``workload`` may not go down to ``left`` Ready pods, or None. One pod may always go."""
+    desired = workload.desired or 0
+    if workload.kind != "StatefulSet" or has_consent(workload):
+        return None
+    if desired - left < 2 or 2 * left > desired:
+        return None
+    kept = f"StatefulSet {workload.name} would keep {max(left, 0)} of {desired} pods"
+    return Reason(Code.OUTAGE_NOT_ALLOWED, f"{kept} and lose its majority, which needs {CONSENT}")

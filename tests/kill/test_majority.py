@@ -1,0 +1,148 @@
+"""A StatefulSet keeps a majority of its pods, unless its owner allows an outage."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from datetime import timedelta
+
+import pytest
+
+from chaosd.config.model import ALLOW_OUTAGE, Action, BudgetMode, Policy
+from chaosd.config.take import Take
+from chaosd.reasons import Code
+from chaosd.sandbox.cluster import Cluster
+from chaosd.sandbox.pods import Timings
+from tests.kill.cluster_side import cordon
+from tests.kill.drains import drains
+from tests.kill.helper_side import HELPER
+from tests.kill.process import Hook
+from tests.kill.scene import LEDGER, Scene, configured, only, policy
+from tests.support import scenarios
+
+SLOW = Timings(schedule=(0, 0), start=(20, 20), stop=(2, 2))
+TWO = policy(take=Take(2))
+DRILL = policy(pdb=BudgetMode.EXERCISE)
+DRAIN = drains()
+REBOOT = drains(action=Action.REBOOT, pdb=BudgetMode.BYPASS)
+
+
+def nats(replicas: int, allowed: int | None = None, on_n1: int = 0) -> Callable[[Cluster], None]:
+    """A StatefulSet of whose pods a budget lets ``allowed`` go. The first ``on_n1`` run on n1."""
+
+    def fill(cluster: Cluster) -> None:
+        cordon(cluster)
+        scenarios.node(cluster, "n1", opt_in=True)
+        scenarios.stateful_set(cluster, "shop", "nats", on_n1, opt_in=True)
+        scenarios.settle(cluster)
+        cordon(cluster, "n1")
+        scenarios.node(cluster, "n2")
+        with cluster.edit("statefulsets.apps", "shop", "nats") as item:
+            item["spec"]["replicas"] = replicas
+        scenarios.settle(cluster)
+        cordon(cluster, "n1", on=False)
+        if allowed is not None:
+            scenarios.pdb(cluster, "shop", "nats", max_unavailable=allowed)
+
+    return fill
+
+
+def scene_of(taking: Policy, fill: Callable[[Cluster], None]) -> Scene:
+    return Scene(configured(taking, helper=HELPER), fill, SLOW)
+
+
+def annotate(scene: Scene, value: str) -> None:
+    with scene.cluster.edit("statefulsets.apps", "shop", "nats") as item:
+        item["metadata"].setdefault("annotations", {})[ALLOW_OUTAGE] = value
+
+
+@pytest.mark.parametrize(
+    ("taking", "fill"),
+    [
+        (TWO, nats(3)),
+        (TWO, nats(3, allowed=2)),
+        (policy(take=Take(2), pdb=BudgetMode.BYPASS), nats(3)),
+        (policy(take=Take(50, is_percent=True)), nats(4)),
+        (DRILL, nats(3, allowed=2)),
+        (DRAIN, nats(3, on_n1=2)),
+        (DRAIN, nats(3, allowed=2, on_n1=2)),
+        (drains(pdb=BudgetMode.BYPASS), nats(3, allowed=1, on_n1=2)),
+    ],
+)
+def test_the_majority_goes_only_with_consent(
+    taking: Policy, fill: Callable[[Cluster], None]
+) -> None:
+    scene = scene_of(taking, fill)
+    process = scene.leader()
+    assert Code.OUTAGE_NOT_ALLOWED in str(process.attempt(policy=taking.name).reasons)
+    assert scene.victims() == []
+    annotate(scene, "true")
+    scene.run(1)
+    process.attempt(policy=taking.name)
+    scene.run(5)
+    assert len(scene.victims()) == 2
+
+
+@pytest.mark.parametrize(
+    ("taking", "fill", "taken"),
+    [
+        (TWO, nats(5), 2),
+        (DRILL, nats(5, allowed=2), 2),
+        (DRILL, nats(2, allowed=1), 1),
+        (policy(take=Take(50, is_percent=True)), nats(2), 1),
+        (DRAIN, nats(2, on_n1=1), 1),
+        (DRAIN, nats(3, allowed=1, on_n1=2), 1),
+    ],
+)
+def test_one_pod_at_a_time_or_a_minority_needs_no_consent(
+    taking: Policy, fill: Callable[[Cluster], None], taken: int
+) -> None:
+    scene = scene_of(taking, fill)
+    scene.leader().attempt(policy=taking.name)
+    scene.run(5)
+    assert len(scene.victims()) == taken
+
+
+@pytest.mark.parametrize("taking", [DRAIN, REBOOT])
+def test_a_node_is_spared_if_another_member_is_down_already(taking: Policy) -> None:
+    scene = scene_of(taking, nats(3, on_n1=1))
+    scenarios.set_pod_ready(scene.cluster, "shop", "nats-2", False)
+    scene.settle()
+    assert Code.OUTAGE_NOT_ALLOWED in str(scene.leader().attempt(policy="nodes").reasons)
+
+
+def test_attempts_and_policies_do_not_add_up_to_a_majority() -> None:
+    twice = policy(count=2, deadline=timedelta(minutes=2))
+    scene = Scene(configured(twice, policy("other")), nats(3), SLOW)
+    process = scene.leader()
+    process.attempt()
+    process.attempt(policy="other")
+    assert len(scene.victims()) == 1
+
+
+@pytest.mark.parametrize(("taking", "fill"), [(TWO, nats(3)), (DRILL, nats(3, allowed=2))])
+def test_consent_is_checked_again_before_each_pod(
+    taking: Policy, fill: Callable[[Cluster], None]
+) -> None:
+    scene = scene_of(taking, fill)
+    annotate(scene, "true")
+    scene.leader(through=Hook("/eviction ", lambda: annotate(scene, "false"))).attempt()
+    scene.run(5)
+    assert len(scene.victims()) == 1
+    assert ALLOW_OUTAGE in only(scene).detail
+
+
+def test_a_pod_that_fails_after_the_draw_counts_against_the_majority() -> None:
+    def two_others_fail() -> None:
+        for name in ("nats-3", "nats-4"):
+            scenarios.set_pod_ready(scene.cluster, "shop", name, False)
+
+    scene = scene_of(TWO, nats(5))
+    for name in ("nats-3", "nats-4"):  # so that neither is drawn
+        with scene.cluster.edit("pods", "shop", name) as pod:
+            pod["metadata"]["labels"]["chaosd.io/enabled"] = "false"
+    hook = Hook(f"PATCH {LEDGER}", two_others_fail, 0)
+    process = scene.leader(through=hook)
+    hook.left = 1  # the reservation
+    process.attempt()
+    assert scene.victims() == []
+    assert ALLOW_OUTAGE in only(scene).detail
