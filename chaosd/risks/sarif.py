@@ -113,7 +113,8 @@ def _describe(finding: Finding) -> str:
 
 def _message(text: str) -> dict[str, str]:
     """Escape placeholders and links (sections 3.11.5 and 3.11.6), so that names stay text."""
-    return {"text": text.replace("{", "{{").replace("}", "}}").replace("](", "\\](")}
+    escaped = text.replace("\\", "\\\\").replace("](", "\\](")
+    return {"text": escaped.replace("{", "{{").replace("}", "}}")}
 
 
 def _find_repository() -> Path:

@@ -60,6 +60,13 @@ def test_gaps_are_notifications() -> None:
     assert "Nothing was judged." in texts
 
 
+def test_a_name_cannot_undo_the_escaping_of_a_link(tmp_path: Path) -> None:
+    odd = documents(app()).replace("name: web", r"name: '[a](1) [b\](1)'", 1)
+    write(tmp_path, {"app.yaml": odd})
+    texts = [result["message"]["text"] for result in run_of(tmp_path)["results"]]
+    assert r"[a\](1) [b\\\](1)" in texts[0]
+
+
 def test_every_finding_in_a_file_has_its_line() -> None:
     text = (CASES / "crash-webhook-selector.yaml").read_text().replace("notin", "NotIn")
     findings = scan("-", stdin=text).json["findings"]
