@@ -763,7 +763,7 @@ class Configuration(Keys):
     messages: Messages = Messages()
     """Where chaosd sends messages."""
     policies: tuple[Policy, ...]
-    """What is killed, and when. At most 500."""
+    """What is killed, and when. Only the file's size limits their number."""
 
     def policy(self, name: str) -> Policy | None:
         return next((policy for policy in self.policies if policy.name == name), None)
