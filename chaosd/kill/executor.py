@@ -19,6 +19,7 @@ from chaosd.ledger.rules import Refusal, settle
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
 from chaosd.ports import Clock
 from chaosd.reasons import Code, Reason
+from chaosd.victims.helper import call_off_detail
 from chaosd.victims.target import Examined, Scope, Struck, Target
 
 MAX_TRIES = 3
@@ -58,7 +59,7 @@ class Executor:
             return intent
         context = self._context
         target = context.targets[intent.target]
-        checked = self._last_check(intent, step)
+        checked = self.last_check(intent, step)
         if checked.reasons:
             return self._settle(intent, StepState.REFUSED, f"{NOT_SENT}{checked.reasons[0].text}")
         seconds_left = (step.strike_by - context.clock.now()).total_seconds()
@@ -86,7 +87,7 @@ class Executor:
             return self.execute(intent, tries - 1)
         return self._settle(intent, outcome.state, outcome.detail)
 
-    def _last_check(self, intent: Intent, step: Step) -> Examined:
+    def last_check(self, intent: Intent, step: Step) -> Examined:
         """Return the victim as it is right now, or the reasons not to send the step.
 
         The guard may take seconds to answer, so the victim and the configuration file are rechecked
@@ -125,7 +126,9 @@ class Executor:
         policy = configuration.policy(intent.policy) if configuration else None
         rechecked = Examined(victim=step.victim)
         if configuration is not None and policy is not None:
+            last = context.store.last
             scope = Scope(configuration, policy, now)
+            scope = scope.with_ledger(last.ledger, intent.id) if last else scope
             rechecked = context.targets[intent.target].recheck(scope, intent, step)
         newest = context.reload().configuration
         reasons = send_reasons(context.conditions(), newest, intent)
@@ -199,7 +202,7 @@ def settle_without_leader(
     now = clock.now()
     if step is None:
         return None
-    if now <= step.strike_by + _IN_FLIGHT_GRACE:
+    if now <= step.strike_by + _IN_FLIGHT_GRACE and not call_off_detail(step):
         return f"its {step.action} may still be on the way"
     fenced = target.fence(intent, step, now)
     if fenced.state is None:

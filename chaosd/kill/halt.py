@@ -15,6 +15,7 @@ from chaosd.calls import CallFailed, Conflict
 from chaosd.config.model import Configuration, TargetKind
 from chaosd.k8s.nodes import Node
 from chaosd.kill.admission import for_undo
+from chaosd.kill.call_offs import call_off_helper, pending_helper_step
 from chaosd.kill.context import Context
 from chaosd.kill.executor import settle_without_leader
 from chaosd.kill.state import StrayTaint
@@ -35,7 +36,8 @@ class Halting:
 
     The halt is acknowledged once no intent (of that policy) is unsettled or may be frozen. From
     then on no action starts until somebody resumes. If no leader settles a step by its
-    ``strikeBy``, it is fenced from here. A freeze is ended from here at once.
+    ``strikeBy``, it is fenced from here. A freeze is ended from here at once, and a helper pod
+    that has yet to start is deleted.
     """
 
     store: LedgerStore
@@ -63,6 +65,9 @@ class Halting:
             configuration = self.read_configuration()
             who = self.stop.who
             put_back(self.store, self.clock, self.targets, who, self._freezes, configuration)
+        for intent in filter(pending_helper_step, self._pending()):
+            why = f"called off by {self.stop.who}"
+            self.store.change(partial(call_off_helper, intent_id=intent.id, why=why))
         for intent in self._pending():
             # After a failure the intent stays unsettled, and the next step tries again.
             with suppress(CallFailed):

@@ -16,6 +16,7 @@ class IntentEvent(StrEnum):
     PLACEBO_RESERVED = "a placebo run: nothing is killed"
     NO_ANSWER = "no answer"
     UNDER_WAY = "under way"
+    CALLED_OFF = "called off"
     FENCED = "fenced"
     SETTLED = "settled"
     NOT_SETTLED = "not settled"

@@ -17,6 +17,7 @@ from chaosd.config.model import ETCD, Configuration, Probe, ProbeTime
 from chaosd.history.placebo import end_placebo
 from chaosd.history.records import HistoryUnreadable
 from chaosd.kill.admission import as_configured, call_off_reason, for_undo
+from chaosd.kill.call_offs import CallOffs
 from chaosd.kill.context import Context
 from chaosd.kill.events import EventPublisher
 from chaosd.kill.executor import Executor
@@ -69,7 +70,8 @@ class Observer:
         self._executor = Executor(context)
         self._publisher = EventPublisher(context)
         self._steps = Steps(context, self._publisher)
-        self._thawing = Thawing(context, self._steps)
+        self._call_offs = CallOffs(context, self._executor)
+        self._thawing = Thawing(context, self._steps, self._call_offs)
         self._pruned_at = float("-inf")
         self._was_full = False
         self._due: dict[tuple[str, str], float] = {}  # when to check an intent again
@@ -97,6 +99,10 @@ class Observer:
             self._publisher.publish_all(ledger)  # results from just before it lost the Lease
             return _IDLE_POLL_SECONDS
         had_left_over = self._executor.settle_left_over(ledger)
+        try:
+            self._call_offs.stop_pending_helpers()
+        except (CallFailed, LedgerUnusable) as error:
+            self._context.report.failed("check helper pods that have yet to start", error)
         next_due = self._follow_due(ledger)
         self._watch_probes(ledger)
         self._publisher.publish_all(ledger)

@@ -23,10 +23,10 @@ from chaosd.kill.admission import (
     next_step_reasons,
     window_reasons,
 )
+from chaosd.kill.call_offs import CallOffs
 from chaosd.kill.context import Context
 from chaosd.kill.log_events import IntentEvent
 from chaosd.kill.steps import Steps
-from chaosd.ledger.faults import Thaw
 from chaosd.ledger.ledger import Intent, Result, StepState
 from chaosd.ledger.rules import Refusal, note_freeze
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
@@ -52,36 +52,39 @@ class Freezer(Protocol):
 class Thawing:
     """The observer's work for freezes. Its pauses use the boot clock."""
 
-    def __init__(self, context: Context, steps: Steps) -> None:
+    def __init__(self, context: Context, steps: Steps, call_offs: CallOffs) -> None:
         self._context = context
         self._steps = steps
+        self._call_offs = call_offs
         self._last_resorts: dict[str, tuple[float, str]] = {}  # when to try again, and why
         self._sweep_at = float("-inf")
 
     def follow(self, stored: Intent) -> None:
         """Take a freeze towards its proven end. Raises CallFailed or LedgerUnusable."""
         context = self._context
-        configuration = context.loaded.configuration
-        intent = for_undo(stored, configuration)
-        conditions = context.conditions(context.store.newest())
-        called_off = call_off_reason(conditions, configuration, intent)
-        is_ending = intent.freeze is not None and intent.freeze.ending_at is not None
+        stored = context.store.newest().ledger.intents.get(stored.id, stored)  # perhaps settled now
+        intent = for_undo(stored, context.loaded.configuration)
+        if intent.freeze is None or not intent.owes_thaw:
+            return
+        called_off = self._call_offs.against_fault(intent)
+        is_ending = intent.freeze.ending_at is not None
+        if called_off and not is_ending:  # recorded, since the reason may pass before the proof
+            intent = replace(intent, freeze=replace(intent.freeze, detail=called_off))
         if intent.result is None and not (called_off or is_ending):
             return  # the fence finds out whether it has begun
         target = context.targets[intent.target]
         early = bool(called_off) or intent.result is Result.UNCLEAR  # which would prove nothing
-        undo = target.undo(intent, conditions.now, early=early)
+        now = context.clock.now()
+        undo = target.undo(intent, now, early=early)
         freeze = undo.freeze
-        if freeze is not None and freeze != intent.freeze:
-            if freeze.thaw is Thaw.EARLY and called_off:
-                freeze = replace(freeze, detail=f"{freeze.detail} ({called_off})")
+        if freeze is not None and freeze != stored.freeze:
             changed = context.change(lambda ledger: note_freeze(ledger, intent.id, freeze))
             if isinstance(changed, Refusal):
                 return
             if undo.done:
                 self._last_resorts.pop(intent.id, None)
                 context.report.stepped(intent, IntentEvent.PUT_BACK, detail=freeze.detail)
-                target.undo(replace(intent, freeze=freeze), conditions.now, early=False)
+                target.undo(replace(intent, freeze=freeze), now, early=False)
                 return
         seen = undo.detail
         if undo.is_stuck and not intent.unsettled:
@@ -116,7 +119,7 @@ class Thawing:
         reasons = next_step_reasons(conditions, configuration, intent)
         if reasons := reasons or window_reasons(policy, conditions.now):
             return reasons[0].text
-        scope = Scope(configuration, policy, conditions.now, current.ledger.victim_nodes())
+        scope = Scope(configuration, policy, conditions.now).with_ledger(current.ledger, intent.id)
         planned = context.targets[intent.target].next(scope, intent)
         if planned.victim is None:
             return planned.why

@@ -21,7 +21,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, NamedTuple
 
 from chaosd.calls import Answered, CallFailed, Conflict, Forbidden, NotFound, NotSent, ServerFault
-from chaosd.config.model import Configuration, Helper
+from chaosd.config.model import Action, Configuration, Helper, TargetKind
 from chaosd.k8s.meta import NODE
 from chaosd.k8s.pods import HELPER_LABEL, Phase, Pod, Terminated
 from chaosd.kube.cluster import ClusterClient
@@ -162,13 +162,19 @@ def strike(
     return Struck(None, f"helper pod {helper_name(intent.id)} was made")
 
 
+def call_off_detail(step: Step) -> str | None:
+    """Why a step's helper must not act any more. Only then does an unsettled step have a detail."""
+    return step.detail if step.state is StepState.RESERVED and step.detail else None
+
+
 def fence(reads: ClusterClient, intent: Intent, step: Step, now: datetime) -> Struck:
     """Find out what a step's helper pod did, and delete the pod when it is no longer needed.
 
     The victim's state counts first, then the helper's exit message or the kubelet's rejection. If
     none of them tells, the step stays open until the helper would refuse to act and its pod has
     been deleted; then nothing happened. To be safe, a victim that isn't Ready by then counts as
-    killed. Raises CallFailed if something could not be read.
+    killed. The pod of a step that was called off is deleted at once, but it may have acted just
+    before, so the same rules apply. Raises CallFailed if something could not be read.
     """
     if intent.helper is None:
         return Struck(StepState.FAILED, "no helper pod was created: none is configured")
@@ -176,6 +182,9 @@ def fence(reads: ClusterClient, intent: Intent, step: Step, now: datetime) -> St
     if pod is not None and pod.labels.get(INTENT_LABEL) != intent.id:
         pod = None  # it is not ours to judge or to remove
     late = now > not_after(intent, step) + MARGIN
+    called_off = call_off_detail(step)
+    if called_off and pod is not None and not (pod.deleting or pod.finished or termination(pod)):
+        reads.remove_pod(pod.namespace, pod.name, pod.uid)  # even if the victim can't be read
     victim = _read_victim(reads, step)
     rejected = rejection(pod) if pod else None
     # A kubelet admits all pods again after a reboot, and may then reject the helper that caused it.
@@ -189,12 +198,21 @@ def fence(reads: ClusterClient, intent: Intent, step: Step, now: datetime) -> St
         fenced = Struck(StepState.FAILED, rejected)
     else:
         fenced = _judge_by_helper(pod, step, late, victim.ready)
-    if pod is None and late and not victim.change and fenced.state is not StepState.KILLED:
+    if called_off and fenced.state is StepState.FAILED:
+        fenced = Struck(StepState.REFUSED, f"its helper was stopped: {called_off}")
+    elif called_off and fenced.state is StepState.UNCLEAR:
+        fenced = Struck(fenced.state, f"its helper was stopped: {called_off}; {fenced.detail}")
+    elif pod is None and late and not victim.change and fenced.state is not StepState.KILLED:
         fenced = with_start_failure(reads, intent.helper.namespace, intent, fenced)
     if pod is not None and not pod.deleting and (fenced.state or late):
         # It has ended or will refuse, so there is no need to wait if it can't be deleted.
         with suppress(Forbidden):
             reads.remove_pod(pod.namespace, pod.name, pod.uid)
+    # Only static pods are crashed for etcd and the control plane. Their containers outlive their
+    # mirror pods, so the helper may still act until its kubelet hears of the deletion.
+    is_static = step.action is StepAction.CRASH and intent.target is not TargetKind.POD
+    if is_static and victim.gone and fenced.state is StepState.UNCLEAR and not late:
+        return Struck(None)
     return fenced
 
 
@@ -303,6 +321,9 @@ def _judge_by_helper(pod: Pod | None, step: Step, late: bool, ready: bool) -> St
             return Struck(StepState.REFUSED, report)
         if late and pod.finished:
             return Struck(StepState.FAILED, f"{report}, and nothing was killed")
+    if late and not ready and step.action is StepAction.CRASH and call_off_detail(step):
+        # That may be why it was called off, so the workload must not be blamed.
+        return Struck(StepState.UNCLEAR, f"{step.victim} is not Ready, but has not restarted")
     if late and not ready:
         detail = f"{step.victim} is not Ready, and its helper did not report: assumed killed"
         return Struck(StepState.KILLED, detail)
@@ -331,7 +352,10 @@ def describe_helper_readiness(
     names = ", ".join(policy.name for policy in policies)
     clusters = {name for policy in policies for name in policy.clusters}
     on_hosts = any(cluster.endpoints for cluster in configuration.etcd if cluster.name in clusters)
-    action = StepAction.KILL_PROCESS if on_hosts else StepAction.CRASH
+    # The chart's admission policy admits only the orders that live policies need.
+    orders = {Action.FREEZE: StepAction.FREEZE, Action.REBOOT: StepAction.REBOOT}
+    order = orders.get(policies[0].action, StepAction.CRASH)
+    action = StepAction.KILL_PROCESS if on_hosts else order
     summary = f"Helper pods run for {names}: as root of the node, from image {helper.image}."
     try:
         reads.try_pod(

@@ -146,11 +146,11 @@ def test_a_halt_is_acknowledged_only_when_the_helper_can_do_no_more(has_leader: 
         assert scene.seconds() < 120
         scene.run(1)
 
-    assert (only(scene).result, helpers(scene)) == (Result.KILLED, [])
+    assert (only(scene).result, helpers(scene)) == (Result.REFUSED, [])
     successor = process if has_leader else measuring(scene, "b")
     scene.run(40)
     assert Code.HALTED in codes(successor.attempt())
-    assert (restarts(scene), helpers_created(scene)) == ({API_SERVER: 1}, 1)
+    assert (restarts(scene), helpers_created(scene)) == ({}, 1)
 
 
 @pytest.mark.parametrize(("seconds", "ending"), [(16, Ending.SURVIVED), (50, Ending.FAILED)])
@@ -293,8 +293,9 @@ def test_a_component_that_does_not_recover_blocks_everything_until_it_is_back() 
     scene = plane(crashes(), EVICTS)
     process = scene.leader()
     process.attempt()
+    scene.run(5)
     scenarios.set_pod_ready(scene.cluster, SYSTEM, API_SERVER, False)
-    scene.run(70)
+    scene.run(65)
 
     assert only(scene).verdict is Verdict.NOT_RECOVERED
     assert "the one on node cp-0 is not back" in only(scene).cause

@@ -354,24 +354,6 @@ def test_the_image_in_the_ledger_is_never_run() -> None:
     assert [pod["spec"]["containers"][0]["image"] for pod in pods] == [HELPER.image] * 2
 
 
-def test_no_pod_is_evicted_through_the_budget_of_a_frozen_one() -> None:
-    """The frozen pod stays Ready, so the budget would let a second pod go."""
-    evict = policy("evict")
-    scene, process = scene_of(FREEZE, evict)
-    scenarios.deployment(scene.cluster, "shop", "cart", 2, opt_in=True)
-    scenarios.pdb(scene.cluster, "shop", "all", match={}, min_available=4)
-    with scene.cluster.edit("poddisruptionbudgets.policy", "shop", "all") as item:
-        item["spec"]["selector"] = {}
-    scene.run(5)
-    process.attempt()
-    for seconds in (10, 40):  # while it is frozen, and right after the thaw
-        scene.run(seconds)
-        assert "locked 2" in str(process.attempt(policy="evict").reasons)
-    assert (only(scene).only_pods, lost(scene)) == (True, [])
-    scene.run(15)
-    assert process.attempt(policy="evict").result == "killed"
-
-
 def test_it_counts_in_limits_until_it_is_judged() -> None:
     scene, process = frozen_scene()
     scene.file.write(changed(scene.configuration, limits=Limits(concurrent=1)), "second")

@@ -208,6 +208,17 @@ class EtcdTarget(Target):
             reasons = recheck_budgets(self._reads, scope, intent, step)
         return Examined(reasons, victim)
 
+    def is_victim_down(self, scope: Scope, intent: Intent, step: Step) -> bool:
+        """Whether the member on the victim's node has stopped answering."""
+        cluster = _require_cluster(scope, WorkloadKey.parse(intent.workload))
+        members = self._clusters.read_health(cluster, scope.now).members
+        node = self._reads.node(step.victim.node)
+        return any(
+            not member.healthy and not member.version
+            for member in members
+            if self._is_victim(cluster, member, step.victim, node)
+        )
+
     def _is_victim(
         self, cluster: EtcdCluster, member: Member, victim: Victim, node: Node | None
     ) -> bool:

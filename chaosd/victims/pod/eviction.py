@@ -30,6 +30,7 @@ from chaosd.victims.opt_in import (
     label_state,
     opt_in_reasons,
     opt_in_state,
+    vetoes,
 )
 from chaosd.victims.target import Scope, Struck
 from chaosd.victims.timing import not_after
@@ -69,7 +70,17 @@ def recheck_pod(
     return (
         *read_consent_reasons(reads, scope, pod),
         *eviction_opt_outs("the pod", pod.annotations),
+        *(_read_node_vetoes(reads, scope, pod) if is_for_container else ()),
     )
+
+
+def _read_node_vetoes(reads: ClusterClient, scope: Scope, pod: Pod) -> Reasons:
+    """A helper pod acts on the node, and long after the node was first checked."""
+    configuration = scope.configuration
+    node = reads.node(pod.node) if pod.node and configuration.namespaces is None else None
+    if node is None:
+        return ()
+    return vetoes(configuration.opt_in, f"node {node.name}", label_state(node.labels, scope))
 
 
 def read_consent_reasons(reads: ClusterClient, scope: Scope, pod: Pod) -> Reasons:

@@ -7,7 +7,7 @@ deleted. A thaw helper only resumes, which is always safe. docs/helper.md has th
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from datetime import datetime
 from enum import IntEnum
@@ -116,9 +116,14 @@ def read_helpers(reads: ClusterClient, namespace: str, intent_id: str) -> Helper
 def list_helpers(reads: ClusterClient, namespace: str | None) -> Iterator[Helpers]:
     """Read the helper pods of all freezes. A ``namespace`` of None means all namespaces."""
     selector = f"{HELPER_LABEL} in ({StepAction.FREEZE},{StepAction.THAW})"
+    return group_helpers(pod for page in reads.pods(namespace, selector) for pod in page)
+
+
+def group_helpers(helper_pods: Iterable[Pod]) -> Iterator[Helpers]:
+    """Group the helper pods of freezes by intent. Other pods are left out."""
     by_intent: dict[str, dict[str, Pod]] = {}
-    for page in reads.pods(namespace, selector):
-        for pod in page:
+    for pod in helper_pods:
+        if pod.labels.get(HELPER_LABEL) in (StepAction.FREEZE, StepAction.THAW):
             by_intent.setdefault(pod.labels.get(helper.INTENT_LABEL, ""), {})[pod.name] = pod
     for intent_id, pods in by_intent.items():
         first = pods.pop(helper.helper_name(intent_id), None)

@@ -13,15 +13,16 @@ from chaosd.k8s.budgets import Budget
 from chaosd.k8s.meta import PARTS, WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.kube.cluster import ClusterClient
-from chaosd.ledger.ledger import Intent, Step, StepAction
+from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.budgets import budget_reasons
 from chaosd.victims.eligibility import Filter, job_reasons
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.pod.drawn import DrawnWorkload, container_of, read_pod_reasons
 from chaosd.victims.pod.eviction import fence_step, recheck_pod, removal_action, send_step
-from chaosd.victims.pod.freeze import fence_freeze, last_resort, start_freeze
+from chaosd.victims.pod.freeze import fence_freeze, last_resort, recheck_freeze, start_freeze
 from chaosd.victims.pod.roles import read_roles, recheck_role
+from chaosd.victims.pod.strays import end_strays
 from chaosd.victims.pod.take import choose_drill, choose_group, next_pod, recheck_consent
 from chaosd.victims.pod.thaw import find_strays, thaw, thaw_stray
 from chaosd.victims.recovery import read_recovery
@@ -160,11 +161,13 @@ class PodTarget(Target):
         return next_pod(self._reads, scope, intent, drawn)
 
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
+        if step.action is StepAction.FREEZE and step.state is not StepState.RESERVED:
+            return Examined(recheck_freeze(self._reads, scope, intent, step), step.victim)
         reasons = recheck_pod(self._reads, scope, step)
         reasons = reasons or recheck_budgets(self._reads, scope, intent, step)
         if step.number == 1 and not reasons:  # a frozen leader has lost its role by the last resort
             reasons = recheck_role(self._reads, scope, intent, step)
-        if intent.group and not reasons:
+        if (intent.group or intent.drill > 1) and not reasons:
             workload = read_workload(self._reads, WorkloadKey.parse(intent.workload))
             reasons = recheck_consent(self._reads, scope, intent, step, workload)
         return Examined(reasons, step.victim)
@@ -181,6 +184,12 @@ class PodTarget(Target):
         if intent.freeze is None:
             return Undone(done=True)
         return thaw(self._reads, intent, intent.freeze, now, early=early)
+
+    def end_strays(
+        self, settings: Helper | None, read_owed: Callable[[], Collection[str]], now: datetime
+    ) -> Sequence[str]:
+        """Stop the helpers whose intents ``read_owed`` doesn't name. Returns what may still act."""
+        return end_strays(self._reads, settings, read_owed, now)
 
     def thaw_strays(
         self, settings: Helper, read_owed: Callable[[], Collection[str]], now: datetime

@@ -107,7 +107,9 @@ def thaw(
     # Nothing is evicted on a guess, nor while the first helper may still end it by its own clock.
     has_run = freeze.frozen_at is not None or exit_code(helpers.first) is not None
     is_lost = has_run and not helpers.is_first_alive and container is _Container.RUNNING
-    is_stuck = is_lost and now > ending_at + _STUCK_AFTER
+    # A helper that chaosd deleted resumed the processes on SIGTERM. Only the proof is missing.
+    was_deleted = helpers.first is None and bool(freeze.detail)
+    is_stuck = is_lost and not was_deleted and now > ending_at + _STUCK_AFTER
     return Undone(False, detail, replace(freeze, ending_at=ending_at), is_stuck)
 
 
@@ -170,6 +172,8 @@ def _ended_with_container(intent: Intent, freeze: Freeze, now: datetime) -> Undo
 
 def _thawed(intent: Intent, freeze: Freeze, how: Thaw, at: datetime) -> Undone:
     detail = f"container {intent.victim.container} of {intent.victim} {_DETAILS[how]}"
+    if freeze.detail and how in (Thaw.EARLY, Thaw.UNSEEN):  # why it was called off
+        detail += f" ({freeze.detail})"
     return Undone(True, detail, replace(freeze, thawed_at=at, thaw=how, detail=detail))
 
 

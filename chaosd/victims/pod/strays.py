@@ -1,0 +1,59 @@
+"""Stop the helper pods that no intent owns, because the ledger that knew them was lost."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from datetime import datetime
+
+from chaosd.config.model import Helper
+from chaosd.k8s.pods import HELPER_LABEL, Pod
+from chaosd.kube.cluster import ClusterClient
+from chaosd.ledger.ledger import StepAction
+from chaosd.text import one_line
+from chaosd.victims import helper
+from chaosd.victims.pod.freeze_helpers import group_helpers, time_argument
+from chaosd.victims.pod.thaw import frozen_by, thaw_stray
+
+_KILLS = (StepAction.CRASH, StepAction.REBOOT, StepAction.KILL_PROCESS)
+
+
+def end_strays(
+    reads: ClusterClient,
+    settings: Helper | None,
+    read_owed: Callable[[], Collection[str]],
+    now: datetime,
+) -> Sequence[str]:
+    """Thaw and delete helpers whose intents ``read_owed`` doesn't name. Raises CallFailed.
+
+    Returns the freezes that aren't proven over, and the helpers that may still kill. Without
+    ``settings``, all namespaces are searched.
+    """
+    pages = reads.pods(settings.namespace if settings else None, HELPER_LABEL)
+    pods = [pod for page in pages for pod in page]
+    # Read after the pods, because an intent is written before its helper is created.
+    owed = read_owed() if pods else ()
+    strays = [pod for pod in pods if pod.labels.get(helper.INTENT_LABEL) not in owed]
+    pending = [
+        f"{pod.labels[helper.INTENT_LABEL]} ({pod.labels[HELPER_LABEL]} on node {pod.node})"
+        for pod in filter(_is_kill_helper, strays)
+        if not _stop(reads, pod, now)
+    ]
+    for helpers in group_helpers(strays):
+        frozen = frozen_by(helpers)
+        if frozen and thaw_stray(reads, helpers, settings, now):
+            pending.append(f"{helpers.intent_id} ({one_line(frozen.pod)})")
+    return pending
+
+
+def _is_kill_helper(pod: Pod) -> bool:
+    intent_id = pod.labels.get(helper.INTENT_LABEL, "")
+    return pod.labels[HELPER_LABEL] in _KILLS and pod.name == helper.helper_name(intent_id)
+
+
+def _stop(reads: ClusterClient, pod: Pod, now: datetime) -> bool:
+    """Delete a helper that kills. Returns whether it can't act any more."""
+    if not pod.deleting:
+        reads.remove_pod(pod.namespace, pod.name, pod.uid)
+    # A node that is cut off doesn't learn of the deletion, but its helper refuses after this time.
+    not_after = time_argument(pod, "--not-after")
+    return pod.finished or not_after is None or now - helper.MARGIN > not_after
