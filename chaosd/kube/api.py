@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 import random
+import re
 import time
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -221,7 +222,7 @@ class Api:
             if error := next((event for event in events if event.type == "ERROR"), None):
                 status = error_decoder.decode(error.object)
                 raise error_of(Reply(status.code, {}, bytes(error.object)))
-            return [decoder_of(cast(Hashable, into)).decode(event.object) for event in events]
+            return [decode(bytes(event.object), into) for event in events]
         except msgspec.MsgspecError as unreadable:
             raise Unanswered(f"can't read a watch of {resource.plural}: {unreadable}") from None
 
@@ -370,7 +371,7 @@ class Api:
         if into is msgspec.Raw:
             return cast(T, msgspec.Raw(body))
         try:
-            return cast(T, decoder_of(cast(Hashable, into)).decode(body))
+            return decode(body, into)
         except msgspec.MsgspecError as error:
             what = f"can't read the answer to {call.verb} {call.resource}"
             raise Unanswered(f"{what}: {error}") from error
@@ -427,6 +428,27 @@ class _Page(Struct, Generic[T]):
 
 
 _DECODER_LOCK = Lock()
+_TIME_OUT_OF_RANGE = re.compile(rb'": ?"(?:(0000|-0001)|10000)-[-0-9T:.]{1,30}Z"')
+"""The API server takes the year 0, and a time zone can move a time to the year -1 or 10000."""
+
+
+def decode(body: bytes, into: type[T]) -> T:
+    """Decode an answer of the API server. Raises MsgspecError.
+
+    A time that Python can't hold becomes the nearest one that it can. Leaving its object out of a
+    list is no alternative, because that object may be a veto or a budget.
+    """
+    decoder = decoder_of(cast(Hashable, into))
+    try:
+        return cast(T, decoder.decode(body))
+    except msgspec.ValidationError:
+        return cast(T, decoder.decode(_TIME_OUT_OF_RANGE.sub(_nearest_time, body)))
+
+
+def _nearest_time(match: re.Match[bytes]) -> bytes:
+    if not match.string.endswith((b"Time", b"Timestamp", b"At"), 0, match.start()):
+        return match[0]  # such as an annotation, which is only text
+    return b'":"0001-01-01T00:00:00Z"' if match[1] else b'":"9999-12-31T23:59:59Z"'
 
 
 def decoder_of(into: Hashable) -> msgspec.json.Decoder[Any]:
