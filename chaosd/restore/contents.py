@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from contextlib import closing, suppress
 from datetime import datetime
@@ -16,6 +17,9 @@ from chaosd.restore.stored import is_encrypted, read_renew_time, read_uid
 from chaosd.victims.etcd.drill.result import CheckFailed, Outcome
 
 _MAX_LEASES = 10
+_MAX_LEASE_NAMES = 1000
+_OWN_LEASE = re.compile(rb"kube-scheduler|kube-controller-manager|apiserver-[a-z2-7]{26}")
+"""The control plane's. https://kubernetes.io/docs/concepts/architecture/leases/"""
 _REQUEST_SECONDS = 30.0
 _NEEDS_USER = b"user name is empty"
 
@@ -36,6 +40,7 @@ class _Header(Struct):
 
 
 class _Pair(Struct):
+    key: bytes
     value: bytes = b""
 
 
@@ -84,17 +89,22 @@ class _Reader:
     def _read_data_time(self, prefix: str) -> datetime | None:
         """When the control plane last renewed a Lease, which it does every few seconds.
 
-        etcd's order picks the Lease, so that one wrong time from long ago can't win.
+        etcd's order picks the Lease, so that one wrong time from long ago can't win. Other Leases
+        count only if the control plane has none: their holders may run on any node's clock.
         """
         folder = f"{prefix}/leases/kube-system".encode()
-        leases = self._range(
+        newest_first = self._range(
             key=folder + b"/",
             range_end=folder + b"0",  # the character after the slash
             sort_target="MOD",
             sort_order="DESCEND",
-            limit=_MAX_LEASES,
+            limit=_MAX_LEASE_NAMES,
+            keys_only=True,  # a few large Leases would not fit one answer
         )
-        return next(filter(None, (read_renew_time(pair.value) for pair in leases.kvs)), None)
+        keys = [pair.key for pair in newest_first.kvs]
+        keys.sort(key=lambda key: not _OWN_LEASE.fullmatch(key.removeprefix(folder + b"/")))
+        values = (pair.value for key in keys[:_MAX_LEASES] for pair in self._range(key=key).kvs)
+        return next(filter(None, map(read_renew_time, values)), None)
 
     def _range(self, **request: object) -> _Range:
         answer = self._post("kv/range", **request)

@@ -45,6 +45,11 @@ def save(url: str, path: Path) -> bytes:
     return path.read_bytes()
 
 
+def put_lease(url: str, name: str, renewed: datetime, holder: str = "somebody") -> None:
+    lease = {"spec": {"holderIdentity": holder, "renewTime": renewed.isoformat()}}
+    etcdctl(url, "put", f"/registry/leases/kube-system/{name}", value=json.dumps(lease).encode())
+
+
 @contextmanager
 def running(*command: str) -> Iterator[None]:
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
@@ -82,6 +87,12 @@ def others(good: bytes, tmp_path_factory: pytest.TempPathFactory) -> dict[str, b
         snapshots["of an application"] = save(url, folder / "2")
         etcdctl(url, "put", key, json.dumps({"metadata": {"uid": OTHER_UID}}))
         snapshots["of another cluster"] = save(url, folder / "3")
+        put_lease(url, "kube-scheduler", datetime.now(UTC) - timedelta(days=3))
+        put_lease(url, "operator", datetime.now(UTC))
+        snapshots["old, beside a wrong clock"] = save(url, folder / "clock")
+        for number in range(4):
+            put_lease(url, f"large-{number}", datetime.now(UTC), holder="x" * 900_000)
+        snapshots["old, with large Leases"] = save(url, folder / "large")
         etcdctl(url, "put", key, value=b"k8s:enc:aescbc:v1:key:" + os.urandom(64))
         snapshots["encrypted"] = save(url, folder / "4")
         etcdctl(url, "user", "add", "root:password")
@@ -201,6 +212,14 @@ def test_a_backup_that_restores_may_be_the_wrong_one(
     answer = checker.ask(pack(others[name]))
     assert (answer["passed"], answer["outcome"]) == (False, outcome)
     assert words in answer["detail"]
+
+
+@pytest.mark.parametrize("name", ["old, beside a wrong clock", "old, with large Leases"])
+def test_the_control_planes_own_leases_say_how_old_the_data_is(
+    checker: Checker, others: dict[str, bytes], name: str
+) -> None:
+    options = (f"--cluster-uid={OTHER_UID}", "--max-age=26h", "--timeout=30")
+    assert checker.ask(others[name], *options)["outcome"] == "tooOld"
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="it reads /proc")
