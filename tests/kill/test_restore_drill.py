@@ -123,6 +123,7 @@ def test_a_result_of_another_time_does_not_pass(age: timedelta, outcome: str) ->
         {"result.json": "{"},
         {"due": "2026-01-01T00:00:00"},
         {"result.json": '{"passed":true,"outcome":"good","detail":"","at":"2026-01-01T00:00:00"}'},
+        {"result.json": '{"passed":true,"outcome":"good","detail":"","at":"0001-01-01T00:00:00Z"}'},
     ],
 )
 def test_a_lost_or_damaged_record_does_not_pass(data: dict[str, str] | None) -> None:

@@ -5,7 +5,7 @@ The chart creates it empty, because permission to create can't be limited to one
 
 from __future__ import annotations
 
-from datetime import datetime
+from datetime import MAXYEAR, MINYEAR, datetime
 from typing import Annotated
 
 import msgspec
@@ -75,6 +75,8 @@ def _decode(data: dict[str, str], now: datetime) -> DrillReading:
     if _RESULT_KEY in data:
         result = msgspec.json.decode(data[_RESULT_KEY], type=DrillResult)
         msgspec.convert([result.at, result.data_at], list[_Time | None])  # each has a time zone
+        if result.at.year in (MINYEAR, MAXYEAR):
+            raise ValueError("not every time zone can show this time")
     if _DUE_KEY in data:
         due = msgspec.convert(data[_DUE_KEY], _Time)
     return DrillReading(now, result, due)
