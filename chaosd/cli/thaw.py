@@ -12,7 +12,7 @@ from chaosd.cli.output import describe_error
 from chaosd.cli.session import Session, identify_user
 from chaosd.config.model import Action
 from chaosd.kill.halt import put_back
-from chaosd.kill.thawing import read_owed_thaws
+from chaosd.kill.stray_helpers import read_helper_owners
 from chaosd.ledger.ledger import Ledger
 from chaosd.text import local, one_line
 from chaosd.victims.pod.freeze_helpers import read_helpers
@@ -71,7 +71,7 @@ def _find_strays(session: Session) -> Sequence[FrozenPod]:
         return ()
     try:
         namespace = settings.namespace if settings else None
-        strays = find_strays(session.reads, namespace, lambda: read_owed_thaws(session.store))
+        strays = find_strays(session.reads, namespace, lambda: read_helper_owners(session.store))
     except CallFailed as error:
         # Helper pods can only be listed where a policy freezes.
         policies = configuration.policies if configuration else ()

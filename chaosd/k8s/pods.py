@@ -70,6 +70,7 @@ class Volume(Record, frozen=True):
 class PodSpec(Record, frozen=True):
     node_name: str = ""
     host_network: bool = False
+    host_pid: bool = field(default=False, name="hostPID")
     containers: tuple[Container, ...] | None = None
     init_containers: tuple[Container, ...] | None = None
     priority_class_name: str = ""

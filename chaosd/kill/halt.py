@@ -11,7 +11,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from chaosd.calls import CallFailed, Conflict
+from chaosd.calls import CallFailed, Conflict, Forbidden
 from chaosd.config.model import Configuration, TargetKind
 from chaosd.k8s.nodes import Node
 from chaosd.kill.admission import for_undo
@@ -19,6 +19,7 @@ from chaosd.kill.call_offs import call_off_helper, pending_helper_step
 from chaosd.kill.context import Context
 from chaosd.kill.executor import settle_without_leader
 from chaosd.kill.state import StrayTaint
+from chaosd.kill.stray_helpers import end_stray_helpers
 from chaosd.ledger.ledger import Halt, Intent
 from chaosd.ledger.rules import Refusal, call_off, halt, note_freeze, record_undo, resume
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
@@ -28,6 +29,8 @@ from chaosd.victims.target import Target
 
 _MAX_UNTAINT_TRIES = 3
 _MIN_SCAN_INTERVAL = 30.0
+_AFTER_LOSS = "chaosd"
+"""Who has halted a ledger that replaces a lost one: see ``LedgerStore.start_over``."""
 
 
 @dataclass
@@ -37,7 +40,7 @@ class Halting:
     The halt is acknowledged once no intent (of that policy) is unsettled or may be frozen. From
     then on no action starts until somebody resumes. If no leader settles a step by its
     ``strikeBy``, it is fenced from here. A freeze is ended from here at once, and a helper pod
-    that has yet to start is deleted.
+    that has yet to start is deleted. So are those that a lost ledger knew, whatever their policy.
     """
 
     store: LedgerStore
@@ -47,7 +50,7 @@ class Halting:
     policy: str = ""
     written: bool = False
     read_configuration: Callable[[], Configuration | None] = lambda: None
-    """Only called if there is a freeze to end: a halt must not depend on the configuration."""
+    """Only called once the halt is written, which must not depend on the configuration."""
     _freezes: set[str] = field(default_factory=set)
 
     def step(self) -> tuple[str, ...]:
@@ -73,7 +76,23 @@ class Halting:
             with suppress(CallFailed):
                 target = self.targets[intent.target]
                 settle_without_leader(self.store, self.clock, target, intent)
-        return tuple(f"{intent.id} ({intent.victim.path})" for intent in self._pending())
+        pending = tuple(f"{intent.id} ({intent.victim.path})" for intent in self._pending())
+        return (*pending, *self._end_strays())
+
+    def _end_strays(self) -> Sequence[str]:
+        """Stop the helper pods that the ledger doesn't know. Returns those that may still act."""
+        configuration = self.read_configuration()
+        settings = configuration.helper if configuration else None
+        stop = self.store.newest().ledger.halt
+        was_lost = stop is not None and stop.who == _AFTER_LOSS
+        if configuration is not None and settings is None and not was_lost:
+            return ()
+        try:
+            return end_stray_helpers(self.targets, self.store, settings, self.clock.now())
+        except CallFailed as error:
+            # Without a sign of a loss, the permission to write to the ledger is enough for a halt.
+            is_denied = isinstance(error, Forbidden) and not was_lost
+            return () if is_denied else (f"helper pods that the ledger may have lost ({error})",)
 
     def _pending(self) -> list[Intent]:
         """Return the intents that this halt applies to, and that are unsettled or may be frozen."""

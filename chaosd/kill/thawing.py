@@ -6,16 +6,12 @@ eviction, so it is a step like any other, and all of those apply to it.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
-from contextlib import suppress
-from datetime import datetime, timedelta
-from functools import partial
-from typing import Protocol, runtime_checkable
+from datetime import timedelta
 
 from msgspec.structs import replace
 
-from chaosd.calls import CallFailed
-from chaosd.config.model import Action, Helper, TargetKind
+from chaosd.calls import CallFailed, Forbidden
+from chaosd.config.model import Action
 from chaosd.kill.admission import (
     as_configured,
     call_off_reason,
@@ -27,9 +23,10 @@ from chaosd.kill.call_offs import CallOffs
 from chaosd.kill.context import Context
 from chaosd.kill.log_events import IntentEvent
 from chaosd.kill.steps import Steps
-from chaosd.ledger.ledger import Intent, Result, StepState
+from chaosd.kill.stray_helpers import end_stray_helpers
+from chaosd.ledger.ledger import Halt, Intent, Result, StepState
 from chaosd.ledger.rules import Refusal, note_freeze
-from chaosd.ledger.store import LedgerStore, LedgerUnusable
+from chaosd.victims.kinds import HELPED
 from chaosd.victims.target import Scope
 
 SETTLE = timedelta(seconds=15)
@@ -37,16 +34,7 @@ SETTLE = timedelta(seconds=15)
 may still take effect, and a leader that was replaced exits some seconds after it wakes up."""
 _LAST_RESORT_EVERY_SECONDS = 30.0
 _SWEEP_EVERY_SECONDS = 30.0
-
-
-@runtime_checkable
-class Freezer(Protocol):
-    """A Target that can find freezes without the ledger."""
-
-    def thaw_strays(
-        self, settings: Helper, read_owed: Callable[[], Collection[str]], now: datetime
-    ) -> None:
-        """End the freezes whose intents ``read_owed`` doesn't name. Raises CallFailed."""
+_SWEEP_AGAIN_SECONDS = 2.0
 
 
 class Thawing:
@@ -58,6 +46,7 @@ class Thawing:
         self._call_offs = call_offs
         self._last_resorts: dict[str, tuple[float, str]] = {}  # when to try again, and why
         self._sweep_at = float("-inf")
+        self._swept_state: tuple[str, Halt | None] | None = None
 
     def follow(self, stored: Intent) -> None:
         """Take a freeze towards its proven end. Raises CallFailed or LedgerUnusable."""
@@ -129,26 +118,25 @@ class Thawing:
         return None
 
     def sweep(self) -> None:
-        """End the freezes that the ledger has lost, and remove helper pods that were left over."""
+        """Stop the helper pods that the ledger has lost, and remove those that were left over."""
         context = self._context
         configuration = context.loaded.configuration
-        target: object = context.targets.get(TargetKind.POD)
-        if configuration is None or configuration.helper is None or not isinstance(target, Freezer):
+        if configuration is None or configuration.helper is None:
             return
-        live = (policy for policy in configuration.policies if not policy.dry_run)
+        live = {policy.action for policy in configuration.policies if not policy.dry_run}
+        # A ledger that was lost is replaced by a halted one. A pending helper can't wait long.
+        current = context.current
+        state = (current.document.uid, current.ledger.halt) if current else None
         boot = context.clock.boot()
-        if boot < self._sweep_at or all(policy.action is not Action.FREEZE for policy in live):
+        if live.isdisjoint(HELPED) or (boot < self._sweep_at and state == self._swept_state):
             return
+        self._swept_state = state
         self._sweep_at = boot + _SWEEP_EVERY_SECONDS
+        now = context.clock.now()
         try:
-            read_owed = partial(read_owed_thaws, context.store)
-            target.thaw_strays(configuration.helper, read_owed, context.clock.now())
+            if end_stray_helpers(context.targets, context.store, configuration.helper, now):
+                self._sweep_at = boot + _SWEEP_AGAIN_SECONDS
         except CallFailed as error:
-            context.report.failed("end freezes that have no intent", error)
-
-
-def read_owed_thaws(store: LedgerStore) -> Collection[str]:
-    """The ids of the intents that will end their freeze; none if the ledger is unusable."""
-    with suppress(LedgerUnusable):
-        return {key for key, intent in store.read().ledger.intents.items() if intent.owes_thaw}
-    return ()
+            # Only a freeze requires the permission to list helper pods.
+            if Action.FREEZE in live or not isinstance(error, Forbidden):
+                context.report.failed("end freezes that have no intent", error)

@@ -15,7 +15,7 @@ settled as having done nothing.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, NamedTuple
@@ -55,6 +55,14 @@ _EXIT_VICTIM_GONE = 4
 def helper_name(intent_id: str) -> str:
     """The name of an intent's helper pod."""
     return NAME + intent_id
+
+
+def is_helper(pod: Pod, actions: Collection[StepAction]) -> bool:
+    """Whether a pod is a helper for one of these actions.
+
+    Anyone can copy the labels, but only a privileged namespace admits ``hostPID``.
+    """
+    return pod.spec.host_pid and pod.labels.get(HELPER_LABEL) in actions
 
 
 def time_text(at: datetime) -> str:

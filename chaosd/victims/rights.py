@@ -200,6 +200,15 @@ TABLE = (
         *_FREEZES,
     ),
     _permission("helper", "pods", "list", "finding the freezes of a lost ledger", *_FREEZES),
+    _optional(
+        "helper",
+        "pods",
+        "list",
+        "stopping the helper pods of a lost ledger",
+        "live reboot",
+        "live crash",
+        "live kill",
+    ),
     *(
         _permission(where, resource.full_name, "list", "the nightly risk scan", required=False)
         for where, resource in (

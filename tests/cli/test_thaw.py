@@ -7,6 +7,7 @@ import pytest
 from chaosd.daemon.wiring import build_context
 from chaosd.kill.attempt import Attempts
 from chaosd.kill.lead import Lead
+from chaosd.ledger.ledger import Ledger
 from chaosd.loading.load import FileSettings
 from chaosd.sandbox.freeze_helpers import kill_helper
 from chaosd.schedule.times import Slot
@@ -72,3 +73,17 @@ def test_without_a_proof_it_fails_and_names_the_way_out(shop: Shop, pod: str) ->
     assert (answer.code, is_frozen(shop)) == (1, True)
     assert f"kubectl delete pod -n {pod.replace('/', ' ')}" in answer.err
     assert shop.say("halt", "--timeout", "1").code == 1
+
+
+def test_the_image_of_a_pod_that_imitates_a_helper_is_never_run(shop: Shop) -> None:
+    """Without a valid configuration, all namespaces are searched, with a person's permissions."""
+    shop.write(Ledger())
+    shop.file.write_text("nonsense: true")
+    container = {"name": "x", "image": "tenant:1", "args": ["freeze", "--container-id", "0" * 64]}
+    labels = {"chaosd.io/helper": "freeze", "chaosd.io/intent": "x"}
+    spec = {"containers": [container], "nodeName": shop.cluster.all("nodes")[0]["metadata"]["name"]}
+    scenarios.pod(shop.cluster, "shop", "chaosd-helper-x", pod_labels=labels, pod_spec=spec)
+    with shop.cluster.edit("pods", "shop", "chaosd-helper-x") as item:
+        item["status"]["phase"] = "Failed"
+    assert "frozen" not in shop.say("undo", "-o", "json").json
+    assert shop.say("undo", "--all", "--timeout", "1").code == 0

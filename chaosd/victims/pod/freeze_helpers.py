@@ -95,8 +95,13 @@ class Helpers(Struct, frozen=True):
 
     @property
     def has_ended(self) -> bool:
-        """Whether one of them has proven that nothing is frozen."""
-        return self.has_first_ended_well or self.proof is not None
+        """Whether they prove that nothing is frozen, without help from the ledger.
+
+        A refusal may be that of a second run. If it wasn't, chaosd has deleted the pod.
+        """
+        first = self.first
+        is_doubtful = first is not None and exit_code(first) == Exit.REFUSED and not first.deleting
+        return (self.has_first_ended_well and not is_doubtful) or self.proof is not None
 
     @property
     def proof(self) -> Pod | None:
@@ -120,12 +125,13 @@ def list_helpers(reads: ClusterClient, namespace: str | None) -> Iterator[Helper
 
 
 def group_helpers(helper_pods: Iterable[Pod]) -> Iterator[Helpers]:
-    """Group the helper pods of freezes by intent. Other pods are left out."""
-    by_intent: dict[str, dict[str, Pod]] = {}
+    """Group the helper pods of freezes by namespace and intent. Other pods are left out."""
+    by_intent: dict[tuple[str, str], dict[str, Pod]] = {}
     for pod in helper_pods:
-        if pod.labels.get(HELPER_LABEL) in (StepAction.FREEZE, StepAction.THAW):
-            by_intent.setdefault(pod.labels.get(helper.INTENT_LABEL, ""), {})[pod.name] = pod
-    for intent_id, pods in by_intent.items():
+        if helper.is_helper(pod, (StepAction.FREEZE, StepAction.THAW)):
+            key = (pod.namespace, pod.labels.get(helper.INTENT_LABEL, ""))
+            by_intent.setdefault(key, {})[pod.name] = pod
+    for (_, intent_id), pods in by_intent.items():
         first = pods.pop(helper.helper_name(intent_id), None)
         thaws = sorted(filter(thaw_number, pods.values()), key=thaw_number)
         if first or thaws:

@@ -47,7 +47,7 @@ def end_strays(
 
 def _is_kill_helper(pod: Pod) -> bool:
     intent_id = pod.labels.get(helper.INTENT_LABEL, "")
-    return pod.labels[HELPER_LABEL] in _KILLS and pod.name == helper.helper_name(intent_id)
+    return helper.is_helper(pod, _KILLS) and pod.name == helper.helper_name(intent_id)
 
 
 def _stop(reads: ClusterClient, pod: Pod, now: datetime) -> bool:

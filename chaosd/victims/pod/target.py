@@ -24,7 +24,7 @@ from chaosd.victims.pod.freeze import fence_freeze, last_resort, recheck_freeze,
 from chaosd.victims.pod.roles import read_roles, recheck_role
 from chaosd.victims.pod.strays import end_strays
 from chaosd.victims.pod.take import choose_drill, choose_group, next_pod, recheck_consent
-from chaosd.victims.pod.thaw import find_strays, thaw, thaw_stray
+from chaosd.victims.pod.thaw import thaw
 from chaosd.victims.recovery import read_recovery
 from chaosd.victims.target import (
     Candidate,
@@ -190,13 +190,6 @@ class PodTarget(Target):
     ) -> Sequence[str]:
         """Stop the helpers whose intents ``read_owed`` doesn't name. Returns what may still act."""
         return end_strays(self._reads, settings, read_owed, now)
-
-    def thaw_strays(
-        self, settings: Helper, read_owed: Callable[[], Collection[str]], now: datetime
-    ) -> None:
-        """End the freezes whose intents ``read_owed`` doesn't name."""
-        for helpers in find_strays(self._reads, settings.namespace, read_owed):
-            thaw_stray(self._reads, helpers, settings, now)
 
     def recovered(self, intent: Intent, now: datetime) -> Recovery:
         return read_recovery(self._reads, intent, intent.workload, now)

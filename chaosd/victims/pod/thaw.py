@@ -255,18 +255,36 @@ def frozen_by(helpers: Helpers) -> Frozen | None:
     return Frozen(victim, pod.node, container_id, None if _has_begun(helpers.first) else late_until)
 
 
+def _has_container_ended(reads: ClusterClient, frozen: Frozen) -> bool:
+    """Whether a stray's container is seen to be gone. On a dead node no helper can prove that."""
+    namespace, _, name = frozen.pod.partition("/")
+    if not name:
+        return False
+    try:
+        pod = reads.pod(namespace, name)
+    except CallFailed:
+        return False
+    if pod is None or pod.finished:
+        return True
+    ids = {status.container_id for status in pod.statuses}
+    return bool(ids) and ids.isdisjoint(("", frozen.container_id))
+
+
 def thaw_stray(
     reads: ClusterClient, helpers: Helpers, settings: Helper | None, now: datetime
 ) -> str | None:
     """End a freeze that no intent owns. Returns what is being waited for, or None once it is over.
 
-    Its first helper stays until then, as the only record of it. ``settings`` are those of the
-    configuration. Raises CallFailed.
+    A first helper that has begun stays until then, as the record of it. ``settings`` are those of
+    the configuration. Raises CallFailed.
     """
     frozen = frozen_by(helpers)
-    if frozen is None or helpers.has_ended:
+    if frozen is None or helpers.has_ended or _has_container_ended(reads, frozen):
         remove_helpers(reads, helpers)
         return None
     namespace = helpers.pods[0].namespace
     image = settings.image if settings and settings.namespace == namespace else ""
-    return _send_thaw(reads, Helper(namespace, image), helpers, frozen, now)
+    waiting = _send_thaw(reads, Helper(namespace, image), helpers, frozen, now)
+    if helpers.thaws and not _has_begun(helpers.first):  # a thaw helper has the same record
+        _delete_first(reads, helpers)
+    return waiting

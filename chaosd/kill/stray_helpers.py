@@ -1,0 +1,43 @@
+"""Helper pods that no intent owns. The leader and ``chaosd halt`` both stop them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from datetime import datetime
+from functools import partial
+from typing import Protocol, runtime_checkable
+
+from chaosd.config.model import Helper, TargetKind
+from chaosd.ledger.store import LedgerStore, LedgerUnusable
+
+
+@runtime_checkable
+class StrayEnder(Protocol):
+    """A Target that can find helper pods without the ledger."""
+
+    def end_strays(
+        self, settings: Helper | None, read_owed: Callable[[], Collection[str]], now: datetime
+    ) -> Sequence[str]:
+        """Stop the helpers whose intents ``read_owed`` doesn't name. Returns what may still act."""
+
+
+def end_stray_helpers(
+    targets: Mapping[TargetKind, object], store: LedgerStore, settings: Helper | None, now: datetime
+) -> Sequence[str]:
+    """Thaw and delete stray helpers. Returns those that may still act. Raises CallFailed.
+
+    Without ``settings``, all namespaces are searched.
+    """
+    target = targets.get(TargetKind.POD)
+    if not isinstance(target, StrayEnder):
+        return ()
+    return target.end_strays(settings, partial(read_helper_owners, store), now)
+
+
+def read_helper_owners(store: LedgerStore) -> Collection[str]:
+    """The ids of the intents that may have a helper at work; none if the ledger is unusable."""
+    with suppress(LedgerUnusable):
+        intents = store.read().ledger.intents.values()
+        return {intent.id for intent in intents if intent.owes_thaw or intent.unsettled}
+    return ()
