@@ -240,6 +240,7 @@ def _pass_if_observed(check: ServiceCheck, serving: Serving, observed: Observed)
     times = [
         tried_until,
         *(snapshot.at for snapshot in observed.snapshots if snapshot.at > tried_until),
+        observed.recovered_at,
     ]
     for earlier, later in pairwise(times):  # later, reads come less often on purpose
         if later - earlier > MAX_SNAPSHOT_GAP + (later - observed.kills[0].known) / 10:

@@ -116,16 +116,24 @@ class Dialer:
     """Tries a Service ten times a second and, as a control, the pods in ``controls``.
 
     Each try has its own thread, so that one that hangs can't hide later failures. Times are on the
-    boot clock.
+    boot clock. ``is_permitted`` is asked right before each try.
     """
 
-    def __init__(self, route: Route, pod_port: int, clock: ServerClock, start: Start) -> None:
+    def __init__(
+        self,
+        route: Route,
+        pod_port: int,
+        clock: ServerClock,
+        start: Start,
+        is_permitted: Callable[[], bool] = lambda: True,
+    ) -> None:
         self.controls: Mapping[str, str] = {}
         """The addresses of untouched pods, by UID. Replace the mapping; never mutate it."""
         self._route = route
         self._pod_port = pod_port
         self._clock = clock
         self._start = start
+        self._is_permitted = is_permitted
         self._stopped = Event()
         self._changed = Condition()
         self._in_flight = 0
@@ -159,7 +167,8 @@ class Dialer:
     def _try(self, control: str | None, address: str, port: int, request: Request | None) -> None:
         tried = None
         try:
-            tried = dial(self._clock.boot(), address, port, request, TIMEOUT, _RESET_WITHIN)
+            if self._is_permitted():
+                tried = dial(self._clock.boot(), address, port, request, TIMEOUT, _RESET_WITHIN)
         finally:
             self._end(control, tried)
 

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from msgspec import Struct
 
 from chaosd.config.model import Action, BudgetMode, Policy, TargetKind
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.pods import Pod
 from chaosd.ledger.ledger import Victim
 
 SHUTDOWN_PROBE = "chaosd.io/shutdown-probe"
@@ -17,6 +18,18 @@ CHECK_PATH = "chaosd.io/check-path"
 BASELINE = 5.0
 """Seconds of connections before a kill. Failures in that time are not caused by the kill."""
 SHORTEST_BASELINE = 0.5
+NOT_OPTED_IN = "not all of its pods have opted in"
+
+
+class Consent(Struct, frozen=True):
+    """A workload's ``pods`` as they are now, and the UIDs of those that may get no traffic.
+
+    ``annotations`` is None if the workload is gone.
+    """
+
+    pods: tuple[Pod, ...] = ()
+    refusing: frozenset[str] = frozenset()
+    annotations: Mapping[str, str] | None = None
 
 
 class Subject(Struct, frozen=True):
@@ -25,6 +38,7 @@ class Subject(Struct, frozen=True):
     ``silent`` says why no traffic may be sent to it. ``path`` is its owner's annotation, not yet
     validated. With ``requests``, the policy asks for requests to the path of its HTTP probe.
     With ``freezes``, the pod will be frozen, which only requests can show.
+    ``read_consent`` asks the cluster each time, and can raise CallFailed.
     """
 
     workload: WorkloadKey
@@ -35,6 +49,7 @@ class Subject(Struct, frozen=True):
     requests: bool = False
     setup: str = ""
     freezes: bool = False
+    read_consent: Callable[[], Consent] = Consent
 
 
 class Plan(Struct, frozen=True):

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from chaosd.k8s import pods as k8s_pods
 from chaosd.k8s.meta import Object, Record
@@ -223,6 +224,10 @@ class Service(Object, frozen=True):
         """The label selector of its pods; "" if it has none."""
         return ",".join(f"{key}={value}" for key, value in (self.spec.selector or {}).items())
 
+    def port(self, name: str) -> int | None:
+        """The number of its port with that name."""
+        return next((port.port for port in self.spec.ports or () if port.name == name), None)
+
 
 class Serving(Struct, frozen=True):
     """How a pod serves requests: for ``service``, at ``port`` of ``container``.
@@ -401,12 +406,12 @@ def route_of(
     served: Serving,
     service: Service,
     endpoints: Sequence[Endpoint],
-    workload_pods: Sequence[Pod],
+    workload_pods: Iterable[Pod],
 ) -> Route:
     """Choose how to try a Service that has these ``endpoints``."""
     spec = service.spec
-    port = next((port.port for port in spec.ports or () if port.name == served.port_name), None)
-    if why := _why_not_dialed(service, endpoints, workload_pods):
+    port = service.port(served.port_name)
+    if why := why_not_dialed(service, endpoints, workload_pods):
         return Route(why=f"Service {service.name} {why}")
     if port is None:
         return Route(why=f"Service {service.name} has just changed its ports")
@@ -434,8 +439,23 @@ def _why_no_request(subject: Subject, why: str) -> str:
     return f"a frozen server still accepts connections, and {why}{advice}"
 
 
-def _why_not_dialed(
-    service: Service, endpoints: Sequence[Endpoint], workload_pods: Sequence[Pod]
+def describe_change(before: Service, now: Service | None, served: Serving) -> str | None:
+    """Say how a Service has changed, if its callers may now end up elsewhere."""
+    if now is None or now.uid != before.uid:
+        return f"Service {before.name} was deleted during the check"
+    if now.spec.selector != before.spec.selector:
+        changed = "selector"
+    elif now.port(served.port_name) != before.port(served.port_name):
+        changed = "port"
+    elif replace(now.spec, ports=None) != replace(before.spec, ports=None):
+        changed = "routing"
+    else:
+        return None
+    return f"the {changed} of Service {before.name} changed during the check"
+
+
+def why_not_dialed(
+    service: Service, endpoints: Sequence[Endpoint], workload_pods: Iterable[Pod]
 ) -> str | None:
     """Say why traffic to the Service would reach other pods, or not show what callers get."""
     spec = service.spec

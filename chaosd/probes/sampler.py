@@ -18,6 +18,7 @@ from chaosd.ledger.shown import Moments, Served, ServiceCheck, Shown
 from chaosd.ledger.store import LedgerStore
 from chaosd.ports import Loaded
 from chaosd.probes.callers import KillTimes, count_lost_at_stop
+from chaosd.probes.destination import describe_read_failure
 from chaosd.probes.dial import Start
 from chaosd.probes.moments import service_moments, with_listing
 from chaosd.probes.plan import SHORTEST_BASELINE, Plan
@@ -27,7 +28,6 @@ from chaosd.probes.samples import (
     EndSamples,
     ServiceSamples,
     ShutdownSamples,
-    describe_read_failure,
     pause_after,
     to_boot,
 )
@@ -167,7 +167,9 @@ class _Measurement:
         node = victim.name if victim.kind == "Node" else None
         for subject in self._plan.subjects:
             try:
-                self._services.append(ServiceSamples(self._api, subject, node, start))
+                self._services.append(
+                    ServiceSamples(self._api, subject, node, start, connects=self._plan.shutdown)
+                )
             except CallFailed as error:
                 self._unread[str(subject.workload)] = describe_read_failure(
                     "find its Service", error
@@ -201,12 +203,16 @@ class _Measurement:
         shutdown = self._shutdown if self._shutdown and not self._shutdown.done else None
         if shutdown:
             shutdown.connect()
-        for service in self._services:
+        services = [service for service in self._services if shutdown or not service.done]
+        for service in services:
             if baseline:
                 service.give_up_if_failing()
-            snapshot = service.take_snapshot() if shutdown or not service.done else None
-            if shutdown and snapshot:
+            if (snapshot := service.take_snapshot()) and shutdown:
                 shutdown.record_snapshot(snapshot, service.endpoints)
+        # One in each round: all those of a drain at once would leave gaps between the snapshots.
+        first = min(services, key=lambda service: service.recheck_due, default=None)
+        if first and first.recheck_due <= self._api.clock.boot():
+            first.destination.recheck()
 
     def follow(self, intent: Intent) -> bool:
         """Record what the intent has done so far, and return whether the measurement is done."""
@@ -285,8 +291,9 @@ class _Measurement:
         """Return the Service whose real traffic is to be counted, and the time of its kill."""
         if self._shutdown is None or _full_grace(self._services[0], intent) is None:
             return None
-        kill = self._services[0].last_kill
-        return (self._services[0], kill) if kill else None
+        service = self._services[0]
+        kill = service.last_kill
+        return (service, kill) if kill and not service.destination.diverted else None
 
 
 def _full_grace(service: ServiceSamples, intent: Intent) -> float | None:

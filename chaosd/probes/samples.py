@@ -6,47 +6,44 @@ All times are on the boot clock.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from datetime import datetime
 
 from msgspec.structs import replace
 
-from chaosd.calls import CallFailed, Forbidden
+from chaosd.calls import CallFailed
 from chaosd.k8s.pods import ContainerStatus, Pod
 from chaosd.kube.api import Api
 from chaosd.kube.clock import ServerClock
-from chaosd.kube.resources import ENDPOINT_SLICES, PODS, SERVICES
+from chaosd.kube.resources import PODS
 from chaosd.ledger.faults import Freeze, Thaw
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState, Verdict
-from chaosd.ledger.shown import Method, Moments, ServiceCheck, Shown
+from chaosd.ledger.shown import Method, Moments, Served, ServiceCheck, Shown
 from chaosd.probes.callers import MAX_CHECK_SECONDS, KillTimes, Observed, check_service
+from chaosd.probes.destination import Destination, describe_read_failure
 from chaosd.probes.dial import EVERY, Dialer, Start, dial
 from chaosd.probes.ending import Ending, evaluate_ending
 from chaosd.probes.freeze import Frozen, Hold, evaluate_freeze
 from chaosd.probes.moments import with_pods
 from chaosd.probes.plan import Subject
-from chaosd.probes.routes import (
-    SERVICE,
-    Container,
-    Endpoint,
-    Request,
-    Route,
-    Service,
-    ServiceSlice,
-    ServingPod,
-    route_of,
-    serving,
+from chaosd.probes.routes import Container, Endpoint, Request, ServingPod
+from chaosd.probes.shutdown import (
+    DROPS_CONNECTIONS,
+    READY_TOO_EARLY,
+    Connection,
+    EndpointSnapshot,
+    Timeline,
+    evaluate_shutdown,
 )
-from chaosd.probes.shutdown import Connection, EndpointSnapshot, Timeline, evaluate_shutdown
 
 POD_TIMEOUT = 1.0
 """Real seconds for one try of a victim or its successor."""
 _BACKOFF_SHARE = 0.01
 """The pause between samples grows to this share of the time since the kill. Results keep their
 relative precision, and even a pod that takes an hour is sampled fewer than a thousand times."""
-_SLICES_PER_PAGE = 100  # each has up to 100 endpoints, or 1,000 if the cluster is set up so
 _SNAPSHOT_INTERVAL = 0.5
 _DRAIN_SNAPSHOT_INTERVAL = 1.0  # in a drain, which has many Services to read
+_SNAPSHOTS_PER_RECHECK = 2
 _MAX_DRAIN_WAIT = 600.0
 """Seconds for which a Service is tried while a drain waits for its disruption budget."""
 _CALM_SECONDS = 4.0
@@ -68,82 +65,47 @@ def pause_after(clock: ServerClock, kill: KillTimes | None) -> float:
     return max(EVERY, (clock.boot() - kill.known) * _BACKOFF_SHARE if kill else 0.0)
 
 
-def describe_read_failure(what: str, error: CallFailed) -> str:
-    """Describe a failed read in a few words, to be stored in the ledger."""
-    cause = "permission denied" if isinstance(error, Forbidden) else "the API server failed"
-    return f"chaosd could not {what}: {cause}"
-
-
 class ServiceSamples:
     """Collects the Service check's samples of one workload.
 
-    ``node`` is the node being drained, if any. The constructor can raise CallFailed.
+    ``node`` is the node being drained, if any. With ``connects``, the shutdown probe connects to
+    its pods. The constructor can raise CallFailed.
     """
 
-    def __init__(self, api: Api, subject: Subject, node: str | None, start: Start) -> None:
-        self._api = api
+    def __init__(
+        self, api: Api, subject: Subject, node: str | None, start: Start, *, connects: bool = False
+    ) -> None:
         self._clock = api.clock
         self._node = node
         self.subject = subject
         self.pod = api.get(PODS, subject.workload.namespace, subject.pod, ServingPod)
-        self.serving = serving(self.pod, self._list_slices(""))
-        own = list(self._list_slices(self.serving.service)) if self.serving.service else []
-        self.endpoints = [endpoint for part in own for endpoint in part.all]
-        self.port_names = sorted({port.name or "" for part in own for port in part.ports or ()})
+        self.destination = destination = Destination(api, subject, self.pod, connects=connects)
+        self.serving = destination.serving
+        self.route = destination.route
+        self.endpoints = _pods_of(destination.endpoints)
+        self.port_names = sorted({name for name, _ in destination.ports})
+        self._before = frozenset(destination.pods)  # a new pod may fail because of the kill
         self._ready_before = _count_ready(self.endpoints)
-        self._addresses: dict[str, str] = {}  # of the workload's pods before the kill, by UID
-        self.route = self._choose_route(
-            [endpoint for part in own for endpoint in part.endpoints or ()]
+        self._dialer = Dialer(
+            self.route, self.serving.port, self._clock, start, lambda: destination.is_permitted
         )
-        self._dialer = Dialer(self.route, self.serving.port, self._clock, start)
-        if self.route.method is Method.ENDPOINTS:
+        if self.route.method is Method.ENDPOINTS or destination.diverted:
             self._dialer.stop()
         else:
             start(self._dialer.run)
         self._snapshots: list[EndpointSnapshot] = []
+        self._last_read = -math.inf
         self._kills: dict[str, KillTimes] = {}  # by the UID of the pod
         self._touched: set[str] = set()
         self._touched_at = math.inf
         self._deleted_at = math.inf  # when the subject's pod was first seen terminating or gone
         self._began = self._clock.boot()
         self._crash = False
+        self._diverted: str | None = None  # the destination's, unless the check was over by then
         self._recovered_at: float | None = None
         self.hold: Hold | None = None
         """For a freeze, when it began and ended; None until it is over."""
         self.done = False
-
-    def _list_slices(self, service: str) -> Iterator[ServiceSlice]:
-        """List the EndpointSlices of a Service, or of the whole namespace for ""."""
-        labels = f"{SERVICE}={service}" if service else ""
-        for page in self._api.pages(
-            ENDPOINT_SLICES, self.pod.namespace, ServiceSlice, labels=labels, limit=_SLICES_PER_PAGE
-        ):
-            yield from page
-
-    def _choose_route(self, endpoints: Sequence[Endpoint]) -> Route:
-        served = self.serving
-        if why := self.subject.silent or (not served.port and served.blind):
-            return Route(why=why)
-        namespace = self.pod.namespace
-        try:
-            _, service = self._api.find(SERVICES, namespace, served.service, Service)
-            if service is None:
-                return Route(why=f"there is no Service {served.service}")
-            pages = self._api.pages(PODS, namespace, Pod, labels=service.selector)
-            selected = (pod for page in (pages if service.selector else ()) for pod in page)
-            own = [
-                pod
-                for pod in selected
-                if pod.owner == self.pod.owner and self._may_belong_to_workload(pod)
-            ]
-        except CallFailed as error:
-            return Route(why=describe_read_failure(f"read Service {served.service}", error))
-        self._addresses = {pod.uid: pod.status.pod_ip for pod in own}
-        return route_of(self.subject, served, service, endpoints, own)
-
-    def _may_belong_to_workload(self, pod: Pod) -> bool:
-        """A pod without a controller is a workload of its own."""
-        return pod.owner is not None or pod.uid == self.pod.uid
 
     @property
     def is_dialing(self) -> bool:
@@ -168,22 +130,29 @@ class ServiceSamples:
         if any(tried.error for tried in self._dialer.tries()):
             self.stop()
 
-    def take_snapshot(self) -> EndpointSnapshot | None:
-        """Read the Service's endpoints. Returns None if it is too soon, or the read fails."""
-        started = self._clock.boot()
+    @property
+    def _snapshot_interval(self) -> float:
         interval = _DRAIN_SNAPSHOT_INTERVAL if self._node else _SNAPSHOT_INTERVAL
-        if not self.is_dialing and not self.subject.freezes:
-            interval = max(interval, 5 * pause_after(self._clock, self.last_kill))
-        if not self.serving.service or (
-            self._snapshots and started - self._snapshots[-1].at < interval
-        ):
+        if self.is_dialing or self.subject.freezes:
+            return interval
+        return max(interval, 5 * pause_after(self._clock, self.last_kill))
+
+    @property
+    def recheck_due(self) -> float:
+        """When its Service and its owner's consent are to be read again."""
+        return self.destination.recheck_due(_SNAPSHOTS_PER_RECHECK * self._snapshot_interval)
+
+    def take_snapshot(self) -> EndpointSnapshot | None:
+        """Read the Service's endpoints. None if it is too soon, or they can't be relied on."""
+        started = self._clock.boot()
+        interval = self._snapshot_interval
+        if not self.serving.service or started - self._last_read < interval:
             return None
-        try:
-            slices = list(self._list_slices(self.serving.service))
-        except CallFailed:
+        self._last_read = started
+        if not self.destination.read_endpoints(interval):
             return None
-        self.endpoints = [endpoint for part in slices for endpoint in part.all]
-        at = self._clock.boot()
+        self.endpoints = _pods_of(self.destination.endpoints)
+        at = self.destination.read_at
         serves = sum(endpoint.serves for endpoint in self.endpoints)
         victim = [endpoint for endpoint in self.endpoints if endpoint.uid == self.pod.uid]
         if all(endpoint.is_terminating for endpoint in victim):
@@ -197,10 +166,12 @@ class ServiceSamples:
             is_victim_listed=any(endpoint.serves for endpoint in victim),
         )
         self._snapshots.append(snapshot)
+        pods = self.destination.pods
         self._dialer.controls = {
-            endpoint.uid: self._addresses[endpoint.uid]
+            uid: pods[uid].status.pod_ip
             for endpoint in self.endpoints
-            if endpoint.ready and endpoint.uid in self._addresses and not self._is_doomed(endpoint)
+            if endpoint.ready and (uid := endpoint.uid) in self._before and uid in pods
+            if not self._is_doomed(endpoint)
         }
         return snapshot
 
@@ -210,6 +181,9 @@ class ServiceSamples:
 
     def follow(self, intent: Intent) -> None:
         """Record what the intent has done to the workload, and set ``done`` when it is over."""
+        if diverted := self.destination.diverted:
+            self._diverted = diverted
+            self.stop()
         for step in intent.steps:
             if step.victim.kind == "Pod" and (step.workload or intent.workload) == self._name:
                 self._record_step(step)
@@ -232,7 +206,8 @@ class ServiceSamples:
         if self._recovered_at is None and self._kills and self._has_recovered(intent, now):
             self._recovered_at = now + _CALM_SECONDS
         ended = intent.closed_at is not None and intent.verdict is not Verdict.RECOVERED
-        if ended or not self._kills or not self.serving.service or self._is_calm(now):
+        is_pointless = self._diverted or not self._kills or not self.serving.service
+        if ended or is_pointless or self._is_calm(now):
             self.done = True
             self.stop()
 
@@ -247,7 +222,8 @@ class ServiceSamples:
         due = min(began + intent.hold, to_boot(self._clock, freeze.until), self._deleted_at)
         due = max(began, due)
         thawed = due if freeze.seconds is None else min(due, began + freeze.seconds)
-        restarted = freeze.thaw is Thaw.GONE and self._deleted_at == math.inf
+        is_seen_to_stay = self._deleted_at == math.inf and not self._diverted
+        restarted = freeze.thaw is Thaw.GONE and is_seen_to_stay
         ended = due if restarted else thawed
         is_known = freeze.thaw is not None or now > due + _MAX_WAIT_FOR_THAW
         if is_known and now > ended + _AFTER_THAW:
@@ -310,11 +286,13 @@ class ServiceSamples:
         tries = self._dialer.tries()
         if not kills:
             return None
+        # Later samples may be of something else than the workload.
+        until = self.destination.checked_at if self._diverted else math.inf
         return Observed(
             kills=kills,
-            tries=tries,
+            tries=[tried for tried in tries if tried.at < until],
             controls=controls,
-            snapshots=tuple(self._snapshots),
+            snapshots=tuple(snapshot for snapshot in self._snapshots if snapshot.at <= until),
             recovered_at=self._recovered_at,
             crash=self._crash,
         )
@@ -323,7 +301,16 @@ class ServiceSamples:
         """Decide whether the workload's callers were served."""
         if not self.serving.service and not self.pod.ready:
             return ServiceCheck(why="its pod was not Ready, so no Service may have listed it")
-        return check_service(self.serving, self.route, observed, self.subject.replicas)
+        check = check_service(self.serving, self.route, observed, self.subject.replicas)
+        return self._with_interruption(check)
+
+    def _with_interruption(self, check: ServiceCheck) -> ServiceCheck:
+        """Name what cut the check short. A failure that was seen before that stands."""
+        if check.served is Served.NO:
+            return check
+        unread = self.destination.unread if check.served is Served.NOT_MEASURED else None
+        why = self._diverted or unread
+        return replace(check, served=Served.NOT_MEASURED, why=why) if why else check
 
     def check_freeze(self, observed: Observed, name: str) -> tuple[ServiceCheck, Shown]:
         """Decide whether its callers were served while the container ``name`` was frozen."""
@@ -340,7 +327,12 @@ class ServiceSamples:
             replicas=self.subject.replicas,
             is_serving=name == self.serving.container or containers == (container,),
         )
-        return evaluate_freeze(frozen, self.hold, observed)
+        check, shown = evaluate_freeze(frozen, self.hold, observed)
+        return self._with_interruption(check), shown
+
+
+def _pods_of(endpoints: Iterable[Endpoint]) -> list[Endpoint]:
+    return [endpoint for endpoint in endpoints if endpoint.uid]
 
 
 def _count_ready(endpoints: Iterable[Endpoint]) -> int:
@@ -355,11 +347,15 @@ class ShutdownSamples:
         self._api = api
         self._pod = service.pod
         self._serving = service.serving
+        self._destination = service.destination
         # Only an answer on the owner's own path tells more than a connection does.
         self._request = service.route.request if service.route.method is Method.PATH else None
         self._known_uids = {endpoint.uid for endpoint in service.endpoints}
         self._successor_pod: ServingPod | None = None
         self._timeline = Timeline(sent=math.inf)
+        self._diverted: str | None = None
+        # A first try that came late could meet the kill, and pass for a NetworkPolicy.
+        self._tries_victim = self._destination.may_connect(self._pod.uid)
 
     @property
     def blind(self) -> bool:
@@ -380,24 +376,35 @@ class ShutdownSamples:
         gone = bool(timeline.snapshots) and not timeline.snapshots[-1].has_victim
         failed = any(tried.error for tried in timeline.victim[-1:])
         failed_once = not self.blind and timeline.refused_at is None and failed
-        return not self._serving.service or (
-            gone and self._is_successor_serving and not failed_once
-        )
+        if self._diverted or not self._serving.service:
+            return True
+        return gone and self._is_successor_serving and not failed_once
 
     def record_kill(self, kill: KillTimes) -> None:
         self._timeline = replace(self._timeline, sent=kill.sent)
 
     def connect(self) -> None:
         """Try each pod that there is still something to learn from."""
+        self._diverted = self._destination.diverted
         timeline = self._timeline
-        if not self.blind and timeline.refused_at is None and (tried := self._try(self._pod)):
+        if self._may_try_victim() and (tried := self._try(self._pod)):
             if tried.error:  # the kill may have come while it tried
                 tried = replace(tried, at=self._api.clock.boot())
             timeline = replace(timeline, victim=(*timeline.victim, tried))
         waited_for = None if self._serving.blind or timeline.accepted else self._successor_pod
-        if waited_for and (tried := self._try(waited_for, self._request)):
+        is_allowed = waited_for is not None and self._destination.may_connect(waited_for.uid)
+        if waited_for and is_allowed and (tried := self._try(waited_for, self._request)):
             timeline = replace(timeline, successor=(*timeline.successor, tried))
         self._timeline = timeline
+
+    def _may_try_victim(self) -> bool:
+        """Once it is gone, any pod may get its address. Only a failure is then confirmed."""
+        timeline = self._timeline
+        if not self._tries_victim or self.blind or timeline.refused_at is not None:
+            return False
+        if any(tried.error for tried in timeline.victim[-1:]):
+            return self._destination.is_permitted
+        return self._destination.may_connect(self._pod.uid)
 
     def _try(self, pod: ServingPod, request: Request | None = None) -> Connection | None:
         at = self._api.clock.boot()
@@ -445,7 +452,13 @@ class ShutdownSamples:
         """Evaluate how the victim stopped and its successor started."""
         timeline = self._timeline.since(kill.known)
         grace = intent.grace_period_seconds
-        return evaluate_shutdown(self._serving, timeline, intent.desired, grace, self._request)
+        shown = evaluate_shutdown(self._serving, timeline, intent.desired, grace, self._request)
+        why = self._diverted or self._destination.unread
+        if why is None or self._serving.blind:
+            return shown
+        seen = {weakness.code for weakness in shown.weaknesses} | shown.passed.keys()
+        unseen = {code: why for code in (DROPS_CONNECTIONS, READY_TOO_EARLY) if code not in seen}
+        return replace(shown, unknown=unseen | shown.unknown)
 
     def add_moments(self, moments: Moments, began: float) -> Moments:
         """Add the moments of the victim and its successor to those of their Service."""

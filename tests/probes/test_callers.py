@@ -132,6 +132,7 @@ def test_failures_without_a_control_blame_nobody(seen: dict[str, Any], why: str)
             "404",
         ),
         ({"method": Method.ENDPOINTS, "snapshots": snapshots(lambda at: at == 3)}, "for a moment"),
+        ({"method": Method.ENDPOINTS, "snapshots": snapshots(end=2)}, "could not be read"),
         (
             {"method": Method.ENDPOINTS, "snapshots": snapshots()[:12] + snapshots()[-5:]},
             "could not be read",

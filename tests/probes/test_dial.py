@@ -122,3 +122,24 @@ def test_tries_that_hang_hold_up_no_others_and_a_probe_is_asked_rarely(
     tries = dialer.tries()
     assert len(tries) >= 10
     assert sum(bool(tried.error) for tried in tries) == -(-len(tries) // one_in)
+
+
+def test_no_try_is_sent_without_permission() -> None:
+    asked: list[None] = []
+
+    def is_permitted() -> bool:
+        asked.append(None)
+        return False
+
+    with socket.create_server((HERE, 0)) as listening:
+        route = Route(Method.PATH, "", HERE, listening.getsockname()[1], STRICT)
+        dialer = Dialer(route, route.port, ServerClock(speed=10), run_in_background, is_permitted)
+        dialer.controls = {"1": HERE}
+        run_in_background(dialer.run)
+        until(lambda: len(asked) > 10)
+        dialer.stop()
+        dialer.join()
+        listening.setblocking(False)
+        with pytest.raises(BlockingIOError):
+            listening.accept()
+    assert (dialer.tries(), dialer.control_tries()) == ([], [])

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from datetime import datetime
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 
 import pytest
 
@@ -14,6 +15,7 @@ from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from chaosd.probes.sampler import ShutdownProbe
 from chaosd.reasons import Reason
 from chaosd.sandbox.cluster import Cluster
+from chaosd.sandbox.listener import Listener
 from chaosd.sandbox.objects import is_ready
 from chaosd.sandbox.pods import LISTEN_AFTER, ON_SIGTERM, START, WARM_UP
 from chaosd.sandbox.scenarios import HTTP, OPT_IN
@@ -74,12 +76,18 @@ def web(
 class Kills:
     """A daemon that kills when it is told to."""
 
-    def __init__(self, folder: Path, fill: Callable[[Cluster], None], keys: str = EVICT) -> None:
+    def __init__(
+        self,
+        folder: Path,
+        fill: Callable[[Cluster], None],
+        keys: str = EVICT,
+        kubelet: type[HttpPods] = HttpPods,
+    ) -> None:
         clock = AcceleratedClock(NOW, SPEED)
         text = FILE.format(keys=keys, digest="0" * 64)
         timings = replace(QUICK, start=(2, 2))
         self.site = Site(
-            folder, text, fill=fill, now=clock.now, speed=SPEED, timings=timings, kubelet=HttpPods
+            folder, text, fill=fill, now=clock.now, speed=SPEED, timings=timings, kubelet=kubelet
         )
         self.daemon = Inside(self.site, clock, "one")
         self.context = self.daemon.context
@@ -207,6 +215,75 @@ def test_without_the_permission_for_services_the_endpoints_still_tell(tmp_path: 
     check = kills.first(lambda check: check.served is Served.NO).checks[WEB]
     assert check.method is Method.ENDPOINTS
     assert check.why == "chaosd could not read Service web: permission denied"
+
+
+class Counting(HttpPods):
+    """Notes when the pods of bank get a connection."""
+
+    reached: ClassVar[list[datetime]] = []
+
+    def ready(self, pod: dict[str, Any]) -> bool:
+        address = self.address(pod), HTTP["containerPort"]
+        if pod["metadata"]["labels"]["app"] == "bank" and address not in self._listeners:
+            self._listeners[address] = Listener(
+                address, lambda _: self.reached.append(self._cluster.now())
+            )
+        return super().ready(pod)
+
+
+def switch_selector(cluster: Cluster) -> None:
+    with cluster.edit("services", "shop", "web") as service:
+        service["spec"]["selector"] = {"app": "bank"}
+
+
+def veto_the_workload(cluster: Cluster) -> None:
+    with cluster.edit("deployments.apps", "shop", "web") as deployment:
+        deployment["metadata"]["labels"][OPT_IN] = "false"
+
+
+@pytest.mark.parametrize(
+    ("keys", "change", "why"),
+    [
+        (EVICT, switch_selector, "the selector of Service web changed"),
+        (EVICT, veto_the_workload, "was vetoed"),
+        (FREEZE.replace("24s", "10s"), switch_selector, "the selector of Service web changed"),
+    ],
+    ids=["selector", "veto", "selector in a freeze"],
+)
+def test_a_check_stops_and_blames_nobody_when_its_service_or_the_consent_changes(
+    tmp_path: Path, keys: str, change: Callable[[Cluster], None], why: str
+) -> None:
+    def fill(cluster: Cluster) -> None:
+        web(3, PROBED | PRE_STOP, {START: "8"}, PATH)(cluster)
+        scenarios.deployment(cluster, "shop", "bank", 1, opt_in=False, container={"ports": [HTTP]})
+
+    Counting.reached.clear()
+    kills = Kills(tmp_path, fill, keys, Counting)
+    with kills.site, kills.daemon:
+        kills.attempt()
+        change(kills.site.cluster)
+        (intent,) = kills.site.until(lambda: [i for i in kills.site.intents() if i.shown.checks])
+    check = intent.shown.checks[WEB]
+    assert (check.served, why in check.why) == (Served.NOT_MEASURED, True), check
+    assert codes(intent.shown) == set()
+    assert len(Counting.reached) < 45  # what is sent until the permission runs out
+
+
+def test_a_failure_that_was_seen_before_the_service_changed_still_counts(tmp_path: Path) -> None:
+    kills = Kills(tmp_path, web(1, PROBED, {START: "20"}))
+
+    def rechecks() -> int:
+        requests = kills.site.api.journal.requests
+        return sum(request.path.endswith("/shop/services") for request in requests)
+
+    with kills.site, kills.daemon:
+        kills.attempt()
+        before = rechecks()
+        kills.site.until(lambda: rechecks() > before + 5)
+        kills.site.cluster.remove("services", "shop", "web")
+        (intent,) = kills.site.until(lambda: [i for i in kills.site.intents() if i.shown.checks])
+    assert intent.shown.checks[WEB].served is Served.NO
+    assert "was deleted" in intent.shown.unknown["readyTooEarly"]
 
 
 def with_grace(fill: Callable[[Cluster], None], seconds: int) -> Callable[[Cluster], None]:

@@ -1,0 +1,237 @@
+"""Where a Service leads while a kill is measured, and whether traffic may still go there.
+
+Owners can change a Service, its EndpointSlices and their consent at any time. So a permission to
+send lasts only seconds, and each read renews it. All times are on the boot clock.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+
+from chaosd.calls import CallFailed, Forbidden
+from chaosd.k8s.pods import Pod
+from chaosd.kube.api import Api
+from chaosd.kube.resources import ENDPOINT_SLICES, SERVICES
+from chaosd.ledger.shown import Method
+from chaosd.probes.plan import CHECK_PATH, NOT_OPTED_IN, SHUTDOWN_PROBE, Subject, allows_measuring
+from chaosd.probes.routes import (
+    SERVICE,
+    Endpoint,
+    Route,
+    Service,
+    ServiceSlice,
+    ServingPod,
+    describe_change,
+    route_of,
+    serving,
+    why_not_dialed,
+)
+
+_SLICES_PER_PAGE = 100  # each has up to 100 endpoints, or 1,000 if the cluster is set up so
+_MAX_ENTRIES = 20_000
+"""Slices, endpoints and ports of one Service. Anybody in its namespace can write more."""
+_PERMIT_SECONDS = 3.0
+"""For how long traffic goes on when a read of the endpoints is overdue."""
+_PAUSE_PER_RECHECK = 5
+"""The pause after a recheck is at least so many times its duration, to spare the API server."""
+
+
+def describe_read_failure(what: str, error: CallFailed) -> str:
+    """Describe a failed read in a few words, to be stored in the ledger."""
+    cause = "permission denied" if isinstance(error, Forbidden) else "the API server failed"
+    return f"chaosd could not {what}: {cause}"
+
+
+class Destination:
+    """The Service of a subject's pod, and the pods behind it.
+
+    With ``connects``, single pods are connected to as well, even if the Service is not. The
+    constructor can raise CallFailed.
+    """
+
+    def __init__(self, api: Api, subject: Subject, pod: ServingPod, *, connects: bool) -> None:
+        self._api = api
+        self._clock = api.clock
+        self._subject = subject
+        self._namespace = pod.namespace
+        self.serving = serving(pod, self._list_slices(""))
+        self.endpoints: list[Endpoint] = []
+        """All endpoints of the Service, also those that are not pods."""
+        self.ports: set[tuple[str, int | None]] = set()
+        """The names and numbers of the endpoints' ports."""
+        self.pods: dict[str, Pod] = {}
+        """The workload's pods at the last recheck, by UID."""
+        self.diverted: str | None = None
+        """Why the measurement is over for good: what was true at its start no longer is."""
+        self.unread: str | None = None
+        """The last read that failed. Nothing is sent until all is read again."""
+        self.checked_at = self._clock.boot()
+        """Until when all was known to be as at the start."""
+        self.read_at = self.checked_at
+        """When the endpoints came."""
+        self._known: dict[str, Pod] = {}  # `pods`, and those that have only just gone
+        self._refusing: frozenset[str] = frozenset()
+        self._service: Service | None = None
+        self._recheck_took = 0.0
+        self._is_in_doubt = False
+        self._permitted_until = -math.inf
+        self.route = Route()
+        if self.serving.service:
+            self._read_slices()
+        self._needs_consent = connects and not self.serving.blind
+        self.route = self._choose_route()
+        self._permitted_until = self._clock.boot() + _PERMIT_SECONDS
+
+    def _list_slices(self, service: str) -> Iterator[ServiceSlice]:
+        """List the EndpointSlices of a Service, or of the whole namespace for ""."""
+        labels = f"{SERVICE}={service}" if service else ""
+        for page in self._api.pages(
+            ENDPOINT_SLICES, self._namespace, ServiceSlice, labels=labels, limit=_SLICES_PER_PAGE
+        ):
+            yield from page
+
+    def _read_slices(self) -> None:
+        name = self.serving.service
+        endpoints: list[Endpoint] = []
+        ports: set[tuple[str, int | None]] = set()
+        entries = 0
+        for part in self._list_slices(name):
+            entries += 1 + len(part.endpoints or ()) + len(part.ports or ())
+            if entries > _MAX_ENTRIES:
+                self.diverted = f"Service {name} has too many endpoints or ports to follow"
+                return
+            endpoints += part.endpoints or ()
+            ports |= {(port.name or "", port.port) for port in part.ports or ()}
+        self.endpoints = endpoints
+        self.ports = ports
+        self.read_at = self._clock.boot()
+
+    def _read_service(self) -> Service | None:
+        return self._api.find(SERVICES, self._namespace, self.serving.service, Service)[1]
+
+    def _choose_route(self) -> Route:
+        served = self.serving
+        why = self._subject.silent or ("" if served.port else served.blind)
+        if not why:
+            try:
+                self._service = self._read_service()
+            except CallFailed as error:
+                why = describe_read_failure(f"read Service {served.service}", error)
+        if self._service or self._needs_consent:
+            self.diverted = self._read_consent() or self.diverted
+        if self._service is None:
+            return Route(why=why or f"there is no Service {served.service}")
+        if self._refusing:
+            return Route(why=NOT_OPTED_IN)
+        if misrouted := self._why_not_dialed(self._service):
+            return Route(why=misrouted)
+        route = route_of(self._subject, served, self._service, self.endpoints, self._known.values())
+        self._needs_consent |= route.method is not Method.ENDPOINTS
+        return route
+
+    def _read_consent(self) -> str | None:
+        """Read the workload and its pods. Says why its owner no longer allows the measurement."""
+        consent = self._subject.read_consent()
+        # A slice lists a pod for a moment longer than it exists.
+        leaving = {endpoint.uid for endpoint in self.endpoints if endpoint.is_terminating}
+        lingering = self._known.keys() & (leaving | self.pods.keys())
+        self.pods = {pod.uid: pod for pod in consent.pods}
+        self._known = {uid: self._known[uid] for uid in lingering} | {
+            uid: pod for uid, pod in self.pods.items() if pod.ips
+        }
+        self._refusing = consent.refusing
+        if consent.annotations is None:
+            return None
+        if not allows_measuring(consent.annotations):
+            return f"its annotation {SHUTDOWN_PROBE} turned the check off"
+        if self._subject.path not in (None, consent.annotations.get(CHECK_PATH)):
+            return f"its annotation {CHECK_PATH} changed during the check"
+        return None
+
+    def _why_not_dialed(self, service: Service) -> str | None:
+        served = self.serving
+        why = why_not_dialed(service, self.endpoints, self._known.values())
+        if any(name == served.port_name and port != served.port for name, port in self.ports):
+            why = why or f"also leads to another port than {served.port}"
+        return f"Service {service.name} {why}" if why else None
+
+    @property
+    def is_permitted(self) -> bool:
+        """Whether traffic may be sent now. Any thread may ask."""
+        return self.diverted is None and self._clock.boot() < self._permitted_until
+
+    def may_connect(self, uid: str) -> bool:
+        """Whether this pod of the workload may be connected to now."""
+        return self.is_permitted and uid in self._known and uid not in self._refusing
+
+    def read_endpoints(self, interval: float) -> bool:
+        """Read the endpoints, and return whether they still show what callers of the workload get.
+
+        The next read is due in ``interval`` seconds.
+        """
+        if self.diverted:
+            return False
+        started = self._clock.boot()
+        before = self._targets()
+        try:
+            self._read_slices()
+        except CallFailed as error:
+            self._doubt(f"read the endpoints of Service {self.serving.service}", error)
+            return False
+        if self._is_in_doubt or self._targets() != before:
+            self.recheck()
+        else:
+            self._divert_if_misrouted()
+        if not self._is_as_at_start:
+            return False
+        self._permitted_until = started + interval + _PERMIT_SECONDS
+        return True
+
+    @property
+    def _is_as_at_start(self) -> bool:
+        return not (self.diverted or self._is_in_doubt)
+
+    def _targets(self) -> set[tuple[str, tuple[str, ...] | None]]:
+        return {(endpoint.uid, endpoint.addresses) for endpoint in self.endpoints}
+
+    def recheck_due(self, interval: float) -> float:
+        """When to :meth:`recheck` if that is wanted every ``interval`` seconds; inf for never."""
+        if not self._is_as_at_start or not (self._service or self._needs_consent):
+            return math.inf
+        return self.checked_at + max(interval, _PAUSE_PER_RECHECK * self._recheck_took)
+
+    def recheck(self) -> None:
+        """Read the Service and the workload again, and compare them with those at the start."""
+        if self.diverted:
+            return
+        started = self._clock.boot()
+        refusing = self._refusing
+        what = f"read Service {self.serving.service}"
+        try:
+            if self._service:
+                self.diverted = describe_change(self._service, self._read_service(), self.serving)
+            what = "read its pods"
+            if self._needs_consent and not self.diverted:
+                self.diverted = self._read_consent()
+        except CallFailed as error:
+            self._doubt(what, error)
+            return
+        if not self.diverted and not self._refusing <= refusing:
+            self.diverted = "one of its pods was vetoed or lost its opt-in during the check"
+        self._divert_if_misrouted()
+        if not self.diverted:
+            self._is_in_doubt = False
+            self.checked_at = started
+            self._recheck_took = self._clock.boot() - started
+
+    def _divert_if_misrouted(self) -> None:
+        if self.diverted or self._service is None or self.route.method is Method.ENDPOINTS:
+            return
+        if why := self._why_not_dialed(self._service):
+            self.diverted = f"since the check began, {why}"
+
+    def _doubt(self, what: str, error: CallFailed) -> None:
+        self._permitted_until = -math.inf
+        self._is_in_doubt = True
+        self.unread = describe_read_failure(what, error)

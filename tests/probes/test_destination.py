@@ -1,0 +1,219 @@
+"""Whether traffic may go on when a Service or a consent changes. Nothing is sent here."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from datetime import timedelta
+from typing import Any
+
+import pytest
+
+from chaosd.config.model import TargetKind
+from chaosd.k8s.meta import WorkloadKey
+from chaosd.kill.measure import measured_subject
+from chaosd.kube.resources import PODS
+from chaosd.ledger.shown import Method
+from chaosd.probes.destination import Destination
+from chaosd.probes.routes import ServingPod
+from chaosd.sandbox.cluster import Cluster
+from chaosd.sandbox.scenarios import HTTP, OPT_IN, add
+from chaosd.sandbox.services import SERVICE_LABEL, SLICES
+from chaosd.victims.target import Scope
+from tests.kill.scene import Scene, configured, policy
+from tests.support import scenarios
+from tests.support.sandbox import Denial
+
+INTERVAL = 0.5
+PORT = HTTP["containerPort"]
+DEPLOYMENTS = "deployments.apps"
+
+
+def shop(cluster: Cluster) -> None:
+    scenarios.deployment(cluster, "shop", "web", 3, opt_in=True, container={"ports": [HTTP]})
+    scenarios.deployment(cluster, "shop", "bank", 1, opt_in=False, container={"ports": [HTTP]})
+    scenarios.service(cluster, "shop", "web")
+    with cluster.edit(DEPLOYMENTS, "shop", "web") as deployment:
+        deployment["metadata"].setdefault("annotations", {})["chaosd.io/check-path"] = "/"
+
+
+def pods_of(cluster: Cluster, app: str) -> list[dict[str, Any]]:
+    return [pod for pod in cluster.all("pods", "shop") if pod["metadata"]["labels"]["app"] == app]
+
+
+def begin(scene: Scene) -> Destination:
+    """The destination of a check of web, whose first pod is the victim."""
+    process = scene.process().start()
+    target = process.context.targets[TargetKind.POD]
+    scope = Scope(scene.configuration, scene.configuration.policies[0], scene.now())
+    (workload,) = target.candidates(scope, WorkloadKey("shop", "Deployment", "web"))
+    name = pods_of(scene.cluster, "web")[0]["metadata"]["name"]
+    subject = measured_subject(target, scope, workload, target.victims(scope, workload), name)
+    api = process.connection.api
+    return Destination(api, subject, api.get(PODS, "shop", name, ServingPod), connects=True)
+
+
+@pytest.fixture
+def scene() -> Scene:
+    return Scene(configured(policy()), shop)
+
+
+def write_slice(cluster: Cluster, *endpoints: dict[str, Any], port: int = PORT) -> None:
+    item = {
+        "addressType": "IPv4",
+        "endpoints": [*endpoints],
+        "ports": [{"name": "http", "port": port, "protocol": "TCP"}],
+    }
+    add(
+        cluster, SLICES, "shop", f"by-hand-{len(cluster.all(SLICES))}", item, {SERVICE_LABEL: "web"}
+    )
+
+
+def endpoint(pod: dict[str, Any], at: dict[str, Any] | None = None) -> dict[str, Any]:
+    reference = {"kind": "Pod", "name": pod["metadata"]["name"], "uid": pod["metadata"]["uid"]}
+    return {"addresses": [(at or pod)["status"]["podIP"]], "targetRef": reference}
+
+
+def another_pod(cluster: Cluster) -> None:
+    write_slice(cluster, endpoint(pods_of(cluster, "bank")[0]))
+
+
+def an_address_without_a_pod(cluster: Cluster) -> None:
+    write_slice(cluster, {"addresses": [pods_of(cluster, "bank")[0]["status"]["podIP"]]})
+
+
+def its_pod_at_another_address(cluster: Cluster) -> None:
+    write_slice(cluster, endpoint(pods_of(cluster, "web")[1], at=pods_of(cluster, "bank")[0]))
+
+
+def its_pod_at_another_port(cluster: Cluster) -> None:
+    write_slice(cluster, endpoint(pods_of(cluster, "web")[1]), port=5432)
+
+
+def too_many_endpoints(cluster: Cluster) -> None:
+    for _ in range(20):
+        write_slice(cluster, *[{}] * 1000)
+
+
+def service_with(**spec: Any) -> Callable[[Cluster], None]:
+    def change(cluster: Cluster) -> None:
+        with cluster.edit("services", "shop", "web") as service:
+            service["spec"].update(spec)
+
+    return change
+
+
+def deleted(cluster: Cluster) -> None:
+    cluster.remove("services", "shop", "web")
+
+
+def recreated(cluster: Cluster) -> None:
+    deleted(cluster)
+    scenarios.service(cluster, "shop", "web")
+
+
+def marked(resource: str, part: str, key: str, value: str) -> Callable[[Cluster], None]:
+    def change(cluster: Cluster) -> None:
+        pod = pods_of(cluster, "web")[1]["metadata"]["name"]
+        where = {"pods": ("shop", pod), "namespaces": ("", "shop")}.get(resource, ("shop", "web"))
+        with cluster.edit(resource, *where) as item:
+            item["metadata"].setdefault(part, {})[key] = value
+
+    return change
+
+
+OTHER_PORT = [{"name": "http", "port": 81, "targetPort": PORT, "protocol": "TCP"}]
+
+
+@pytest.mark.parametrize(
+    ("change", "why"),
+    [
+        (another_pod, "not this workload's pods"),
+        (an_address_without_a_pod, "not this workload's pods"),
+        (its_pod_at_another_address, "not this workload's pods"),
+        (its_pod_at_another_port, "another port than"),
+        (too_many_endpoints, "too many endpoints"),
+        (service_with(selector={"app": "bank"}), "the selector of Service web changed"),
+        (service_with(selector={"app": "nothing"}), "the selector of Service web changed"),
+    ],
+)
+def test_the_next_read_of_the_endpoints_stops_traffic_that_would_go_elsewhere(
+    scene: Scene, change: Callable[[Cluster], None], why: str
+) -> None:
+    destination = begin(scene)
+    assert (destination.route.method, destination.is_permitted) == (Method.PATH, True)
+    change(scene.cluster)
+    scenarios.settle(scene.cluster)
+    assert not destination.read_endpoints(INTERVAL)
+    assert why in str(destination.diverted)
+    assert not destination.is_permitted
+
+
+@pytest.mark.parametrize(
+    ("change", "why"),
+    [
+        (deleted, "Service web was deleted"),
+        (recreated, "Service web was deleted"),
+        (service_with(ports=OTHER_PORT), "the port of Service web changed"),
+        (service_with(sessionAffinity="ClientIP"), "the routing of Service web changed"),
+        (marked("pods", "labels", OPT_IN, "false"), "vetoed"),
+        (marked(DEPLOYMENTS, "labels", OPT_IN, "false"), "vetoed"),
+        (marked("namespaces", "labels", OPT_IN, "false"), "vetoed"),
+        (marked(DEPLOYMENTS, "annotations", "chaosd.io/paused-until", "2099-01-01"), "vetoed"),
+        (marked(DEPLOYMENTS, "annotations", "chaosd.io/shutdown-probe", "false"), "check off"),
+        (marked(DEPLOYMENTS, "annotations", "chaosd.io/check-path", "/cheap"), "path changed"),
+    ],
+)
+def test_a_recheck_finds_what_the_endpoints_do_not_show(
+    scene: Scene, change: Callable[[Cluster], None], why: str
+) -> None:
+    destination = begin(scene)
+    change(scene.cluster)
+    scenarios.settle(scene.cluster)
+    destination.recheck()
+    assert why in str(destination.diverted)
+    assert not any(destination.may_connect(uid) for uid in destination.pods)
+
+
+def test_a_successor_is_no_change_and_the_address_of_a_pod_that_is_gone_is_left_alone(
+    scene: Scene,
+) -> None:
+    destination = begin(scene)
+    victim = pods_of(scene.cluster, "web")[0]["metadata"]
+    assert destination.may_connect(victim["uid"])
+    scene.cluster.remove("pods", "shop", victim["name"])
+    destination.recheck()  # while the slice still lists it
+    scenarios.settle(scene.cluster)
+    assert destination.read_endpoints(INTERVAL)
+    assert all(destination.may_connect(p["metadata"]["uid"]) for p in pods_of(scene.cluster, "web"))
+    assert not destination.may_connect(victim["uid"])
+
+
+@pytest.mark.parametrize("resource", ["endpointslices", "services", "pods"])
+def test_nothing_is_sent_while_a_read_fails(scene: Scene, resource: str) -> None:
+    destination = begin(scene)
+    scene.sandbox.api.access.deny(Denial(resource=resource))
+    destination.recheck()
+    assert not destination.read_endpoints(INTERVAL)
+    assert not destination.is_permitted
+    assert str(destination.unread).endswith("permission denied")
+    scene.sandbox.api.access.allow_all()
+    assert destination.read_endpoints(INTERVAL)
+    assert destination.is_permitted
+
+
+def test_nothing_is_sent_while_a_read_hangs(scene: Scene) -> None:
+    destination = begin(scene)
+    assert destination.read_endpoints(INTERVAL)
+    scene.clock.advance(timedelta(seconds=4))
+    assert not destination.is_permitted
+
+
+def test_only_the_pods_that_consent_are_connected_to_if_one_is_vetoed_from_the_start(
+    scene: Scene,
+) -> None:
+    marked("pods", "labels", OPT_IN, "false")(scene.cluster)
+    destination = begin(scene)
+    destination.recheck()
+    assert destination.route.method is Method.ENDPOINTS
+    uids = [pod["metadata"]["uid"] for pod in pods_of(scene.cluster, "web")]
+    assert [destination.may_connect(uid) for uid in uids] == [True, False, True]
