@@ -6,7 +6,8 @@ APScheduler job as an alarm for its first entry, because one job for each attemp
 - Scheduled times are on the API server's clock, and APScheduler uses the machine's. The offset can
   change at any time; then only one alarm has to be corrected.
 - Attempts run one at a time, earliest first. Whether one is too late must be decided when it
-  starts, by the API server's clock, and reported as a skipped attempt.
+  starts, by the API server's clock, and reported as a skipped attempt. With a long backlog, the
+  earliest would always run out of time, so later ones go first.
 - Tests read ``jobs`` and call ``run`` to simulate years in virtual time, without APScheduler.
 
 The times come from :mod:`chaosd.kill.planner`, not from triggers: they depend on the cluster's seed
@@ -15,7 +16,7 @@ and its workloads. loop.py says why the periodic steps are not APScheduler jobs 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 from threading import Lock
 
@@ -36,6 +37,31 @@ from chaosd.reasons import Code, Reason
 from chaosd.schedule.times import Slot
 
 _ALARM_TOLERANCE = timedelta(seconds=0.2)
+_Jobs = Mapping[str, tuple[datetime, Slot | Request]]
+
+
+def _choose(due: _Jobs, now: datetime, took: timedelta, started: Mapping[str, datetime]) -> str:
+    """Choose the key of the next job: the earliest, unless it has little time left to finish.
+
+    Then the policies take turns, each with its newest slot. ``took`` is the duration of the last
+    attempt, and ``started`` is when each policy began its last.
+    """
+    first = min(due, key=lambda key: due[key][0])
+    at, job = due[first]
+    longest_wait = MAX_LATE - max(MAX_LATE / 2, 1.25 * took)
+    # One that is too late already is only reported, and a request can wait for longer.
+    if isinstance(job, Request) or not longest_wait < now - at <= MAX_LATE:
+        return first
+    slots = {key: slot for key, (_, slot) in due.items() if isinstance(slot, Slot)}
+
+    def rank(key: str) -> tuple[bool, bool, datetime, timedelta]:
+        slot = slots[key]
+        waited = now - slot.at
+        if waited > longest_wait:
+            return True, slot.placebo, LONG_AGO, waited
+        return False, slot.placebo, started.get(slot.policy, LONG_AGO), waited
+
+    return min(slots, key=rank)
 
 
 class Timetable:
@@ -51,6 +77,9 @@ class Timetable:
         self._lock = Lock()
         self._is_busy = False
         self._alarm_at = LONG_AGO
+        self._took = timedelta(0)  # the last attempt
+        self._started: dict[str, datetime] = {}  # the last attempt of each policy
+        self._held_up: set[str] = set()  # the jobs that were due when the last attempt ended
         self._scheduler = BackgroundScheduler(
             timezone=UTC,
             executors={"default": ThreadPoolExecutor(1)},
@@ -112,20 +141,43 @@ class Timetable:
             self._set_alarm()
 
     def run(self) -> None:
-        """Run the first job in the queue, if it is due."""
+        """Run one job of the queue, if any is due."""
         now = self._context.clock.now()
         with self._lock:
-            key = min(self.jobs, key=lambda key: self.jobs[key][0], default="")
-            if not key or self.jobs[key][0] > now:
+            if not (due := self._due(now)):
                 return
+            key = _choose(due, now, self._took, self._started)
             at, job = self.jobs.pop(key)
+        if isinstance(job, Slot) and now - at > MAX_LATE:
+            self._report_missed(key, job)
+            return
+        try:
+            self._attempt(key, job)
+        finally:
+            ended = self._context.clock.now()
+            self._took = ended - now
+            if isinstance(job, Slot) and not job.placebo:
+                self._started[job.policy] = now
+            with self._lock:
+                self._held_up = set(self._due(ended))
+
+    def _due(self, now: datetime) -> _Jobs:
+        return {key: (at, job) for key, (at, job) in self.jobs.items() if at <= now}
+
+    def _report_missed(self, key: str, slot: Slot) -> None:
+        if slot.placebo:
+            return
+        why = "it could not start within 30 s of its slot"
+        if key in self._held_up:
+            why += ", because other attempts were running"
+        reasons = (Reason(Code.TOO_LATE, why),)
+        self._context.attempted(slot.policy, "", slot.action_id(0), SKIPPED, reasons)
+
+    def _attempt(self, key: str, job: Slot | Request) -> None:
         if isinstance(job, Request):
             self.attempts.run_request(job)
         elif job.placebo:
             self.attempts.run(job, job.action_id(0))
-        elif now - at > MAX_LATE:
-            late = Reason(Code.TOO_LATE, "it could not start within 30 s of its slot")
-            self._context.attempted(job.policy, "", job.action_id(0), SKIPPED, (late,))
         else:
             retry_times = [
                 ended.again_at for ended in self.attempts.run_slot(job) if ended.again_at

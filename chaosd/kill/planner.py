@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration, Policy
+from chaosd.k8s.meta import LONG_AGO
 from chaosd.kill.context import Context
 from chaosd.kill.expectation import kill_intervals
 from chaosd.kill.forecast import WEEK, YEAR, slot_order
@@ -20,6 +21,8 @@ from chaosd.victims.target import Scope
 _RETRY_SECONDS = 5.0
 _POLL_SECONDS = 2.0
 _PLAN_AHEAD = timedelta(seconds=20)
+_MAX_STEP = timedelta(seconds=5)
+"""After so long, a step hands over its slots. More surveys would make them late."""
 _MANY_WORKLOADS = 300
 """With this many workloads, the search for the next slot goes a week ahead instead of a year."""
 
@@ -44,6 +47,7 @@ class Planner:
         self._fingerprint = ""
         self._until: dict[str, datetime] = {}  # up to when each policy is planned
         self._rates: dict[str, Sequence[Rate]] = {}
+        self._tried: dict[str, datetime] = {}  # when each policy's last plan began
         # The times of planned slots, and of the first one after these.
         self._ahead: dict[str, list[datetime]] = {}
 
@@ -66,6 +70,7 @@ class Planner:
             self._until = {policy.name: now for policy in configuration.policies}
             self._rates = {}
             self._ahead = {}
+            self._tried = {}
         planned = list[Slot]()
         wake = _POLL_SECONDS
         due = [
@@ -73,7 +78,11 @@ class Planner:
             for policy in configuration.policies
             if self._until[policy.name] - now <= _PLAN_AHEAD
         ]
-        for policy in due:
+        for policy in sorted(due, key=lambda policy: self._tried.get(policy.name, LONG_AGO)):
+            if context.clock.now() - now > _MAX_STEP:
+                wake = 0.0
+                break
+            self._tried[policy.name] = now
             try:
                 planned += self._plan(configuration, policy, now)
             except CallFailed as error:
