@@ -7,7 +7,8 @@ import re
 import zlib
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, date, datetime, time, timedelta
-from typing import Annotated, Any, TypeVar
+from itertools import chain
+from typing import Annotated, TypeVar
 from zoneinfo import ZoneInfo
 
 import msgspec
@@ -16,6 +17,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action, TargetKind
 from chaosd.history.kinds import kind_of_failure, shortfall_of
+from chaosd.history.shorten import ever_shorter
 from chaosd.history.times import Times
 from chaosd.k8s.meta import NODE, is_workload_key
 from chaosd.ledger.bounds import MAX_TEXT_BYTES, bound_pods, bound_shown
@@ -38,16 +40,14 @@ VERSION = 1
 PERIOD = timedelta(days=15)
 PIECES = 7
 """How many ConfigMaps rotate, one per period. The last six complete periods are always kept."""
-MAX_DOCUMENT_BYTES = 900 * 1024
-"""The limit for one ConfigMap, compressed. 1,000 kills a day take 0.65 MiB."""
+MAX_DOCUMENT_BYTES = 1016 * 1024
+"""The limit for one ConfigMap, compressed. The API server takes 1 MiB."""
 DAYS_KEPT = 400
 """For how long the kills of each day are counted."""
 _MAX_DAY_COUNTS = 10_000
 """How many counts of a day and a policy the sums keep: all days of 25 policies."""
 _MAX_UNPACKED_BYTES = 32 * 1024 * 1024
 _MAX_TEXT_LENGTH = 200
-_MIN_TIMELINES_DROPPED = 1000
-"""At once, because each try to make a piece fit compresses all of it."""
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _Time = Annotated[datetime, Meta(tz=True)]
 _TOUCHED = (StepState.KILLED, StepState.DONE)
@@ -389,13 +389,12 @@ def with_days(sums: Sums, kills: Iterable[Kill], now: datetime, zone: str) -> Su
 # Created at import: msgspec may crash if two threads decode a type for the first time at once.
 _HEADER_DECODER = msgspec.json.Decoder(_Header)
 _KILL_DECODER = msgspec.json.Decoder(Kill)
-_OBJECT_DECODER = msgspec.json.Decoder(dict[str, Any])
 _SUMS_DECODER = msgspec.json.Decoder(Sums)
 _T = TypeVar("_T")
 
 
 class Piece(Struct, frozen=True):
-    """The kills that ended in one period, a line of JSON for each, in the order of their ends.
+    """The kills that ended in one period, a line of JSON for each, in no particular order.
 
     A line that this version can't read is kept as it is.
     """
@@ -420,34 +419,14 @@ class Piece(Struct, frozen=True):
         return Piece(self.period, self.lines + lines) if lines else self
 
     def encode(self) -> str:
-        """Encode the piece. To make it fit, drop the oldest timelines, then the oldest kills."""
+        """Encode the piece. To make it fit, drop details first, and the oldest kills last."""
         head = msgspec.json.encode(_Header(VERSION, self.period)).decode()
-        lines = self.lines
-        while len(text := pack("\n".join((head, *lines)))) * 3 // 4 > MAX_DOCUMENT_BYTES:
-            shorter = _with_fewer_timelines(lines)
-            lines = lines[len(lines) // 10 + 1 :] if shorter == lines else shorter
-        return text
-
-
-def _with_fewer_timelines(lines: tuple[str, ...]) -> tuple[str, ...]:
-    """Drop the older half of the timelines, or all if few are left."""
-    timed = [index for index, line in enumerate(lines) if '"times":{' in line]
-    older = set(timed[: max(len(timed) // 2, _MIN_TIMELINES_DROPPED)])
-    return tuple(
-        _without_timeline(line) if index in older else line for index, line in enumerate(lines)
-    )
-
-
-def _without_timeline(line: str) -> str:
-    """Edit the JSON itself, so that the fields of a newer chaosd stay."""
-    try:
-        record = _OBJECT_DECODER.decode(line)
-    except (ValueError, RecursionError):
-        return line
-    record.pop("times", None)
-    if isinstance(record.get("shown"), dict):
-        record["shown"].pop("moments", None)
-    return msgspec.json.encode(record).decode()
+        for lines in chain((self.lines,), ever_shorter(self.lines)):
+            if sum(len(line.encode()) + 1 for line in (head, *lines)) > _MAX_UNPACKED_BYTES:
+                continue
+            if len(text := pack("\n".join((head, *lines)))) * 3 // 4 <= MAX_DOCUMENT_BYTES:
+                return text
+        raise AssertionError("a piece without kills fits")
 
 
 def begins(period: int) -> datetime:

@@ -7,65 +7,21 @@ import random
 import re
 import zlib
 from datetime import timedelta
-from uuid import UUID
 
 import pytest
 from msgspec.structs import replace
 
 from chaosd.config.types import MAX_KILLS_PER_DAY
 from chaosd.ledger import rules
-from chaosd.ledger.ledger import Intent, LastKill, Ledger, Revision, Step, Victim, workload_hash
+from chaosd.ledger.ledger import LastKill, Ledger, workload_hash
 from chaosd.ledger.packing import MAX_UNPACKED_BYTES
-from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.store import decode, encode, full_reasons, open_intents
 from tests.ledger.any_ledger import sections
+from tests.ledger.busy import evidence, unique_kill
 from tests.ledger.ledgers import HOUR, NOW, STOP, changed, healed, intent, killed, led, reserved
 
 KEPT = MAX_KILLS_PER_DAY * 25 // 24
 DAY_LATER = NOW + timedelta(hours=24, minutes=59)
-
-
-def unique_kill(dice: random.Random, number: int, name_length: int) -> Intent:
-    """A kill that shares no name, UID or time with others, so that it compresses badly."""
-
-    def name(length: int) -> str:
-        return "".join(dice.choices("bcdfghjklmnpqrstvwxz2456789", k=length))
-
-    def uid() -> str:
-        return str(UUID(int=dice.getrandbits(128)))
-
-    namespace, app = f"payments-{name(6)}", f"checkout-{name(name_length)}"
-    workload = f"{namespace}/Deployment/{app}"
-    node = f"ip-10-0-{dice.randrange(256)}-{dice.randrange(256)}.eu-central-1.compute.internal"
-    victim = Victim(
-        namespace, f"{app}-{name(10)}-{name(5)}", uid(), str(dice.getrandbits(32)), node
-    )
-    at = NOW + timedelta(seconds=86 * number + dice.random())
-    return intent(
-        "checkout-weekly",
-        workload,
-        at,
-        victim=victim,
-        steps=(Step(1, victim, at, at + timedelta(seconds=10)),),
-        uids={workload: uid()},
-        window_until=at + 8 * HOUR,
-        revision=Revision(name(10), name(8)),
-        seen="3 of 3 pods Ready",
-    )
-
-
-def evidence(dice: random.Random, workload: str) -> Shown:
-    output = "the pod refused {} connections for {:.1f} s while its Service still sent it traffic"
-    remedy = "lifecycle:\n  preStop:\n    sleep:\n      seconds: 10\n" * 4
-    check = ServiceCheck(Served.NO, workload[-20:], Method.PATH, dice.randrange(600), 9, 2.5)
-    return Shown(
-        weaknesses=tuple(
-            Weakness(code, output.format(dice.randrange(99), dice.random() * 30), remedy)
-            for code in ("dropsConnections", "readyTooEarly")
-        ),
-        passed={"ignoresSigterm": f"it ended {dice.random() * 30:.1f} s after SIGTERM"},
-        checks={workload: check},
-    )
 
 
 def busy_day(name_length: int = 20) -> Ledger:
