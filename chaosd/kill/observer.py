@@ -13,7 +13,7 @@ from datetime import datetime, timedelta
 from msgspec.structs import replace
 
 from chaosd.calls import CallFailed, Forbidden
-from chaosd.config.model import ETCD, Configuration, Probe, ProbeTime
+from chaosd.config.model import ETCD, Probe, ProbeTime
 from chaosd.history.placebo import end_placebo
 from chaosd.history.records import HistoryUnreadable
 from chaosd.kill.admission import as_configured, call_off_reason, for_undo
@@ -23,6 +23,7 @@ from chaosd.kill.events import EventPublisher
 from chaosd.kill.executor import Executor
 from chaosd.kill.guards import apply_guard_to_recovery
 from chaosd.kill.log_events import IntentEvent, Operation
+from chaosd.kill.retention import are_all_surveyed, longest_retention, needs_of
 from chaosd.kill.steps import Steps
 from chaosd.kill.thawing import SETTLE, Thawing
 from chaosd.kill.verdict import decide
@@ -45,7 +46,6 @@ from chaosd.ledger.store import (
     open_intents,
 )
 from chaosd.probes.judge import failures, is_none_failing
-from chaosd.schedule.times import MeanTime
 from chaosd.victims.kinds import kind_of
 from chaosd.victims.target import Recovery, Undone
 
@@ -73,6 +73,7 @@ class Observer:
         self._call_offs = CallOffs(context, self._executor)
         self._thawing = Thawing(context, self._steps, self._call_offs)
         self._pruned_at = float("-inf")
+        self._pruned_by_survey = False
         self._was_full = False
         self._due: dict[tuple[str, str], float] = {}  # when to check an intent again
         self._down_at: dict[str, datetime] = {}  # when it was last seen not to have recovered
@@ -447,12 +448,18 @@ class Observer:
         configuration = context.loaded.configuration
         boot = context.clock.boot()
         is_due = boot >= self._pruned_at + _PRUNE_EVERY_SECONDS
-        if configuration is None or not is_due or context.clock.doubt():
+        if configuration is None or context.clock.doubt():
+            return
+        # A ledger that is full of last kills shouldn't wait ten minutes more than for a survey.
+        is_surveyed = are_all_surveyed(configuration, context.plan.rates)
+        if not (is_due or (self._was_full and is_surveyed and not self._pruned_by_survey)):
             return
         self._write_history(now)
-        keep = _last_kill_retention(configuration)
-        if context.try_change("prune the ledger", lambda ledger: prune(ledger, now, keep)):
+        keep = longest_retention(configuration)
+        needs = needs_of(configuration, context.plan.rates)
+        if context.try_change("prune the ledger", lambda ledger: prune(ledger, now, keep, needs)):
             self._pruned_at = boot
+            self._pruned_by_survey = is_surveyed
 
 
 def _is_thaw_settling(intent: Intent, now: datetime) -> bool:
@@ -472,14 +479,3 @@ def _probe_phase(intent: Intent, now: datetime) -> ProbeTime | None:
     if now < intent.recover_by:
         return "during"
     return "after" if now < intent.recover_by + PROBED else None
-
-
-def _last_kill_retention(configuration: Configuration) -> timedelta:
-    """Return how long a last kill can matter: the longest gap or cooldown of any policy.
-
-    An annotation can lengthen a gap by any amount, so a year is kept for mean-time policies.
-    """
-    spans = [policy.cooldown for policy in configuration.policies]
-    if any(isinstance(policy.schedule, MeanTime) for policy in configuration.policies):
-        spans.append(timedelta(days=366))
-    return max(spans, default=timedelta(0))

@@ -51,7 +51,7 @@ class Freeze(Struct, frozen=True, rename="camel", omit_defaults=True):
     thaw: Thaw | None = None
     """How it ended. It is set together with ``thawed_at``."""
     detail: str = ""
-    """How it ended, for people."""
+    """How it ended, for people. Until then, why it was called off."""
 
     @property
     def until(self) -> datetime:

@@ -217,7 +217,8 @@ class Step(Struct, frozen=True, rename="camel", omit_defaults=True):
     state: StepState = StepState.RESERVED
     """``reserved`` until the outcome is known. It changes only once."""
     detail: str = ""
-    """The outcome in words, for people. Code asks :attr:`was_not_sent` instead of reading it."""
+    """The outcome in words, for people. Code asks :attr:`was_not_sent` instead of reading it.
+    While the step is reserved, it says why its helper was called off."""
     settled_at: _Time | None = None
     """When the outcome was recorded."""
     action: StepAction = StepAction.EVICT
@@ -589,6 +590,8 @@ class Ledger(Struct, frozen=True, rename="camel"):
     """When its first leader began; it has no earlier kills. None if an older chaosd created it."""
     pruned_until: _Time | None = None
     """When the newest pruned or abridged outcome closed, not counting dry runs."""
+    gap_days: dict[str, _Count] = field(default_factory=dict)
+    """The long gaps that workloads with a last kill were seen to ask for, by the same key."""
     packed_outcomes: str = ""
     """Only in the stored text of a large ledger: see :mod:`chaosd.ledger.packing`."""
 

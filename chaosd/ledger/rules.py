@@ -79,6 +79,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.ledger.faults import Freeze, Thaw
+from chaosd.ledger.last_kills import Needs, prune_last_kills
 from chaosd.ledger.ledger import (
     KEEP,
     REPORTED,
@@ -564,11 +565,11 @@ def answer_request(ledger: Ledger, request_id: str, result: str, reasons: Reason
     return replace(ledger, requests={**ledger.requests, request_id: answered})
 
 
-def prune(ledger: Ledger, now: datetime, keep: timedelta) -> Ledger:
+def prune(ledger: Ledger, now: datetime, keep: timedelta, needs: Needs | None = None) -> Ledger:
     """Forget what is no longer needed.
 
     - outcomes after 25 hours
-    - last kills after ``keep`` (the longest gap or cooldown), but at least 25 hours
+    - last kills after ``keep``, and sooner if they are many and ``needs`` says that it is safe
     - requests an hour after they expired
     - halts and pauses once they have ended
     - forgiven workloads after 90 days
@@ -586,13 +587,11 @@ def prune(ledger: Ledger, now: datetime, keep: timedelta) -> Ledger:
     pruned = (old for key, old in ledger.outcomes.items() if key not in outcomes)
     closed_times = [old.closed_at or old.reserved_at for old in pruned if not old.dry_run]
     return replace(
-        ledger,
+        prune_last_kills(ledger, now, keep, needs),
         pruned_until=max(filter(None, (ledger.pruned_until, *closed_times)), default=None),
         halt=ledger.halt_now(now),
         paused=ledger.paused_now(now),
         outcomes=outcomes,
-        last_kills=_prune_last_kills(ledger.last_kills, ledger, now, keep),
-        last_dry_kills=_prune_last_kills(ledger.last_dry_kills, ledger, now, keep),
         resumed=resumed if resumed and resumed.at > horizon else None,
         forgiven={key: at for key, at in ledger.forgiven.items() if at > forgiven_since},
         days={day: tally for day, tally in ledger.days.items() if day >= first_day},
@@ -602,23 +601,6 @@ def prune(ledger: Ledger, now: datetime, keep: timedelta) -> Ledger:
             if request.expires > now - timedelta(hours=1)
         },
     )
-
-
-def _prune_last_kills(
-    kills: dict[str, LastKill], ledger: Ledger, now: datetime, keep: timedelta
-) -> dict[str, LastKill]:
-    """Keep the last kills that are recent, or whose workload has an open intent."""
-    long_ago = (now - max(keep, KEEP)).timestamp()
-    open_keys = {
-        workload_hash(name)
-        for intent in ledger.intents.values()
-        for name in (intent.workload, *intent.workloads)
-    }
-    return {
-        key: kill
-        for key, kill in kills.items()
-        if key in open_keys or kill.at + max(kill.healed, 0) > long_ago
-    }
 
 
 def _compact(outcome: Intent) -> Intent:

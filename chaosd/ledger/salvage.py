@@ -107,6 +107,7 @@ def merge(ledger: Ledger, earlier: Ledger) -> Ledger:
         outcomes=outcomes | ledger.outcomes,
         last_kills=earlier.last_kills | ledger.last_kills,
         last_dry_kills=earlier.last_dry_kills | ledger.last_dry_kills,
+        gap_days=earlier.gap_days | ledger.gap_days,
         forgiven=earlier.forgiven | ledger.forgiven,
         days=earlier.days | ledger.days,
     )

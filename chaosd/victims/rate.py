@@ -23,7 +23,7 @@ MTBF_LABEL = "kube-monkey/mtbf"
 ANNOTATION_KEYS = frozenset({ENABLED, MEAN_ANNOTATION, GAP_ANNOTATION, MTBF_LABEL})
 _WORKING_DAY = timedelta(weeks=1) / 5
 _MAX_MTBF = 9999
-_MAX_GAP = timedelta(days=366)
+MAX_GAP = timedelta(days=366)
 """A schedule is planned from the longest gap of its workloads ago."""
 
 
@@ -88,8 +88,8 @@ def _requested_rate(schedule: MeanTime, annotations: Mapping[str, str]) -> MeanT
         if value < minimum:
             why = f"shorter than the policy's {duration.render(minimum)}, may only be longer"
             return Reason(Code.BAD_ANNOTATION, f"{name}={text}: {why}")
-        if name == GAP_ANNOTATION and schedule.mean and value > max(minimum, _MAX_GAP):
-            why = f"too long: write {duration.render(max(minimum, _MAX_GAP))} or less"
+        if name == GAP_ANNOTATION and schedule.mean and value > max(minimum, MAX_GAP):
+            why = f"too long: write {duration.render(max(minimum, MAX_GAP))} or less"
             return Reason(Code.BAD_ANNOTATION, f"{name}={text}: {why}")
         durations.append(value)
     requested = MeanTime(*durations)
