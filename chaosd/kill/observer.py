@@ -6,7 +6,6 @@ states of an intent are drawn in :mod:`chaosd.ledger.rules`.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from contextlib import suppress
 from datetime import datetime, timedelta
 
@@ -16,13 +15,14 @@ from chaosd.calls import CallFailed, Forbidden
 from chaosd.config.model import ETCD, Probe, ProbeTime
 from chaosd.history.placebo import end_placebo
 from chaosd.history.records import HistoryUnreadable
-from chaosd.kill.admission import as_configured, call_off_reason, for_undo
+from chaosd.kill.admission import as_configured, call_off_reason
 from chaosd.kill.call_offs import CallOffs
 from chaosd.kill.context import Context
 from chaosd.kill.events import EventPublisher
 from chaosd.kill.executor import Executor
 from chaosd.kill.guards import apply_guard_to_recovery
 from chaosd.kill.log_events import IntentEvent, Operation
+from chaosd.kill.rescue import Rescue
 from chaosd.kill.retention import are_all_surveyed, longest_retention, needs_of
 from chaosd.kill.steps import Steps
 from chaosd.kill.thawing import SETTLE, Thawing
@@ -56,7 +56,6 @@ _MAX_POLL_SECONDS = 60.0
 _DUE_TOLERANCE_SECONDS = 0.01  # a wake-up that is slightly early still counts
 _PRUNE_EVERY_SECONDS = 600.0
 _MAX_HISTORY_DELAY = timedelta(hours=12)
-_RESCUE_DELAY = timedelta(minutes=1)
 
 
 class Observer:
@@ -72,6 +71,7 @@ class Observer:
         self._steps = Steps(context, self._publisher)
         self._call_offs = CallOffs(context, self._executor)
         self._thawing = Thawing(context, self._steps, self._call_offs)
+        self._rescue = Rescue(context)
         self._pruned_at = float("-inf")
         self._pruned_by_survey = False
         self._was_full = False
@@ -88,9 +88,9 @@ class Observer:
         if current is not None:
             self._log_if_full(current)
         try:
-            return context.after(
-                self._follow_all(current.ledger) if current else _IDLE_POLL_SECONDS
-            )
+            pause = self._follow_all(current.ledger) if current else _IDLE_POLL_SECONDS
+            self._rescue_overdue()
+            return context.after(pause)
         finally:  # last, so that a bug in reporting never keeps a node out of service
             context.report.observed(context)
 
@@ -122,7 +122,7 @@ class Observer:
             context.observer.ledger_error = str(error)
             context.observer.ledger_error_type = type(error)
             if isinstance(error, LedgerNewer):
-                self._rescue(open_intents(error.text).values())
+                self._rescue.undo_overdue(open_intents(error.text).values())
             else:
                 self._thawing.sweep()
         except CallFailed as error:
@@ -133,23 +133,15 @@ class Observer:
             return current
         return None
 
-    def _rescue(self, intents: Iterable[Intent]) -> None:
-        """Undo the overdue intents of a ledger that only a newer chaosd can use.
-
-        If a newer chaosd were running, it would have undone them by now.
-        """
+    def _rescue_overdue(self) -> None:
+        """Undo what is overdue because the ledger can't be read or written, or nobody leads."""
         context = self._context
-        now = self._context.clock.now()
-        for stored in intents:
-            if stored.owes_undo and now > stored.recover_by + _RESCUE_DELAY:
-                intent = for_undo(stored, context.loaded.configuration)
-                try:
-                    undo = context.targets[intent.target].undo(intent, now, early=True)
-                    context.report.stepped(
-                        intent, IntentEvent.PUT_BACK_UNWRITTEN, detail=undo.detail
-                    )
-                except CallFailed as error:  # the next run tries again
-                    context.report.failed(Operation("put back intent", intent.id), error)
+        last = context.store.last
+        is_newer = (
+            context.observer.ledger_error and context.observer.ledger_error_type is LedgerNewer
+        )
+        if last and not is_newer and not context.clock.doubt():
+            self._rescue.undo_overdue(last.ledger.intents.values())
 
     def _notice_halts(self, current: LedgerVersion | None) -> None:
         """Remember when halts by annotation or configuration were first seen. They have no time."""
