@@ -35,9 +35,10 @@ from chaosd.kill.executor import MAX_TRIES, SEND_WITHIN, Executor, failed_call_r
 from chaosd.kill.guards import examine
 from chaosd.kill.limits import Reservations, limit_reasons
 from chaosd.kill.log_events import IntentEvent, Operation
-from chaosd.kill.measure import drained_subjects, subject_of
+from chaosd.kill.measure import drained_subjects, measured_subject
 from chaosd.kill.spare import Failures, KnownFailures, spare_reasons
 from chaosd.kill.steps import Steps
+from chaosd.ledger.bounds import long_name_reasons
 from chaosd.ledger.faults import Freeze
 from chaosd.ledger.ledger import Intent, Ledger, Request, Step, StepAction, Undo
 from chaosd.ledger.rules import Refusal, action_id, answer_request, not_leading, reserve
@@ -206,7 +207,6 @@ class Attempt:
         self._policy = policy
         self._target = context.targets[policy.target]
         self._executor = Executor(context)
-        self._nodes_out_of_service: frozenset[str] = frozenset()
         self._failures: Failures = {}
 
     def run(self, draw_order: DrawOrder, failures: KnownFailures) -> Ended:
@@ -218,7 +218,6 @@ class Attempt:
         if self._executor.settle_left_over(current.ledger):
             current = context.store.read()
         self._admit(current)
-        self._nodes_out_of_service = current.ledger.victim_nodes()
         self._failures = failures.against(policy, current.ledger, self._configuration.windows.zone)
         seed = context.seed(self._configuration)
         counts = Counter[str]()
@@ -238,9 +237,8 @@ class Attempt:
 
     def _scope(self) -> Scope:
         """Build the Scope that is passed to the methods of a Target."""
-        return Scope(
-            self._configuration, self._policy, self._context.clock.now(), self._nodes_out_of_service
-        )
+        scope = Scope(self._configuration, self._policy, self._context.clock.now())
+        return scope.with_ledger(self._context.store.newest().ledger)
 
     def _admit(self, current: LedgerVersion) -> None:
         """Raise _Skip unless something may be killed now.
@@ -344,7 +342,7 @@ class Attempt:
             pod_target = context.targets[TargetKind.POD]
             subjects = drained_subjects(pod_target, self._scope(), examined.impact)
         elif allows_measuring(workload.annotations):
-            subjects = (subject_of(self._policy, workload, pods, victim.name),)
+            subjects = (measured_subject(self._target, self._scope(), workload, pods, victim.name),)
         else:
             subjects = ()
         if not subjects:
@@ -360,7 +358,7 @@ class Attempt:
         """Return the cooldowns, locks and limits against this victim and all that it affects."""
         policy = self._policy
         now = self._context.clock.now()
-        return (
+        return long_name_reasons(examined.victim) or (
             *cooldown_reasons(ledger, policy, pod, now),
             *impact_cooldown_reasons(ledger, policy, pod, examined.impact, now),
             *limit_reasons(ledger, self._configuration.limits, policy, now, examined.pods_planned),
@@ -395,7 +393,8 @@ class Attempt:
             if isinstance(reserved, Refusal):
                 raise _Skip(*reserved.reasons)
             try:
-                context.store.swap(current, reserved)
+                if reasons := context.store.reserve(current, reserved):
+                    return reasons
             except (Conflict, Unanswered, ServerFault):
                 # If our intent is there, the write succeeded. One that arrives later is fenced.
                 if _find_stored(context.store.read().ledger, intent) != _find_stored(
