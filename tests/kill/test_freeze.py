@@ -447,3 +447,61 @@ def test_nothing_is_frozen_from_a_namespace_that_the_ledger_does_not_name() -> N
     process.attempt()
     scene.run(5)
     assert (is_frozen(scene), only(scene).result) == (False, Result.REFUSED)
+
+
+def end_helper(scene: Scene, restarts: int = 0, **terminated: Any) -> None:
+    """Write the helper's last status, as its kubelet would."""
+    with scene.cluster.edit("pods", HELPERS, helpers(scene)[0]) as item:
+        status = {"name": "helper", "restartCount": restarts, "state": {"terminated": terminated}}
+        item["status"] |= {"phase": "Failed", "containerStatuses": [status]}
+
+
+def test_a_helper_that_expired_before_it_started_leads_to_no_eviction() -> None:
+    """A kubelet gives a container that never ran the exit code of SIGKILL."""
+    scene, process = scene_of()
+    process.attempt()
+    end_helper(scene, exitCode=137, reason="ContainerStatusUnknown")
+    refuse_helpers(scene)
+    scene.run(130)
+    assert (scene.cluster.freezer.log, lost(scene)) == ([], [])
+
+
+def test_a_container_that_was_never_seen_frozen_is_not_said_to_be_thawed() -> None:
+    scene, process = scene_of()
+    process.attempt()
+    annotate_helper(scene, "start-seconds", "20")
+    on.halted(scene, process)
+    scene.run(50)
+    freeze = only(scene).freeze
+    assert freeze
+    assert (scene.cluster.freezer.log, freeze.thaw) == ([], Thaw.UNSEEN)
+
+
+def test_a_refusal_after_a_restart_proves_nothing_although_no_freeze_was_seen() -> None:
+    scene, process = scene_of()
+    process.attempt()
+    process.die()
+    scene.run(3)
+    kill_the_helper(scene)
+    end_helper(scene, restarts=1, exitCode=EXIT_REFUSED, message="a process is stopped already")
+    scene.process("b")
+    scene.run(40)
+    assert (len(scene.cluster.freezer.log), is_frozen(scene)) == (1, False)
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        '{"stoppedAt": "0001-01-01T00:00:00+23:00", "heldSeconds": 1000000}',
+        '{"stoppedAt": "9999-12-31T23:59:59-23:00", "endedBy": "x", "heldSeconds": 0}',
+        '{"stoppedAt": "2026-03-04T10:00:00", "processes": "many"}',
+        '{"x": ' + "[" * 4000,
+    ],
+    ids=["ancient", "far future", "wrong types", "nested"],
+)
+def test_an_odd_report_does_not_keep_the_intent_open(message: str) -> None:
+    scene, process = scene_of()
+    process.attempt()
+    end_helper(scene, exitCode=0, message=message)
+    scene.run(25)
+    assert only(scene).closed_at

@@ -24,7 +24,13 @@ from chaosd.victims.budgets import budget_reasons, budgets_of
 from chaosd.victims.eligibility import job_reasons
 from chaosd.victims.pod.drawn import CAUSED_BY_KILL, DrawnWorkload, read_pod_reasons
 from chaosd.victims.pod.eviction import recheck_pod, removal_action
-from chaosd.victims.pod.freeze_helpers import Exit, exit_code, freeze_manifest, report_of
+from chaosd.victims.pod.freeze_helpers import (
+    Exit,
+    exit_code,
+    freeze_manifest,
+    is_second_refusal,
+    report_of,
+)
 from chaosd.victims.target import Next, Scope, Struck, pod_victim
 from chaosd.victims.timing import not_after
 
@@ -69,6 +75,8 @@ def _judge_helper(pod: Pod, step: Step) -> Struck | None:
     code = exit_code(pod)
     if code is None:
         return Struck(StepState.KILLED, frozen, at=pod.ready_since) if pod.ready else None
+    if is_second_refusal(pod):
+        return Struck(StepState.UNCLEAR, "the helper ran twice, and its first report is lost")
     report = report_of(pod)
     if code in _STATE_BY_EXIT_CODE:
         return Struck(_STATE_BY_EXIT_CODE[code], clipped(report.message, _MAX_MESSAGE_LENGTH))

@@ -69,6 +69,17 @@ def exit_code(pod: Pod | None) -> int | None:
     return ended.exit_code if ended else None
 
 
+def has_run(pod: Pod | None) -> bool:
+    """Whether a helper is known to have run and ended. One that never ran has an exit code too."""
+    ended = helper.termination(pod)
+    return ended is not None and ended.reason != "ContainerStatusUnknown"
+
+
+def is_second_refusal(pod: Pod) -> bool:
+    """Whether a helper refused when it was run again, which says nothing about its first run."""
+    return exit_code(pod) == Exit.REFUSED and pod.restarts > 0
+
+
 class Helpers(Struct, frozen=True):
     """The helper pods of one intent, as they are in the cluster."""
 
@@ -85,7 +96,9 @@ class Helpers(Struct, frozen=True):
     def has_first_ended_well(self) -> bool:
         """Whether the first helper has ended and left nothing stopped, or never ran."""
         first = self.first
-        return first is not None and (exit_code(first) in [*Exit] or bool(helper.rejection(first)))
+        if first is None or is_second_refusal(first):
+            return False
+        return exit_code(first) in [*Exit] or bool(helper.rejection(first))
 
     @property
     def is_first_alive(self) -> bool:

@@ -28,6 +28,7 @@ from chaosd.victims.pod.freeze_helpers import (
     Helpers,
     argument,
     exit_code,
+    has_run,
     list_helpers,
     read_helpers,
     report_of,
@@ -105,8 +106,8 @@ def thaw(
     detail = _send_thaw(reads, intent.helper, helpers, frozen, now)
     _delete_first(reads, helpers)
     # Nothing is evicted on a guess, nor while the first helper may still end it by its own clock.
-    has_run = freeze.frozen_at is not None or exit_code(helpers.first) is not None
-    is_lost = has_run and not helpers.is_first_alive and container is _Container.RUNNING
+    was_seen = freeze.frozen_at is not None or has_run(helpers.first)
+    is_lost = was_seen and not helpers.is_first_alive and container is _Container.RUNNING
     # A helper that chaosd deleted resumed the processes on SIGTERM. Only the proof is missing.
     was_deleted = helpers.first is None and bool(freeze.detail)
     is_stuck = is_lost and not was_deleted and now > ending_at + _STUCK_AFTER
@@ -144,7 +145,8 @@ def _find_proof(
         return _ended_with_container(intent, freeze, now)
     if helpers.proof is None:
         return None
-    if not report_of(helpers.proof).processes and now > _hold_ends_at(intent, freeze):
+    is_unseen = freeze.frozen_at is None or now > _hold_ends_at(intent, freeze)
+    if is_unseen and not report_of(helpers.proof).processes:
         return _thawed(intent, freeze, Thaw.UNSEEN, now)
     has_first_died = helpers.first is not None and not helpers.is_first_alive
     return _thawed(intent, freeze, Thaw.SECOND_HELPER if has_first_died else Thaw.EARLY, now)
