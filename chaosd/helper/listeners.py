@@ -38,10 +38,9 @@ def find_listener(proc: Path, program: str, port: int) -> Listener:
         network = os.readlink(proc / "1/ns/net")
     except OSError as error:
         raise Refused(f"the host's network namespace can't be read: {error}") from None
-    in_any_network = filter(
-        None, (read_listener(proc, pid, program, port) for pid in list_pids(proc))
-    )
-    listeners = sorted(listener for listener in in_any_network if listener.network == network)
+    # Nothing else is read of the processes of pods, which can make their files huge or unreadable.
+    pids = (pid for pid in list_pids(proc) if _read_network(proc / str(pid)) == network)
+    listeners = sorted(filter(None, (read_listener(proc, pid, program, port) for pid in pids)))
     if not listeners:
         raise Gone(f"no process {program} listens on TCP port {port} of this host")
     if len(listeners) > 1:
@@ -70,6 +69,16 @@ def read_listener(proc: Path, pid: int, program: str, port: int) -> Listener | N
     except (FileNotFoundError, ProcessLookupError):
         return None
     except (OSError, ValueError, IndexError) as error:
+        raise Refused(f"{directory} can't be read: {error}") from None
+
+
+def _read_network(directory: Path) -> str | None:
+    """The network namespace of a process; None if it is gone. Raises Refused."""
+    try:
+        return os.readlink(directory / "ns/net")
+    except (FileNotFoundError, ProcessLookupError):
+        return None
+    except OSError as error:
         raise Refused(f"{directory} can't be read: {error}") from None
 
 

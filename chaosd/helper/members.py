@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from chaosd.helper.processes import Refused, names_container
+from chaosd.helper.processes import Refused, is_in_container
 from chaosd.helper.world import World
 
 STOPPED = "T"
@@ -30,7 +30,7 @@ def read_member(proc: Path, pid: int, container: str) -> Member | None:
     """The process with this pid, if it is in the container and lives. Raises Refused."""
     directory = proc / str(pid)
     try:
-        if not names_container((directory / "cgroup").read_text(errors="replace"), container):
+        if not is_in_container(proc, pid, container):
             return None
         member = Member(int(_read_fields(directory)[19]), pid)
     except (FileNotFoundError, ProcessLookupError):

@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+import errno
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
 _DEAD = frozenset("ZXx")
+_CONTAINER_CGROUP = re.compile(
+    r"(?:(?:[^/]*:)?(?:cri-containerd|crio|docker|libpod)[:-])?([0-9a-f]{64})(?:\.scope)?"
+)
+"""The forms of cgroup v1 and v2, with the cgroupfs and the systemd driver, of containerd, CRI-O,
+Docker and Podman: ``.../ID``, ``.../cri-containerd-ID.scope``, ``.../crio-ID.scope``,
+``...:cri-containerd:ID``. A monitor's own (``crio-conmon-ID.scope``) is none."""
 
 
 class Ended(Exception):
@@ -47,26 +55,43 @@ class Process(NamedTuple):
     inner: tuple[int, ...]
 
 
-def names_container(cgroups: str, container: str) -> bool:
+def names_container(cgroups: str, container: str, outer: Collection[str] = ()) -> bool:
     """Whether the text of a ``/proc/PID/cgroup`` says that the process is in ``container``, or in a
     cgroup that it made below its own.
 
-    The forms of cgroup v1 and v2, with the cgroupfs and the systemd driver, of containerd, CRI-O,
-    Docker and Podman: ``.../ID``, ``.../cri-containerd-ID.scope``, ``.../crio-ID.scope``,
-    ``...:cri-containerd:ID``. A monitor's own (``crio-conmon-ID.scope``) is none.
+    Only the first container of a path counts, because it may have named the cgroups below it.
+    ``outer`` are those that hold the whole node, as in kind.
     """
+    return any(
+        next((found for found in path if found == container or found not in outer), None)
+        == container
+        for path in _containers_by_hierarchy(cgroups)
+    )
+
+
+def _containers_by_hierarchy(cgroups: str) -> Iterator[list[str]]:
+    """The container IDs in each line of a ``/proc/PID/cgroup``, outermost first."""
+    for line in cgroups.split("\n"):  # a name may hold any other line break
+        parts = line.split(":", 2)[-1].removesuffix(" (deleted)").split("/")
+        yield [match[1] for part in parts if (match := _CONTAINER_CGROUP.fullmatch(part))]
+
+
+def is_in_container(proc: Path, pid: int, container: str) -> bool:
+    """Whether a process is in ``container``. Raises OSError."""
+    try:
+        cgroups = _read_text(proc / str(pid) / "cgroup")
+    except OSError as error:
+        # It has moved into cgroups of its own making, which a stopped process can't do.
+        if error.errno == errno.ENAMETOOLONG:
+            return False
+        raise
     if container not in cgroups:
         return False
-    form = re.compile(
-        r"(?:(?:[^/]*:)?(?:cri-containerd|crio|docker|libpod)[:-])?"
-        + re.escape(container)
-        + r"(?:\.scope)?"
-    )
-    return any(
-        form.fullmatch(part)
-        for line in cgroups.splitlines()
-        for part in line.split(":", 2)[-1].removesuffix(" (deleted)").split("/")
-    )
+    own = ""
+    with suppress(FileNotFoundError):
+        own = _read_text(proc / "self/cgroup")
+    outer = {found for path in _containers_by_hierarchy(own) for found in path}
+    return names_container(cgroups, container, outer)
 
 
 def main_process(proc: Path, container: str) -> Process:
@@ -120,7 +145,7 @@ def reread(proc: Path, pid: int, container: str) -> Process | None:
     """Read a process's current state; None if it is gone, dead, or not in the container."""
     directory = proc / str(pid)
     try:
-        if not names_container(_read_text(directory / "cgroup"), container):
+        if not is_in_container(proc, pid, container):
             return None
         stat = read_stat(directory)
         if stat is None:
@@ -135,7 +160,7 @@ def reread(proc: Path, pid: int, container: str) -> Process | None:
 
 
 def _namespace_pids(status: str) -> tuple[int, ...]:
-    for line in status.splitlines():
+    for line in status.split("\n"):  # a process may have any other line break in its name
         name, _, numbers = line.partition(":")
         if name == "NSpid" and numbers.split():
             return tuple(int(number) for number in numbers.split())
@@ -143,7 +168,8 @@ def _namespace_pids(status: str) -> tuple[int, ...]:
 
 
 def _read_text(path: Path) -> str:
-    return path.read_text(errors="replace")
+    # Text mode would turn a carriage return into the end of a line.
+    return path.read_bytes().decode(errors="replace")
 
 
 def read(path: Path) -> str:

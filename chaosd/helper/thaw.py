@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 import signal
 from contextlib import suppress
@@ -14,6 +15,8 @@ from chaosd.helper.world import World
 
 _OUTLAST = timedelta(seconds=1)
 """For a freeze that checked its time window at the last moment."""
+_SETTLE_SECONDS = 10
+"""A freeze that has begun sends its last SIGSTOP within 5 seconds. Any later one is another's."""
 _MAX_SECONDS = 90
 _CHECK_SECONDS = 0.1
 
@@ -29,14 +32,19 @@ def thaw(world: World, container: str, until: datetime | None) -> str:
     resumed: set[Member] = set()
     resumed_at = None
     is_first = True
+    settled_at = math.inf
     while True:
         is_past = until is None or world.now() - _OUTLAST > until
+        is_settled = is_past and world.monotonic() > settled_at
+        if is_past:
+            settled_at = min(settled_at, world.monotonic() + _SETTLE_SECONDS)
         # At first every process is signalled, because a SIGSTOP can still be pending.
         members, stopped = _resume(world, container, everything=is_first)
         if stopped:
             resumed |= stopped
             resumed_at = world.now()
-        elif is_past or not members:
+        # A container may stop its own processes again and again, as cpulimit does.
+        if is_settled or (not stopped and (is_past or not members)):
             break
         if is_ending or world.sleep(_CHECK_SECONDS) or world.monotonic() > deadline:
             raise Refused(f"container {container} was resumed, but may be stopped again")

@@ -214,3 +214,14 @@ def test_malformed_arguments_end_with_two(order: list[str]) -> None:
     with pytest.raises(SystemExit) as ended:
         main([*order[:1], *times, *order[1:]], World(restart=never))
     assert ended.value.code == 2
+
+
+@pytest.mark.parametrize("name", [b"\rNSpid:x", b"\x0cNSpid:7 1", b"\nNSpid:7 1", b") Z 1 \xff"])
+def test_a_name_that_imitates_a_field_of_proc(processes: Processes, name: bytes) -> None:
+    """The kernel escapes a line feed in a name, but no other line break."""
+    rename = f"open('/proc/self/comm', 'wb', buffering=0).write({name!r})\n"
+    process = processes.start([*SLEEP[:-1], rename + SLEEP[-1]])
+    processes.contain(process.pid, CONTAINER)
+    seen = reread(processes.proc, process.pid, CONTAINER)
+    assert seen
+    assert seen.inner == (process.pid,)

@@ -291,3 +291,20 @@ def test_a_helper_process_that_gets_a_signal(node: Node, number: int) -> None:
         assert (sorted(report), node.stopped()) == (["processes", "stoppedAt"], node.pids)
         assert node.run(THAW)[1]["processes"] == 2
     assert node.stopped() == []
+
+
+def test_a_cgroup_whose_path_is_too_long_to_read_hinders_no_thaw(node: Node) -> None:
+    """The kernel answers ENAMETOOLONG, as it does for this link."""
+    cgroup = node.processes.proc / str(node.bystander) / "cgroup"
+    cgroup.unlink()
+    cgroup.symlink_to("x" * 300)
+    node.stop(node.pids[0])
+    assert (node.run(THAW)[0], node.stopped()) == (0, [])
+
+
+def test_a_process_that_keeps_stopping_itself_does_not_hold_up_the_proof(node: Node) -> None:
+    node.stop(node.pids[0])
+    node.stop(node.pids[1])
+    node.while_held = lambda: node.stop(node.pids[1])
+    code, _ = node.run(THAW, monotonic=lambda: node.seconds * 10)
+    assert (code, is_stopped(node.pids[0])) == (0, False)

@@ -175,3 +175,20 @@ def test_without_a_proc_nothing_is_known(tmp_path: Path) -> None:
     """That is not the same as no process."""
     with pytest.raises(Refused, match="can't be read"):
         main_process(tmp_path / "nowhere", ID)
+
+
+@pytest.mark.parametrize("below", ["{}", "cri-containerd-{}.scope", "x\r0::/{}", "x\x0c0::/{}"])
+def test_a_cgroup_that_another_container_named_after_it(machine: Machine, below: str) -> None:
+    """A container that may write to its own cgroup can call those below it anything."""
+    machine.container()
+    imitation = f"{scope_of(OTHER).strip()}/{below.format(ID)}\n"
+    machine.process(300, 200, cgroup=imitation, inner=(1,))
+    assert main_process(machine.proc, ID).pid == 210
+
+
+def test_on_a_node_that_is_itself_a_container(machine: Machine) -> None:
+    """As in kind, where the helper is inside that container too."""
+    node = f"0::/docker/{OTHER}/kubepods"
+    (machine.proc / "self/cgroup").write_text(f"{node}/pod1/{PAUSE}\n")
+    machine.process(210, 200, cgroup=f"{node}/pod9/{ID}\n", inner=(1,))
+    assert main_process(machine.proc, ID).pid == 210
