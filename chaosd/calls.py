@@ -38,6 +38,10 @@ class Unanswered(CallFailed):
     """The request may have been sent, and no response came. It may have taken effect."""
 
 
+class AnswerTooLarge(Unanswered):
+    """The response was larger than the caller allows, and was not read to its end."""
+
+
 class Answered(CallFailed):
     """The server responded with an error status.
 

@@ -32,7 +32,7 @@ from msgspec import Struct
 from urllib3.exceptions import ClosedPoolError, HTTPError, LocationValueError
 from urllib3.exceptions import TimeoutError as Urllib3Timeout
 
-from chaosd.calls import NotSent, Unanswered
+from chaosd.calls import AnswerTooLarge, NotSent, Unanswered
 from chaosd.config.model import TlsFiles
 
 MAX_BODY_BYTES = 4 << 20
@@ -118,7 +118,7 @@ def exchange(  # noqa: PLR0913 - the parts of one request
     finally:
         _deadline.reset(token)
     if max_bytes is not None and len(content) > max_bytes:
-        raise Unanswered(f"{server}: the answer has more than {max_bytes} bytes")
+        raise AnswerTooLarge(f"{server}: the answer has more than {max_bytes} bytes")
     return Reply(
         response.status, {key.lower(): text for key, text in response.headers.items()}, content
     )

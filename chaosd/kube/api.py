@@ -24,6 +24,7 @@ from msgspec import Struct, field
 
 from chaosd.calls import (
     Answered,
+    AnswerTooLarge,
     CallFailed,
     Expired,
     NotSent,
@@ -56,6 +57,7 @@ SMALL_PAGE_SIZE = 250
 """For long lists of full objects. 500 of them take 5 MiB, and several threads may read at once."""
 _MAX_DELAY = 2.0  # seconds
 _MAX_LIST_RESTARTS = 3
+_PAGE_SHRINKAGE = 32  # so that the next page fits, even if each object has 1.5 MiB
 _MAX_CACHED_OBJECTS = 2_000  # a workload takes 3.5 KB
 _SOCKET_MARGIN = 1.0
 """Seconds that the socket waits beyond the timeout that the server is given."""
@@ -182,14 +184,14 @@ class Api:
         With ``into=Object``, the server sends only the metadata.
 
         If the list expires, it starts again, so objects can come twice. The fourth time, it raises
-        Expired.
+        Expired. Where objects are huge, pages have fewer than ``limit`` of them.
         """
-        parameters = {"limit": str(limit), "labelSelector": labels, "fieldSelector": fields}
+        parameters = {"labelSelector": labels, "fieldSelector": fields}
         query = tuple((key, text) for key, text in parameters.items() if text)
         accept = _META_LIST if into is Object else JSON
         path = resource.path(namespace)
         call = _Call("list", resource.plural, "GET", path, self._list_timeout, query, accept)
-        return self._iterate_pages(call, into)
+        return self._iterate_pages(call, into, limit)
 
     def find(
         self, resource: Resource, namespace: str, name: str, into: type[T]
@@ -299,20 +301,27 @@ class Api:
         where = resource, namespace, name, ""
         self._write("delete", "DELETE", where, options, msgspec.Raw, JSON, timeout)
 
-    def _iterate_pages(self, call: _Call, into: type[T]) -> Iterator[list[T]]:
+    def _iterate_pages(self, call: _Call, into: type[T], limit: int) -> Iterator[list[T]]:
         page_type: type[_Page[T]] = _Page[into]  # type: ignore[valid-type]
         token = ""
         expired = 0
+        size = limit
         while True:
-            query = (*call.query, ("continue", token)) if token else call.query
+            query = (("limit", str(size)), *call.query, *([("continue", token)] if token else ()))
             try:
                 page = self._read(msgspec.structs.replace(call, query=query), page_type)
+            except AnswerTooLarge:
+                if size <= 1:
+                    raise
+                size = math.ceil(size / _PAGE_SHRINKAGE)
+                continue
             except Expired:
                 token = ""
                 expired += 1
                 if expired > _MAX_LIST_RESTARTS:
                     raise
                 continue
+            size = min(limit, size * 2)
             if page.items:
                 yield page.items
             token = page.metadata.continue_token
@@ -507,7 +516,8 @@ def with_retries(read: Callable[[], T], policy: RetryPolicy, clock: Clock) -> T:
         except CallFailed as error:
             retry_after = error.retry_after if isinstance(error, Answered) else None
             pause = random.uniform(1, 3) * wait if retry_after is None else retry_after
-            if not isinstance(error, _TRANSIENT) or (
+            is_transient = isinstance(error, _TRANSIENT) and not isinstance(error, AnswerTooLarge)
+            if not is_transient or (
                 (clock.boot() - started + pause) * policy.pace > policy.deadline
             ):
                 raise

@@ -57,6 +57,8 @@ from chaosd.kube.oidc import OidcConfig, OidcFailed, claims_of, refresh, save_to
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 _MIN_CREDENTIAL_AGE = 30.0
 """Seconds for which credentials are kept, even if the server refuses them."""
+MAX_PAGE_BYTES = 32 << 20
+"""Of one page of a list. A usual one has 5 MiB, but a tenant can make each object 1.5 MiB large."""
 
 
 def is_in_pod(environ: Mapping[str, str] = os.environ) -> bool:
@@ -162,8 +164,11 @@ class ApiServer:
         url = entry.server + path + ("?" + urlencode(query) if query else "")
         server = f"the API server at {entry.description}"
         deadline = Deadline(timeout)
+        most = MAX_PAGE_BYTES if any(key == "limit" for key, _ in query) else None
         try:
-            reply = exchange(login.connections, method, url, server, deadline, all_headers, body)
+            reply = exchange(
+                login.connections, method, url, server, deadline, all_headers, body, most
+            )
         except CallFailed as error:
             if isinstance(error.__cause__, ssl.SSLError):
                 self.invalidate_credentials()
