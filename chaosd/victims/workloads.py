@@ -35,6 +35,8 @@ _MANY_NAMESPACES = 100
 """Above this number, one cluster-wide list is cheaper than one list for each namespace."""
 _HASH_LABEL = "pod-template-hash"
 _MAX_LABEL_SETS = 100
+_MAX_SENT_SELECTOR = 2000
+"""Characters. A selector can have a megabyte, and proxies refuse a URL of more than 8 KiB."""
 _ONLY_LABELS = frozenset({Code.LABELS_NOT_SELECTED})
 _SELECTORS = _ONLY_LABELS | {
     Code.NAMESPACE_NOT_SELECTED,
@@ -105,11 +107,14 @@ def read_workload(reads: ClusterClient, key: WorkloadKey) -> WorkloadPods | None
     owners = frozenset({workload.uid})
     if (selector := workload.selector) is None:
         return WorkloadPods(workload, ())
+    labels = selector.text if len(selector.text) <= _MAX_SENT_SELECTOR else ""
     if key.kind == "Deployment":
-        owners = reads.replica_sets(key.namespace, selector.text, workload.uid)
-    pages = reads.pods(key.namespace, selector.text)
+        owners = reads.replica_sets(key.namespace, labels, workload.uid)
     pods = _deduplicate(
-        pod for page in pages for pod in page if pod.owner and pod.owner.uid in owners
+        pod
+        for page in reads.pods(key.namespace, labels)
+        for pod in page
+        if pod.owner and pod.owner.uid in owners and (labels or selector.matches(pod.labels))
     )
     return WorkloadPods(workload, pods)
 
