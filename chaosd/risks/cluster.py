@@ -303,7 +303,7 @@ def workload_of(pod: Object) -> WorkloadKey:
     if owner.kind == "ReplicaSet":
         for label, kind in _HASH_LABELS.items():
             suffix = f"-{pod.labels.get(label, '')}"
-            if len(suffix) > 1 and owner.name.endswith(suffix):
+            if 1 < len(suffix) < len(owner.name) and owner.name.endswith(suffix):
                 return WorkloadKey(pod.namespace, kind, owner.name.removesuffix(suffix))
     if owner.kind == "ReplicationController" and (name := pod.labels.get("deploymentconfig")):
         return WorkloadKey(pod.namespace, "DeploymentConfig", name)

@@ -264,7 +264,7 @@ class Survey(Struct, kw_only=True):
 
 def _check_manifest(pod: DrainedPod, workload: WorkloadPods) -> None:
     """Note what kubectl refuses before it evicts anything, and what may hold the pod afterwards."""
-    if pod.owner is None:
+    if pod.owner is None and not pod.has_odd_owner:  # kubectl accepts any controller
         _hold(pod, workload, Obstacle(Cause.NO_CONTROLLER, is_permanent=True))
     # Unlike chaosd's own drain, kubectl also refuses an emptyDir in memory.
     if names := [volume.name for volume in pod.spec.volumes or () if volume.empty_dir is not None]:

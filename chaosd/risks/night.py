@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from datetime import datetime, time, timedelta
+from typing import Any, TypeVar
 from zoneinfo import ZoneInfo
 
 import msgspec
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from chaosd.config.model import Configuration
 from chaosd.findings import Finding, Risks, ZoneForecast
@@ -22,6 +23,7 @@ from chaosd.kill.context import Context
 from chaosd.kube.api import Api
 from chaosd.kube.documents import RISKS_NAME, HistoryDocument
 from chaosd.kube.resources import PERSISTENT_VOLUMES, SERVICES
+from chaosd.ledger.bounds import clip
 from chaosd.ledger.ledger import Ledger, Revision
 from chaosd.risks.blockers import Blocker
 from chaosd.risks.proof import with_proof
@@ -32,6 +34,9 @@ from chaosd.risks.zone_scan import EACH, NoForecast, scan_zones
 from chaosd.schedule.times import number
 from chaosd.victims.rights import find_missing_permissions, permissions_for_risks
 
+_Entry = TypeVar("_Entry", bound=Finding | Blocker)
+_MAX_FIX_BYTES = 4000
+_FIX_TOO_LONG = "The suggested fix is too long to store: run chaosd risks or chaosd blockers."
 _WINDOW_START = time(1)
 _WINDOW_LENGTH = timedelta(hours=4)
 _MAX_LATENESS = timedelta(hours=1)
@@ -96,6 +101,27 @@ def forecast_zones(api: Api, configuration: Configuration) -> ZoneForecast:
         else:
             return forecast
     return ZoneForecast(unjudged=(f"There is no forecast: {reason}",))
+
+
+def bounded(entry: _Entry) -> _Entry:
+    """Clip what a finding or a blocker quotes of a manifest, so that there is room for all."""
+    fields = asdict(entry)
+    fix = {name: fields[name] for name in ("change", "create", "run") if fields.get(name)}
+    changes: dict[str, Any] = {
+        name: clip(fields[name]) for name in ("what", "why", "check") if fields.get(name)
+    }
+    if len(msgspec.json.encode(fix)) > _MAX_FIX_BYTES:  # half of a patch would do harm
+        changes |= {name: part[:0] for name, part in fix.items()} | {"check": _FIX_TOO_LONG}
+    return replace(entry, **changes)
+
+
+def _bounded_forecast(forecast: ZoneForecast) -> ZoneForecast:
+    zones = (replace(zone, findings=tuple(map(bounded, zone.findings))) for zone in forecast.zones)
+    return replace(forecast, zones=tuple(zones), unjudged=_first_sentences(forecast.unjudged))
+
+
+def _first_sentences(sentences: Sequence[str]) -> tuple[str, ...]:
+    return tuple(map(clip, sentences[:MAX_FINDINGS_PER_RULE]))
 
 
 class Night(Struct, frozen=True):
@@ -212,14 +238,16 @@ class NightlyScanner:
                 for rule, count in counts.items()
                 if count or rule not in coverage.skipped_rules
             },
-            worst=tuple(worst),
+            worst=tuple(map(bounded, worst)),
             more=more,
-            unread=tuple(unread[:MAX_FINDINGS_PER_RULE]),
-            coverage=replace(coverage, unjudged=coverage.unjudged[:MAX_FINDINGS_PER_RULE]),
+            unread=_first_sentences(unread),
+            coverage=replace(coverage, unjudged=_first_sentences(coverage.unjudged)),
         )
         del reader  # the survey reads the cluster again, and both may not fit into memory
-        self.blockers = lasting_blockers(api, configuration.namespaces, configuration.owner_label)
-        context.night.risks = replace(context.night.risks, zones=forecast_zones(api, configuration))
+        blockers = lasting_blockers(api, configuration.namespaces, configuration.owner_label)
+        self.blockers = tuple(map(bounded, blockers))
+        zones = _bounded_forecast(forecast_zones(api, configuration))
+        context.night.risks = replace(context.night.risks, zones=zones)
         self._write(Night(began, context.night.risks, self.blockers))
 
     def _write(self, night: Night) -> None:

@@ -4,21 +4,22 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from datetime import datetime
 from http import HTTPStatus
 from itertools import chain
 from typing import Any, TypeVar
 
 import yaml
-from msgspec import structs, to_builtins
+from msgspec import Raw, ValidationError, structs, to_builtins
 
 from chaosd.calls import Answered, Forbidden, NotFound
 from chaosd.findings import Coverage, Finding
-from chaosd.k8s.meta import Object
+from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.k8s.nodes import Node
 from chaosd.k8s.pods import Phase, Pod
 from chaosd.kube import resources
-from chaosd.kube.api import SMALL_PAGE_SIZE, Api
+from chaosd.kube.api import SMALL_PAGE_SIZE, Api, decode
 from chaosd.kube.resources import Resource
 from chaosd.risks import objects
 from chaosd.risks.census import Census
@@ -29,6 +30,7 @@ from chaosd.risks.inventory import Inventory
 from chaosd.risks.objects import WebhookConfiguration, Workload
 from chaosd.risks.rules import RULES, judge_webhooks, judge_workloads, skipped_rules, worst_first
 from chaosd.risks.shelf import Shelf, without_repeats
+from chaosd.text import clipped
 
 MAX_FINDINGS_PER_RULE = 20
 """How many findings of each rule the nightly scan keeps."""
@@ -196,7 +198,7 @@ class Reader:
         """Yield all objects of a kind, page by page. What is forbidden is noted in ``unread``."""
         for namespace in self._namespaces if self._namespaces and resource.namespaced else (None,):
             try:
-                yield from self._api.pages(resource, namespace, into, limit=SMALL_PAGE_SIZE)
+                yield from self._read_pages(resource, namespace, into)
             except Forbidden as error:
                 if error.status == HTTPStatus.UNAUTHORIZED:
                     raise
@@ -208,6 +210,30 @@ class Reader:
                 if error.status != HTTPStatus.NOT_FOUND:
                     raise
                 self._note_unserved(resource, namespace)
+
+    def _read_pages(
+        self, resource: Resource, namespace: str | None, into: type[T]
+    ) -> Iterator[list[T]]:
+        """A custom resource can have any shape, so each one is decoded by itself."""
+        if resource not in _ADD_ONS:
+            yield from self._api.pages(resource, namespace, into, limit=SMALL_PAGE_SIZE)
+            return
+        for page in self._api.pages(resource, namespace, Raw, limit=SMALL_PAGE_SIZE):
+            items = []
+            for text in map(bytes, page):
+                try:
+                    items.append(decode(text, into))
+                except ValidationError as error:
+                    self._note_unreadable(resource, text, error)
+            yield items
+
+    def _note_unreadable(self, resource: Resource, text: bytes, error: ValidationError) -> None:
+        name = f"One of the {resource.plural}"
+        with suppress(ValidationError):
+            item = decode(text, Object)
+            name = str(WorkloadKey(item.namespace, resource.kind, item.name))
+        why = clipped(str(error), 200)
+        self.cluster.unjudged.append(f"{name} could not be read, so it was not checked: {why}.")
 
     def _note_unserved(self, resource: Resource, namespace: str | None) -> None:
         """An add-on that isn't installed has no objects. A built-in kind may have another version.
