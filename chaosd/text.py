@@ -84,6 +84,13 @@ _GAP = "  "
 _MIN_LAST_COLUMN = 30
 _UNPRINTABLE = re.compile(r"[^\S ]+|[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]+")
 """Line breaks, control characters, overrides of the writing direction, and what UTF-8 lacks."""
+_RAW_IN_JSON = re.compile(r"[\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
+"""Those of them that JSON allows in a string."""
+
+
+def escape_controls(json_text: str) -> str:
+    """Return the same JSON with every control character escaped, so a terminal can't act on it."""
+    return _RAW_IN_JSON.sub(lambda match: f"\\u{ord(match[0]):04x}", json_text)
 
 
 def local(at: datetime, zone: str) -> str:

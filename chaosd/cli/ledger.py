@@ -35,7 +35,7 @@ from chaosd.kube.documents import LEDGER_NAME, LedgerDocument
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.packing import to_json
 from chaosd.ledger.store import MAX_BYTES
-from chaosd.text import several
+from chaosd.text import escape_controls, several
 
 T = TypeVar("T")
 _MAX_TRIES = 5
@@ -72,7 +72,8 @@ def show(session: Session, raw: Raw = False) -> None:
             f"{inspection.ledger.revision}, {inspection.size / 1024:.1f} KiB, "
             f"{_summarize(inspection.ledger)}"
         )
-        print_text(msgspec.json.format(to_json(inspection.ledger), indent=1).decode())
+        text = msgspec.json.format(to_json(inspection.ledger), indent=1).decode()
+        print_text(escape_controls(text))
         _note_lost(inspection)
     if inspection.set_aside and not session.json:
         note(

@@ -14,7 +14,7 @@ import msgspec
 import typer
 
 from chaosd.calls import Answered, Forbidden, NotSent, ServerFault, SignInFailed, Unanswered
-from chaosd.text import one_line, several, wrap
+from chaosd.text import escape_controls, one_line, several, wrap
 
 if TYPE_CHECKING:
     from chaosd.loading.document import Problem
@@ -123,7 +123,8 @@ def _printable(text: str) -> str:
 
 def print_json(value: object) -> None:
     """Print one indented JSON document, as UTF-8 in any locale. Times are RFC 3339, in UTC."""
-    typer.echo(msgspec.json.format(msgspec.json.encode(value), indent=2))
+    text = msgspec.json.format(msgspec.json.encode(value), indent=2).decode()
+    typer.echo(escape_controls(text).encode())
 
 
 def print_text(text: str) -> None:

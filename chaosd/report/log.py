@@ -17,6 +17,8 @@ from typing import Any, TextIO
 import structlog
 from structlog.types import EventDict, FilteringBoundLogger, Processor
 
+from chaosd.text import escape_controls
+
 LOGGER = "chaosd"
 REDACTED = "[redacted]"
 _REPEAT_INTERVAL = timedelta(minutes=1)
@@ -99,7 +101,8 @@ def _processors(now: Callable[[], datetime], terminal: bool) -> list[Processor]:
         return {**first, **event}
 
     renderers: list[Processor] = [
-        structlog.processors.JSONRenderer(json.dumps, ensure_ascii=False, default=_to_json_string)
+        structlog.processors.JSONRenderer(json.dumps, ensure_ascii=False, default=_to_json_string),
+        lambda _logger, _method, line: escape_controls(str(line)),
     ]
     if terminal:
         # Exceptions are already text here, which only the plain formatter accepts silently.

@@ -27,6 +27,15 @@ def test_the_reason_of_a_halt_forges_no_line(shop: Shop) -> None:
         assert output.replace("\n", "").isprintable()
 
 
+def test_json_has_no_control_characters_and_the_same_value(shop: Shop) -> None:
+    """JSON itself only escapes those below the space."""
+    shop.write(Ledger())
+    shop.say("halt", "--reason", FORGED)
+    for command in (("status", "-o", "json"), ("ledger", "show"), ("ledger", "show", "-o", "json")):
+        assert shop.say(*command).out.replace("\n", "").isprintable()
+    assert shop.say("ledger", "show", "-o", "json").json["ledger"]["halt"]["why"] == FORGED
+
+
 def test_an_error_forges_no_other(capsys: pytest.CaptureFixture[str]) -> None:
     print_error("a\nchaosd: b")
     assert capsys.readouterr().err == "chaosd: a\n  chaosd: b\n"
