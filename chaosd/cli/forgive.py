@@ -25,7 +25,7 @@ WorkloadArgument = Annotated[
 def forgive(session: Session, workload: WorkloadArgument) -> None:
     """Stop waiting for a workload that didn't recover, or stop sparing one that didn't survive.
 
-    HaltDuration one that didn't recover, the cooldown begins now.
+    For one that didn't recover, the cooldown begins now.
     """
     name = parse_workload_argument(workload)
     session.connect_to_change()
