@@ -229,3 +229,19 @@ def test_a_crash_in_a_cluster_that_acts_on_it(lab: Lab) -> None:
     assert pod is not None
     assert (pod.uid, pod.running_id(pod.containers[0].name) == FIRST) == (step.victim.uid, False)
     assert helper_pod_of(lab) is None
+
+
+@pytest.mark.parametrize("action", [Action.CRASH, Action.FREEZE])
+def test_a_status_that_names_the_container_of_another_pod(lab: Lab, action: Action) -> None:
+    """Whoever may write a pod's status could aim the helper at a pod that never opted in."""
+    name = pods_of(lab, "shop", "web")[0]
+    pod = lab.reads.pod("shop", name)
+    assert pod
+    scenarios.pod(lab.cluster, "default", "vault", pod_spec={"nodeName": pod.node})
+    scenarios.settle(lab.cluster)
+    run_containers(lab, name, app=FIRST)
+    assert examined(lab, action=action).reasons == ()
+    vault = lab.reads.pod("default", "vault")
+    assert vault
+    run_containers(lab, name, app=vault.statuses[0].container_id.replace("sandbox", "other"))
+    assert [reason.code for reason in examined(lab, action=action).reasons] == ["noContainer"]

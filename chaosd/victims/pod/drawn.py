@@ -164,3 +164,22 @@ def container_of(pod: Pod, named: str) -> tuple[str, Reasons]:
     if not pod.running_id(name):
         return name, (Reason(Code.NOT_READY, f"container {name} does not run"),)
     return name, ()
+
+
+def read_container_dispute(
+    reads: ClusterClient, drawn: DrawnWorkload, pod: Pod, container: str
+) -> Reasons:
+    """A reason if a pod of another workload has the same container ID.
+
+    The helper acts on that ID alone, and whoever may write a pod's status can put any ID there.
+    In namespaced mode only the pod's own namespace can be checked.
+    """
+    claimed = pod.running_id(container).rpartition("://")[2]
+    own = {other.uid for other in drawn.pods}
+    pages = reads.pods_on(pod.node) if drawn.rules.nodes_readable else [reads.pods_beside(pod)]
+    others = (other for page in pages for other in page if other.uid not in own)
+    ids = (status.container_id for other in others for status in other.statuses)
+    if any(found.rpartition("://")[2] == claimed for found in ids):
+        detail = f"another pod on node {pod.node} also reports the ID of container {container}"
+        return (Reason(Code.NO_CONTAINER, detail),)
+    return ()

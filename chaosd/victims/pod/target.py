@@ -18,7 +18,12 @@ from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.budgets import budget_reasons
 from chaosd.victims.eligibility import Filter, job_reasons
 from chaosd.victims.etcd.placement import declared_pods
-from chaosd.victims.pod.drawn import DrawnWorkload, container_of, read_pod_reasons
+from chaosd.victims.pod.drawn import (
+    DrawnWorkload,
+    container_of,
+    read_container_dispute,
+    read_pod_reasons,
+)
 from chaosd.victims.pod.eviction import fence_step, recheck_pod, removal_action, send_step
 from chaosd.victims.pod.freeze import fence_freeze, last_resort, recheck_freeze, start_freeze
 from chaosd.victims.pod.roles import read_roles, recheck_role
@@ -124,6 +129,8 @@ class PodTarget(Target):
         )
         if reasons:
             return Examined(tuple(dict.fromkeys(reasons)))
+        if container and (disputed := read_container_dispute(self._reads, drawn, pod, container)):
+            return Examined(disputed)
         return self._plan(drawn, key, pod, container, budgets)
 
     def _plan(
