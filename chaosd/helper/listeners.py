@@ -39,8 +39,8 @@ def find_listener(proc: Path, program: str, port: int) -> Listener:
     except OSError as error:
         raise Refused(f"the host's network namespace can't be read: {error}") from None
     # Nothing else is read of the processes of pods, which can make their files huge or unreadable.
-    pids = (pid for pid in list_pids(proc) if _read_network(proc / str(pid)) == network)
-    listeners = sorted(filter(None, (read_listener(proc, pid, program, port) for pid in pids)))
+    on_host = (pid for pid in list_pids(proc) if _read_network(proc / str(pid)) == network)
+    listeners = sorted(filter(None, (read_listener(proc, pid, program, port) for pid in on_host)))
     if not listeners:
         raise Gone(f"no process {program} listens on TCP port {port} of this host")
     if len(listeners) > 1:

@@ -230,7 +230,8 @@ def pending_process_kill() -> tuple[Scene, FakeEtcd]:
     cluster = EtcdCluster("main", tuple(member.client for member in members))
     kill = policy(target=TargetKind.ETCD, action=Action.KILL, clusters=("main",))
     configuration = configured(kill, etcd=(cluster,), helper=HELPER)
-    scene = Scene(configuration, lambda cluster: scenarios.namespace(cluster, HELPERS))
+    scene = Scene(configuration)
+    scenarios.namespace(scene.cluster, HELPERS)
     etcd = scene.sandbox.etcd = FakeEtcd({member.name: member for member in members})
     pending(scene, 8)
     assert only(scene).steps[0].action is StepAction.KILL_PROCESS
