@@ -19,7 +19,7 @@ from chaosd.ledger.rules import Refusal, settle
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
 from chaosd.ports import Clock
 from chaosd.reasons import Code, Reason
-from chaosd.victims.helper import call_off_detail
+from chaosd.victims.helper_steps import call_off_detail
 from chaosd.victims.target import Examined, Scope, Struck, Target
 
 MAX_TRIES = 3

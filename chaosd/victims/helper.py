@@ -27,6 +27,7 @@ from chaosd.k8s.pods import HELPER_LABEL, Phase, Pod, Terminated
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
 from chaosd.text import clipped
+from chaosd.victims.helper_steps import call_off_detail
 from chaosd.victims.kinds import HELPED
 from chaosd.victims.target import Struck
 from chaosd.victims.timing import not_after
@@ -168,11 +169,6 @@ def strike(
     except (Answered, NotSent, ValueError) as error:
         return Struck(StepState.FAILED, f"no helper pod was created: {error}")
     return Struck(None, f"helper pod {helper_name(intent.id)} was made")
-
-
-def call_off_detail(step: Step) -> str | None:
-    """Why a step's helper must not act any more. Only then does an unsettled step have a detail."""
-    return step.detail if step.state is StepState.RESERVED and step.detail else None
 
 
 def fence(reads: ClusterClient, intent: Intent, step: Step, now: datetime) -> Struck:
