@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import subprocess
 from collections.abc import Iterable, Iterator
@@ -21,9 +22,9 @@ from chaosd.kube.clock import ServerClock
 from chaosd.kube.transport import ApiServer
 from chaosd.ledger.ledger import StepAction
 from chaosd.loading.load import load_text
-from chaosd.victims.helper import CAPABILITIES, pod_manifest
+from chaosd.victims.helper import CAPABILITIES, NAME, pod_manifest
 from chaosd.victims.rights import find_missing_permissions, needed_permissions
-from tests.deploy.test_rbac import CONFIGURATIONS, HELPER, policy
+from tests.deploy.test_rbac import CONFIGURATIONS, ENDPOINTS, HELPER, live, members, policy
 from tests.deploy.tools import CHART, ROOT, Helm, Json, find, lacks
 from tests.kill import troubles
 from tests.kill.helper_side import HELPERS
@@ -197,7 +198,14 @@ def test_the_account_may_do_what_chaosd_needs(
 
 # ---------------------------------------------------------------- helper pods
 
-CRASHES = CONFIGURATIONS["crash"]
+EVERY_ORDER = live(
+    policy(action="crash"),
+    policy("freeze", action="freeze"),
+    policy("reboot", target="node", action="reboot"),
+    members(),
+    etcd=[ENDPOINTS],
+    helper=HELPER,
+)
 CONTAINER = ("spec", "containers", 0)
 ONE_THING: dict[str, tuple[tuple[str | int, ...], Any]] = {
     "another image": ((*CONTAINER, "image"), "registry.example/chaosd:1"),
@@ -226,7 +234,45 @@ ONE_THING: dict[str, tuple[tuple[str | int, ...], Any]] = {
     "a token": (("spec", "automountServiceAccountToken"), True),
     "the host's network": (("spec", "hostNetwork"), True),
     "another container": (("spec", "initContainers"), [{"name": "x", "image": "x"}]),
+    "a host port": ((*CONTAINER, "ports"), [{"containerPort": 80, "hostPort": 80}]),
+    "a critical priority": (("spec", "priorityClassName"), "system-node-critical"),
+    "32 CPUs": ((*CONTAINER, "resources", "requests", "cpu"), "32"),
+    "more memory": ((*CONTAINER, "resources", "limits", "memory"), "1Gi"),
+    "no memory limit": ((*CONTAINER, "resources", "limits"), {"cpu": "1"}),
+    "no resources": ((*CONTAINER, "resources"), None),
+    "a GPU": ((*CONTAINER, "resources", "limits", "example.com/gpu"), "1"),
+    "the pod's resources": (("spec", "resources"), {"requests": {"cpu": "32"}}),
+    "a long grace period": (("spec", "terminationGracePeriodSeconds"), 3600),
+    "restarts of the container": ((*CONTAINER, "restartPolicy"), "Always"),
+    "a terminal": ((*CONTAINER, "tty"), True),
+    "a mount for its message": ((*CONTAINER, "terminationMessagePath"), "/etc/passwd"),
+    "more privileges": ((*CONTAINER, "securityContext", "allowPrivilegeEscalation"), True),
+    "a writable root": ((*CONTAINER, "securityContext", "readOnlyRootFilesystem"), False),
+    "no seccomp": ((*CONTAINER, "securityContext", "seccompProfile"), {"type": "Unconfined"}),
+    "a sysctl": (
+        ("spec", "securityContext"),
+        {"sysctls": [{"name": "kernel.msgmax", "value": "1"}]},
+    ),
+    "more groups": (("spec", "securityContext"), {"supplementalGroups": [6]}),
+    "the Services' variables": (("spec", "enableServiceLinks"), True),
+    "another scheduler": (("spec", "schedulerName"), "other"),
+    "a name server": (("spec", "dnsConfig"), {"nameservers": ["127.0.0.1"]}),
+    "a host name": (("spec", "hostname"), "x"),
+    "a readiness gate": (("spec", "readinessGates"), [{"conditionType": "x"}]),
 }
+ALLOWED_FIELDS = {
+    "PodSpec": {
+        *("hostPID", "tolerations"),  # chaosd's own values are the widest
+        *("imagePullSecrets", "nodeSelector", "preemptionPolicy"),  # added by admission plug-ins
+        "priorityClassName",  # judged by `priority`
+        "serviceAccount",  # the old name of `serviceAccountName`
+        "ephemeralContainers",  # only by a subresource
+    },
+    "Container": {"name", "imagePullPolicy", "resizePolicy", "terminationMessagePolicy"},
+    "SecurityContext": {"appArmorProfile", "runAsGroup", "runAsNonRoot", "runAsUser"},
+    "PodSecurityContext": {"fsGroup", "seLinuxOptions"},  # added by OpenShift, and without effect
+}
+"""The fields that the policy leaves free."""
 
 
 @pytest.fixture(scope="module")
@@ -235,7 +281,7 @@ def guarded(cluster: Cluster) -> Cluster:
     helm = Helm(find("helm"))
     label = "pod-security.kubernetes.io/enforce=privileged"
     cluster.run("label", "--overwrite", "namespace", "helpers", label)
-    objects = helm.objects({"config": CRASHES})
+    objects = helm.objects({"config": EVERY_ORDER})
     cluster.apply(dump(item for item in objects if item["kind"] != "Deployment"))
     until(lambda: "denied" in make(cluster, changed(*ONE_THING["a volume"])))
     return cluster
@@ -266,6 +312,83 @@ def test_chaosds_own_helper_pods_are_admitted(guarded: Cluster) -> None:
     for action in CAPABILITIES:
         pod = pod_manifest(Helper(**HELPER), "trial", {}, action)
         assert "created (server dry run)" in make(guarded, pod)
+
+
+@pytest.mark.parametrize(
+    ("kind", "prefix"),
+    [
+        ("PodSpec", r"object\.spec\)?"),
+        ("Container", r"variables\.container"),
+        ("SecurityContext", r"(variables\.security|container\.securityContext)"),
+        ("PodSecurityContext", r"spec\.securityContext\)?"),
+    ],
+)
+def test_the_policy_knows_every_field_of_a_pod(
+    cluster: Cluster, helm: Helm, kind: str, prefix: str
+) -> None:
+    """After an upgrade of Kubernetes, forbid each new field or list it as allowed."""
+    schemas = json.loads(cluster.run("get", "--raw=/openapi/v3/api/v1").stdout)["components"]
+    fields = schemas["schemas"][f"io.k8s.api.core.v1.{kind}"]["properties"]
+    rules = json.dumps(helm.one("ValidatingAdmissionPolicy", {"config": EVERY_ORDER})["spec"])
+    unjudged = {name for name in fields if not re.search(rf"{prefix}\.{name}\b", rules)}
+    assert unjudged == ALLOWED_FIELDS[kind]
+
+
+def test_only_the_orders_of_the_policies_are_admitted(cluster: Cluster, helm: Helm) -> None:
+    """With only a freeze policy, a stolen token can't reboot a machine."""
+    helper = {**HELPER, "namespace": "freezers"}
+    cluster.run("create", "namespace", "freezers")
+    values = {"config": live(policy(action="freeze"), helper=helper), "fullnameOverride": "icy"}
+    objects = helm.objects(values)
+    cluster.apply(dump(item for item in objects if item["kind"] != "Deployment"))
+
+    def answer(action: StepAction) -> str:
+        return make(cluster, pod_manifest(Helper(**helper), "trial", {}, action), "icy")
+
+    until(lambda: "live policies need: freeze, thaw" in answer(StepAction.REBOOT))
+    admitted = {action for action in CAPABILITIES if "created" in answer(action)}
+    cluster.run("delete", "--wait=false", "-f", "-", given=dump(objects))
+    assert admitted == {StepAction.FREEZE, StepAction.THAW}
+
+
+def test_what_kubernetes_adds_to_a_helper_pod_is_admitted(guarded: Cluster) -> None:
+    """A pull secret, the defaults of a LimitRange, and the cluster's default priority."""
+    defaults = {"type": "Container", "default": {"cpu": "1", "ephemeral-storage": "1Gi"}}
+    here = {"name": "default", "namespace": "helpers"}
+    added = dump(
+        [
+            {
+                "apiVersion": "v1",
+                "kind": "LimitRange",
+                "metadata": here,
+                "spec": {"limits": [defaults]},
+            },
+            {
+                "apiVersion": "scheduling.k8s.io/v1",
+                "kind": "PriorityClass",
+                "metadata": {"name": "usual"},
+                "value": 1000,
+                "globalDefault": True,
+            },
+        ]
+    )
+    secret = json.dumps({"imagePullSecrets": [{"name": "registry"}]})
+    guarded.run("patch", "--namespace=helpers", "serviceaccount/default", "--patch", secret)
+    guarded.apply(added)
+    try:
+        on_a_node = yaml.safe_dump(changed(("spec", "nodeName"), "node-1"))
+        create = ("create", "--dry-run=server", "--as=system:serviceaccount:chaosd:chaosd")
+
+        def has_all() -> bool:
+            stored = guarded.run(*create, "--output=yaml", "-f", "-", given=on_a_node).stdout
+            return all(word in stored for word in ("usual", "ephemeral-storage", "name: registry"))
+
+        until(has_all)
+        assert "created" in make(guarded, changed(("metadata", "name"), NAME + "trial"))
+        assert "could displace other pods" in make(guarded, changed())
+    finally:
+        guarded.run("delete", "-f", "-", given=added)
+    until(lambda: "created" in make(guarded, changed()))
 
 
 def test_the_helpers_of_a_halted_freeze_are_admitted(guarded: Cluster) -> None:
@@ -322,6 +445,13 @@ def test_nobody_else_makes_helper_pods(guarded: Cluster) -> None:
     assert guarded.run("create", account, "-f", "-", given=manifest).returncode == 0
     done = guarded.run("exec", "--namespace=helpers", "trial", "--", "id")
     assert "only chaosd may create helper pods" in done.stderr
+    more = json.dumps(
+        {"spec": {"containers": [{"name": "helper", "resources": {"requests": {"cpu": "32"}}}]}}
+    )
+    done = guarded.run(
+        "patch", "--namespace=helpers", "pod/trial", "--subresource=resize", "-p", more
+    )
+    assert "nobody may resize them" in done.stderr
     guarded.run("delete", "--namespace=helpers", "--grace-period=0", "--force", "pod/trial")
 
 

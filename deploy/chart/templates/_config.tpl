@@ -93,6 +93,41 @@ don't exist, if Helm can query the cluster. An unset dryRun means a dry run.
 ) -}}
 {{- end -}}
 
+{{/*
+The orders that helper pods may have, as JSON: those that live policies need, and always a thaw. If the
+policies come from somewhere that the chart can't read, they may need any order.
+*/}}
+{{- define "chaosd.helperOrders" -}}
+{{- $config := include "chaosd.config" . | fromYaml -}}
+{{- $env := dict -}}
+{{- range .Values.extraEnv -}}{{- $_ := set $env .name (toString .value) -}}{{- end -}}
+{{- $unseen := hasKey $env "CHAOSD_POLICIES" -}}
+{{- range .Values.extraVolumeMounts -}}
+  {{- $unseen = or $unseen (eq (clean (toString .mountPath)) "/etc/chaosd/chaosd.yaml") -}}
+{{- end -}}
+{{- $live := eq (toString $config.dryRun) "false" -}}
+{{- if and (hasKey $env "CHAOSD_DRY_RUN") (ne (toString $config.dryRun) "true") -}}
+  {{- $live = or $live (ne (get $env "CHAOSD_DRY_RUN") "true") -}}
+{{- end -}}
+{{- $orders := ternary (list "crash" "freeze" "kill" "reboot" "thaw") (list "thaw") $unseen -}}
+{{- range $policy := $config.policies -}}
+  {{- if and $live (kindIs "map" .) (ne (toString .dryRun) "true") -}}
+    {{- if has .action (list "crash" "freeze" "reboot") -}}
+      {{- $orders = append $orders .action -}}
+    {{- else if eq (toString .action) "kill" -}}
+      {{- /* An etcd member is a static pod, or else a process of the host. */ -}}
+      {{- $orders = append $orders "crash" -}}
+      {{- $onHosts := hasKey $env "CHAOSD_ETCD" -}}
+      {{- range $config.etcd -}}
+        {{- $onHosts = or $onHosts (and (has .name $policy.clusters) (empty .pods)) -}}
+      {{- end -}}
+      {{- if $onHosts -}}{{- $orders = append $orders "kill" -}}{{- end -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- $orders | uniq | sortAlpha | toJson -}}
+{{- end -}}
+
 {{/* Whether this release may patch nodes now: a dry run keeps that permission, to return nodes drained earlier. */}}
 {{- define "chaosd.mayPatchNodes" -}}
 {{- range (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" (include "chaosd.awayName" .)).rules -}}

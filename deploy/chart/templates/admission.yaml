@@ -18,7 +18,7 @@ spec:
       - apiGroups: [""]
         apiVersions: [v1]
         operations: [CREATE, UPDATE, CONNECT]
-        resources: [pods, pods/ephemeralcontainers, pods/exec, pods/attach]
+        resources: [pods, pods/ephemeralcontainers, pods/exec, pods/attach, pods/resize]
   variables:
     - name: isPod
       expression: "!has(request.subResource)"
@@ -26,9 +26,13 @@ spec:
       expression: object.spec.containers[0]
     - name: order
       expression: "has(variables.container.args) ? variables.container.args[0] : ''"
+    - name: security
+      expression: variables.container.securityContext
+  # These see a pod after defaults and mutating admission, so they allow what Kubernetes itself adds.
+  # They list the fields that they forbid: a new field with a default must not prevent a thaw.
   validations:
     # A person must be able to thaw with `chaosd undo` while chaosd is down. RBAC still applies.
-    - message: only chaosd may create helper pods, except for a thaw, and nobody may run commands in them
+    - message: only chaosd may create helper pods, except for a thaw, and nobody may resize them or run commands in them
       expression: >-
         variables.isPod && (request.userInfo.username ==
         "system:serviceaccount:{{ .Release.Namespace }}:{{ include "chaosd.serviceAccount" . }}"
@@ -42,11 +46,16 @@ spec:
         && !has(variables.container.env) && !has(variables.container.envFrom)
         && !has(variables.container.workingDir) && !has(variables.container.lifecycle)
         && !has(variables.container.startupProbe) && !has(variables.container.livenessProbe)
-        && variables.order in ["crash", "freeze", "thaw", "kill", "reboot"]
+    {{- $orders := include "chaosd.helperOrders" . | fromJsonArray }}
+    - message: "a helper pod has only an order that the chart's live policies need: {{ join ", " $orders }}"
+      expression: >-
+        !variables.isPod || variables.order in {{ toJson $orders }}
     - message: a helper pod runs once, for six minutes at most
       expression: >-
         !variables.isPod || object.spec.restartPolicy == "Never"
         && has(object.spec.activeDeadlineSeconds) && object.spec.activeDeadlineSeconds <= 360
+        && object.spec.terminationGracePeriodSeconds <= 5
+        && !has(variables.container.restartPolicy) && !has(variables.container.restartPolicyRules)
     - message: a helper pod has no readiness probe, except that of a freeze on its own port
       expression: >-
         !variables.isPod || !has(variables.container.readinessProbe)
@@ -69,6 +78,53 @@ spec:
         capability == "KILL"
         || capability == "SYS_BOOT" && variables.order == "reboot"
         || capability in ["SYS_PTRACE", "DAC_READ_SEARCH"] && variables.order == "kill")
+    - message: a helper pod has only the security settings that chaosd gives it
+      expression: >-
+        !variables.isPod
+        || has(variables.security.allowPrivilegeEscalation) && !variables.security.allowPrivilegeEscalation
+        && has(variables.security.readOnlyRootFilesystem) && variables.security.readOnlyRootFilesystem
+        && !has(variables.security.windowsOptions)
+        && (!has(variables.security.seLinuxOptions) || variables.security.seLinuxOptions.type == "spc_t")
+        && (!has(variables.security.seccompProfile) || variables.security.seccompProfile.type == "RuntimeDefault")
+        && (!has(object.spec.securityContext.seccompProfile)
+        || object.spec.securityContext.seccompProfile.type == "RuntimeDefault")
+        {{- range list "appArmorProfile" "fsGroupChangePolicy" "runAsGroup" "runAsNonRoot" "runAsUser" "seLinuxChangePolicy" "supplementalGroups" "supplementalGroupsPolicy" "sysctls" "windowsOptions" }}
+        && !has(dyn(object.spec.securityContext).{{ . }})
+        {{- end }}
+    # A LimitRange may add a limit for CPU, and ephemeral storage.
+    - message: a helper pod requests at most 10m of CPU and 32Mi of memory, and is limited to 64Mi
+      expression: >-
+        !variables.isPod || !has(dyn(object.spec).resources) && !has(variables.container.resources.claims)
+        && has(variables.container.resources.limits) && "memory" in variables.container.resources.limits
+        && has(variables.container.resources.requests) && "cpu" in variables.container.resources.requests
+        && variables.container.resources.requests.all(name, name in ["cpu", "memory", "ephemeral-storage"])
+        && variables.container.resources.limits.all(name, name in ["cpu", "memory", "ephemeral-storage"])
+        && !quantity(variables.container.resources.requests["cpu"]).isGreaterThan(quantity("10m"))
+        && !quantity(variables.container.resources.requests["memory"]).isGreaterThan(quantity("32Mi"))
+        && !quantity(variables.container.resources.limits["memory"]).isGreaterThan(quantity("64Mi"))
+    # The cluster's default PriorityClass is set on each pod. A kubelet preempts only for the system's
+    # classes, and the scheduler only for a pod without a node. chaosd's trial pod is never stored.
+    - message: a helper pod has no priority by which it could displace other pods
+      expression: >-
+        !variables.isPod || !has(object.spec.priority) || object.spec.priority <= 0
+        || object.spec.priority <= 1000000000 && (has(object.spec.nodeName)
+        || request.dryRun && request.name == "chaosd-helper-trial")
+    - message: a helper pod has no ports, no terminal, and no other field that chaosd doesn't set
+      expression: >-
+        !variables.isPod || object.spec.dnsPolicy == "ClusterFirst"
+        && object.spec.schedulerName == "default-scheduler"
+        && (!has(object.spec.serviceAccountName) || object.spec.serviceAccountName == "default")
+        && has(object.spec.automountServiceAccountToken) && !object.spec.automountServiceAccountToken
+        && !object.spec.enableServiceLinks
+        && variables.container.terminationMessagePath == "/dev/termination-log"
+        && (!has(object.spec.dnsConfig)
+        || !has(object.spec.dnsConfig.nameservers) && !has(object.spec.dnsConfig.searches))
+        {{- range list "affinity" "hostAliases" "hostUsers" "hostname" "hostnameOverride" "os" "overhead" "readinessGates" "runtimeClassName" "schedulingGates" "schedulingGroup" "setHostnameAsFQDN" "shareProcessNamespace" "subdomain" "topologySpreadConstraints" "workloadRef" }}
+        && !has(dyn(object.spec).{{ . }})
+        {{- end }}
+        {{- range list "ports" "stdin" "stdinOnce" "tty" "volumeDevices" "volumeMounts" }}
+        && !has(variables.container.{{ . }})
+        {{- end }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

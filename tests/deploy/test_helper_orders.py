@@ -1,0 +1,66 @@
+"""Which orders the chart's admission policy allows a helper pod to have."""
+
+from __future__ import annotations
+
+import json
+import re
+
+import pytest
+import yaml
+
+from tests.deploy.tools import Helm, Json
+
+HELPER = {"namespace": "helpers", "image": "registry.example/chaosd@sha256:" + 64 * "a"}
+ETCD = [
+    {"name": "hosts", "endpoints": ["https://10.0.0.1:2379"]},
+    {"name": "pods", "pods": {"namespace": "shop", "labels": "app=etcd"}},
+]
+ALL = "crash freeze kill reboot thaw"
+FROM_A_CONFIG_MAP = {"valueFrom": {"configMapKeyRef": {"name": "mine", "key": "value"}}}
+
+
+def config(action: str, *, top: Json | None = None, **keys: object) -> Json:
+    policy: Json = {"name": "one", "target": "pod", "action": action, "schedule": {"every": "1h"}}
+    policy |= keys
+    top = {"dryRun": False} if top is None else top
+    return {"config": {"helper": HELPER, "etcd": ETCD, "policies": [policy], **top}}
+
+
+def env(name: str, **source: object) -> Json:
+    return {"extraEnv": [{"name": name, **source}]}
+
+
+@pytest.mark.parametrize(
+    ("values", "orders"),
+    [
+        (config("evict"), "thaw"),
+        (config("freeze"), "freeze thaw"),
+        ({"configFile": yaml.safe_dump(config("freeze")["config"])}, "freeze thaw"),
+        (config("crash", target="controlPlane"), "crash thaw"),
+        (config("reboot", target="node"), "reboot thaw"),
+        (config("kill", target="etcd", clusters=["pods"]), "crash thaw"),
+        (config("kill", target="etcd", clusters=["hosts"]), "crash kill thaw"),
+        (config("freeze", dryRun=True), "thaw"),
+        (config("freeze", top={}), "thaw"),
+        (config("freeze", top={}) | env("CHAOSD_DRY_RUN", value=False), "freeze thaw"),
+        (config("freeze", top={}) | env("CHAOSD_DRY_RUN", **FROM_A_CONFIG_MAP), "freeze thaw"),
+        (config("freeze", top={"dryRun": True}) | env("CHAOSD_DRY_RUN", value=False), "thaw"),
+        (config("evict") | env("CHAOSD_POLICIES", **FROM_A_CONFIG_MAP), ALL),
+        (
+            config("kill", target="etcd", clusters=["x"]) | env("CHAOSD_ETCD", value="[]"),
+            "crash kill thaw",
+        ),
+        (
+            config("evict")
+            | {"extraVolumeMounts": [{"name": "mine", "mountPath": "/etc/chaosd/chaosd.yaml"}]},
+            ALL,
+        ),
+    ],
+)
+def test_only_the_orders_that_live_policies_may_need_and_always_a_thaw(
+    helm: Helm, values: Json, orders: str
+) -> None:
+    validations = helm.one("ValidatingAdmissionPolicy", values)["spec"]["validations"]
+    rules = "\n".join(validation["expression"] for validation in validations)
+    (allowed,) = re.findall(r"variables\.order in (\[.*?\])", rules)
+    assert json.loads(allowed) == orders.split()
