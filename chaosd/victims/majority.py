@@ -10,6 +10,7 @@ from chaosd.config.model import ALLOW_OUTAGE
 from chaosd.k8s.workloads import Workload
 from chaosd.reasons import Code, Reason
 
+STATEFUL_SET = "StatefulSet"
 CONSENT = f'the annotation {ALLOW_OUTAGE}: "true" on the workload'
 
 
@@ -21,7 +22,7 @@ def has_consent(workload: Workload) -> bool:
 def majority_reason(workload: Workload, left: int) -> Reason | None:
     """Why ``workload`` may not go down to ``left`` Ready pods, or None. One pod may always go."""
     desired = workload.desired or 0
-    if workload.kind != "StatefulSet" or has_consent(workload):
+    if workload.kind != STATEFUL_SET or has_consent(workload):
         return None
     if desired - left < 2 or 2 * left > desired:
         return None

@@ -146,3 +146,32 @@ def test_a_pod_that_fails_after_the_draw_counts_against_the_majority() -> None:
     process.attempt()
     assert scene.victims() == []
     assert ALLOW_OUTAGE in only(scene).detail
+
+
+def test_a_drain_waits_for_the_majority_if_its_budget_comes_to_allow_more() -> None:
+    """A budget that workloads share allows more as soon as another of them has recovered."""
+    scene = scene_of(DRAIN, nats(3, allowed=1, on_n1=2))
+    scene.leader().attempt(policy="nodes")
+    scene.run(3)
+    with scene.cluster.edit("poddisruptionbudgets.policy", "shop", "nats") as budget:
+        budget["spec"]["maxUnavailable"] = 2
+    scene.run(15)
+    assert scene.victims() == ["shop/nats-0"]
+    scene.run(40)
+    assert scene.victims() == ["shop/nats-0", "shop/nats-1"]
+
+
+@pytest.mark.parametrize("taking", [DRAIN, REBOOT])
+def test_a_member_that_fails_after_a_node_was_drawn_counts(taking: Policy) -> None:
+    scene = scene_of(taking, nats(3, on_n1=1))
+    hook = Hook(
+        f"PATCH {LEDGER}",
+        lambda: scenarios.set_pod_ready(scene.cluster, "shop", "nats-2", False),
+        0,
+    )
+    process = scene.leader(through=hook)
+    hook.left = 1  # the reservation
+    process.attempt(policy="nodes")
+    scene.run(20)
+    assert scene.victims() == []
+    assert ALLOW_OUTAGE in only(scene).steps[-1].detail

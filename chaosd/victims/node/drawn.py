@@ -15,6 +15,7 @@ from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import StepAction
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.etcd.placement import declared_pods
+from chaosd.victims.majority import STATEFUL_SET, majority_reason
 from chaosd.victims.node.blockers import (
     Owned,
     Surroundings,
@@ -37,6 +38,7 @@ from chaosd.victims.workloads import (
     BARE,
     pods_on,
     read_namespace_states,
+    read_workload,
     read_workload_object,
     workload_of,
 )
@@ -166,6 +168,22 @@ class DrawnNode:
             return is_in_service(other) and other.name not in self._scope.struck
 
         return tuple(control_plane_reasons(node, nodes.values(), is_available, stops_machine=True))
+
+    def read_majority_reasons(self, workloads: Mapping[str, WorkloadKey | None]) -> Reasons:
+        """Why a StatefulSet needs these pods now. ``workloads`` has the workload of each, by UID.
+
+        Its pods are counted, since its status may not show the last eviction yet.
+        """
+        reasons = []
+        for key in dict.fromkeys(workloads.values()):
+            members = read_workload(self._reads, key) if key and key.kind == STATEFUL_SET else None
+            if members is None:
+                continue
+            ready = [pod for pod in members.pods if pod.ready and not pod.deleting]
+            left = sum(pod.uid not in workloads for pod in ready)
+            if left < len(ready) and (reason := majority_reason(members.workload, left)):
+                reasons.append(reason)
+        return tuple(reasons)
 
     def read_budgets(self, namespace: str) -> Sequence[Budget]:
         """A namespace's budgets, less what chaosd's other kills have used up."""

@@ -86,11 +86,15 @@ class NodeTarget(Target):
         drawn = self._draw_node(scope, node.name)
         reasons = drawn.lasting_reasons(node)
         if step.action in FINAL_ACTIONS:
-            reasons += drawn.pod_blockers(drawn.with_workloads(pods_on(self._reads, node.name)))
+            owned = drawn.with_workloads(pods_on(self._reads, node.name))
+            reasons += drawn.pod_blockers(owned)
+            reasons += drawn.read_majority_reasons({pod.uid: key for pod, key in owned})
             reasons += drawn.read_quorum_reasons(node)
         if reasons or step.victim.kind == NODE:
             return Examined(reasons, replace(step.victim, resource_version=node.resource_version))
+        key = WorkloadKey.parse(step.workload) if step.workload else None
         reasons = recheck_pod(self._reads, scope, step)
+        reasons = reasons or drawn.read_majority_reasons({step.victim.uid: key})
         return Examined(reasons or recheck_budgets(self._reads, scope, intent, step), step.victim)
 
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
