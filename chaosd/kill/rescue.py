@@ -28,20 +28,20 @@ class Rescue:
     def undo_overdue(self, intents: Iterable[Intent]) -> None:
         """Undo those of these intents that should have been undone by now."""
         clock = self._context.clock
-        now = clock.now()
-        overdue = [
-            intent for intent in intents if intent.owes_undo and now > intent.recover_by + _DELAY
-        ]
+        configuration = self._context.loaded.configuration
+        long_ago = clock.now() - _DELAY  # adding to a forged time could overflow
+        begun = (intent for intent in intents if intent.reserved_at < long_ago)
+        owing = (for_undo(intent, configuration) for intent in begun if intent.owes_undo)
+        overdue = [intent for intent in owing if intent.recover_by < long_ago]
         self._again_at = {intent.id: self._again_at.get(intent.id, 0.0) for intent in overdue}
         for intent in overdue:
             if clock.boot() >= self._again_at[intent.id]:
                 pause = _REPEAT_SECONDS if self._undo(intent) else _RETRY_SECONDS
                 self._again_at[intent.id] = clock.boot() + pause
 
-    def _undo(self, stored: Intent) -> bool:
+    def _undo(self, intent: Intent) -> bool:
         """Returns whether it is undone."""
         context = self._context
-        intent = for_undo(stored, context.loaded.configuration)
         try:
             undo = context.targets[intent.target].undo(intent, context.clock.now(), early=True)
         except CallFailed as error:
