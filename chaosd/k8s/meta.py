@@ -92,7 +92,8 @@ class Owner(Record, frozen=True):
     def can_exist(self) -> bool:
         """Whether an object can have this API version, kind, name and UID."""
         text = f"{self.api_version} {self.kind} {self.name} {self.uid}"
-        return _OWNER.fullmatch(text) is not None and self.name not in (".", "..")
+        # "." and ".." lead elsewhere in a URL once a ReplicaSet's hash is cut off.
+        return _OWNER.fullmatch(text) is not None and not self.name.startswith(".")
 
     def key(self, namespace: str) -> WorkloadKey:
         """The owner as a workload key.

@@ -67,6 +67,12 @@ def test_a_bystander_with_an_odd_owner_is_not_watched(owner: dict[str, Any]) -> 
     assert (kill.verdict, hurt_in(kill)) == ("recovered", [])
 
 
+@pytest.mark.parametrize("name", [".-abc", "..-abc"])
+def test_no_deployment_is_named_like_a_part_of_a_path(name: str) -> None:
+    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": name}
+    assert hurt_in(kill_while_it_flaps(owner, **{"pod-template-hash": "abc"})) == []
+
+
 def test_a_replica_set_that_is_named_only_by_its_hash_is_no_deployment() -> None:
     owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "-abc"}
     (name,) = hurt_in(kill_while_it_flaps(owner, **{"pod-template-hash": "abc"}))
