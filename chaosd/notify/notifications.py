@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from chaosd.history.kinds import describe_victims, kind_of_failure, nouns, shortfall_of
 from chaosd.history.links import kill_url, port_forward
-from chaosd.history.records import Kill, pack, unpack
+from chaosd.history.records import MAX_DOCUMENT_BYTES, Kill, pack, unpack
 from chaosd.history.serving import NOT_SERVED, has_probed_pods, serving_of
 from chaosd.history.trials import Outcome, Trial, trials_of
 from chaosd.k8s.meta import WorkloadKey
@@ -46,6 +46,8 @@ _SERVICE_CHECK_TIME = timedelta(seconds=90)
 """This long after a verdict, the Service check is stored, if there is one."""
 _MORNING = time(9)
 _MAX_BLOCKERS_LISTED = 10
+_MAX_KEY_LENGTH = 1000
+"""Longer than the key of any real workload."""
 _MAX_BUNDLE_LENGTH = 8000
 """Characters in one message. Without a bound, each failed delivery would make the next longer."""
 
@@ -88,8 +90,18 @@ class SentLog(Struct, frozen=True):
         return SentLog(kept, {**self.last_message, message.to: now})
 
     def encode(self) -> str:
-        """Encode the log for a ConfigMap."""
-        return pack(msgspec.json.encode(self).decode())
+        """Encode the log for a ConfigMap. To make it fit, forget huge keys, then the oldest.
+
+        A repeated message does less harm than a log that can't be stored, which stops them all.
+        """
+        log = self
+        while len(text := pack(msgspec.json.encode(log).decode())) * 3 // 4 > MAX_DOCUMENT_BYTES:
+            sent = log.notifications
+            kept = [key for key in sent if len(key) <= _MAX_KEY_LENGTH]
+            if len(kept) == len(sent):
+                kept = sorted(sent, key=sent.__getitem__)[len(sent) // 4 + 1 :]
+            log = SentLog({key: sent[key] for key in kept}, self.last_message if sent else {})
+        return text
 
     @classmethod
     def read(cls, text: str) -> SentLog:

@@ -276,3 +276,17 @@ def test_a_healthy_team_is_seldom_written_to() -> None:
     }
     assert sent["team-0"] > 20
     assert all(1 <= sent[team] < 6 for team in teams[1:])
+
+
+@pytest.mark.parametrize(("keys", "length"), [(6000, 250), (2, 930_000)], ids=["many", "huge"])
+def test_one_tenants_names_never_fill_the_log_of_messages(keys: int, length: int) -> None:
+    """Nothing is sent while it can't be stored. An earlier release kept names of any length."""
+    dice = random.Random(1)
+    names = (dice.randbytes(length * 3 // 4).hex() for _ in range(keys))
+    theirs = {f"weakness other/Thing/{name} dropsConnections": NOW - DAY for name in names}
+    newest = {f"weakness {WEB} dropsConnections": NOW}
+    text = SentLog(newest | theirs, {PLATFORM: NOW}).encode()
+    assert len(text) * 3 // 4 < 1024 * 1024
+    stored = SentLog.read(text)
+    assert newest.items() <= stored.notifications.items()
+    assert stored.last_message == {PLATFORM: NOW}
