@@ -130,7 +130,7 @@ def bound_shown(shown: Shown, own: str, most: int = MAX_TEXT_BYTES) -> Shown:
     """Bound what a kill of the workload ``own`` showed. chaosd acts on none of its texts."""
     valid = replace(
         shown,
-        weaknesses=tuple(map(_without_long_fix, shown.weaknesses)),
+        weaknesses=tuple(_without_long_fix(weakness, most) for weakness in shown.weaknesses),
         checks=_by_valid_key(shown.checks, own),
         moments=_by_valid_key(shown.moments, own),
         bystanders=None,
@@ -140,9 +140,9 @@ def bound_shown(shown: Shown, own: str, most: int = MAX_TEXT_BYTES) -> Shown:
     return replace(_clip_all(valid, most), bystanders=_clip_all(bystanders))
 
 
-def _without_long_fix(weakness: Weakness) -> Weakness:
+def _without_long_fix(weakness: Weakness, most: int) -> Weakness:
     """Half of a patch would do harm."""
-    is_whole = clip(weakness.remedy) == weakness.remedy
+    is_whole = clip(weakness.remedy, most) == weakness.remedy
     return weakness if is_whole else replace(weakness, remedy=_FIX_TOO_LONG)
 
 
@@ -162,7 +162,7 @@ def _clip_all(value: _T, most: int = MAX_TEXT_BYTES) -> _T:
     """Clip every text in a record, however deep. Keys of mappings and enums stay."""
     bounded: Any = value
     if type(value) is str:
-        bounded = clip(value, most)
+        bounded = clip(str(value), most)
     elif isinstance(value, tuple) and value:
         bounded = tuple(_clip_all(item, most) for item in value)
     elif isinstance(value, dict) and value:

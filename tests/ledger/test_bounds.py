@@ -112,6 +112,14 @@ def test_a_fix_is_whole_or_absent() -> None:
     assert stored.shown.weaknesses[0].remedy == "The suggested fix was too long to store."
 
 
+def test_a_ledger_at_its_very_limit_keeps_no_half_of_a_fix() -> None:
+    shown = Shown((Weakness("dropsConnections", "it dropped them", "preStop:\n  sleep:\n" * 20),))
+    last_kills = {f"{number:012x}": LastKill(1_700_000_000, 60) for number in range(33_000)}
+    ledger, _ = fit(replace(killed(led(), intent(shown=shown)), last_kills=last_kills))
+    (stored,) = ledger.intents.values()
+    assert stored.shown.weaknesses[0].remedy == "The suggested fix was too long to store."
+
+
 @pytest.mark.parametrize(
     "odd", ["shop/Thing/team/odd", f"shop/Thing/{HUGE}", "shop/Deployment/"], ids=len
 )
@@ -123,7 +131,8 @@ def test_an_odd_bystander_of_an_earlier_release_is_dropped_and_its_kill_stays(od
     assert used(ledger, NOW, dry_run=False) == (2, 2, 1)
     record = Kill.of(replace(over(NOW), shown=shown))
     assert record is not None
-    for kill in (*ledger.all_intents(), *Piece(0).plus([record]).kills()):
+    kills: list[Intent | Kill] = [*ledger.all_intents(), *Piece(0).plus([record]).kills()]
+    for kill in kills:
         assert kill.shown.bystanders is not None
         assert kill.shown.bystanders.hurt == (Hurt(API, 1),)
         assert "Some workloads were not measured" in describe_bystanders(kill.shown.bystanders)
