@@ -113,7 +113,8 @@ class KillView(Struct, frozen=True, rename="camel"):
         is_unrecovered = state is State.UNRECOVERED
         served: Served | None = None
         serving = ""
-        if intent.verdict in (Verdict.RECOVERED, Verdict.NOT_RECOVERED) and not intent.dry_run:
+        is_judged = intent.verdict in (Verdict.RECOVERED, Verdict.NOT_RECOVERED)
+        if is_judged and not (intent.dry_run or intent.is_abridged):
             served, serving = serving_of(intent)
         detail = shortfall_of(intent) or intent.detail
         return cls(

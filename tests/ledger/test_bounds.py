@@ -21,6 +21,7 @@ from chaosd.ledger.bounds import MAX_TEXT_BYTES, bound_ledger, clip
 from chaosd.ledger.ledger import Intent, LastKill, Ledger, Step, StepState, Victim
 from chaosd.ledger.shown import Bystanders, Hurt, Shown, Weakness
 from chaosd.ledger.store import MAX_BYTES, decode, encode, fit
+from chaosd.report.status import KillView
 from tests.history.kills import over
 from tests.ledger.ledgers import API, NOW, STOP, WEB, healed, intent, killed, led, settled, used
 
@@ -187,6 +188,13 @@ def test_an_abridged_kill_that_the_history_lacks_is_a_gap(was_copied: bool) -> N
     ledger, _ = fit(before)
     assert Kill.of(next(iter(ledger.outcomes.values()))) is None
     assert (find_ledger_gap(Sums(NOW, copied=copied), ledger, now) is None) is was_copied
+
+
+def test_an_abridged_kill_is_not_called_unmeasured() -> None:
+    ledger, _ = fit(wordy_day(200))
+    view = KillView.of(next(iter(ledger.outcomes.values())))
+    assert (view.verdict, view.served, view.serving) == ("recovered", None, "")
+    assert "only the history has the details" in view.seen
 
 
 def test_refused_kills_never_fill_the_ledger() -> None:
