@@ -12,7 +12,7 @@ from datetime import datetime, timedelta
 from msgspec.structs import replace
 
 from chaosd.ledger.bounds import bound_intent
-from chaosd.ledger.ledger import UNKNOWN, Intent, Ledger, Result, Victim
+from chaosd.ledger.ledger import ABRIDGED, UNKNOWN, Intent, Ledger, Result, Victim
 from chaosd.ledger.shown import Shown
 
 _SHARES = (0.125, 0.25, 0.5, 0.75, 0.9, 0.97, 0.99, 1.0)
@@ -20,7 +20,6 @@ _SHARES = (0.125, 0.25, 0.5, 0.75, 0.9, 0.97, 0.99, 1.0)
 _SHORT_TEXT_BYTES = 100
 _REFUSALS_KEPT = timedelta(hours=1)
 """They count in no limit, and only keep a late attempt from being repeated."""
-_ABRIDGED = "the ledger was full, so only the history has the details"
 
 
 def ever_shorter(ledger: Ledger) -> Iterator[Ledger]:
@@ -73,13 +72,12 @@ def _abridged(outcome: Intent) -> Intent:
     victim = outcome.victim
     return replace(
         outcome,
-        is_abridged=True,
         victim=Victim(victim.namespace, victim.name, "", "", kind=victim.kind),
         steps=tuple(replace(step, detail="") for step in last_steps),
         took={outcome.workload: own_pods} if own_pods else {},
         detail="",
         cause="",
-        seen=_ABRIDGED,
+        seen=ABRIDGED,
         undo=outcome.undo and replace(outcome.undo, detail=""),
         freeze=outcome.freeze and replace(outcome.freeze, detail=""),
         role=outcome.role and replace(outcome.role, leader="", holder=None),

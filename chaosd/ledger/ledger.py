@@ -36,6 +36,9 @@ KEEP = timedelta(hours=25)
 NOT_SENT = "not sent: "
 """The prefix of a step's ``detail`` if its request was never sent. Stored ledgers have these very
 words, so they can't change. Read it through :attr:`Step.was_not_sent`."""
+ABRIDGED = "the ledger was full, so only the history has the details"
+"""What an abridged outcome has as ``seen``. Stored text: don't reword it. A field of its own would
+be dropped by an older chaosd. Read it through :attr:`Intent.is_abridged`."""
 CAUSE_UNKNOWN = "the cause was not recorded"
 REPORTED = timedelta(minutes=30)
 """For how long after a result or a verdict any leader creates its missing Events. Clusters keep
@@ -362,15 +365,20 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The pods that its policy's ``take`` asked for; None for one pod, and for a budget drill."""
     role: Role | None = None
     """The role for which its pod was chosen; None if any pod would do."""
-    is_abridged: bool = False
-    """Whether it was cut down to what limits need, because the ledger was full. Only the history
-    then says what it took and showed."""
 
     def __post_init__(self) -> None:
         """Reject malformed workload names here, because every reader parses them."""
         others = (step.workload for step in self.steps if step.workload)
         for name in {self.workload, *self.workloads, *others}:
             WorkloadKey.parse(name)
+
+    @property
+    def is_abridged(self) -> bool:
+        """Whether it was cut down to what limits need, because the ledger was full.
+
+        Only the history then says what it took and showed.
+        """
+        return self.seen == ABRIDGED
 
     @property
     def recovery_seconds(self) -> float | None:

@@ -143,12 +143,11 @@ def _step(scene: Scene, action: StepAction, victim: Victim, state: StepState) ->
     return Step(1, victim, now, LONG, state, settled_at=settled, action=action)
 
 
-_FORGED_FAILURES = {
+_FORGED_FAILURES: dict[str, list[Any]] = {
     "drill": [1000],
     "freeze": [Freeze(30, LONG), Freeze(30, START, START, START)],
     "group": [Group(1000, is_all=True, is_outage=True)],
     "role": [Role(is_leader=True, lease="x")],
-    "is_abridged": [True],
 }
 
 

@@ -197,6 +197,14 @@ def test_an_abridged_kill_is_not_called_unmeasured() -> None:
     assert "only the history has the details" in view.seen
 
 
+def test_a_kill_stays_abridged_when_an_earlier_release_rewrites_the_ledger() -> None:
+    """That drops the fields that it doesn't know. The rest must not hide the history's record."""
+    ledger, _ = fit(wordy_day(200))
+    stored = msgspec.to_builtins(next(iter(ledger.outcomes.values())))
+    stored.pop("isAbridged", None)
+    assert Kill.of(msgspec.convert(stored, Intent)) is None
+
+
 def test_refused_kills_never_fill_the_ledger() -> None:
     """A webhook can refuse every eviction, and refusals count in no limit."""
     dice = random.Random(1)
