@@ -315,7 +315,8 @@ def fit(ledger: Ledger) -> tuple[Ledger, str]:
     if least > MAX_BYTES:
         if size <= _CRITICAL_BYTES:
             return ledger, text  # something else fills it, so the outcomes would be cut in vain
-        shortest = with_short_texts(shortest)
+        # The next survey finds the gaps of the workloads that still ask for one.
+        shortest = replace(with_short_texts(shortest), gap_days={})
         return shortest, encode(shortest)
     goal = max(_ROOMY_BYTES, (least + MAX_BYTES) // 2)
     versions = ((shorter, encode(shorter)) for shorter in ever_shorter(ledger))

@@ -205,6 +205,15 @@ def test_a_kill_stays_abridged_when_an_earlier_release_rewrites_the_ledger() -> 
     assert Kill.of(msgspec.convert(stored, Intent)) is None
 
 
+def test_remembered_gaps_never_take_the_room_of_a_halt() -> None:
+    """They are added when workloads ask for them, without a reservation."""
+    last_kills = {f"{number:012x}": LastKill(1_700_000_000, 60) for number in range(25_000)}
+    ledger = replace(led(), last_kills=last_kills, gap_days=dict.fromkeys(last_kills, 300))
+    stored, text = fit(rules.halt(ledger, STOP))
+    assert len(text) < 1024 * 1024
+    assert (stored.halt, stored.last_kills) == (STOP, last_kills)
+
+
 def test_refused_kills_never_fill_the_ledger() -> None:
     """A webhook can refuse every eviction, and refusals count in no limit."""
     dice = random.Random(1)
