@@ -284,3 +284,13 @@ def test_the_nightly_scan(tmp_path: Path) -> None:
     assert page.wrong == []
     assert "shop/Pod/toolbox It loses its only pod" in page.words
     assert scanned.counts.keys() <= RULES.keys()
+
+
+def test_a_pod_with_hundreds_of_affinity_terms_is_named_and_not_checked(region: Region) -> None:
+    """Each term is compared with all others, so thousands would hold up the scan for minutes."""
+    region.nodes()
+    many = {REQUIRED: terms("web", ZONE)[REQUIRED] * 101}
+    region.pods("web", "a c", affinity={"podAffinity": many})
+    (sentence,) = region.ask("-o", "json").json["forecast"]["unjudged"]
+    assert "more than 100" in sentence
+    assert "shop/Deployment/web" in sentence

@@ -22,6 +22,9 @@ _UNREACHABLE = "node.kubernetes.io/unreachable"
 _EVICTS = Taint(_UNREACHABLE, effect="NoExecute")
 _REPELS = Taint(_UNREACHABLE, effect="NoSchedule")
 
+MAX_TERMS = 100
+"""Affinity terms and spread constraints of one pod. The cost grows with the square of them."""
+
 Needs = tuple[tuple[str, int], ...]
 """How much of each resource a pod takes."""
 
@@ -85,6 +88,16 @@ def needs_of(spec: PodSpec) -> Needs:
             if port.host_port:
                 needs[f"{HOST_PORT}{port.host_port}/{port.protocol}"] = 1
     return tuple(need for need in needs.items() if need[1])
+
+
+def has_too_many_terms(spec: PodSpec) -> bool:
+    affinity = spec.affinity or objects.Affinity()
+    terms = (
+        affinity.pod_affinity.required,
+        affinity.pod_anti_affinity.required,
+        spec.topology_spread_constraints,
+    )
+    return sum(len(some or ()) for some in terms) > MAX_TERMS
 
 
 def demands_of(pod: Pod, needs: Needs, namespaces: Mapping[str, Object]) -> Demands:

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from chaosd.findings import Manifest, Quorum, ZoneFinding, ZoneForecast, ZoneOutage
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.risks.zones import fixes
+from chaosd.risks.zones.demands import MAX_TERMS
 from chaosd.risks.zones.etcd import Etcd, control_plane_nodes, quorum_without
 from chaosd.risks.zones.layout import Doubt, Group, Layout
 from chaosd.risks.zones.outage import Cause, Obstacle, Outage, Stuck
@@ -35,6 +36,7 @@ _DOUBTS = {
     Doubt.VOLUME: "It is not known where the volumes of these can be mounted",
     Doubt.DEVICES: "The resource claims of these were not checked",
     Doubt.SELECTOR: "The affinity and spread of these were not checked, as a selector is invalid",
+    Doubt.TERMS: f"These have more than {MAX_TERMS} affinity and spread rules, so none was checked",
 }
 _NEVER_REPLACED = {
     "StatefulSet": Cause.STATEFUL_SET,

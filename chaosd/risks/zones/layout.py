@@ -23,6 +23,7 @@ from chaosd.risks.zones.demands import (
     Needs,
     Term,
     demands_of,
+    has_too_many_terms,
     needs_of,
 )
 from chaosd.risks.zones.nodes import ZONE_LABELS, Nodes, NodeSet
@@ -50,6 +51,7 @@ class Doubt(Enum):
     VOLUME = auto()
     DEVICES = auto()
     SELECTOR = auto()
+    TERMS = auto()
 
 
 class Volume(Struct, frozen=True, gc=False):
@@ -255,12 +257,14 @@ class Layout:
         return self._groups[identity]
 
     def _demands(self, pod: Pod, needs: Needs) -> Demands:
+        if has_too_many_terms(pod.spec):
+            self.doubts[Doubt.TERMS].add(workload_of(pod))
+            pod = _without_terms(pod)
         try:
             demands = demands_of(pod, self._share(needs), self.cluster.namespaces)
         except ValueError:  # old API servers accepted invalid selectors
             self.doubts[Doubt.SELECTOR].add(workload_of(pod))
-            spec = structs.replace(pod.spec, affinity=None, topology_spread_constraints=None)
-            demands = demands_of(structs.replace(pod, spec=spec), needs, {})
+            demands = demands_of(_without_terms(pod), needs, {})
         return self._share(structs.replace(demands, tolerations=self._share(demands.tolerations)))
 
     def _note_doubts(self, pod: Pod, group: Group) -> None:
@@ -292,3 +296,8 @@ class Layout:
 def unlisted_amount(resource: str) -> int:
     """How much a node has of a resource that it doesn't list."""
     return 1 if resource.startswith(HOST_PORT) else 0
+
+
+def _without_terms(pod: Pod) -> Pod:
+    spec = structs.replace(pod.spec, affinity=None, topology_spread_constraints=None)
+    return structs.replace(pod, spec=spec)
