@@ -19,7 +19,7 @@ from chaosd.ledger.rules import Refusal, settle
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
 from chaosd.ports import Clock
 from chaosd.reasons import Code, Reason
-from chaosd.victims.helper_steps import call_off_detail
+from chaosd.victims.helper_steps import call_off_detail, cool_down_if_called_off
 from chaosd.victims.target import Examined, Scope, Struck, Target
 
 MAX_TRIES = 3
@@ -176,7 +176,9 @@ class Executor:
         now = self._context.clock.now()
         try:
             changed = context.change(
-                lambda ledger: settle(ledger, intent, state, detail, now, began)
+                lambda ledger: cool_down_if_called_off(
+                    settle(ledger, intent, state, detail, now, began), intent
+                )
             )
         except (CallFailed, LedgerUnusable) as error:
             context.report.failed(Operation("settle intent", intent.id), error)

@@ -150,6 +150,18 @@ def test_a_veto_stops_a_freeze_that_has_yet_to_start(veto: Change, code: str) ->
     assert code in freeze.detail
 
 
+@pytest.mark.parametrize("chosen", [CRASH, FREEZE], ids=["crash", "freeze"])
+def test_a_veto_that_comes_and_goes_holds_up_other_kills_once_per_cooldown(chosen: Policy) -> None:
+    scene = shop(replace(chosen, cooldown=timedelta(hours=1)))
+    process = pending(scene)
+    workload_opts_out(scene)
+    scene.run(3)
+    label(scene.cluster, "deployments.apps", "shop", "web", "true")
+    scene.run(90)
+    process.attempt(policy="web")
+    assert (helpers(scene), was_hit(scene), only(scene).unsettled) == ([], False, None)
+
+
 def test_a_crash_stays_called_off_when_the_veto_and_the_leader_are_gone() -> None:
     scene = shop(CRASH)
     process = pending(scene, 35)
