@@ -33,6 +33,8 @@ _MAX_ENTRIES = 20_000
 """Slices, endpoints and ports of one Service. Anybody in its namespace can write more."""
 _PERMIT_SECONDS = 3.0
 """For how long traffic goes on when a read of the endpoints is overdue."""
+_SLICE_LAG_SECONDS = 10.0
+"""For how long a slice may miss that a pod is gone. In a drain, its controller is often behind."""
 _PAUSE_PER_RECHECK = 5
 """The pause after a recheck is at least so many times its duration, to spare the API server."""
 
@@ -71,6 +73,7 @@ class Destination:
         self.read_at = self.checked_at
         """When the endpoints came."""
         self._known: dict[str, Pod] = {}  # `pods`, and those that have only just gone
+        self._gone: dict[str, tuple[float, Pod]] = {}  # those that left `_known`, and when
         self._refusing: frozenset[str] = frozenset()
         self._service: Service | None = None
         self._recheck_took = 0.0
@@ -137,9 +140,14 @@ class Destination:
         leaving = {endpoint.uid for endpoint in self.endpoints if endpoint.is_terminating}
         lingering = self._known.keys() & (leaving | self.pods.keys())
         self.pods = {pod.uid: pod for pod in consent.pods}
-        self._known = {uid: self._known[uid] for uid in lingering} | {
+        known = {uid: self._known[uid] for uid in lingering} | {
             uid: pod for uid, pod in self.pods.items() if pod.ips
         }
+        now = self._clock.boot()
+        self._gone = {
+            uid: (at, pod) for uid, (at, pod) in self._gone.items() if now - at < _SLICE_LAG_SECONDS
+        } | {uid: (now, pod) for uid, pod in self._known.items() if uid not in known}
+        self._known = known
         self._refusing = consent.refusing
         if consent.annotations is None:
             return None
@@ -151,7 +159,8 @@ class Destination:
 
     def _why_not_dialed(self, service: Service) -> str | None:
         served = self.serving
-        why = why_not_dialed(service, self.endpoints, self._known.values())
+        pods = (*(pod for _, pod in self._gone.values()), *self._known.values())
+        why = why_not_dialed(service, self.endpoints, pods)
         if any(name == served.port_name and port != served.port for name, port in self.ports):
             why = why or f"also leads to another port than {served.port}"
         return f"Service {service.name} {why}" if why else None

@@ -188,6 +188,23 @@ def test_a_successor_is_no_change_and_the_address_of_a_pod_that_is_gone_is_left_
     assert not destination.may_connect(victim["uid"])
 
 
+@pytest.mark.parametrize(("lag", "is_followed"), [(8, True), (13, False)])
+def test_a_slice_may_list_a_pod_that_is_gone_for_some_seconds(
+    scene: Scene, lag: int, is_followed: bool
+) -> None:
+    """A busy controller is slow to remove it. Later, another pod may have got its address."""
+    destination = begin(scene)
+    victim = pods_of(scene.cluster, "web")[0]
+    write_slice(scene.cluster, endpoint(victim))
+    scene.cluster.remove("pods", "shop", victim["metadata"]["name"])
+    for _ in range(lag):
+        scene.clock.advance(1)
+        destination.recheck()
+        destination.read_endpoints(INTERVAL)
+    assert destination.is_permitted is is_followed
+    assert not destination.may_connect(victim["metadata"]["uid"])
+
+
 @pytest.mark.parametrize("resource", ["endpointslices", "services", "pods"])
 def test_nothing_is_sent_while_a_read_fails(scene: Scene, resource: str) -> None:
     destination = begin(scene)
