@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from chaosd.cli.options import HALT_TIMEOUT
 from chaosd.config.model import (
     Action,
     BudgetMode,
@@ -191,6 +192,17 @@ def test_the_halt_command_stops_it_without_a_leader() -> None:
         assert scene.seconds() < 70
         scene.run(1)
     assert (was_hit(scene), only(scene).result) == (False, Result.REFUSED)
+
+
+def test_a_halt_right_after_a_helper_is_created_confirms_well_within_its_timeout() -> None:
+    scene = shop(CRASH)
+    scene.leader().attempt()
+    delay_helper(scene)
+    halting = Halting(scene.store(), scene.clock, Process(scene, "ann").context.targets, on.STOP)
+    while halting.step():
+        assert scene.seconds() < HALT_TIMEOUT - 15
+        scene.run(2)
+    assert not was_hit(scene)
 
 
 @pytest.mark.parametrize("chosen", [CRASH, FREEZE], ids=["crash", "freeze"])
