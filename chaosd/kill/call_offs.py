@@ -18,7 +18,7 @@ from chaosd.kill.admission import call_off_reason
 from chaosd.kill.context import Context
 from chaosd.kill.executor import Executor, failed_call_reason
 from chaosd.kill.log_events import IntentEvent, Operation
-from chaosd.ledger.ledger import AHEAD, Intent, Ledger, Step, StepAction
+from chaosd.ledger.ledger import AHEAD, Intent, Ledger, Step, StepAction, StepState
 from chaosd.ledger.rules import put_intent
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.helper_steps import KILLS, call_off_detail
@@ -92,7 +92,9 @@ class CallOffs:
         if freeze is None or freeze.ending_at or not intent.steps:
             return None  # no slow read may delay a thaw
         if intent.unsettled:
-            return self._against_start(intent, intent.unsettled)
+            why = self._against_start(intent, intent.unsettled)
+            # The freeze itself may be the cause. Once it is settled, the checks below apply.
+            return None if why and self._has_begun(intent, intent.unsettled) else why
         boot = self._context.clock.boot()
         if boot < self._check_at.get(intent.id, boot):
             return None
@@ -118,6 +120,14 @@ class CallOffs:
             # Deleting the helper would lose its report, which is the only evidence.
             reasons = tuple(reason for reason in reasons if reason.code in _VETOES)
         return reasons[0].text if reasons else None
+
+    def _has_begun(self, intent: Intent, step: Step) -> bool:
+        """Whether the helper has reported the freeze by now."""
+        context = self._context
+        with suppress(CallFailed):
+            fenced = context.targets[intent.target].fence(intent, step, context.clock.now())
+            return fenced.state is StepState.KILLED
+        return False
 
     def _has_killed_process(self, intent: Intent, step: Step) -> bool:
         """Whether the helper seems to have acted, although its kubelet hasn't reported that yet."""

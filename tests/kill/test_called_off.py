@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from chaosd.calls import Unanswered
 from chaosd.cli.options import HALT_TIMEOUT
 from chaosd.config.model import (
     Action,
@@ -328,14 +329,39 @@ def test_a_frozen_leader_may_lose_its_role() -> None:
     assert thaw_after_hold(scene) is Thaw.HELD
 
 
-def test_a_frozen_etcd_member_is_thawed_when_a_second_one_fails() -> None:
+def etcd_shop() -> Scene:
     def fill(cluster: Cluster) -> None:
         scenarios.namespace(cluster, HELPERS)
         scenarios.stateful_set(cluster, "shop", "web", 3, opt_in=True, image="etcd:3.6")
 
     declared = EtcdCluster("main", pods=EtcdPods("shop", Selector.parse("app=web"), scheme="http"))
     chosen = replace(FREEZE, select=replace(WEB, kinds=("StatefulSet",)))
-    scene = Scene(configured(chosen, etcd=(declared,), helper=HELPER), fill)
+    return Scene(configured(chosen, etcd=(declared,), helper=HELPER), fill)
+
+
+def test_the_silence_of_an_etcd_member_that_was_just_frozen_ends_no_freeze() -> None:
+    """The helper reports the freeze only while chaosd waits for the member's answer."""
+    scene = etcd_shop()
+    hanging: list[str] = []
+
+    class Hanging(EtcdOfPods):
+        def _reach(self, endpoint: str) -> FakeMember:
+            member = super()._reach(endpoint)
+            if member.name in hanging:
+                scene.clock.advance(2)
+                scene.settle()
+                raise Unanswered("no answer in time")
+            return member
+
+    scene.sandbox.etcd = Hanging(scene.cluster, "shop", "web", 3)
+    pending(scene, 8)
+    hanging.append(only(scene).victim.name)
+    scene.run(15)
+    assert is_frozen(scene)
+
+
+def test_a_frozen_etcd_member_is_thawed_when_a_second_one_fails() -> None:
+    scene = etcd_shop()
     etcd = scene.sandbox.etcd = EtcdOfPods(scene.cluster, "shop", "web", 3)
     frozen(scene)
     etcd.members[only(scene).victim.name].up = False
