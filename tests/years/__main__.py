@@ -8,6 +8,7 @@ import sys
 import time
 
 from tests.years.failures import YearOfFailures
+from tests.years.tenant import YearWithTenant
 from tests.years.world import Broken
 from tests.years.year import lived
 
@@ -18,12 +19,14 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=60, help="of trying new seeds (60)")
     parser.add_argument("--seed", type=int, help="only this one, from the beginning")
     parser.add_argument("--failures", action="store_true", help="freezes, takes and leaders")
+    parser.add_argument("--tenant", action="store_true", help="beside a hostile tenant")
     asked = parser.parse_args()
+    kind = YearWithTenant if asked.tenant else YearOfFailures if asked.failures else None
     until, broken = time.monotonic() + asked.seconds, 0
     while time.monotonic() < until:
         seed = random.randrange(10**6) if asked.seed is None else asked.seed
         try:
-            reported = str(dict(lived(seed, 3, YearOfFailures) if asked.failures else lived(seed)))
+            reported = str(dict(lived(seed, 3, kind) if kind else lived(seed)))
         except Broken as error:
             reported, broken = str(error), broken + 1
         sys.stdout.write(f"seed {seed}: {reported}\n")

@@ -154,7 +154,7 @@ class World:
         self.now = self.time.now
         self.cluster = Cluster(self.now, seed=seed)
         self.fill()
-        self.api = Api(self.cluster, sleep=self.time.sleep)
+        self.api = self.make_api()
         self.controllers = Controllers(self.cluster)
         self.sending: Call | None = None
         self.story: list[str] = []
@@ -171,6 +171,10 @@ class World:
 
     def fill(self) -> None:
         """Put something into the cluster."""
+
+    def make_api(self) -> Api:
+        """The API server of the cluster."""
+        return Api(self.cluster, sleep=self.time.sleep)
 
     def see(self, change: Change) -> None:
         """Hear of a change in the cluster."""
