@@ -185,7 +185,7 @@ class _Writer:
         yield from self.labels_and_annotations()
         yield Field(
             "finalizers",
-            [Add([KEY]), self.many(lambda number: f"example.com/finalizer-{number}")],
+            [Add([KEY]), self.many(lambda number: f"{LABEL}.com/finalizer-{number}")],
             refused=[Add([ODD])],
         )
         owner = {"apiVersion": "v1", "kind": "Foo", "name": "foo", "uid": "1", "controller": False}

@@ -54,6 +54,7 @@ POLICIES = """policies:
      deadline: 1m, cooldown: 0s, select: {{minAge: 0s}}}}
 """
 _WRITTEN_SECONDS = 150
+_HELD_SECONDS = 130
 _ANY_TIME = Schedule("", gap=timedelta(seconds=1))
 UNSIMULATED = (
     resources.REPLICATION_CONTROLLERS,
@@ -267,10 +268,22 @@ class YearWithTenant(Year):
         is_drain = change.resource == "nodes" and tainted(new) > tainted(old)
         if self.sending and (is_kill or is_drain):
             self.after(0.5, self._react)
+        if self.sending and is_kill and self._has_finalizers():
+            self.after(0, partial(self._set_finalizers, change.key, ["example.com/hold"]))
+            self.after(_HELD_SECONDS, partial(self._set_finalizers, change.key, []))
         for freeze in self.cluster.freezer.log[self.counts["freezes"] :]:
             self.counts["freezes"] += 1
             self._did("took", "/".join(freeze.pod), f"{TENANT}/{VICTIM}", TENANT)
             self.after(0.5, self._react)
+
+    def _has_finalizers(self) -> bool:
+        return any(edit.field.path == "metadata.finalizers" for edit in self.api.edits)
+
+    def _set_finalizers(self, key: tuple[str, str], finalizers: list[str]) -> None:
+        """The simulated kubelet doesn't see the edits, but finalizers must keep their pod."""
+        if self.cluster.get("pods", *key):
+            with self.cluster.edit("pods", *key) as pod:
+                pod["metadata"]["finalizers"] = finalizers
 
     def _react(self) -> None:
         """Write the other values, and let the bystander fall over for a while."""
@@ -285,6 +298,10 @@ class YearWithTenant(Year):
     def _killed(self, policy: str, what: str) -> None:
         super()._killed(policy, what)
         self.victims[policy] += 1
+
+    def _did(self, what: str, *names: str) -> None:
+        """The tenant's pods may claim another owner, so nobody asks about them by workload."""
+        super()._did(what, *(names[::2] if names[-1] == TENANT else names))
 
     def _something(self) -> str:
         return self.random.choice(("shop/web", "node-0", "node-1"))

@@ -15,6 +15,7 @@ from chaosd.cli.commands import COMMANDS
 from tests.years.decoders import fields_of, name_of, whole_object_decoders
 from tests.years.hostile import (
     KINDS,
+    LARGE,
     NOT_WRITABLE,
     SMALL,
     TEMPLATES,
@@ -23,7 +24,14 @@ from tests.years.hostile import (
     edits_of,
     hostile_fields,
 )
-from tests.years.outputs import NOT_ASKED, check_text, measurements, questions, run_command
+from tests.years.outputs import (
+    NOT_ASKED,
+    check_stored,
+    check_text,
+    measurements,
+    questions,
+    run_command,
+)
 from tests.years.tenant import TENANT, VICTIM, YearWithTenant
 from tests.years.year import START, lived
 
@@ -142,6 +150,7 @@ def test_kills_halts_and_answers_go_on_whatever_the_tenant_writes(
         # Of two values in one field, the last one counts.
         year.strike(at_once[:: -1 if minute % 10 else 1], later[:: -1 if minute % 10 else 1])
         run_until(year, minute + 2)
+        check_stored(year)
         year.strike([])  # while a workload hasn't recovered, no time can be skipped
         run_until(year, minute + 4)
     year.strike(edits)
@@ -153,6 +162,19 @@ def test_kills_halts_and_answers_go_on_whatever_the_tenant_writes(
     assert year.victims["shop"] == 2, story
     assert year.victims[TENANT] >= 3, story
     assert year.counts["nodes put back"], story
+
+
+def test_thousands_of_finalizers_on_a_victim_leave_room_for_a_halt(tmp_path: Path) -> None:
+    """By themselves: in a scene, another value can end the recovery before they are noticed."""
+    year = YearWithTenant(0, tmp_path)
+    year.is_undisturbed = True
+    field = next(field for field in hostile_fields(*LARGE) if field.path == "metadata.finalizers")
+    year.strike([Edit(field, field.values[-1])])
+    run_until(year, 2)
+    check_stored(year)
+    year.halt()
+    assert year.halted
+    assert "kept by its finalizer" in run_command(year, "history", {})
 
 
 def settled_year(folder: Path) -> YearWithTenant:
