@@ -8,6 +8,7 @@ from datetime import datetime
 import msgspec
 
 from chaosd.history.gaps import (
+    FOREVER,
     RECORDS_LOST,
     Gap,
     contents_of,
@@ -71,9 +72,11 @@ class HistoryStore:
         self.record(outcomes, now, note, zone)
         document, sums = self._read_sums(now, note)
         is_overtaken = sums.copied is not None and sums.copied.at > now  # by the next leader
-        if is_overtaken or sums.began != before.began:
+        # A new ledger has no leader yet, and would look like one that is lost for good.
+        if is_overtaken or sums.began != before.began or ledger.leader is None:
             return
-        gaps = sums.gaps
+        # Earlier releases could store a gap without an end.
+        gaps = tuple((since, now if until == FOREVER else until) for since, until in sums.gaps)
         if gap := find_ledger_gap(sums, ledger, now):
             note(gap.describe("UTC"))
             gaps = merge_spans((*gaps, (gap.since, gap.until)))
