@@ -18,15 +18,16 @@ from chaosd.cli import history
 from chaosd.cli.console import out
 from chaosd.cli.output import print_error
 from chaosd.cli.sandbox import NAMESPACE, SPEED, Stage
+from chaosd.history.assessment import Caveat, assess_intent
 from chaosd.history.cascades import Cascades, describe_bystanders
 from chaosd.history.records import Kill
 from chaosd.history.serving import serving_of
+from chaosd.history.trials import Outcome
 from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.kill.log_events import IntentEvent
 from chaosd.kube.api import STRATEGIC
 from chaosd.kube.resources import WORKLOADS
 from chaosd.ledger.ledger import Intent, Result, Verdict
-from chaosd.ledger.shown import Served
 from chaosd.ledger.verbs import describe_victim, verb
 from chaosd.probes.freeze import STAYS_IN_SERVICE
 from chaosd.probes.shutdown import DROPS_CONNECTIONS
@@ -164,13 +165,15 @@ class Story(Reporter):
         if not is_known or intent.id in self._checked:
             return
         self._checked.add(intent.id)
-        served, serving = serving_of(intent)
-        if served is Served.NO:
+        assessment = assess_intent(intent)
+        _, serving = serving_of(intent)
+        serving += "; a probe failed" if Caveat.PROBE_FAILED in assessment.caveats else ""
+        if assessment.outcome is Outcome.FAILED:
             self.tell(f"{intent.workload} did NOT SURVIVE, it {serving}", "bold magenta")
-        elif served is Served.NOT_MEASURED:
-            self.tell(f"{intent.workload}: {serving}", "yellow")
-        else:
+        elif assessment.outcome is Outcome.SURVIVED:
             self.tell(f"{intent.workload} SURVIVED, it {serving}", "bold green")
+        else:
+            self.tell(f"{intent.workload}: {serving}", "yellow")
 
     def record_status(self, status: Status, ledger_error: type[Exception] | None = None) -> None:
         """Print when the blackout window begins and ends."""

@@ -13,16 +13,17 @@ from msgspec.structs import replace
 
 from chaosd import duration
 from chaosd.config.model import ETCD, Action
+from chaosd.history.assessment import assess
 from chaosd.history.cascades import describe_bystanders
 from chaosd.history.gaps import EVER, RECORDS_LOST, Gap, find_ledger_gap, records_begin, to_minute
 from chaosd.history.links import kill_url
 from chaosd.history.records import Kill, Sum, Sums, begins
 from chaosd.history.serving import has_figures, overall_serving
 from chaosd.history.store import HistoryStore
+from chaosd.history.trials import Outcome
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.ledger import AHEAD, Ledger, Verdict
-from chaosd.ledger.shown import Served
 from chaosd.ledger.verbs import verb
 from chaosd.text import several
 
@@ -414,8 +415,8 @@ def describe_outcome(kill: Kill) -> str:
         result = "under way"
     if kill.seconds is not None:
         result += f" after {kill.seconds} s"
-    served, serving = overall_serving(kill.shown, kill.kind, kill.workloads)
-    if served is Served.NO and kill.verdict == Verdict.RECOVERED:
+    _, serving = overall_serving(kill.shown, kill.kind, kill.workloads)
+    if assess(kill).outcome is Outcome.FAILED and kill.verdict == Verdict.RECOVERED:
         result += f", but {serving}"
     elif has_figures(kill.shown) and kill.verdict in (Verdict.RECOVERED, Verdict.NOT_RECOVERED):
         result += f", {serving}"

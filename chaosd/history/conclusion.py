@@ -1,35 +1,38 @@
-"""Turns one intent into survived, failed or inconclusive, for ``chaosd attempt --verdict``."""
+"""An assessment in the words of ``chaosd attempt --verdict``, and of the Events that conclude."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from datetime import datetime, timedelta
+from datetime import datetime
 from enum import StrEnum
 
 from msgspec import Struct
 
+from chaosd.history.assessment import Assessment, Caveat, assess_intent
 from chaosd.history.cascades import describe_bystanders
+from chaosd.history.completeness import complete_by
 from chaosd.history.kinds import kind_of_failure, nouns, shortfall_of
 from chaosd.history.serving import serving_of
-from chaosd.k8s.meta import WorkloadKey
+from chaosd.history.trials import Outcome
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Intent, Result, Verdict
-from chaosd.ledger.shown import Served
 
-_SERVICE_CHECK_TIME = timedelta(seconds=90)
-"""This long after a verdict, the Service check is stored, if there is one."""
-_AFTERMATH_TIME = timedelta(seconds=45)
-"""This long after a verdict the bystanders are stored, and after the deadline the failover."""
 _NOT_KILLED = {
     Result.REFUSED: "the kill was refused",
     Result.FAILED: "the kill failed",
     Result.UNCLEAR: "it is unknown whether chaosd killed anything",
     Result.DRY_RUN: "it was a dry run",
 }
+_TOO_LITTLE = "too little was measured to tell more"
+_CAVEATS = {
+    Caveat.PROBE_FAILED: "a probe failed meanwhile",
+    Caveat.STOPPED_EARLY: "the test was not carried out in full",
+    Caveat.UNCLEAR_STEP: _TOO_LITTLE,
+}
 
 
 class Ending(StrEnum):
-    """How a workload came through one kill."""
+    """Whether a kill was a clean and complete test, and how it ended. See :func:`ending_of`."""
 
     SURVIVED = "survived"
     FAILED = "failed"
@@ -55,7 +58,7 @@ def has_conclusion(kind: FailureKind) -> bool:
 
 
 def conclude(intent: Intent, now: datetime, *, is_measured: bool = True) -> Conclusion:
-    """Judge an intent as ``chaosd report`` will, for all workloads that it hit together.
+    """Describe what an intent proved, for all workloads that it hit together.
 
     ``is_measured``: its policy has the Service check, so its result is worth waiting for.
     """
@@ -69,36 +72,39 @@ def conclude(intent: Intent, now: datetime, *, is_measured: bool = True) -> Conc
         seen = f" ({intent.seen})" if intent.seen else ""
         summary = f"{name} has no verdict yet{seen}."
         return Conclusion(Ending.INCONCLUSIVE, kind, summary, is_final=False)
-    ending, summary = _judge(intent, kind)
+    assessment = assess_intent(intent)
+    summary = _summarize(intent, kind, assessment)
     is_final = now >= complete_by(intent, is_measured=is_measured)
-    return Conclusion(ending, kind, summary, tuple(_details(intent)), is_final)
+    return Conclusion(ending_of(assessment), kind, summary, tuple(_details(intent)), is_final)
 
 
-def _judge(intent: Intent, kind: FailureKind) -> tuple[Ending, str]:
+def ending_of(assessment: Assessment) -> Ending:
+    """A pipeline passes a complete and clean test in which no measurement failed or is missing."""
+    if assessment.outcome is Outcome.FAILED:
+        return Ending.FAILED
+    has_passed = assessment.outcome in (Outcome.SURVIVED, Outcome.RECOVERED)
+    return Ending.SURVIVED if has_passed and not assessment.caveats else Ending.INCONCLUSIVE
+
+
+def _summarize(intent: Intent, kind: FailureKind, assessment: Assessment) -> str:
     name = intent.workload
     kill = f"the {nouns(kind)[0]}"
     if intent.verdict is Verdict.NOT_RECOVERED:
-        return Ending.FAILED, f"{name} did not recover from {kill} ({intent.cause or intent.seen})."
+        return f"{name} did not recover from {kill} ({intent.cause or intent.seen})."
     if intent.verdict is Verdict.FORGIVEN:
-        return Ending.INCONCLUSIVE, f"{name} was forgiven after {kill}."
-    if intent.verdict is Verdict.INCONCLUSIVE:
-        return Ending.INCONCLUSIVE, f"{name} can't be judged after {kill} ({intent.seen})."
-    served = serving_of(intent)[0]
+        return f"{name} was forgiven after {kill}."
+    if assessment.outcome is Outcome.INCONCLUSIVE:
+        return f"{name} can't be judged after {kill} ({intent.seen})."
     recovered = f"recovered in {intent.recovery_seconds:.0f} s"
-    if intent.is_abridged:
-        return Ending.INCONCLUSIVE, f"{name} {recovered}; {intent.seen}."
-    if served is Served.NO:
-        return Ending.FAILED, f"{name} did not survive {kill}, although it {recovered}."
-    if intent.probes:
-        return Ending.INCONCLUSIVE, f"{name} {recovered}, but a probe failed meanwhile."
-    # A pipeline asked for the whole test. Whether a freeze was long enough is up to its check.
-    if shortfall_of(intent) and not intent.freeze:
-        return Ending.INCONCLUSIVE, f"{name} {recovered}, but the test was not carried out in full."
-    # A node without workloads and an etcd cluster have no Service, and survive by recovering.
-    has_callers = any(WorkloadKey.parse(key).namespace for key in (name, *intent.taken))
-    if served is Served.NOT_MEASURED and (has_callers or kind.extent is Extent.LEADER):
-        return Ending.INCONCLUSIVE, f"{name} {recovered}, but too little was measured to tell more."
-    return Ending.SURVIVED, f"{name} survived {kill}, and {recovered}."
+    if assessment.outcome is Outcome.FAILED:
+        return f"{name} did not survive {kill}, although it {recovered}."
+    if caveat := next((caveat for caveat in Caveat if caveat in assessment.caveats), None):
+        return f"{name} {recovered}, but {_CAVEATS[caveat]}."
+    if assessment.outcome is Outcome.UNMEASURED:
+        return f"{name} {recovered}, but {_TOO_LITTLE}."
+    if assessment.outcome is Outcome.RECOVERED:
+        return f"{name} {recovered} from {kill}. Nothing else was measured."
+    return f"{name} survived {kill}, and {recovered}."
 
 
 def _details(intent: Intent) -> Iterator[str]:
@@ -108,21 +114,3 @@ def _details(intent: Intent) -> Iterator[str]:
         texts += [f"weakness: {weakness.said}" for weakness in intent.shown.weaknesses]
         texts.append(describe_bystanders(intent.shown.bystanders))
     return (f"{text[0].upper()}{text[1:].removesuffix('.')}." for text in texts if text)
-
-
-def complete_by(intent: Intent, *, is_measured: bool = True) -> datetime:
-    """When all measurements of an intent with a verdict are stored, or will never be."""
-    judged_at = intent.verdict_at or intent.recover_by
-    if intent.is_abridged or intent.verdict not in (Verdict.RECOVERED, Verdict.NOT_RECOVERED):
-        return intent.reserved_at
-    shown = intent.shown
-    times = [intent.reserved_at]
-    if is_measured and not shown.has_service_check:
-        # The Service of a container that restarted while frozen is tried until the hold is over.
-        held_until = intent.freeze.until if intent.freeze else judged_at
-        times.append(max(judged_at, held_until) + _SERVICE_CHECK_TIME)
-    if shown.bystanders is None:
-        times.append(judged_at + _AFTERMATH_TIME)
-    if kind_of_failure(intent).extent is Extent.LEADER and shown.failover is None:
-        times.append(max(judged_at, intent.recover_by) + _AFTERMATH_TIME)
-    return max(times)

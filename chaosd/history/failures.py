@@ -7,8 +7,9 @@ from datetime import datetime
 
 from msgspec import Struct
 
+from chaosd.history.assessment import assess
 from chaosd.history.records import Kill
-from chaosd.history.trials import Outcome, Trial, trials_of
+from chaosd.history.trials import Trial
 from chaosd.ledger.failure_kind import FailureKind
 
 
@@ -34,8 +35,8 @@ def open_failures(
     """
     newest: dict[tuple[str, FailureKind], Trial] = {}
     for kill in kills:
-        for workload, trial in trials_of(kill):
-            if not trial.failed and trial.outcome is not Outcome.SURVIVED:
+        for workload, trial in assess(kill).trials.items():
+            if not trial.outcome.is_measured:
                 continue
             previous = newest.setdefault((workload, kill.kind), trial)
             # Times are in whole seconds. Within one second, the failure wins.

@@ -12,18 +12,18 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.history.answer import Place
+from chaosd.history.assessment import recent_trials
 from chaosd.history.cascades import Cascades
-from chaosd.history.failover import SLOW_FAILOVER
 from chaosd.history.kinds import nouns, what_counts
 from chaosd.history.records import Kill, Sum
 from chaosd.history.revision import releases_since
-from chaosd.history.serving import NOT_SERVED, has_probed_pods
+from chaosd.history.serving import has_probed_pods
 from chaosd.history.standing import Outdated, Standing
 from chaosd.history.tally import MIN_MEASURED_KILLS, Tally, outdated_kinds, recovery_times, tallies
-from chaosd.history.trials import EVIDENCE_SPAN, Outcome, Trial, recent_trials, since_last_change
+from chaosd.history.trials import EVIDENCE_SPAN, Trial, since_last_change
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.ledger.failure_kind import Extent, FailureKind
-from chaosd.ledger.ledger import UNKNOWN, Revision, Verdict
+from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import Weakness
 from chaosd.text import several
 
@@ -107,7 +107,12 @@ class Judgement(Struct, frozen=True, rename="camel"):
         ]
         blind = [f"connections to its pods not measured: {self.blind}"] if self.blind else []
         unknown = [f"{code} not ruled out: {why}" for code, why in self.unknown.items()]
-        return [*serving, *blind, *unknown]
+        probes = [
+            f"why a probe failed during {several(tally.with_failed_probe, *nouns(tally.action))}"
+            for tally in self.by_action
+            if tally.with_failed_probe
+        ]
+        return [*serving, *blind, *unknown, *probes]
 
 
 class KindSummary(Struct, frozen=True, rename="camel"):
@@ -271,7 +276,7 @@ def _judge_workload(
     older_kills = running.sums.get(workload)
     counted = since_last_change(trials, revision.setup)
     by_action = tallies(counted, revision.release)
-    conclusive = (trial for trial in trials if trial.outcome)
+    conclusive = (trial for trial in trials if trial.outcome.is_conclusive)
     newest = max(conclusive, key=lambda trial: trial.at, default=None)
     typical, slowest = recovery_times(counted)
     last = datetime.fromtimestamp(older_kills.last, UTC) if older_kills else None
@@ -324,15 +329,9 @@ def _failures(trials: Iterable[Trial], zone: str) -> Iterator[Weakness]:
     setup can fail one kill in two."""
     reported = set()
     for trial in trials:
-        if trial.failed and (trial.kind, trial.outcome) not in reported:
-            reported.add((trial.kind, trial.outcome))
-            yield Weakness(_failure_code(trial), f"it {trial.failure(zone)}")
-
-
-def _failure_code(trial: Trial) -> str:
-    if trial.outcome is Outcome.NOT_RECOVERED:
-        return Verdict.NOT_RECOVERED
-    return SLOW_FAILOVER if trial.kind.extent is Extent.LEADER else NOT_SERVED
+        if trial.failed and (trial.kind, trial.failure_code) not in reported:
+            reported.add((trial.kind, trial.failure_code))
+            yield Weakness(trial.failure_code, f"it {trial.failure(zone)}")
 
 
 def _worst_first(judgement: Judgement) -> tuple[int, int, float, str]:

@@ -14,10 +14,12 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from chaosd.config.model import Action, Configuration
+from chaosd.history.assessment import judge_check
 from chaosd.history.cascades import describe_cascade_placebos
+from chaosd.history.trials import Outcome
 from chaosd.k8s.pods import Pod
 from chaosd.ledger.ledger import Intent, Ledger, Placebos, Result, Verdict
-from chaosd.ledger.shown import Served, Shown
+from chaosd.ledger.shown import Shown
 from chaosd.schedule.times import EVERY_WORKLOAD, Slot, number
 from chaosd.text import several
 
@@ -105,7 +107,7 @@ def end_placebo(ledger: Ledger, intent: Intent, verdict: Verdict, seen: str) -> 
         return ledger
     is_accused = verdict is Verdict.NOT_RECOVERED
     check = placebos.open[intent.id].shown.checks.get(intent.workload)
-    if verdict is Verdict.RECOVERED and check is not None and check.served is Served.NO:
+    if verdict is Verdict.RECOVERED and check and judge_check(check) is Outcome.FAILED:
         is_accused = True
         seen = f"Service {check.service} failed for {check.seconds:g} s"
     ended = replace(

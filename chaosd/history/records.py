@@ -57,6 +57,7 @@ _OLD_RECOVERY_TEXT = re.compile(
     r"(?=$|; probe )"
 )
 """What an earlier release stored in place of the cause. Stored text: don't reword it."""
+_OLD_PROBE_TEXT = re.compile(r"(?:^|; )probe (\S+) failed: ")
 TAINT = Action("taint")
 """What was done to a node from which no pod was evicted."""
 
@@ -96,6 +97,8 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
     """None if an earlier release wrote the record, or its ConfigMap had no room for them."""
     etcd: dict[str, EtcdCost] = field(default_factory=dict)
     """What it cost each etcd cluster that was measured."""
+    failed_probes: tuple[str, ...] = ()
+    """The names of the probes that failed because of it."""
     url: str | None = None
     """The address of its page. Only answers have it: it is never stored."""
 
@@ -151,6 +154,7 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
             maybe=_aimed_at(intent, in_doubt),
             times=Times.of(intent),
             etcd=intent.etcd,
+            failed_probes=tuple(intent.probes),
         )
 
 
@@ -207,6 +211,13 @@ def _with_true_cause(kill: Kill) -> Kill:
     if kill.verdict != Verdict.NOT_RECOVERED:
         return kill
     return replace(kill, why=_OLD_RECOVERY_TEXT.sub(CAUSE_UNKNOWN, kill.why))
+
+
+def _with_failed_probes(kill: Kill) -> Kill:
+    """An earlier release named the probes that failed only in ``why``."""
+    if kill.failed_probes or not (names := _OLD_PROBE_TEXT.findall(kill.why)):
+        return kill
+    return replace(kill, failed_probes=tuple(names))
 
 
 def _with_true_action(kill: Kill) -> Kill:
@@ -407,7 +418,7 @@ class Piece(Struct, frozen=True):
         for line in self.lines:
             try:
                 kill = _bounded(_KILL_DECODER.decode(line), line)
-                yield _with_true_cause(_with_true_action(kill))
+                yield _with_failed_probes(_with_true_cause(_with_true_action(kill)))
             except (ValueError, RecursionError):
                 continue
 

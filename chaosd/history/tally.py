@@ -29,7 +29,8 @@ class Tally(Struct, frozen=True, rename="camel"):
     ``methods`` say how serving was checked, and ``no_service`` that there was nothing to check.
     ``why`` explains the newest unmeasured kill, and ``why_method`` why the newest check used no
     better method. ``latest`` has the figures of the newest freeze, or loss of the leader or of all
-    pods. ``last_kill`` and ``last_failed_kill`` are ids of kills.
+    pods. ``last_kill`` and ``last_failed_kill`` are ids of kills. ``with_failed_probe`` counts
+    the kills during which a probe failed, whatever their outcome.
     """
 
     action: FailureKind
@@ -49,6 +50,7 @@ class Tally(Struct, frozen=True, rename="camel"):
     latest: str | None = None
     last_kill: str | None = None
     last_failed_kill: str | None = None
+    with_failed_probe: int = 0
 
     @property
     def standing(self) -> Standing:
@@ -110,7 +112,7 @@ def tallies(trials: Iterable[Trial], release: str) -> tuple[Tally, ...]:
     """Count trials, given newest first, of a workload that now has this release. Worst first."""
     by_kind: dict[FailureKind, list[Trial]] = {}
     for trial in trials:
-        if trial.outcome is not None:
+        if trial.outcome.is_conclusive:
             by_kind.setdefault(trial.kind, []).append(trial)
     counted = (_tally(same_kind, release) for same_kind in by_kind.values())
     return tuple(sorted(counted, key=lambda tally: (not tally.failed, tally.kind)))
@@ -118,7 +120,7 @@ def tallies(trials: Iterable[Trial], release: str) -> tuple[Tally, ...]:
 
 def _tally(trials: Sequence[Trial], release: str) -> Tally:
     newest = trials[0]
-    unmeasured = [trial for trial in trials if trial.outcome is Outcome.UNMEASURED]
+    unmeasured = [trial for trial in trials if not trial.outcome.is_measured]
     checks = [trial.check for trial in trials if trial.check.served is not Served.NOT_MEASURED]
     methods = {check.method for check in checks}
     typical, slowest = recovery_times(trials)
@@ -140,6 +142,7 @@ def _tally(trials: Sequence[Trial], release: str) -> Tally:
         latest=newest.result if has_figures(newest.shown) else None,
         last_kill=newest.kill_id,
         last_failed_kill=next((trial.kill_id for trial in trials if trial.failed), None),
+        with_failed_probe=sum(trial.has_failed_probe for trial in trials),
     )
 
 
@@ -149,7 +152,7 @@ def outdated_kinds(trials: Iterable[Trial], counted: Iterable[Tally]) -> tuple[O
     newest = {
         trial.kind: Outdated(trial.kind, trial.at, trial.kill_id)
         for trial in sorted(trials, key=lambda trial: trial.at)
-        if trial.outcome and trial.kill_id and trial.kind not in current
+        if trial.outcome.is_conclusive and trial.kill_id and trial.kind not in current
     }
     return tuple(newest[kind] for kind in sorted(newest))
 

@@ -1,4 +1,4 @@
-"""How each kill ended as a whole, and the totals of each week."""
+"""The totals of each week."""
 
 from __future__ import annotations
 
@@ -6,43 +6,12 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import date, datetime, timedelta
-from enum import StrEnum
 from zoneinfo import ZoneInfo
 
+from chaosd.history.assessment import assess
 from chaosd.history.records import TAINT, Kill
-from chaosd.history.serving import overall_serving
-from chaosd.history.trials import EVIDENCE_SPAN
-from chaosd.k8s.meta import WorkloadKey
-from chaosd.ledger.failure_kind import Extent
-from chaosd.ledger.ledger import Verdict
+from chaosd.history.trials import EVIDENCE_SPAN, Outcome
 from chaosd.ledger.shown import Served, ServiceCheck
-
-
-class KillOutcome(StrEnum):
-    """Whether what a kill hit survived it."""
-
-    PENDING = "pending"
-    SURVIVED = "survived"
-    FAILED = "failed"
-    UNMEASURED = "unmeasured"
-    """It recovered, but whether it kept serving is unknown."""
-    INCONCLUSIVE = "inconclusive"
-
-
-def outcome_of(kill: Kill) -> KillOutcome:
-    """The worst outcome among the workloads that a kill hit."""
-    if not kill.verdict and not kill.ended:
-        return KillOutcome.PENDING
-    if kill.unclear or kill.verdict not in (Verdict.RECOVERED, Verdict.NOT_RECOVERED):
-        return KillOutcome.INCONCLUSIVE
-    served, _ = overall_serving(kill.shown, kill.kind, kill.workloads)
-    if kill.verdict == Verdict.NOT_RECOVERED or served is Served.NO:
-        return KillOutcome.FAILED
-    # A node without workloads and an etcd cluster have no Service, and survive by recovering.
-    has_callers = any(WorkloadKey.parse(workload).namespace for workload in kill.workloads)
-    if served is Served.NOT_MEASURED and (has_callers or kill.kind.extent is Extent.LEADER):
-        return KillOutcome.UNMEASURED
-    return KillOutcome.SURVIVED
 
 
 def request_checks(kill: Kill, workloads: Sequence[str]) -> list[ServiceCheck]:
@@ -58,7 +27,7 @@ def request_checks(kill: Kill, workloads: Sequence[str]) -> list[ServiceCheck]:
 class Week:
     """The kills of one week. The requests are those of chaosd's own Service check."""
 
-    outcomes: Counter[KillOutcome] = field(default_factory=Counter)
+    outcomes: Counter[Outcome] = field(default_factory=Counter)
     recovery_seconds: list[int] = field(default_factory=list)
     requests: int = 0
     failed_requests: int = 0
@@ -77,8 +46,8 @@ def count_weeks(kills: Iterable[Kill], now: datetime, zone: str) -> dict[date, W
         monday = day - timedelta(days=day.weekday())
         if monday <= too_old or kill.unclear or kill.action == TAINT:
             continue
-        outcome = outcome_of(kill)
-        if outcome is KillOutcome.PENDING:
+        outcome = assess(kill).outcome.in_gauges
+        if outcome is Outcome.PENDING:
             continue
         if monday not in weeks:
             weeks[monday] = Week()
@@ -86,7 +55,7 @@ def count_weeks(kills: Iterable[Kill], now: datetime, zone: str) -> dict[date, W
         week.outcomes[outcome] += 1
         if kill.seconds is not None:
             week.recovery_seconds.append(kill.seconds)
-        if outcome is not KillOutcome.INCONCLUSIVE:  # something else may have failed them
+        if outcome is not Outcome.INCONCLUSIVE:  # something else may have failed them
             for check in request_checks(kill, kill.workloads):
                 week.requests += check.tries
                 week.failed_requests += check.failed

@@ -9,7 +9,8 @@ from enum import StrEnum
 from chaosd.calls import CallFailed, Forbidden, Invalid, NotFound
 from chaosd.config.model import TargetKind
 from chaosd.history.cascades import describe_bystanders
-from chaosd.history.conclusion import Ending, complete_by, conclude, has_conclusion
+from chaosd.history.completeness import complete_by
+from chaosd.history.conclusion import Ending, conclude, has_conclusion
 from chaosd.history.kinds import describe_victims, kind_of_failure, shortfall_of
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.kill.aliases import with_old_reasons
@@ -147,6 +148,8 @@ class EventPublisher:
             # Each step's Event was created with the step, unless a crash or an error prevented it.
             events = [*build_step_events(intent), *build_events(intent, verdict=False)]
             return self.make(intent, events)
+        if stage is _Stage.CONCLUSION:
+            return self.make(intent, build_conclusion_events(intent, now))
         return self.make(intent, _build_later_events(intent, stage, now))
 
     def make(self, intent: Intent, events: Iterable[KubeEvent]) -> bool:
@@ -227,7 +230,7 @@ def _thawed_at(intent: Intent) -> datetime | None:
 
 
 def _build_later_events(intent: Intent, stage: _Stage, now: datetime) -> list[KubeEvent]:
-    """Build the Events of a thaw, of hurt bystanders, or of a conclusion."""
+    """Build the Events of a thaw, or of hurt bystanders."""
     policy = f"chaosd policy {intent.policy}"
     at = now
     if stage is _Stage.THAW and (freeze := intent.freeze):
@@ -235,14 +238,24 @@ def _build_later_events(intent: Intent, stage: _Stage, now: datetime) -> list[Ku
         lasted = "" if freeze.seconds is None else f", after {freeze.seconds:.0f} s"
         message = f"{policy}: {freeze.detail}{lasted}"
         at = freeze.thawed_at or now
-    elif stage is _Stage.BYSTANDERS:
+    else:
         reason = "ChaosOthersHurt"
         kill = f"{policy} {verb(intent.performed).past} {describe_victims(intent)}"
         message = f"{kill}. {describe_bystanders(intent.shown.bystanders)}"
-    else:
-        conclusion = conclude(intent, now)
-        reason = _CONCLUSION_REASONS[conclusion.ending]
-        message = " ".join((f"{policy}:", conclusion.summary, *conclusion.details))
+    return _build_stage_events(intent, stage, reason, message, at)
+
+
+def build_conclusion_events(intent: Intent, now: datetime) -> list[KubeEvent]:
+    """Build the Events that say whether the workload survived."""
+    conclusion = conclude(intent, now)
+    reason = _CONCLUSION_REASONS[conclusion.ending]
+    message = " ".join((f"chaosd policy {intent.policy}:", conclusion.summary, *conclusion.details))
+    return _build_stage_events(intent, _Stage.CONCLUSION, reason, message, now)
+
+
+def _build_stage_events(
+    intent: Intent, stage: _Stage, reason: str, message: str, at: datetime
+) -> list[KubeEvent]:
     message = clipped(message, _MAX_MESSAGE_LENGTH)
     objects = _event_objects(intent, with_victim=stage is _Stage.THAW)
     return [

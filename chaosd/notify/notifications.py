@@ -14,21 +14,23 @@ import msgspec
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from chaosd.history.assessment import Caveat, assess_intent
+from chaosd.history.completeness import has_deciding_measurement, may_outcome_change
 from chaosd.history.kinds import describe_victims, kind_of_failure, nouns, shortfall_of
 from chaosd.history.links import kill_url, port_forward
-from chaosd.history.records import MAX_DOCUMENT_BYTES, Kill, pack, unpack
+from chaosd.history.records import MAX_DOCUMENT_BYTES, pack, unpack
 from chaosd.history.serving import NOT_SERVED, has_probed_pods, serving_of
-from chaosd.history.trials import Outcome, Trial, trials_of
+from chaosd.history.trials import Outcome, Trial
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Halt, Intent, Ledger, Result, Verdict
-from chaosd.ledger.shown import Served, Weakness
+from chaosd.ledger.shown import Weakness
 from chaosd.ledger.verbs import verb
 from chaosd.notify.send import PLATFORM
 from chaosd.report.status import KillView
 from chaosd.risks.blockers import Blocker
 from chaosd.risks.scan import format_remedy
-from chaosd.text import one_line, several
+from chaosd.text import as_sentence, one_line, several
 
 MIN_INTERVAL = timedelta(minutes=15)
 """The time between two messages to one recipient. What happens meanwhile is bundled."""
@@ -42,8 +44,6 @@ _HALT_REMINDER_AFTER = timedelta(days=3)
 _MAX_RECOVERY_AGE = timedelta(hours=1)
 _MEASUREMENT_TIME = timedelta(minutes=5)
 """This long after a kill, all that it showed is known and can go into one message."""
-_SERVICE_CHECK_TIME = timedelta(seconds=90)
-"""This long after a verdict, the Service check is stored, if there is one."""
 _MORNING = time(9)
 _MAX_BLOCKERS_LISTED = 10
 _MAX_KEY_LENGTH = 1000
@@ -227,26 +227,24 @@ def _notify_verdicts(situation: Situation) -> Iterator[Notification]:
             and intent.verdict is Verdict.RECOVERED
             and not intent.is_abridged
             and situation.now - intent.verdict_at < _MAX_RECOVERY_AGE
-            and (_has_result(intent) or situation.now - intent.verdict_at >= _SERVICE_CHECK_TIME)
+            and not may_outcome_change(intent, situation.now)
         ):
             yield _notify_recovered(intent, situation.zone)
 
 
-def _has_result(intent: Intent) -> bool:
-    """Whether what decides its survival has been measured."""
-    if kind_of_failure(intent).extent is Extent.LEADER:
-        return intent.shown.failover is not None
-    return intent.shown.has_service_check
-
-
 def _notify_recovered(intent: Intent, zone: str) -> Notification:
-    served, serving = serving_of(intent)
+    assessment = assess_intent(intent)
+    _, serving = serving_of(intent)
     is_of_leader = kind_of_failure(intent).extent is Extent.LEADER
     title = f"{_short_name(intent.workload)} recovered in {intent.recovery_seconds:.0f} s"
-    if served is Served.NO:
+    if assessment.outcome is Outcome.FAILED:
         title += ", but the failover was slow" if is_of_leader else ", but the Service check failed"
+    elif Caveat.PROBE_FAILED in assessment.caveats:
+        title += ", but a probe failed"
     label = "Result" if is_of_leader else "Service check"
     text = f"{_describe_kill(intent, zone)} {label}: {one_line(serving)}."
+    if Caveat.PROBE_FAILED in assessment.caveats:
+        text += f" {as_sentence(one_line(intent.probes_failed))}"
     return Notification(_RECOVERED_PREFIX + intent.id, title, text, intent.workload, kill=intent.id)
 
 
@@ -254,12 +252,13 @@ def _notify_serving(situation: Situation, sent: SentLog) -> Iterator[Notificatio
     """Report once per kind of failure that a workload stopped serving, and when that is fixed."""
     newest: dict[tuple[str, FailureKind], tuple[Intent, Trial]] = {}
     for intent in sorted(situation.ledger.all_intents(), key=lambda intent: intent.reserved_at):
-        kill = Kill.of(intent) if _has_result(intent) else None
-        if kill is None or situation.now - intent.reserved_at < _MEASUREMENT_TIME:
+        if not has_deciding_measurement(intent):
             continue
-        for workload, trial in trials_of(kill):
-            if trial.outcome in (Outcome.NOT_SERVED, Outcome.SURVIVED):
-                newest[workload, kill.kind] = intent, trial
+        if situation.now - intent.reserved_at < _MEASUREMENT_TIME:
+            continue
+        for workload, trial in assess_intent(intent).trials.items():
+            if trial.outcome.is_measured and not trial.stayed_down:  # which has its own message
+                newest[workload, trial.kind] = intent, trial
 
     for (workload, kind), (intent, trial) in newest.items():
         # "mended" is part of a stored key.

@@ -14,7 +14,8 @@ from statistics import median_low
 from msgspec import Struct
 
 from chaosd.history.judgement import Evidence, Judgement
-from chaosd.history.weeks import KillOutcome, Week
+from chaosd.history.trials import Outcome
+from chaosd.history.weeks import Week
 from chaosd.report.declared import Declared
 from chaosd.report.rows import (
     MAX_ROWS,
@@ -163,9 +164,9 @@ def _add_tested(series: Series, evidence: Evidence) -> None:
     series.count_rows(Table.TESTED, len(rows))
     for judged, tally in rows[: MAX_ROWS[Table.TESTED]]:
         labels = {**_labels_of(judged), "failure": tally.action}
-        series.set(_KILLS, tally.survived, {**labels, "outcome": KillOutcome.SURVIVED})
-        series.set(_KILLS, tally.failed, {**labels, "outcome": KillOutcome.FAILED})
-        series.set(_KILLS, tally.unmeasured, {**labels, "outcome": KillOutcome.UNMEASURED})
+        series.set(_KILLS, tally.survived, {**labels, "outcome": Outcome.SURVIVED})
+        series.set(_KILLS, tally.failed, {**labels, "outcome": Outcome.FAILED})
+        series.set(_KILLS, tally.unmeasured, {**labels, "outcome": Outcome.UNMEASURED})
         series.set(_RECOVERY, tally.typical, labels)
         series.set(_TESTED_AT, tally.last.timestamp(), labels)
 
@@ -195,9 +196,8 @@ def _add_weaknesses(series: Series, evidence: Evidence) -> None:
 
 def _add_week(series: Series, monday: date, week: Week) -> None:
     labels = {"week": monday.isoformat()}
-    for outcome in KillOutcome:
-        if outcome is not KillOutcome.PENDING:
-            series.set(_WEEK_KILLS, week.outcomes[outcome], {**labels, "outcome": outcome})
+    for outcome in (Outcome.SURVIVED, Outcome.FAILED, Outcome.UNMEASURED, Outcome.INCONCLUSIVE):
+        series.set(_WEEK_KILLS, week.outcomes[outcome], {**labels, "outcome": outcome})
     if seconds := week.recovery_seconds:
         series.set(_WEEK_RECOVERY, median_low(seconds), {**labels, "statistic": "median"})
         series.set(_WEEK_RECOVERY, max(seconds), {**labels, "statistic": "max"})

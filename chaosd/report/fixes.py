@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
+from chaosd.history.assessment import Caveat
 from chaosd.history.failover import SLOW_FAILOVER
 from chaosd.history.serving import NOT_SERVED
-from chaosd.history.trials import Outcome, Trial
-from chaosd.ledger.failure_kind import Extent
-from chaosd.ledger.ledger import Verdict
+from chaosd.history.trials import Trial
+from chaosd.ledger.ledger import CAUSE_UNKNOWN, Verdict
 from chaosd.ledger.shown import Weakness
 from chaosd.probes.ending import IGNORES_SIGTERM, PRE_STOP_USES_GRACE_PERIOD
 from chaosd.probes.freeze import STAYS_IN_SERVICE
@@ -18,7 +18,6 @@ from chaosd.probes.shutdown import DROPS_CONNECTIONS, NO_READY_ENDPOINT, READY_T
 from chaosd.probes.traffic import FAILS
 from chaosd.text import as_sentence
 
-_PROBE_FAILED = "probeFailed"
 TITLES = {
     DROPS_CONNECTIONS: "Add a preStop sleep",
     READY_TOO_EARLY: "Make the readiness probe wait until it serves",
@@ -30,7 +29,7 @@ TITLES = {
     str(Verdict.NOT_RECOVERED): "Find out why it didn't recover",
     SLOW_FAILOVER: "Find out why the failover was slow",
     NOT_SERVED: "Find out why its callers failed",
-    _PROBE_FAILED: "Find out why a probe failed",
+    str(Caveat.PROBE_FAILED): "Find out why a probe failed",
 }
 """What to do, by the code of a weakness."""
 
@@ -53,14 +52,12 @@ class Fix(Struct, frozen=True):
 def fixes_of(workload: str, trial: Trial) -> Iterator[Fix]:
     """Yield a fix for each weakness, and name a failure that no weakness explains."""
     weaknesses = list(trial.shown.weaknesses)
-    if trial.outcome is Outcome.NOT_RECOVERED:
-        cause = trial.why or "the cause was not recorded"
-        weaknesses.insert(0, Weakness(str(Verdict.NOT_RECOVERED), cause))
-    elif trial.outcome is Outcome.NOT_SERVED and not weaknesses:
-        code = SLOW_FAILOVER if trial.kind.extent is Extent.LEADER else NOT_SERVED
-        weaknesses.append(Weakness(code, f"it {trial.result}"))
-    if trial.recovered and trial.why:  # of a recovery, it only names the probes that failed
-        weaknesses.append(Weakness(_PROBE_FAILED, trial.why))
+    if trial.stayed_down:
+        weaknesses.insert(0, Weakness(trial.failure_code, trial.why or CAUSE_UNKNOWN))
+    elif trial.failed and not weaknesses:
+        weaknesses.append(Weakness(trial.failure_code, f"it {trial.result}"))
+    if trial.has_failed_probe and trial.recovered and trial.why:  # which then names only probes
+        weaknesses.append(Weakness(str(Caveat.PROBE_FAILED), trial.why))
     return (_fix_of(workload, weakness) for weakness in weaknesses)
 
 

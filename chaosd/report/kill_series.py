@@ -9,13 +9,14 @@ from collections.abc import Iterator, Mapping
 from datetime import datetime
 from enum import StrEnum
 
-from chaosd.history.conclusion import complete_by
-from chaosd.history.failover import SLOW_FAILOVER
+from msgspec.structs import replace
+
+from chaosd.history.assessment import Assessment, Caveat, assess
+from chaosd.history.completeness import may_outcome_change
 from chaosd.history.records import TAINT, Kill
 from chaosd.history.serving import NOT_SERVED, overall_serving
-from chaosd.history.trials import Outcome, Trial, trials_of
-from chaosd.history.weeks import KillOutcome, outcome_of, request_checks
-from chaosd.ledger.failure_kind import Extent
+from chaosd.history.trials import Outcome
+from chaosd.history.weeks import request_checks
 from chaosd.ledger.ledger import Intent, Ledger, Verdict
 from chaosd.ledger.shown import Weakness
 from chaosd.report.declared import Declared
@@ -28,6 +29,7 @@ from chaosd.report.rows import (
     weakness_labels,
     workload_labels,
 )
+from chaosd.text import listed
 
 UNCLEAR = "unclear"
 """In place of a verdict, if it is unknown whether chaosd caused it."""
@@ -54,12 +56,6 @@ _FAILED_REQUESTS = Declared(
     " No series if that was not measured.",
 )
 DECLARED = (_AT, _OUTCOME, _RECOVERY, _FAILED_REQUESTS)
-_OUTCOMES = {
-    Outcome.SURVIVED: KillOutcome.SURVIVED,
-    Outcome.UNMEASURED: KillOutcome.UNMEASURED,
-    Outcome.NOT_SERVED: KillOutcome.FAILED,
-    Outcome.NOT_RECOVERED: KillOutcome.FAILED,
-}
 
 
 class Comeback(StrEnum):
@@ -132,33 +128,24 @@ def _kill_labels(intent: Intent, kill: Kill, workload: str) -> dict[str, str]:
 
 
 def _outcome_labels(intent: Intent, kill: Kill, workload: str, now: datetime) -> dict[str, str]:
-    outcome = outcome_of(kill)
+    assessment = assess(kill)
+    outcome = assessment.outcome
+    trial = assessment.trials.get(workload)
     if workload == kill.workload:
-        weakness = _own_weakness(kill, outcome)
+        weakness = _with_failed_probe(_own_weakness(kill, assessment), kill, assessment)
     else:
-        trial = next((trial for name, trial in trials_of(kill) if name == workload), None)
         weakness = Weakness(NOT_SERVED, f"it {trial.result}") if trial and trial.failed else None
-        outcome = outcome if outcome is KillOutcome.PENDING else _outcome_of_trial(trial)
-    if outcome is KillOutcome.UNMEASURED and _is_being_measured(intent, now):
-        outcome = KillOutcome.PENDING
-    no_verdict = KillOutcome.INCONCLUSIVE if kill.ended else KillOutcome.PENDING
+        if outcome is not Outcome.PENDING:
+            outcome = trial.outcome if trial else Outcome.INCONCLUSIVE
+    if outcome is Outcome.UNMEASURED and may_outcome_change(intent, now):
+        outcome = Outcome.PENDING
+    no_verdict = Outcome.INCONCLUSIVE if kill.ended else Outcome.PENDING
     return {
         "verdict": UNCLEAR if kill.unclear else kill.verdict or str(no_verdict),
         "state": str(_comeback(intent, is_primary=workload == kill.workload)),
-        "outcome": str(outcome),
+        "outcome": str(outcome.in_gauges),
         **weakness_labels(weakness, workload),
     }
-
-
-def _outcome_of_trial(trial: Trial | None) -> KillOutcome:
-    return _OUTCOMES[trial.outcome] if trial and trial.outcome else KillOutcome.INCONCLUSIVE
-
-
-def _is_being_measured(intent: Intent, now: datetime) -> bool:
-    """The Service check and the failover are stored a little after the verdict."""
-    shown = intent.shown
-    is_stored = shown.failover if intent.role and intent.role.is_leader else shown.has_service_check
-    return not is_stored and now < complete_by(intent)
 
 
 def _comeback(intent: Intent, *, is_primary: bool) -> Comeback:
@@ -171,16 +158,28 @@ def _comeback(intent: Intent, *, is_primary: bool) -> Comeback:
     return Comeback.RECOVERING
 
 
-def _own_weakness(kill: Kill, outcome: KillOutcome) -> Weakness | None:
+def _own_weakness(kill: Kill, assessment: Assessment) -> Weakness | None:
     """What to fix first. A weakness with a fix explains failed requests better than their count."""
-    if outcome is KillOutcome.INCONCLUSIVE:
+    trial = assessment.trials.get(kill.workload)
+    if trial is None or assessment.outcome is Outcome.INCONCLUSIVE:
         return None
-    if kill.verdict == Verdict.NOT_RECOVERED:
+    if trial.stayed_down:
         cause = f" ({kill.why})" if kill.why else ""
-        return Weakness(Verdict.NOT_RECOVERED, f"it did not recover by its deadline{cause}")
+        return Weakness(trial.failure_code, f"it did not recover by its deadline{cause}")
     if weaknesses := kill.shown.weaknesses:
         return min(weaknesses, key=lambda weakness: not weakness.remedy)
-    if outcome is not KillOutcome.FAILED:
+    if assessment.outcome is not Outcome.FAILED:
         return None
-    code = SLOW_FAILOVER if kill.kind.extent is Extent.LEADER else NOT_SERVED
-    return Weakness(code, overall_serving(kill.shown, kill.kind, kill.workloads)[1])
+    return Weakness(trial.failure_code, overall_serving(kill.shown, kill.kind, kill.workloads)[1])
+
+
+def _with_failed_probe(
+    weakness: Weakness | None, kill: Kill, assessment: Assessment
+) -> Weakness | None:
+    """A row has one problem. The probe comes first in it, because a long label is clipped."""
+    if Caveat.PROBE_FAILED not in assessment.caveats:
+        return weakness
+    probes = f"probe {listed(kill.failed_probes)} failed"
+    if weakness is None:
+        return Weakness(str(Caveat.PROBE_FAILED), probes)
+    return replace(weakness, said=f"{probes}, and {weakness.said}")

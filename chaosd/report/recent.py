@@ -7,9 +7,10 @@ from datetime import datetime, timedelta
 
 from msgspec import Struct
 
+from chaosd.history.assessment import assess
 from chaosd.history.kinds import nouns
 from chaosd.history.records import TAINT, Kill
-from chaosd.history.trials import Outcome, Trial, since_last_change, trials_of
+from chaosd.history.trials import Trial, since_last_change
 from chaosd.ledger.ledger import Verdict
 from chaosd.report.fixes import fixes_of
 from chaosd.report.timeline import Tone, whole_seconds
@@ -48,7 +49,7 @@ def recently_killed(kills: Iterable[Kill], now: datetime) -> list[Killed]:
     for kill in sorted(kills, key=lambda kill: kill.at, reverse=True):
         if kill.action == TAINT or (kill.ended and kill.at < now - SPAN):
             continue
-        trials = dict(trials_of(kill))
+        trials = assess(kill).trials
         for workload in kill.workloads:
             hits.setdefault(workload, []).append((kill, trials.get(workload)))
     rows = [_summarize(workload, newest_first, now) for workload, newest_first in hits.items()]
@@ -101,7 +102,7 @@ def _summarize(workload: str, hits: Sequence[tuple[Kill, Trial | None]], now: da
             if not is_cleared:
                 fixes.setdefault(fix.title, kill.id)
         passed.update(trial.shown.passed)
-        if trial.outcome not in (None, Outcome.UNMEASURED):
+        if trial.outcome.is_measured:
             is_measured = True
     last = hits[0][0]
     tone, back = _is_back(last, workload)

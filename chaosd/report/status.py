@@ -18,8 +18,10 @@ from msgspec.structs import force_setattr, replace
 
 from chaosd.config.model import Action, BudgetMode, Configuration, Policy, TargetKind
 from chaosd.duration import render
+from chaosd.history.assessment import Caveat, assess_intent
 from chaosd.history.kinds import shortfall_of
 from chaosd.history.serving import serving_of
+from chaosd.history.trials import Outcome
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.admission import Conditions, admit
 from chaosd.kill.context import Context
@@ -79,6 +81,8 @@ class KillView(Struct, frozen=True, rename="camel"):
     says the same in words. ``left`` is how many pods a drain still has to evict. ``since`` equals
     ``at``, except in a status' ``unrecovered``, where it is ``verdict_at``. ``frozen_until``
     is when a freeze should be over; None unless the victim may be frozen now.
+
+    ``outcome`` is what the kill proved, and ``caveats`` are why it was no clean and complete test.
     """
 
     intent: str
@@ -105,6 +109,8 @@ class KillView(Struct, frozen=True, rename="camel"):
     left: int | None = None
     since: datetime | None = None
     frozen_until: datetime | None = None
+    outcome: Outcome = Outcome.PENDING
+    caveats: tuple[Caveat, ...] = ()
 
     @classmethod
     def of(cls, intent: Intent) -> KillView:
@@ -117,6 +123,7 @@ class KillView(Struct, frozen=True, rename="camel"):
         if is_judged and not (intent.dry_run or intent.is_abridged):
             served, serving = serving_of(intent)
         detail = shortfall_of(intent) or intent.detail
+        assessment = assess_intent(intent)
         return cls(
             intent=intent.id,
             policy=intent.policy,
@@ -142,6 +149,8 @@ class KillView(Struct, frozen=True, rename="camel"):
             left=intent.left,
             since=intent.reserved_at,
             frozen_until=intent.freeze.until if intent.freeze and intent.owes_thaw else None,
+            outcome=assessment.outcome,
+            caveats=tuple(sorted(assessment.caveats)),
         )
 
     @property

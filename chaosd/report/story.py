@@ -7,15 +7,13 @@ from datetime import datetime
 from msgspec import Struct
 
 from chaosd.config.model import Action
+from chaosd.history.assessment import Assessment, Caveat, assess
 from chaosd.history.conclusion import conclude
 from chaosd.history.kinds import nouns
 from chaosd.history.records import TAINT, Kill
-from chaosd.history.serving import overall_serving
-from chaosd.history.trials import trials_of
-from chaosd.k8s.meta import WorkloadKey
+from chaosd.history.trials import Outcome
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.ledger import Intent, Verdict
-from chaosd.ledger.shown import Served
 from chaosd.ledger.verbs import verb
 from chaosd.report.fixes import Fix, fixes_of
 from chaosd.report.status import KillView
@@ -89,8 +87,9 @@ def story_of_kill(
     kill: Kill, now: datetime, view: KillView | None = None, *, is_measuring: bool = False
 ) -> Story:
     """Tell a kill from its record. ``view`` is what the ledger knows of it besides."""
-    fixes = tuple(fix for name, trial in trials_of(kill) for fix in fixes_of(name, trial))
-    tone, summary = _outcome(kill)
+    assessment = assess(kill)
+    fixes = tuple(fix for name, trial in assessment.trials.items() for fix in fixes_of(name, trial))
+    tone, summary = _outcome(kill, assessment)
     if fixes and tone in (Tone.GOOD, Tone.NEUTRAL):
         tone = Tone.OPEN
     elapsed = max(0.0, (now - (view.at if view else kill.at)).total_seconds())
@@ -119,13 +118,13 @@ def story_of_kill(
     )
 
 
-def _outcome(kill: Kill) -> tuple[Tone, str]:
+def _outcome(kill: Kill, assessment: Assessment) -> tuple[Tone, str]:
     name = kill.workload
     failure = f"the {nouns(kill.kind)[0]}"
     if kill.unclear:
         return Tone.NEUTRAL, f"It is not known whether chaosd hit {name}."
     if kill.verdict == Verdict.RECOVERED:
-        return _outcome_of_recovery(kill, failure)
+        return _outcome_of_recovery(kill, assessment, failure)
     if kill.verdict == Verdict.NOT_RECOVERED:
         if kill.ended is None:
             return Tone.BAD, f"{name} has not recovered from {failure}."
@@ -144,21 +143,20 @@ def _outcome(kill: Kill) -> tuple[Tone, str]:
     return Tone.OPEN, f"{name} is recovering from {failure}."
 
 
-def _outcome_of_recovery(kill: Kill, failure: str) -> tuple[Tone, str]:
+def _outcome_of_recovery(kill: Kill, assessment: Assessment, failure: str) -> tuple[Tone, str]:
     name = kill.workload
     took = "" if kill.seconds is None else f" in {whole_seconds(kill.seconds)}"
     recovered = f"{name} recovered from {failure}{took}"
-    served, _ = overall_serving(kill.shown, kill.kind, kill.workloads)
     is_of_leader = kill.kind.extent is Extent.LEADER
-    if served is Served.NO:
-        failed = [workload for workload, trial in trials_of(kill) if trial.failed]
+    if assessment.outcome is Outcome.FAILED:
+        failed = assessment.failed_workloads
         who = failed[0] if len(failed) == 1 else several(len(failed), "workload")
         why = f"{'it' if who == name else who} did not keep serving"
         return Tone.BAD, f"{recovered}, but {'its failover was too slow' if is_of_leader else why}."
-    if served is not Served.NOT_MEASURED:
-        return Tone.GOOD, f"{name} survived {failure}, and recovered{took}."
-    has_callers = any(WorkloadKey.parse(workload).namespace for workload in kill.workloads)
-    if not has_callers and not is_of_leader:
-        return Tone.GOOD, f"{recovered}."
+    probe = " A probe failed meanwhile." if Caveat.PROBE_FAILED in assessment.caveats else ""
+    if assessment.outcome is Outcome.SURVIVED:
+        return Tone.GOOD, f"{name} survived {failure}, and recovered{took}.{probe}"
+    if assessment.outcome is Outcome.RECOVERED:
+        return Tone.NEUTRAL, f"{recovered}.{probe}"
     unknown = "how its failover went" if is_of_leader else "whether callers noticed"
-    return Tone.NEUTRAL, f"{recovered}, but it is not known {unknown}."
+    return Tone.NEUTRAL, f"{recovered}, but it is not known {unknown}.{probe}"

@@ -39,7 +39,7 @@ def _proof(trials: Sequence[Trial], revision: Revision, zone: str) -> str | None
     counted = since_last_change(trials, revision.setup)
     counts = [tally.summary for tally in tallies(counted, revision.release)]
     if not counts:
-        was_tested = any(trial.outcome for trial in trials)
+        was_tested = any(trial.outcome.is_conclusive for trial in trials)
         return "not tested since it changed" if was_tested else None
     failures = [f"it {trial.failure(zone)}" for trial in counted if trial.failed]
     return "; ".join([*counts, *failures[:1]])

@@ -8,8 +8,8 @@ from datetime import timedelta
 from msgspec.structs import replace
 
 from chaosd.config.types import MAX_KILLS_PER_DAY
+from chaosd.history.assessment import assess
 from chaosd.history.records import MAX_DOCUMENT_BYTES, PERIOD, Kill, Piece, read_piece
-from chaosd.history.trials import trials_of
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Bystanders, Hurt, Shown, Weakness
 from tests.history.kills import a_kill, hash_of
@@ -39,7 +39,7 @@ def stored(kills: list[Kill]) -> dict[str, Kill]:
 
 def outcomes(kill: Kill) -> list[object]:
     return [
-        *(trial.outcome for _, trial in trials_of(kill)),
+        assess(kill).outcome,
         *(weakness.code for weakness in kill.shown.weaknesses),
         *kill.shown.passed,
     ]

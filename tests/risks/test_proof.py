@@ -9,8 +9,8 @@ import pytest
 
 from chaosd.config.model import Action
 from chaosd.findings import Finding, Risks
+from chaosd.history.assessment import recent_trials
 from chaosd.history.records import Kill
-from chaosd.history.trials import recent_trials
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.risks.night import Night

@@ -1,0 +1,174 @@
+"""Every output says the same of a kill, each in its own released words."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import NamedTuple
+
+import pytest
+from msgspec.structs import replace
+
+from chaosd.cli.requests import Answer
+from chaosd.cli.verdict import judge_answer
+from chaosd.config.model import Action, TargetKind
+from chaosd.history.answer import describe_outcome
+from chaosd.history.judgement import Judgement, Running, judge_workloads
+from chaosd.history.records import Kill, Piece
+from chaosd.kill.events import build_conclusion_events
+from chaosd.ledger.faults import Group
+from chaosd.ledger.ledger import UNKNOWN, Intent, Ledger, Request, StepAction, StepState
+from chaosd.ledger.shown import Failover, Served, ServiceCheck, Shown
+from chaosd.notify.notifications import SentLog, Situation, pending_notifications
+from chaosd.report.kill_series import list_kills
+from chaosd.report.status import KillView
+from chaosd.report.story import story_of_intent
+from tests.report.stories import CART, INTENTS, NODE, SERVED, START, killed, step
+from tests.report.test_page import home
+from tests.support.intents import WEB
+
+NOW = START + timedelta(minutes=30)
+GOOD, DRAIN, TAKE = INTENTS["good"], INTENTS["drain"], INTENTS["take"]
+PROBE_FAILED = replace(GOOD, probes={"errors": "3% of requests fail"})
+UNCLEAR_EVICTION = replace(DRAIN.steps[2], state=StepState.UNCLEAR)
+KILLS = INTENTS | {
+    "unmeasured": killed(7),
+    "no Service": killed(7, shown=Shown(checks={WEB: ServiceCheck(Served.NO_SERVICE)})),
+    "frozen": replace(INTENTS["freeze"], shown=GOOD.shown),
+    "slow failover": replace(INTENTS["leader"], shown=Shown(failover=Failover(99, lease=15))),
+    "frozen leader": replace(INTENTS["freeze"], role=INTENTS["leader"].role, shown=Shown()),
+    "all pods": replace(TAKE, group=Group(2, is_all=True)),
+    "good drain": replace(DRAIN, shown=Shown(checks={WEB: SERVED, CART: SERVED})),
+    "unclear in a drain": replace(
+        DRAIN, steps=(*DRAIN.steps[:2], UNCLEAR_EVICTION), shown=Shown(checks={WEB: SERVED})
+    ),
+    "terminate": killed(
+        95, NODE, action=Action.TERMINATE, steps=(step(1, NODE, 6, StepAction.TERMINATE),)
+    ),
+    "moveLeader": replace(INTENTS["etcd"], action=Action.MOVE_LEADER),
+    "etcd in a StatefulSet": replace(INTENTS["etcd"], uids={CART: "uid"}),
+    "empty node": replace(DRAIN, steps=DRAIN.steps[:1], shown=Shown()),
+    "API server": killed(
+        9,
+        target=TargetKind.CONTROL_PLANE,
+        action=Action.CRASH,
+        workload="ControlPlane/kube-apiserver",
+    ),
+    "probe failed": PROBE_FAILED,
+    "stopped early": replace(TAKE, group=Group(3)),
+}
+
+
+class Outputs(NamedTuple):
+    """``report`` is where WEB stands. ``message`` and ``history`` are true for a failure."""
+
+    pipeline: str
+    event: str
+    gauge: str
+    page: str
+    table: str
+    report: str
+    message: bool
+    history: bool
+
+
+SURVIVED = Outputs("survived", "ChaosSurvived", "survived", "good", "good", "few", False, False)
+FAILED = Outputs("failed", "ChaosNotSurvived", "failed", "bad", "bad", "failed", True, True)
+UNMEASURED = Outputs(
+    "inconclusive", "ChaosUndecided", "unmeasured", "none", "none", "unmeasured", False, False
+)
+RECOVERED = Outputs(
+    "survived", "ChaosSurvived", "unmeasured", "none", "none", "untested", False, False
+)
+NO_RESULT = UNMEASURED._replace(gauge="inconclusive", report="untested")
+NOT_CLEAN = SURVIVED._replace(pipeline="inconclusive", event="ChaosUndecided")
+EXPECTED = {
+    **dict.fromkeys(("good", "crash", "frozen", "leader", "crashedLeader", "take"), SURVIVED),
+    **dict.fromkeys(("all pods", "good drain", "no Service"), SURVIVED),
+    **dict.fromkeys(("dropped", "freeze", "slow failover", "down", "healed", "gone"), FAILED),
+    **dict.fromkeys(("unmeasured", "frozen leader"), UNMEASURED),
+    **dict.fromkeys(("etcd", "etcd in a StatefulSet", "moveLeader", "API server"), RECOVERED),
+    **dict.fromkeys(("empty node", "reboot", "terminate"), RECOVERED),
+    "drain": FAILED._replace(report="few"),  # another workload failed, and WEB survived
+    "probe failed": NOT_CLEAN._replace(page="open", table="open"),
+    "stopped early": NOT_CLEAN,
+    "unclear in a drain": NOT_CLEAN,
+    "unclear": NO_RESULT,
+    "watched": NO_RESULT._replace(gauge="pending", page="open", table="open"),
+}
+
+
+def record_of(intent: Intent) -> Kill:
+    """The kill as it is read back from the history."""
+    (kill,) = Piece(0).plus(filter(None, [Kill.of(intent)])).kills()
+    return kill
+
+
+def ledger_of(intent: Intent) -> Ledger:
+    section = {intent.id: intent}
+    return Ledger(outcomes=section) if intent.closed_at else Ledger(intents=section)
+
+
+def gauge_labels(intent: Intent) -> dict[str, str]:
+    families = list_kills(ledger_of(intent), NOW, {}).families()
+    rows = (sample.labels for family in families for sample in family.samples)
+    return next(row for row in rows if "outcome" in row and row["primary"] == "true")
+
+
+def titles(intent: Intent) -> str:
+    situation = Situation(NOW, ledger_of(intent), kills=True)
+    return " ".join(message.title for message in pending_notifications(situation, SentLog()))
+
+
+def judgement_of(kill: Kill) -> Judgement:
+    evidence = judge_workloads(Running({WEB: UNKNOWN}), [kill], NOW)
+    return next(judged for judged in evidence.workloads if judged.workload == WEB)
+
+
+def outputs(intent: Intent) -> Outputs:
+    kill = record_of(intent)
+    answer = Answer(Request("id", intent.policy, "pipeline", START, START), intent)
+    marks = (span.get("class") or "" for span in home(KillView.of(intent)).all("span"))
+    history = describe_outcome(kill)
+    return Outputs(
+        pipeline=judge_answer(answer, NOW, has_service_check=True).outcome,
+        event=build_conclusion_events(intent, NOW)[0].reason,
+        gauge=gauge_labels(intent)["outcome"],
+        page=story_of_intent(intent, NOW).tone,
+        table=next(mark for mark in marks if mark.startswith("mark ")).removeprefix("mark mark-"),
+        report=judgement_of(kill).standing(kill.kind),
+        message="didn't" in titles(intent),
+        history=", but " in history or "not recovered" in history,
+    )
+
+
+@pytest.mark.parametrize("name", EXPECTED)
+def test_all_outputs_agree(name: str) -> None:
+    assert outputs(KILLS[name]) == EXPECTED[name]
+
+
+def test_the_table_has_every_kind_of_failure() -> None:
+    kinds = {record_of(KILLS[name]).kind for name in EXPECTED}
+    assert kinds == set(type(record_of(GOOD).kind))
+
+
+def test_every_output_shows_a_failed_probe() -> None:
+    intent = PROBE_FAILED
+    answer = Answer(Request("id", intent.policy, "pipeline", START, START), intent)
+    texts = {
+        "pipeline": judge_answer(answer, NOW, has_service_check=True).summary,
+        "event": build_conclusion_events(intent, NOW)[0].message,
+        "gauge": gauge_labels(intent)["problem"],
+        "page": story_of_intent(intent, NOW).summary,
+        "table": home(KillView.of(intent)).words,
+        "report": " ".join(judgement_of(record_of(intent)).open_questions),
+        "message": titles(intent),
+        "history": describe_outcome(record_of(intent)),
+    }
+    assert [
+        name for name, text in texts.items() if "probe" not in text or "failed" not in text
+    ] == []
+
+
+def test_some_output_says_survived() -> None:
+    """For the planted defect. It fails only if a wrong assessment has changed all outputs."""
+    assert any(output == expected for output, expected in zip(outputs(GOOD), SURVIVED, strict=True))
