@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from chaosd.history.assessment import Caveat
 from chaosd.history.failover import SLOW_FAILOVER
 from chaosd.history.serving import NOT_SERVED
 from chaosd.history.trials import Trial
@@ -18,6 +17,7 @@ from chaosd.probes.shutdown import DROPS_CONNECTIONS, NO_READY_ENDPOINT, READY_T
 from chaosd.probes.traffic import FAILS
 from chaosd.text import as_sentence
 
+PROBE_FAILED = "probeFailed"
 TITLES = {
     DROPS_CONNECTIONS: "Add a preStop sleep",
     READY_TOO_EARLY: "Make the readiness probe wait until it serves",
@@ -29,7 +29,7 @@ TITLES = {
     str(Verdict.NOT_RECOVERED): "Find out why it didn't recover",
     SLOW_FAILOVER: "Find out why the failover was slow",
     NOT_SERVED: "Find out why its callers failed",
-    str(Caveat.PROBE_FAILED): "Find out why a probe failed",
+    PROBE_FAILED: "Find out why a probe failed",
 }
 """What to do, by the code of a weakness."""
 
@@ -57,7 +57,7 @@ def fixes_of(workload: str, trial: Trial) -> Iterator[Fix]:
     elif trial.failed and not weaknesses:
         weaknesses.append(Weakness(trial.failure_code, f"it {trial.result}"))
     if trial.has_failed_probe and trial.recovered and trial.why:  # which then names only probes
-        weaknesses.append(Weakness(str(Caveat.PROBE_FAILED), trial.why))
+        weaknesses.append(Weakness(PROBE_FAILED, trial.why))
     return (_fix_of(workload, weakness) for weakness in weaknesses)
 
 

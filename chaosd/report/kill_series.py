@@ -20,6 +20,7 @@ from chaosd.history.weeks import request_checks
 from chaosd.ledger.ledger import Intent, Ledger, Verdict
 from chaosd.ledger.shown import Weakness
 from chaosd.report.declared import Declared
+from chaosd.report.fixes import PROBE_FAILED
 from chaosd.report.rows import (
     MAX_ROWS,
     WORKLOAD,
@@ -181,5 +182,5 @@ def _with_failed_probe(
         return weakness
     probes = f"probe {listed(kill.failed_probes)} failed"
     if weakness is None:
-        return Weakness(str(Caveat.PROBE_FAILED), probes)
+        return Weakness(PROBE_FAILED, probes)
     return replace(weakness, said=f"{probes}, and {weakness.said}")
