@@ -57,6 +57,21 @@ class Toleration(Record, frozen=True):
     effect: str = ""
 
 
+class NodeRequirement(Record, frozen=True):
+    key: str = ""
+    operator: str = ""
+    values: tuple[str, ...] | None = None
+
+
+class NodeTerm(Record, frozen=True):
+    match_expressions: tuple[NodeRequirement, ...] | None = None
+    match_fields: tuple[NodeRequirement, ...] | None = None
+
+
+class NodeTerms(Record, frozen=True):
+    node_selector_terms: tuple[NodeTerm, ...] | None = None
+
+
 class Volume(Record, frozen=True):
     """A volume of a pod, as far as it may be lost with its node."""
 

@@ -13,7 +13,8 @@ from msgspec import Struct, field, structs, to_builtins
 
 from chaosd.k8s.meta import LONG_AGO, Object, WorkloadKey
 from chaosd.k8s.nodes import Node
-from chaosd.k8s.pods import Phase, Pod, Taint
+from chaosd.k8s.pods import NodeTerm, Phase, Pod, Taint
+from chaosd.k8s.scheduling import are_tolerated
 from chaosd.k8s.selector import Selector, from_label_selector
 from chaosd.risks.objects import (
     ROLLOUT_HASH_LABEL,
@@ -25,9 +26,8 @@ from chaosd.risks.objects import (
     WebhookConfiguration,
     Workload,
 )
-from chaosd.risks.pod_template import NodeTerm, TemplateSpec
+from chaosd.risks.pod_template import TemplateSpec
 from chaosd.text import clipped
-from chaosd.victims.node.capacity import are_tolerated
 
 T = TypeVar("T")
 Name = tuple[str, str]

@@ -8,7 +8,7 @@ from typing import Any
 from msgspec import field
 
 from chaosd.k8s.meta import Record
-from chaosd.k8s.pods import Toleration
+from chaosd.k8s.pods import NodeTerm, NodeTerms, Toleration
 from chaosd.k8s.workloads import TemplateMeta
 
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
@@ -129,21 +129,6 @@ class Volume(Record, frozen=True):
         """Whether it outlives the pod, and may be attachable to only one node at a time."""
         cloud_disk = self.aws_elastic_block_store or self.azure_disk or self.gce_persistent_disk
         return bool(self.persistent_volume_claim or cloud_disk or self.iscsi or self.rbd)
-
-
-class NodeRequirement(Record, frozen=True):
-    key: str = ""
-    operator: str = ""
-    values: tuple[str, ...] | None = None
-
-
-class NodeTerm(Record, frozen=True):
-    match_expressions: tuple[NodeRequirement, ...] | None = None
-    match_fields: tuple[NodeRequirement, ...] | None = None
-
-
-class NodeTerms(Record, frozen=True):
-    node_selector_terms: tuple[NodeTerm, ...] | None = None
 
 
 class NodeAffinity(Record, frozen=True):

@@ -10,9 +10,10 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
 from chaosd.k8s.meta import Object
+from chaosd.k8s.pods import NodeTerm
 from chaosd.risks.cluster import HOSTNAME
 from chaosd.risks.objects import Service, Workload
-from chaosd.risks.pod_template import Container, Mount, NodeTerm, TemplateSpec, Variable
+from chaosd.risks.pod_template import Container, Mount, TemplateSpec, Variable
 
 IGNORE_ANNOTATION = "chaosd.io/ignore-risks"
 """An annotation on an object: the rules to skip for it, or ``all``."""

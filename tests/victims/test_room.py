@@ -13,8 +13,9 @@ from hypothesis import strategies as st
 from chaosd.k8s.nodes import Node
 from chaosd.k8s.pods import Phase, Pod, Taint, Toleration
 from chaosd.k8s.quantity import Resources
+from chaosd.k8s.scheduling import are_tolerated
 from chaosd.reasons import Code, Reasons
-from chaosd.victims.node.capacity import are_tolerated, capacity_reasons
+from chaosd.victims.node.capacity import capacity_reasons
 from tests.victims import subjects
 from tests.victims.subjects import codes, texts
 

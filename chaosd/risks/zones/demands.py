@@ -7,13 +7,12 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from chaosd.k8s.meta import Object
-from chaosd.k8s.pods import Taint
+from chaosd.k8s.pods import NodeTerms, Taint
 from chaosd.k8s.quantity import amount
+from chaosd.k8s.scheduling import are_tolerated
 from chaosd.k8s.selector import Requirement, Selector, from_label_selector
-from chaosd.risks.pod_template import NodeTerms
 from chaosd.risks.zones import objects
 from chaosd.risks.zones.objects import HARD, HONOR, Pod, PodSpec, Toleration
-from chaosd.victims.node.capacity import are_tolerated
 
 ANY_NAMESPACE = "*"
 HOST_PORT = "host port "

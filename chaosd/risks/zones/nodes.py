@@ -9,13 +9,12 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from sys import intern
 
-from chaosd.k8s.pods import Taint, Toleration
+from chaosd.k8s.pods import NodeRequirement, NodeTerm, NodeTerms, Taint, Toleration
 from chaosd.k8s.quantity import amount
+from chaosd.k8s.scheduling import are_tolerated
 from chaosd.k8s.selector import Requirement
 from chaosd.risks.cluster import ZONE
-from chaosd.risks.pod_template import NodeRequirement, NodeTerm, NodeTerms
 from chaosd.risks.zones.objects import Node
-from chaosd.victims.node.capacity import are_tolerated
 
 NodeSet = int
 ZONE_LABELS = (ZONE, "failure-domain.beta.kubernetes.io/zone")

@@ -9,7 +9,8 @@ from msgspec import field
 from chaosd.k8s import pods
 from chaosd.k8s.meta import Object, Record
 from chaosd.k8s.nodes import NodeSpec
-from chaosd.risks.pod_template import REQUIRED, NodeTerms, Verbatim
+from chaosd.k8s.pods import NodeTerms
+from chaosd.risks.pod_template import REQUIRED, Verbatim
 
 DEFAULT_SCHEDULER = "default-scheduler"
 HARD = "DoNotSchedule"

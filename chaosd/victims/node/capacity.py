@@ -11,13 +11,11 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 
 from chaosd.k8s.nodes import Node
-from chaosd.k8s.pods import Pod, Taint, Toleration
+from chaosd.k8s.pods import Pod
 from chaosd.k8s.quantity import Resources
+from chaosd.k8s.scheduling import are_tolerated
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import several
-
-BLOCKING_EFFECTS = ("NoSchedule", "NoExecute")
-
 
 _MAX_NODES_PER_POD = 50
 
@@ -80,26 +78,3 @@ def _free_resources(node: Node, pods: Iterable[Pod]) -> Resources:
     return Resources(
         allocatable.cpu - cpu, allocatable.memory - memory, allocatable.pods - len(used)
     )
-
-
-def are_tolerated(taints: Iterable[Taint], tolerations: Iterable[Toleration]) -> bool:
-    """Whether ``tolerations`` let a pod start on a node with ``taints``.
-
-    A taint that only makes others preferred keeps nothing off; an operator that is neither Equal
-    nor Exists is taken to tolerate nothing.
-    Source: https://kubernetes.io/docs/concepts/scheduling-eviction/taint-and-toleration/
-    """
-    return all(
-        taint.effect not in BLOCKING_EFFECTS
-        or any(_tolerates(toleration, taint) for toleration in tolerations)
-        for taint in taints
-    )
-
-
-def _tolerates(toleration: Toleration, taint: Taint) -> bool:
-    if toleration.effect and toleration.effect != taint.effect:
-        return False
-    if toleration.operator == "Exists":
-        return toleration.key in ("", taint.key)
-    is_equal = toleration.operator in ("", "Equal")
-    return is_equal and toleration.key == taint.key and toleration.value == taint.value

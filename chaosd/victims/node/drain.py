@@ -13,12 +13,12 @@ from chaosd.k8s.budgets import Budget
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.nodes import DRAIN_TAINT, Node
 from chaosd.k8s.pods import Pod, Taint
+from chaosd.k8s.scheduling import are_tolerated
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
 from chaosd.text import listed
 from chaosd.victims.budgets import budget_reasons, budgets_after_eviction, budgets_of
 from chaosd.victims.node.blockers import is_left_by_drain
-from chaosd.victims.node.capacity import are_tolerated
 from chaosd.victims.node.drawn import DrawnNode
 from chaosd.victims.node.machine import FINAL_ACTIONS, final_step
 from chaosd.victims.target import Next, pod_victim

@@ -8,11 +8,11 @@ from datetime import datetime
 
 from chaosd.config.model import Action, Configuration, NodeRules, Policy
 from chaosd.k8s.nodes import CONTROL_PLANE_ROLES, Node
+from chaosd.k8s.scheduling import BLOCKING_EFFECTS
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import listed
 from chaosd.victims.eligibility import age_reasons, describe_mismatch
 from chaosd.victims.names import name_matches
-from chaosd.victims.node.capacity import BLOCKING_EFFECTS
 from chaosd.victims.node.quorum import control_plane_reasons
 from chaosd.victims.opt_in import eviction_opt_outs, label_state, vetoes
 from chaosd.victims.target import Scope
