@@ -14,6 +14,7 @@ from chaosd.k8s.quantity import Quantities, Resources, amount
 HELPER_LABEL = "chaosd.io/helper"
 """On every helper pod, which is never a victim."""
 MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
+REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 _SIDECAR_RESTART_POLICY = "Always"
 
 
@@ -72,6 +73,16 @@ class NodeTerms(Record, frozen=True):
     node_selector_terms: tuple[NodeTerm, ...] | None = None
 
 
+class NodeAffinity(Record, frozen=True):
+    required: NodeTerms | None = field(default=None, name=REQUIRED)
+
+
+class Affinity(Record, frozen=True):
+    """Only what rules out nodes by their labels. :mod:`chaosd.k8s.scheduling` interprets it."""
+
+    node_affinity: NodeAffinity | None = None
+
+
 class Volume(Record, frozen=True):
     """A volume of a pod, as far as it may be lost with its node."""
 
@@ -92,6 +103,7 @@ class PodSpec(Record, frozen=True):
     restart_policy: str = ""
     node_selector: dict[str, str] | None = None
     tolerations: tuple[Toleration, ...] | None = None
+    affinity: Affinity | None = None
     volumes: tuple[Volume, ...] | None = None
     overhead: Quantities | None = None
     resources: ResourceNeeds | None = None

@@ -76,7 +76,7 @@ class Requirement(Struct, frozen=True):
         if value is None:
             return self.negated
         if self.order:
-            number = _integer(value)
+            number = label_number(value)
             bound = int(self.values[0])
             return number is not None and (number > bound if self.order == ">" else number < bound)
         return (not self.values or value in self.values) is not self.negated
@@ -176,7 +176,7 @@ def _parse_requirement(text: str) -> Requirement:
         values = (match["value"] or "",)
     elif match["order"]:
         values = (match["bound"],)
-        if _integer(match["bound"]) is None:
+        if label_number(match["bound"]) is None:
             raise ValueError(f"expected a whole number after {match['order']}")
     elif match["among"]:  # nothing between commas is the empty value
         values = tuple(sorted({value.strip() for value in match["values"].split(",")}))
@@ -187,7 +187,7 @@ def _parse_requirement(text: str) -> Requirement:
     return Requirement(key, values, bool(negated), order)
 
 
-def _integer(text: str) -> int | None:
+def label_number(text: str) -> int | None:
     """The number in a label value, if it fits 64 bits: Kubernetes compares no others."""
     if not re.fullmatch(r"[0-9]{1,63}", text):
         return None

@@ -9,12 +9,12 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from msgspec import Struct, field, structs, to_builtins
+from msgspec import Struct, field, structs
 
 from chaosd.k8s.meta import LONG_AGO, Object, WorkloadKey
 from chaosd.k8s.nodes import Node
-from chaosd.k8s.pods import NodeTerm, Phase, Pod, Taint
-from chaosd.k8s.scheduling import are_tolerated
+from chaosd.k8s.pods import Phase, Pod, Taint
+from chaosd.k8s.scheduling import NodeIndex, NodeSet, numbers_in
 from chaosd.k8s.selector import Selector, from_label_selector
 from chaosd.risks.objects import (
     ROLLOUT_HASH_LABEL,
@@ -155,7 +155,9 @@ class Cluster(Struct, kw_only=True):
     """The plurals again, each with a namespace in which it is unread, or None for all of them."""
     unjudged: list[str] = field(default_factory=list)
     """What was read but can't be judged, and why."""
-    placements: dict[str, Placement] = field(default_factory=dict)
+    node_index: NodeIndex = field(default_factory=NodeIndex)
+    """Filled from ``nodes`` by the first call of :meth:`placement`."""
+    placements: dict[NodeSet, Placement] = field(default_factory=dict)
     selectors: dict[str, Selector | None] = field(default_factory=dict)
 
     def empty_part(self) -> Cluster:
@@ -242,45 +244,19 @@ class Cluster(Struct, kw_only=True):
 
         Free capacity is not considered.
         """
-        terms = spec.node_terms
-        cache_key = repr((spec.node_selector, spec.tolerations, terms))
-        if cache_key not in self.placements:
-            selectors = [(term, _label_selector(term)) for term in terms]
-            suitable = [
-                node
-                for name, node in self.nodes.items()
-                if (spec.node_selector or {}).items() <= node.labels.items()
-                and are_tolerated(node.taints, spec.tolerations or ())
-                and (
-                    not terms
-                    or any(
-                        _allows_name(term, name) and selector.matches(node.labels)
-                        for term, selector in selectors
-                    )
-                )
-            ]
-            self.placements[cache_key] = Placement(
+        if not self.node_index.numbers:
+            for name, node in self.nodes.items():
+                self.node_index.add_node(name, node.labels, node.taints)
+        allowed = self.node_index.allowed(spec)
+        if allowed not in self.placements:
+            nodes = list(self.nodes.values())
+            suitable = [nodes[number] for number in numbers_in(allowed)]
+            self.placements[allowed] = Placement(
                 nodes=len(suitable),
                 zones=len({node.labels.get(ZONE) for node in suitable}),
-                is_managed=any(node.manager for node in suitable or self.nodes.values()),
+                is_managed=any(node.manager for node in suitable or nodes),
             )
-        return self.placements[cache_key]
-
-
-def _allows_name(term: NodeTerm, name: str) -> bool:
-    return all(
-        (name in (requirement.values or ())) == (requirement.operator == "In")
-        for requirement in term.match_fields or ()
-    )
-
-
-def _label_selector(term: NodeTerm) -> Selector:
-    """What one term of a node affinity asks of labels. One that can't be judged asks nothing."""
-    try:
-        expressions = to_builtins(term.match_expressions)
-        return from_label_selector({"matchExpressions": expressions}) or Selector()
-    except ValueError:  # Gt and Lt are for nodes only
-        return Selector()
+        return self.placements[allowed]
 
 
 def manager_of(node: Node) -> str:

@@ -7,11 +7,12 @@ from typing import Any
 
 from msgspec import field
 
+from chaosd.k8s import pods
 from chaosd.k8s.meta import Record
 from chaosd.k8s.pods import NodeTerm, NodeTerms, Toleration
 from chaosd.k8s.workloads import TemplateMeta
 
-REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+REQUIRED = pods.REQUIRED
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 NEVER_PULL = "Never"
 _SIDECAR = "Always"
@@ -131,8 +132,7 @@ class Volume(Record, frozen=True):
         return bool(self.persistent_volume_claim or cloud_disk or self.iscsi or self.rbd)
 
 
-class NodeAffinity(Record, frozen=True):
-    required: NodeTerms | None = field(default=None, name=REQUIRED)
+class NodeAffinity(pods.NodeAffinity, frozen=True):
     preferred: tuple[Verbatim, ...] | None = field(default=None, name=PREFERRED)
 
 
@@ -141,7 +141,7 @@ class PodAffinity(Record, frozen=True):
     preferred: tuple[Verbatim, ...] | None = field(default=None, name=PREFERRED)
 
 
-class Affinity(Record, frozen=True):
+class Affinity(pods.Affinity, frozen=True):
     node_affinity: NodeAffinity | None = None
     pod_affinity: PodAffinity | None = None
     pod_anti_affinity: PodAffinity | None = None

@@ -9,7 +9,7 @@ from msgspec import Struct
 from chaosd.k8s.meta import Object
 from chaosd.k8s.pods import NodeTerms, Taint
 from chaosd.k8s.quantity import amount
-from chaosd.k8s.scheduling import are_tolerated
+from chaosd.k8s.scheduling import are_tolerated, required_terms
 from chaosd.k8s.selector import Requirement, Selector, from_label_selector
 from chaosd.risks.zones import objects
 from chaosd.risks.zones.objects import HARD, HONOR, Pod, PodSpec, Toleration
@@ -112,7 +112,7 @@ def demands_of(pod: Pod, needs: Needs, namespaces: Mapping[str, Object]) -> Dema
     return Demands(
         needs=needs,
         node_selector=tuple((spec.node_selector or {}).items()),
-        node_affinity=None if pod.of_daemon_set else affinity.node_affinity.required,
+        node_affinity=None if pod.of_daemon_set else required_terms(spec),
         tolerations=spec.tolerations or (),
         spread_keys=tuple(constraint.topology_key for constraint in hard),
         spreads=tuple(filter(None, (_spread(constraint, pod) for constraint in hard))),

@@ -13,6 +13,7 @@ import msgspec
 from msgspec import Struct, structs
 
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.scheduling import NodeSet
 from chaosd.k8s.selector import Selector
 from chaosd.risks.cluster import Cluster, SelectorIndex, workload_of
 from chaosd.risks.zones import objects
@@ -26,7 +27,7 @@ from chaosd.risks.zones.demands import (
     has_too_many_terms,
     needs_of,
 )
-from chaosd.risks.zones.nodes import ZONE_LABELS, Nodes, NodeSet
+from chaosd.risks.zones.nodes import ZONE_LABELS, Nodes
 from chaosd.risks.zones.objects import DEFAULT_SCHEDULER, PersistentVolume, Pod, WorkloadSpec
 
 H = TypeVar("H", bound=Hashable)

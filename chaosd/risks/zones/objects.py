@@ -45,12 +45,7 @@ class PodAffinity(Record, frozen=True):
     required: tuple[AffinityTerm, ...] | None = field(default=None, name=REQUIRED)
 
 
-class NodeAffinity(Record, frozen=True):
-    required: NodeTerms | None = field(default=None, name=REQUIRED)
-
-
-class Affinity(Record, frozen=True):
-    node_affinity: NodeAffinity = NodeAffinity()
+class Affinity(pods.Affinity, frozen=True):
     pod_affinity: PodAffinity = PodAffinity()
     pod_anti_affinity: PodAffinity = PodAffinity()
 

@@ -13,9 +13,9 @@ from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from enum import StrEnum
 from typing import NamedTuple
 
+from chaosd.k8s.scheduling import NodeSet
 from chaosd.risks.zones.demands import Demands, Needs, Spread, Term
 from chaosd.risks.zones.layout import Group, Layout, Replica, unlisted_amount
-from chaosd.risks.zones.nodes import NodeSet
 from chaosd.risks.zones.tallies import Presence, Skew
 
 Tally = Presence | Skew

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
+from chaosd.k8s.scheduling import NodeSet
 from chaosd.risks.zones.demands import Spread
-from chaosd.risks.zones.nodes import Nodes, NodeSet
+from chaosd.risks.zones.nodes import Nodes
 
 
 class Presence:

@@ -1,8 +1,8 @@
 """Whether the pods that a node would lose fit on the other nodes. Pure.
 
 This is a simple estimate. Like the scheduler, it compares CPU and memory requests and the number of
-pods with what nodes can allocate, and honors taints, tolerations and ``nodeSelector``. It ignores
-affinities, topology spread, zones of volumes, host ports, GPUs, pending pods and autoscalers.
+pods with what the nodes that :mod:`chaosd.k8s.scheduling` allows can allocate. It ignores affinity
+to other pods, topology spread, zones of volumes, host ports, GPUs, pending pods and autoscalers.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from itertools import islice
 from chaosd.k8s.nodes import Node
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.quantity import Resources
-from chaosd.k8s.scheduling import are_tolerated
+from chaosd.k8s.scheduling import NodeIndex, numbers_in
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import several
 
@@ -29,6 +29,9 @@ def capacity_reasons(
     needed, and each pod tries at most 50 nodes: all pods of a large cluster take hundreds of
     megabytes.
     """
+    index = NodeIndex()
+    for node in others:
+        index.add_node(node.name, node.labels, node.taints)
     free_by_node: dict[str, Resources] = {}
 
     def try_to_place(node: Node, needs: Resources) -> bool:
@@ -48,9 +51,8 @@ def capacity_reasons(
 
     for pod in sorted(pods, key=largest_first):
         needs = pod.spec.requests
-        admitting = list(
-            islice((node for node in others if _admits(node, pod)), _MAX_NODES_PER_POD)
-        )
+        numbers = islice(numbers_in(index.allowed(pod.spec)), _MAX_NODES_PER_POD)
+        admitting = [others[number] for number in numbers]
         if not any(try_to_place(node, needs) for node in admitting):
             requests = f"{needs.cpu}m CPU and {needs.memory >> 20}Mi of memory"
             why = "no other node matches its labels and taints"
@@ -59,14 +61,6 @@ def capacity_reasons(
             detail = f"{pod}, which requests {requests}, would not fit elsewhere: {why}"
             return (Reason(Code.NO_CAPACITY, detail),)
     return ()
-
-
-def _admits(node: Node, pod: Pod) -> bool:
-    """Whether the node's labels and taints let the pod start there."""
-    wanted = (pod.spec.node_selector or {}).items()
-    if any(node.labels.get(key) != value for key, value in wanted):
-        return False
-    return not node.taints or are_tolerated(node.taints, pod.spec.tolerations or ())
 
 
 def _free_resources(node: Node, pods: Iterable[Pod]) -> Resources:
