@@ -90,7 +90,8 @@ _LABELS: dict[str, str] = {
     "rule": "a [rule of `chaosd risks`](risk-rules.md)",
     "failure": "a [kind of failure](evidence.md#kinds-of-failure)",
     "outcome": "`survived`, `failed`, `inconclusive`; in gauges also `unmeasured` (it recovered,"
-    " but serving was not measured), `pending` and `untested`",
+    " but serving was not measured, or there was nothing to measure), `pending` and `untested`."
+    " See [the glossary](glossary.md#result-verdict-served-and-outcome)",
     "victim_namespace": "the namespace of a frozen pod",
     "victim_pod": "the name of a frozen pod",
     "etcd": "the name of a declared etcd cluster",
@@ -104,8 +105,9 @@ _LABELS: dict[str, str] = {
     "victim_node": "the victim's node",
     "pods": "the pods that a workload lost, with commas between them",
     "owner": "the [owner](risks.md#owners) of a workload; empty for a node, and while unknown",
-    "weakness": "the code of a weakness or a risk rule; empty if a kill showed none",
-    "problem": "what was seen, in a sentence",
+    "weakness": "the code of a weakness or a risk rule. Of a kill that showed none: `probeFailed`"
+    " if a [probe](probes.md) failed, else empty",
+    "problem": "what was seen, in a sentence; a probe that failed comes first",
     "fix": "the suggested fix in one line, if there is one",
     "status": "`weak` (it has a known weakness), else `survived`, `unmeasured` or `untested`",
     "opted_in": "`true`, `false` or `unknown`, by the labels of the workload, its pod template and"
