@@ -33,6 +33,7 @@ PURE = (
     "kill",
     "victims",
     "history",
+    "actions.py",
     "duration.py",
     "k8s",
     "ports.py",

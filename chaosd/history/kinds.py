@@ -2,22 +2,13 @@
 
 from __future__ import annotations
 
+from chaosd.actions import facts_of
 from chaosd.config.model import Policy
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.faults import Thaw
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.text import several
 
-_NOUNS = {
-    FailureKind.EVICT: ("eviction", "evictions"),
-    FailureKind.CRASH: ("crash", "crashes"),
-    FailureKind.FREEZE: ("freeze", "freezes"),
-    FailureKind.DRAIN: ("drain", "drains"),
-    FailureKind.REBOOT: ("reboot", "reboots"),
-    FailureKind.TERMINATE: ("node termination", "node terminations"),
-    FailureKind.KILL: ("etcd member kill", "etcd member kills"),
-    FailureKind.MOVE_LEADER: ("leader change", "leader changes"),
-}
 _OF_WHAT = {
     Extent.ONE: "",
     Extent.LEADER: " of the leader",
@@ -28,8 +19,7 @@ _OF_WHAT = {
 
 def nouns(kind: FailureKind) -> tuple[str, str]:
     """The singular and plural noun for a kind of failure. Plug-ins only supply a verb."""
-    action = FailureKind(kind.action)
-    singular, plural = _NOUNS.get(action) or (f"{action} action", f"{action} actions")
+    singular, plural = facts_of(kind.action).nouns
     return singular + _OF_WHAT[kind.extent], plural + _OF_WHAT[kind.extent]
 
 

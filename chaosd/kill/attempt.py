@@ -22,6 +22,7 @@ from datetime import date, datetime
 from msgspec import Struct
 from msgspec.structs import replace
 
+from chaosd.actions import facts_of
 from chaosd.calls import CallFailed, Conflict, ServerFault, Unanswered
 from chaosd.config.model import BudgetMode, Policy, TargetKind
 from chaosd.history.placebo import as_placebo, placebo_every
@@ -55,7 +56,6 @@ from chaosd.reasons import Code, Reason, Reasons
 from chaosd.schedule.times import EVERY_WORKLOAD, Slot, intent_id
 from chaosd.schedule.windows import strikeable_until
 from chaosd.victims.draw import lowest
-from chaosd.victims.kinds import HELPED
 from chaosd.victims.target import Candidate, Examined, Scope
 from chaosd.victims.timing import not_after
 
@@ -440,7 +440,7 @@ class Attempt:
             workloads=tuple(name for name in impact.workloads if name not in impact.locks),
             undo=Undo(node.path, node.uid, key) if node else None,
             hold=policy.hold.total_seconds() if node else 0.0,
-            helper=self._configuration.helper if policy.action in HELPED else None,
+            helper=self._configuration.helper if facts_of(policy.action).may_need_helper else None,
             uids=dict(examined.uids),
             generation=examined.generation,
             revision=examined.revision,

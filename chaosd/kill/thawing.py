@@ -10,8 +10,8 @@ from datetime import timedelta
 
 from msgspec.structs import replace
 
+from chaosd.actions import facts_of
 from chaosd.calls import CallFailed, Forbidden
-from chaosd.config.model import Action
 from chaosd.kill.admission import (
     as_configured,
     call_off_reason,
@@ -26,7 +26,6 @@ from chaosd.kill.steps import Steps
 from chaosd.kill.stray_helpers import end_stray_helpers
 from chaosd.ledger.ledger import Halt, Intent, Result, StepState
 from chaosd.ledger.rules import Refusal, note_freeze
-from chaosd.victims.kinds import HELPED
 from chaosd.victims.target import Scope
 
 SETTLE = timedelta(seconds=15)
@@ -123,12 +122,13 @@ class Thawing:
         configuration = context.loaded.configuration
         if configuration is None or configuration.helper is None:
             return
-        live = {policy.action for policy in configuration.policies if not policy.dry_run}
+        live = [facts_of(policy.action) for policy in configuration.policies if not policy.dry_run]
+        has_helpers = any(facts.may_need_helper for facts in live)
         # A ledger that was lost is replaced by a halted one. A pending helper can't wait long.
         current = context.current
         state = (current.document.uid, current.ledger.halt) if current else None
         boot = context.clock.boot()
-        if live.isdisjoint(HELPED) or (boot < self._sweep_at and state == self._swept_state):
+        if not has_helpers or (boot < self._sweep_at and state == self._swept_state):
             return
         self._swept_state = state
         self._sweep_at = boot + _SWEEP_EVERY_SECONDS
@@ -138,5 +138,5 @@ class Thawing:
                 self._sweep_at = boot + _SWEEP_AGAIN_SECONDS
         except CallFailed as error:
             # Only a freeze requires the permission to list helper pods.
-            if Action.FREEZE in live or not isinstance(error, Forbidden):
+            if any(facts.needs_thaw for facts in live) or not isinstance(error, Forbidden):
                 context.report.failed("end freezes that have no intent", error)

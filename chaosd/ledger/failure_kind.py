@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 
+from chaosd.actions import ACTIONS
 from chaosd.config.model import Action
 from chaosd.text import OpenEnum
 
@@ -61,9 +62,9 @@ class FailureKind(OpenEnum):
 
 
 _EXTENTS = {
-    FailureKind.EVICT_LEADER: Extent.LEADER,
-    FailureKind.CRASH_LEADER: Extent.LEADER,
-    FailureKind.FREEZE_LEADER: Extent.LEADER,
-    FailureKind.EVICT_SEVERAL: Extent.SEVERAL,
-    FailureKind.EVICT_ALL: Extent.ALL,
+    kind: extent
+    for kind in FailureKind
+    for extent in Extent
+    if kind.endswith(extent) and kind.removesuffix(extent) in ACTIONS
 }
+"""Only declared kinds have an extent: a plug-in's action may end in "All" by chance."""

@@ -6,6 +6,7 @@ import re
 
 from msgspec import Struct
 
+from chaosd.actions import facts_of
 from chaosd.config.model import Action
 from chaosd.ledger.ledger import Intent
 
@@ -41,8 +42,7 @@ def verb(action: Action) -> Verb:
 
     If a plug-in's action has several words, such as ``scaleDown``, the first one is the verb.
     """
-    name = {Action.EVICT: "kill", Action.MOVE_LEADER: "depose"}.get(action, str(action))
-    word, *rest = _WORD_START.sub(" ", name).lower().split(" ")
+    word, *rest = _WORD_START.sub(" ", facts_of(action).verb).lower().split(" ")
     return Verb(*(" ".join((form, *rest)) for form in (word, _present(word), _past(word))))
 
 

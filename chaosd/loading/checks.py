@@ -10,6 +10,7 @@ from fnmatch import fnmatchcase
 from typing import Any
 from zoneinfo import ZoneInfo
 
+from chaosd.actions import Need, facts_of
 from chaosd.config.model import (
     ENABLED,
     NO_PROBE,
@@ -155,7 +156,7 @@ def _check_target(configuration: Configuration, policy: Policy, written: RawKeys
         yield from _check_duplicates(named, "remove it here")
     if "components" in kind.actions[action] and not policy.components:
         yield ("components",), "an empty list selects nothing: add some, or remove the key"
-    if action in kind.helped and not configuration.helper:
+    if target in KINDS and facts_of(action).helper is Need.ALWAYS and not configuration.helper:
         advice = "write helper: {namespace: chaosd-helper} at the top, or use another action"
         yield ("action",), f"{action} needs a helper pod: {advice}"
     if not policy.select.kinds:

@@ -20,6 +20,7 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, NamedTuple
 
+from chaosd.actions import facts_of
 from chaosd.calls import Answered, CallFailed, Conflict, Forbidden, NotFound, NotSent, ServerFault
 from chaosd.config.model import Action, Configuration, Helper, TargetKind
 from chaosd.k8s.meta import NODE
@@ -28,7 +29,6 @@ from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
 from chaosd.text import clipped
 from chaosd.victims.helper_steps import call_off_detail
-from chaosd.victims.kinds import HELPED
 from chaosd.victims.target import Struck
 from chaosd.victims.timing import not_after
 
@@ -348,7 +348,7 @@ def describe_helper_readiness(
     policies = [
         policy
         for policy in configuration.policies
-        if policy.action in HELPED and not policy.dry_run
+        if facts_of(policy.action).may_need_helper and not policy.dry_run
     ]
     if helper is None or not policies:
         return ()

@@ -7,6 +7,7 @@ from datetime import timedelta
 
 from msgspec import Struct
 
+from chaosd.actions import facts_of
 from chaosd.config.model import CONTROL_PLANE, ETCD, Action, TargetKind
 from chaosd.k8s.meta import NODE, WorkloadKey
 
@@ -17,8 +18,6 @@ _NODE_KEYS = _EVICTION_KEYS | {"node"}
 _ETCD_KEYS = frozenset({"clusters"})
 ANY_ACTION = frozenset({"pdb", "hold", "options"})
 """The keys of a policy that apply to every action of a plug-in."""
-HELPED = (Action.CRASH, Action.FREEZE, Action.REBOOT, Action.KILL)
-"""The actions that may need a helper pod."""
 _UNKNOWN_ACTIONS = {Action("?"): ANY_ACTION}
 
 
@@ -35,8 +34,6 @@ class Kind(Struct, frozen=True, kw_only=True):
     """What messages call the thing that a policy surveys."""
     chosen: str = "opted in"
     """How messages say that it became a candidate."""
-    helped: tuple[Action, ...] = ()
-    """The actions that a helper pod carries out."""
     select: tuple[str, ...] | None = None
     """The keys under ``select`` that apply; None means all."""
     options: type | None = None
@@ -55,7 +52,7 @@ class Kind(Struct, frozen=True, kw_only=True):
     def returns(self) -> bool:
         """Whether a victim is held and then comes back, like a node. Pods are replaced."""
         held = (action for action, keys in self.actions.items() if "hold" in keys)
-        return any(action is not Action.FREEZE for action in held)
+        return any(not facts_of(action).lasts for action in held)
 
     def has(self, key: WorkloadKey) -> bool:
         """Whether ``key`` can be the workload of such a victim."""
@@ -69,7 +66,6 @@ KINDS = {
             Action.CRASH: _CONTAINER_KEYS,
             Action.FREEZE: _CONTAINER_KEYS | {"hold"},
         },
-        helped=(Action.CRASH, Action.FREEZE),
         victim="pod",
         victims="pods",
     ),
@@ -79,7 +75,6 @@ KINDS = {
             Action.REBOOT: _NODE_KEYS,
             Action.TERMINATE: _NODE_KEYS,
         },
-        helped=(Action.REBOOT,),
         select=("nodes", "names", "minAge"),
         deadline=timedelta(minutes=15),
         victim="node",
@@ -101,7 +96,6 @@ KINDS = {
     ),
     TargetKind.CONTROL_PLANE: Kind(
         actions={Action.CRASH: frozenset({"components"})},
-        helped=(Action.CRASH,),
         select=("nodes", "minAge"),
         victim="control plane pod",
         victims="control plane pods",

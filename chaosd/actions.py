@@ -1,0 +1,232 @@
+"""The facts of each action. Code outside an action's own module asks these, and never its name.
+
+No field has a default, so a new action has to answer every question. What a pod action sends is in
+:mod:`chaosd.victims.pod.actions`, and which keys a policy takes in :mod:`chaosd.victims.kinds`.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from enum import Enum, auto
+
+from msgspec import Struct
+
+from chaosd.config.model import DEFAULT_FREEZE, Action
+
+
+class Hit(Enum):
+    """What an action's own step acts on."""
+
+    POD = auto()
+    """The API server removes the pod, and another one takes its place."""
+    CONTAINER = auto()
+    """The pod stays, and may be useless while it is Ready. No disruption budget is told."""
+    MACHINE = auto()
+    """A node's machine goes down."""
+    OTHER = auto()
+
+
+class Need(Enum):
+    """When an action needs a helper pod."""
+
+    NEVER = auto()
+    SOMETIMES = auto()
+    """It depends on how the victim runs."""
+    ALWAYS = auto()
+
+
+class ActionFacts(Struct, frozen=True, kw_only=True):
+    """What other code may know about an action."""
+
+    verb: str
+    """What chaosd does to the victim. :mod:`chaosd.ledger.verbs` derives the other forms."""
+    nouns: tuple[str, str]
+    """The failure that it causes, in the singular and the plural."""
+    told_to: str | None
+    """What the victim is told to do, if it only begins to go down at the request."""
+    steps: tuple[str, ...]
+    """The values of ``StepAction`` that are its own. It may borrow others, as a drain evicts."""
+    hits: Hit
+    helper: Need
+    hold: timedelta | None
+    """The default ``hold``, if the fault goes on inside a pod until that time is up."""
+    needs_thaw: bool
+    """Whether the fault outlives a helper that dies, so that somebody else must end it."""
+    hangs: bool
+    """Whether the victim still accepts connections, so that only requests show the fault."""
+    is_graceful: bool
+    """Whether pods get their grace period, so that a sound workload loses no request."""
+    is_common: bool
+    """Whether every service meets it sooner or later. Reports point out if it is untested."""
+
+    @property
+    def removes_pod(self) -> bool:
+        """Whether it asks the API server to remove the pod that was chosen."""
+        return self.hits is Hit.POD
+
+    @property
+    def keeps_pod(self) -> bool:
+        """Whether it acts inside a pod, which stays."""
+        return self.hits is Hit.CONTAINER
+
+    @property
+    def stops_machine(self) -> bool:
+        """Whether it takes a node's machine down."""
+        return self.hits is Hit.MACHINE
+
+    @property
+    def lasts(self) -> bool:
+        """Whether the fault goes on for ``hold``. A halt or a veto then ends it early."""
+        return self.hold is not None
+
+    @property
+    def ends_container(self) -> bool:
+        """Whether it ends a container, which the kubelet then starts again."""
+        return self.keeps_pod and not self.lasts
+
+    @property
+    def may_need_helper(self) -> bool:
+        """Whether a helper pod carries it out, at least for some victims."""
+        return self.helper is not Need.NEVER
+
+
+ACTIONS = {
+    Action.EVICT: ActionFacts(
+        verb="kill",
+        nouns=("eviction", "evictions"),
+        told_to="stop",
+        steps=("evict", "delete"),
+        hits=Hit.POD,
+        helper=Need.NEVER,
+        hold=None,
+        needs_thaw=False,
+        hangs=False,
+        is_graceful=True,
+        is_common=True,
+    ),
+    Action.CRASH: ActionFacts(
+        verb="crash",
+        nouns=("crash", "crashes"),
+        told_to=None,
+        steps=("crash",),
+        hits=Hit.CONTAINER,
+        helper=Need.ALWAYS,
+        hold=None,
+        needs_thaw=False,
+        hangs=False,
+        is_graceful=False,
+        is_common=True,
+    ),
+    Action.FREEZE: ActionFacts(
+        verb="freeze",
+        nouns=("freeze", "freezes"),
+        told_to=None,
+        steps=("freeze",),
+        hits=Hit.CONTAINER,
+        helper=Need.ALWAYS,
+        hold=DEFAULT_FREEZE,
+        needs_thaw=True,
+        hangs=True,
+        is_graceful=False,
+        is_common=True,
+    ),
+    Action.DRAIN: ActionFacts(
+        verb="drain",
+        nouns=("drain", "drains"),
+        told_to=None,
+        steps=("taint",),
+        hits=Hit.OTHER,
+        helper=Need.NEVER,
+        hold=None,
+        needs_thaw=False,
+        hangs=False,
+        is_graceful=True,
+        is_common=True,
+    ),
+    Action.REBOOT: ActionFacts(
+        verb="reboot",
+        nouns=("reboot", "reboots"),
+        told_to="reboot",
+        steps=("reboot",),
+        hits=Hit.MACHINE,
+        helper=Need.ALWAYS,
+        hold=None,
+        needs_thaw=False,
+        hangs=False,
+        is_graceful=False,
+        is_common=False,
+    ),
+    Action.TERMINATE: ActionFacts(
+        verb="terminate",
+        nouns=("node termination", "node terminations"),
+        told_to="terminate",
+        steps=("terminate",),
+        hits=Hit.MACHINE,
+        helper=Need.NEVER,
+        hold=None,
+        needs_thaw=False,
+        hangs=False,
+        is_graceful=False,
+        is_common=False,
+    ),
+    Action.KILL: ActionFacts(
+        verb="kill",
+        nouns=("etcd member kill", "etcd member kills"),
+        told_to=None,
+        steps=("killProcess",),
+        hits=Hit.OTHER,
+        helper=Need.SOMETIMES,
+        hold=None,
+        needs_thaw=False,
+        hangs=False,
+        is_graceful=False,
+        is_common=False,
+    ),
+    Action.MOVE_LEADER: ActionFacts(
+        verb="depose",
+        nouns=("leader change", "leader changes"),
+        told_to=None,
+        steps=("moveLeader",),
+        hits=Hit.OTHER,
+        helper=Need.NEVER,
+        hold=None,
+        needs_thaw=False,
+        hangs=False,
+        is_graceful=False,
+        is_common=False,
+    ),
+}
+"""The built-in actions, in the order in which reports list them."""
+
+
+def _of_plugin(name: str) -> ActionFacts:
+    """The row for every action of a plug-in, and for one that only a later release knows."""
+    return ActionFacts(
+        verb=name,
+        nouns=(f"{name} action", f"{name} actions"),
+        told_to=None,
+        steps=(),
+        hits=Hit.OTHER,
+        helper=Need.NEVER,
+        hold=None,
+        needs_thaw=False,
+        hangs=False,
+        is_graceful=False,
+        is_common=False,
+    )
+
+
+def facts_of(action: Action) -> ActionFacts:
+    """Look up the facts of an action."""
+    return ACTIONS.get(action) or _of_plugin(str(action))
+
+
+def action_of_step(step_action: str) -> Action | None:
+    """The built-in action that a kind of step belongs to, if any."""
+    return next((action for action, facts in ACTIONS.items() if step_action in facts.steps), None)
+
+
+def facts_of_step(step_action: str) -> ActionFacts:
+    """The facts that hold for a step. Its intent's may differ: a freeze can end by evicting."""
+    action = action_of_step(step_action)
+    return ACTIONS[action] if action else _of_plugin(str(step_action))
