@@ -7,10 +7,10 @@ from datetime import datetime
 
 from msgspec import Struct
 
+from chaosd.actions import facts_of
 from chaosd.calls import CallFailed
 from chaosd.cli.output import describe_error
 from chaosd.cli.session import Session, identify_user
-from chaosd.config.model import Action
 from chaosd.kill.halt import put_back
 from chaosd.kill.stray_helpers import read_helper_owners
 from chaosd.ledger.ledger import Ledger
@@ -75,7 +75,7 @@ def _find_strays(session: Session) -> Sequence[FrozenPod]:
     except CallFailed as error:
         # Helper pods can only be listed where a policy freezes.
         policies = configuration.policies if configuration else ()
-        if any(policy.action is Action.FREEZE for policy in policies):
+        if any(facts_of(policy.action).needs_thaw for policy in policies):
             why = describe_error(error)
             session.note_once(f"can't check for pods that a lost ledger left frozen: {why}")
         return ()

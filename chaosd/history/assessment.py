@@ -12,7 +12,7 @@ from enum import StrEnum
 
 from msgspec import Struct
 
-from chaosd.config.model import Action
+from chaosd.actions import facts_of
 from chaosd.history.records import Kill
 from chaosd.history.serving import check_of
 from chaosd.history.trials import EVIDENCE_SPAN, Outcome, Trial
@@ -134,7 +134,7 @@ def _caveats_of(kill: Kill) -> Iterator[Caveat]:
     if kill.failed_probes:
         yield Caveat.PROBE_FAILED
     # Whether a freeze that ended early was long enough is up to its check.
-    if kill.shortfall and kill.kind.action is not Action.FREEZE:
+    if kill.shortfall and not facts_of(kill.kind.action).lasts:
         yield Caveat.STOPPED_EARLY
     doubted = (workload for workload in kill.maybe if workload not in kill.workloads)
     checks = (check_of(kill.shown, kill.kind, workload, is_own=False) for workload in doubted)

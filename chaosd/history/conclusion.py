@@ -8,6 +8,7 @@ from enum import StrEnum
 
 from msgspec import Struct
 
+from chaosd.actions import facts_of
 from chaosd.history.assessment import Assessment, Caveat, assess_intent
 from chaosd.history.cascades import describe_bystanders
 from chaosd.history.completeness import complete_by
@@ -54,7 +55,7 @@ class Conclusion(Struct, frozen=True, rename="camel"):
 
 def has_conclusion(kind: FailureKind) -> bool:
     """Whether the conclusion of such a kill gets an Event, a log line and a metric of its own."""
-    return kind is FailureKind.FREEZE or kind.extent is not Extent.ONE
+    return facts_of(kind.action).lasts or kind.extent is not Extent.ONE
 
 
 def conclude(intent: Intent, now: datetime, *, is_measured: bool = True) -> Conclusion:

@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from msgspec import Struct
 from msgspec.structs import replace
 
+from chaosd.actions import ACTIONS
 from chaosd.history.answer import Place
 from chaosd.history.assessment import recent_trials
 from chaosd.history.cascades import Cascades
@@ -27,7 +28,9 @@ from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import Weakness
 from chaosd.text import several
 
-COMMON_FAILURES = (FailureKind.EVICT, FailureKind.CRASH, FailureKind.FREEZE, FailureKind.DRAIN)
+COMMON_FAILURES = tuple(
+    FailureKind.of(action) for action, facts in ACTIONS.items() if facts.is_common
+)
 """Every service meets these failures sooner or later, so reports point out untested ones."""
 
 

@@ -13,7 +13,8 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from chaosd.config.model import Action, Configuration
+from chaosd.actions import facts_of
+from chaosd.config.model import Configuration
 from chaosd.history.assessment import judge_check
 from chaosd.history.cascades import describe_cascade_placebos
 from chaosd.history.trials import Outcome
@@ -37,7 +38,7 @@ _MAX_DETAIL_LENGTH = 200
 def placebo_every(configuration: Configuration, name: str) -> int:
     """Return N if one in N kills of this policy is followed by a placebo run, or 0 if none is."""
     policy = configuration.policy(name)
-    evicts = policy is not None and not policy.dry_run and policy.action is Action.EVICT
+    evicts = policy is not None and not policy.dry_run and facts_of(policy.action).removes_pod
     return configuration.placebo_every if evicts else 0
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 
 from msgspec import structs
 
+from chaosd.actions import facts_of
 from chaosd.history.failover import check_failover, describe_failover
 from chaosd.history.figures import figures, freeze_figures
 from chaosd.history.kinds import kind_of_failure
@@ -26,7 +27,6 @@ METHODS: Mapping[Method, str] = {
 """How each method checks, to follow "checked by"."""
 _OUTAGE = ServiceCheck(Served.NO, method=Method.ENDPOINTS)
 _REAL_ERRORS = "real traffic had errors that the check can't see, for an unknown time"
-_GRACEFUL = (FailureKind.EVICT, FailureKind.DRAIN)
 
 
 def check_of(shown: Shown, kind: FailureKind, workload: str, *, is_own: bool) -> ServiceCheck:
@@ -47,7 +47,8 @@ def check_of(shown: Shown, kind: FailureKind, workload: str, *, is_own: bool) ->
     # Only the owner's path sees a 5xx. The metrics count errors but don't time them, so they
     # prevent a "yes" without proving a "no": single lost requests are survivable.
     could_miss_errors = check.served is Served.YES and check.method is not Method.PATH
-    if could_miss_errors and kind in _GRACEFUL and "failsRequests" in codes:
+    is_graceful = kind.extent is Extent.ONE and facts_of(kind.action).is_graceful
+    if could_miss_errors and is_graceful and "failsRequests" in codes:
         return structs.replace(check, served=Served.NOT_MEASURED, why=_REAL_ERRORS)
     return check
 

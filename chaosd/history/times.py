@@ -6,10 +6,9 @@ from datetime import datetime
 
 from msgspec import Struct
 
+from chaosd.actions import facts_of_step
 from chaosd.config.model import TargetKind
 from chaosd.ledger.ledger import Intent, Result, StepAction, StepState
-
-_EVICTIONS = (StepAction.EVICT, StepAction.DELETE)
 
 
 class Times(Struct, frozen=True, omit_defaults=True):
@@ -38,7 +37,9 @@ class Times(Struct, frozen=True, omit_defaults=True):
         evictions = [
             step.settled_at
             for step in intent.steps
-            if step.action in _EVICTIONS and step.state is StepState.KILLED and step.number > 1
+            if facts_of_step(step.action).removes_pod
+            and step.state is StepState.KILLED
+            and step.number > 1
         ]
         undone = intent.undo.done_at if intent.undo else None
         return cls(
@@ -56,7 +57,7 @@ def _hit_at(intent: Intent) -> datetime | None:
     if not intent.steps and intent.result is Result.KILLED:  # the ledger has dropped its only step
         return intent.settled_at
     for step in intent.steps:
-        is_eviction = intent.target is TargetKind.NODE and step.action in _EVICTIONS
+        is_eviction = intent.target is TargetKind.NODE and facts_of_step(step.action).removes_pod
         is_hit = step.state in (StepState.KILLED, StepState.DONE) and not is_eviction
         if is_hit and step.action is not StepAction.TAINT and step.victim.uid == intent.victim.uid:
             return step.settled_at

@@ -10,7 +10,8 @@ from itertools import islice
 
 from msgspec import Struct, field
 
-from chaosd.config.model import Action, BudgetMode, Configuration, Policy
+from chaosd.actions import facts_of
+from chaosd.config.model import BudgetMode, Configuration, Policy
 from chaosd.duration import render
 from chaosd.kill.admission import MAX_LATE, Conditions, admit
 from chaosd.kill.cooldown import gap_reasons
@@ -66,8 +67,8 @@ def describe_failure(policy: Policy) -> str | None:
     if policy.take:
         return f"take {policy.take}"
     whom = " the leader" if policy.member == "leader" else " a follower"
-    if policy.action is Action.FREEZE:
-        return f"freeze{whom if policy.has_role else ''} for {render(policy.hold)}"
+    if facts_of(policy.action).lasts:
+        return f"{policy.action}{whom if policy.has_role else ''} for {render(policy.hold)}"
     return f"{policy.action}{whom}" if policy.has_role else None
 
 

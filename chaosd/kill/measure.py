@@ -9,7 +9,8 @@ from itertools import islice
 
 from msgspec.structs import replace
 
-from chaosd.config.model import Action, Select
+from chaosd.actions import facts_of
+from chaosd.config.model import Select
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.probes.plan import CHECK_PATH, NOT_OPTED_IN, Consent, Subject, allows_measuring
 from chaosd.reasons import Code
@@ -38,7 +39,7 @@ def measured_subject(
         path=workload.annotations.get(CHECK_PATH),
         requests=policy.service_check == "requests",
         setup=workload.setup,
-        freezes=policy.action is Action.FREEZE,
+        freezes=facts_of(policy.action).hangs,
         read_consent=partial(_read_consent, pod_target, scope, workload.workload),
     )
 

@@ -13,7 +13,7 @@ from chaosd.history.store import HistoryStore
 from chaosd.history.trials import EVIDENCE_SPAN
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.measure import read_named_workload
-from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Ledger, workload_hash
 from chaosd.ports import Clock
 from chaosd.reasons import Code, Reason, Reasons
@@ -23,7 +23,7 @@ Failures = Mapping[tuple[str, FailureKind], Failure]
 _READ_EVERY = 3600.0
 """Seconds. The ledger has everything that happened since the history was read, unless it is
 abridged."""
-_KINDS_OF_A_TAKE = (FailureKind.EVICT, FailureKind.EVICT_SEVERAL, FailureKind.EVICT_ALL)
+_EXTENTS_OF_A_TAKE = (Extent.ONE, Extent.SEVERAL, Extent.ALL)
 
 
 class KnownFailures:
@@ -80,9 +80,10 @@ def _repeated_by(policy: Policy, failures: Failures, workload: str) -> Iterator[
     if drains_first and intended is not FailureKind.DRAIN:
         kinds.append(FailureKind.DRAIN)
     elif policy.target is TargetKind.CONTROL_PLANE:
-        kinds.append(FailureKind.CRASH_LEADER)
+        kinds.append(FailureKind.of(policy.action, Extent.LEADER))
     elif policy.take:
-        kinds += [kind for kind in _KINDS_OF_A_TAKE if kind is not intended]
+        extents = (extent for extent in _EXTENTS_OF_A_TAKE if extent is not intended.extent)
+        kinds += [FailureKind.of(policy.action, extent) for extent in extents]
     for kind in kinds:
         failure = failures.get((workload, kind))
         # What a take came to depends on the workload, so its own earlier kills tell.

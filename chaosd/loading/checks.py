@@ -236,7 +236,7 @@ def _check_bounds(configuration: Configuration, policy: Policy) -> Mistakes:
         yield ("count",), "the control plane loses only one pod at a time: remove it"
     elif policy.count > allowed:
         yield ("count",), f"more than {name} allows: write count: {allowed} or less, or raise it"
-    evicts = policy.target == TargetKind.POD and policy.action == Action.EVICT
+    evicts = policy.target == TargetKind.POD and facts_of(policy.action).removes_pod
     if policy.pdb is BudgetMode.EXERCISE and not evicts:
         yield ("pdb",), "exercise only works with target: pod and action: evict: write respect"
     if policy.draw == "evidence" and isinstance(policy.schedule, MeanTime):

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from chaosd.actions import ACTIONS, facts_of
 from chaosd.config.model import (
     ALLOW_OUTAGE,
     MAX_FREEZE,
-    Action,
     BudgetMode,
     Configuration,
     Policy,
@@ -25,25 +25,28 @@ def check_failure(
     """Yield the errors in how a policy for pods combines these keys."""
     if policy.target is not TargetKind.POD:
         return
-    if policy.action is Action.FREEZE:
-        yield from _check_freeze(policy, written)
+    facts = facts_of(policy.action)
+    if facts.lasts:
+        yield from _check_hold(policy, written)
     elif "tolerance" in written and policy.member != "leader":
-        yield ("tolerance",), "only works with action: freeze or member: leader: remove it"
+        lasting = " or ".join(action for action, other in ACTIONS.items() if other.lasts)
+        yield ("tolerance",), f"only works with action: {lasting} or member: leader: remove it"
     if policy.leader and not policy.has_role:
         yield ("leader",), "only works with member: write member: leader or follower, or remove it"
     if policy.has_role and policy.pdb is BudgetMode.EXERCISE:
         yield ("member",), "a budget drill takes pods of any role: remove it, or write pdb: respect"
-    if policy.take and policy.action is Action.EVICT:
+    if policy.take and facts.removes_pod:
         yield from _check_take(policy, policy.take)
         yield from _check_take_fits(configuration, policy)
 
 
-def _check_freeze(policy: Policy, written: Mapping[str, Any]) -> Mistakes:
+def _check_hold(policy: Policy, written: Mapping[str, Any]) -> Mistakes:
     hold = render(policy.hold)
+    noun = facts_of(policy.action).nouns[0]
     if not policy.hold:
-        yield ("hold",), "a freeze needs time: write a duration such as 1m"
+        yield ("hold",), f"a {noun} needs time: write a duration such as 1m"
     elif policy.hold > MAX_FREEZE:
-        yield ("hold",), f"{hold} is too long for a freeze: write {render(MAX_FREEZE)} or less"
+        yield ("hold",), f"{hold} is too long for a {noun}: write {render(MAX_FREEZE)} or less"
     elif "tolerance" in written and policy.tolerance >= policy.hold:
         reason = f"a hold of {hold} ends before callers can fail for longer than that"
         yield ("tolerance",), f"{reason}: write less than {hold}, or a longer hold"

@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING
 
 from pydantic import TypeAdapter, ValidationError
 
-from chaosd.config.model import DEFAULT_FREEZE, Action, Configuration, Policy, TargetKind
+from chaosd.actions import facts_of
+from chaosd.config.model import Configuration, Policy, TargetKind
 from chaosd.config.types import KeyPath, Mistakes, describe_value
 from chaosd.loading.aliases import find_windows, respell
 from chaosd.loading.checks import check
@@ -186,15 +187,17 @@ def _resolve_policy(policy: Policy, configuration: Configuration, written: Json)
 
 def _with_failure_defaults(policy: Policy, written: Json) -> Policy:
     """Apply the defaults of a freeze, several pods, a pod with a role, and the control plane."""
-    freezes = policy.target is TargetKind.POD and policy.action is Action.FREEZE
+    facts = facts_of(policy.action)
+    is_for_pods = policy.target is TargetKind.POD
+    hold = facts.hold if is_for_pods else None
     hits_control_plane = policy.target is TargetKind.CONTROL_PLANE
-    spares = freezes or policy.take or policy.has_role or hits_control_plane
+    spares = hold or policy.take or policy.has_role or hits_control_plane
     if spares and "spareFailed" not in written:
         policy = replace(policy, spare_failed=True)
-    if freezes and "serviceCheck" not in written:
+    if is_for_pods and facts.hangs and "serviceCheck" not in written:
         policy = replace(policy, service_check="requests")
-    if freezes and "hold" not in written:
-        policy = replace(policy, hold=DEFAULT_FREEZE)
+    if hold and "hold" not in written:
+        policy = replace(policy, hold=hold)
     return policy
 
 

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 
 from msgspec import Struct
 
+from chaosd.actions import facts_of
 from chaosd.config.model import Action, BudgetMode, Policy, TargetKind
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod
@@ -81,7 +82,7 @@ def follows_shutdown(policy: Policy) -> bool:
     Service of a leader may rightly be empty until another pod leads.
     """
     is_one_pod = policy.pdb is not BudgetMode.EXERCISE and policy.take is None
-    return policy.action is Action.EVICT and is_one_pod and policy.member != "leader"
+    return facts_of(policy.action).removes_pod and is_one_pod and policy.member != "leader"
 
 
 def allows_measuring(annotations: Mapping[str, str]) -> bool:

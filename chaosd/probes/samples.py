@@ -11,13 +11,14 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
+from chaosd.actions import facts_of_step
 from chaosd.calls import CallFailed
 from chaosd.k8s.pods import ContainerStatus, Pod
 from chaosd.kube.api import Api
 from chaosd.kube.clock import ServerClock
 from chaosd.kube.resources import PODS
 from chaosd.ledger.faults import Freeze, Thaw
-from chaosd.ledger.ledger import Intent, Step, StepAction, StepState, Verdict
+from chaosd.ledger.ledger import Intent, Step, StepState, Verdict
 from chaosd.ledger.shown import Method, Moments, Served, ServiceCheck, Shown
 from chaosd.probes.callers import MAX_CHECK_SECONDS, KillTimes, Observed, check_service
 from chaosd.probes.destination import Destination, describe_read_failure
@@ -241,7 +242,7 @@ class ServiceSamples:
         if uid in self._kills:
             return
         self._touched.add(uid)
-        self._crash = step.action is StepAction.CRASH
+        self._crash = facts_of_step(step.action).ends_container
         self._touched_at = to_boot(self._clock, step.settled_at or step.reserved_at)
         if step.state is StepState.KILLED:
             self._kills[uid] = KillTimes(to_boot(self._clock, step.reserved_at), self._touched_at)

@@ -27,6 +27,7 @@ from prometheus_client import (
 )
 from prometheus_client.metrics_core import Metric
 
+from chaosd.actions import facts_of
 from chaosd.config.model import Action
 from chaosd.history.conclusion import Ending, has_conclusion
 from chaosd.history.kinds import intended_kind, kind_of_failure
@@ -575,7 +576,7 @@ class Metrics(CollectorRegistry):
     def _initialize_conclusions(self, policy: str, kind: FailureKind) -> None:
         for ending in Ending:
             self._instruments["chaosd_conclusions_total"].labels(policy, kind, ending)
-        if kind.action is Action.FREEZE:
+        if facts_of(kind.action).hangs:
             self._instruments["chaosd_freeze_impact_seconds"].labels(policy)
         if kind.extent is Extent.LEADER:
             self._instruments["chaosd_failover_seconds"].labels(policy)
@@ -625,7 +626,7 @@ class Metrics(CollectorRegistry):
             self._instruments["chaosd_attempts_total"].labels(policy.name, policy.target, result)
             for namespace in namespaces:
                 kills.labels(policy.target, policy.name, namespace, policy.action, result)
-                if result is Result.KILLED and policy.action in (Action.REBOOT, Action.TERMINATE):
+                if result is Result.KILLED and facts_of(policy.action).stops_machine:
                     kills.labels(policy.target, policy.name, namespace, Action.DRAIN, result)
                 if not policy.dry_run:
                     self._instruments["chaosd_recovery_seconds"].labels(policy.name, namespace)

@@ -6,7 +6,7 @@ from datetime import datetime
 
 from msgspec import Struct
 
-from chaosd.config.model import Action
+from chaosd.actions import facts_of
 from chaosd.history.assessment import Assessment, Caveat, assess
 from chaosd.history.conclusion import conclude
 from chaosd.history.kinds import nouns
@@ -137,8 +137,8 @@ def _outcome(kill: Kill, assessment: Assessment) -> tuple[Tone, str]:
         return Tone.NEUTRAL, f"{name} was tainted, and no pod has been evicted from it."
     if kill.verdict or kill.ended:
         return Tone.NEUTRAL, f"{name} can't be judged after {failure}."
-    is_frozen = kill.kind.action is Action.FREEZE and kill.times and kill.times.undone is None
-    if is_frozen or kill.planned:
+    is_held = facts_of(kill.kind.action).lasts and kill.times and kill.times.undone is None
+    if is_held or kill.planned:
         return Tone.OPEN, f"The {nouns(kill.kind)[0]} of {name} is under way."
     return Tone.OPEN, f"{name} is recovering from {failure}."
 

@@ -13,6 +13,7 @@ from enum import StrEnum
 
 from msgspec import Struct
 
+from chaosd.actions import facts_of
 from chaosd.config.model import Action
 from chaosd.duration import render
 from chaosd.history.failover import check_failover, describe_failover
@@ -20,7 +21,7 @@ from chaosd.history.figures import figures, freeze_figures, in_seconds
 from chaosd.history.records import TAINT, Kill
 from chaosd.history.serving import check_of
 from chaosd.k8s.meta import NODE, WorkloadKey
-from chaosd.ledger.failure_kind import Extent, FailureKind
+from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.ledger import Verdict
 from chaosd.ledger.shown import Method, Moments, Served, ServiceCheck
 from chaosd.ledger.verbs import verb
@@ -29,11 +30,6 @@ from chaosd.text import as_sentence, several
 
 _MAX_NAMED = 10
 _NOT_RECORDED = "the record has no times, because it is from an earlier release or was shortened"
-_HIT_LABELS = {
-    Action.EVICT: "Told to stop",
-    Action.REBOOT: "Told to reboot",
-    Action.TERMINATE: "Told to terminate",
-}
 
 
 class Tone(StrEnum):
@@ -153,6 +149,7 @@ class _Timeline:
         self._shown = kill.shown
         self._times = kill.times
         self._action = kill.kind.action
+        self._facts = facts_of(self._action)
         self._key = WorkloadKey.parse(kill.workload)
         self._moments = kill.shown.moments.get(kill.workload, Moments())
         self._weaknesses = {weakness.code for weakness in kill.shown.weaknesses}
@@ -190,12 +187,13 @@ class _Timeline:
         return "no samples were recorded, as when the shutdown probe is off or chaosd restarts"
 
     def _signal(self) -> _Entry:
-        label = _HIT_LABELS.get(self._action) or verb(self._action).did.capitalize()
+        told_to = self._facts.told_to
+        label = f"Told to {told_to}" if told_to else verb(self._action).did.capitalize()
         hit = self._hit
         if hit is None:
             why = "it was not confirmed" if self._kill.unclear else "its time was not recorded"
             return Unmeasured("the signal", why if self._times else _NOT_RECORDED)
-        if self._action is Action.FREEZE:  # by the clock of its node
+        if self._facts.lasts:  # by the clock of its node
             return Row(
                 "signal", label, f"about {whole_seconds(hit)}", (Mark(Shape.SIGNAL, hit, hit),)
             )
@@ -208,19 +206,19 @@ class _Timeline:
             yield self._last_eviction(self._times.emptied)
         if check.served is Served.NO_SERVICE:
             yield Unmeasured("connections and requests", "no Service selects its pods")
-        elif self._action in (Action.EVICT, Action.CRASH, Action.FREEZE):
+        elif self._facts.removes_pod or self._facts.keeps_pod:
             yield from self._victim()
             yield self._requests(kill.workload, "Failed requests", check)
-        if self._action is Action.FREEZE:
+        if self._facts.needs_thaw:
             yield self._thaw()
         if self._moments.rejoined is not None:
             yield _seen("rejoined", "Back in its Service", self._moments.rejoined, Tone.GOOD)
-        if self._action is Action.EVICT and check.served is not Served.NO_SERVICE:
+        if self._facts.removes_pod and check.served is not Served.NO_SERVICE:
             yield from self._successor()
 
     def _why_not_followed(self, otherwise: str) -> str:
-        is_one_eviction = self._kill.kind is FailureKind.EVICT and not self._kill.others
-        if is_one_eviction:
+        is_one_pod = self._kill.kind.extent is Extent.ONE and not self._kill.others
+        if self._facts.removes_pod and is_one_pod:
             return otherwise
         return "chaosd follows pods only when it evicts a single one that isn't the leader"
 
@@ -228,7 +226,7 @@ class _Timeline:
         moments = self._moments
         if moments.accepted is not None:
             yield self._last_connection(moments.accepted)
-        elif self._action is Action.EVICT:
+        elif self._facts.removes_pod:
             why = self._why_not_followed(self._shown.blind or "the pod was not tried")
             yield self._missing("the last connection accepted", why)
         yield self._left_service()
@@ -300,11 +298,11 @@ class _Timeline:
         if failover.seconds is None:
             return Row("leader", "New leader", "not seen", (), tone, note)
         # A failover counts from the request of an eviction, and else from the helper's signal.
-        origin = 0.0 if self._action is Action.EVICT else self._hit
+        origin = 0.0 if self._facts.removes_pod else self._hit
         if origin is None:
             return Row("leader", "New leader", "no time recorded", (), tone, note)
         at = origin + failover.seconds
-        if self._action is Action.CRASH:  # all that is stored of its time is the confirmation
+        if self._facts.ends_container:  # all that is stored of its time is the confirmation
             marks = (Mark(Shape.SOMETIME, failover.seconds, at), *_point(at))
             return Row(
                 "leader", "New leader", f"by {whole_seconds(math.ceil(at))}", marks, tone, note
