@@ -20,10 +20,11 @@ from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
 from chaosd.reasons import Reasons
 from chaosd.victims.budgets import budget_reasons, charge_unseen
+from chaosd.victims.pod.eviction import asks_budgets
 from chaosd.victims.target import Scope
 from chaosd.victims.workloads import BARE, WorkloadPods, pods_on, read_workload
 
-_SEEN_OR_HARMLESS = (StepAction.EVICT, StepAction.TAINT, StepAction.MOVE_LEADER)
+_HARMLESS = (StepAction.TAINT, StepAction.MOVE_LEADER)
 _NO_EFFECT = (StepState.REFUSED, StepState.FAILED)
 
 
@@ -52,9 +53,7 @@ def recheck_budgets(reads: ClusterClient, scope: Scope, intent: Intent, step: St
     if intent.pdb is BudgetMode.BYPASS or victim.kind != BARE or is_last_resort:
         return ()
     others = scope.other_intents
-    if step.action is StepAction.EVICT and not any(
-        _unseen_steps(other, victim.namespace) for other in others
-    ):
+    if asks_budgets(step) and not any(_unseen_steps(other, victim.namespace) for other in others):
         return ()
     budgets = read_budgets(reads, scope, victim.namespace)
     pod = reads.pod(victim.namespace, victim.name) if budgets else None
@@ -71,7 +70,8 @@ def _unseen_steps(intent: Intent, namespace: str) -> list[Step]:
     return [
         step
         for step in intent.steps
-        if step.action not in _SEEN_OR_HARMLESS
+        if not asks_budgets(step)
+        and step.action not in _HARMLESS
         and step.state not in _NO_EFFECT
         and (step.victim.kind == NODE or step.victim.namespace == namespace)
         and step.action is not StepAction.KILL_PROCESS  # of a node, but in no pod

@@ -48,6 +48,11 @@ def removal_action(budget_mode: BudgetMode) -> StepAction:
     return StepAction.DELETE if budget_mode is BudgetMode.BYPASS else StepAction.EVICT
 
 
+def asks_budgets(step: Step) -> bool:
+    """Whether the API server itself checks and charges the disruption budgets for a step."""
+    return step.action is StepAction.EVICT
+
+
 def recheck_pod(
     reads: ClusterClient, scope: Scope, step: Step, *, is_member: bool = False
 ) -> Reasons:

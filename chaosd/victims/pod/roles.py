@@ -6,12 +6,13 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
+from chaosd.actions import facts_of_step
 from chaosd.config.model import Policy
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.faults import Role
-from chaosd.ledger.ledger import Intent, Step, StepAction
+from chaosd.ledger.ledger import Intent, Step
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.eligibility import label_reasons
 from chaosd.victims.pod.leaders import (
@@ -106,7 +107,7 @@ def recheck_role(reads: ClusterClient, scope: Scope, intent: Intent, step: Step)
     An eviction fails by itself if the pod's labels changed. A helper pod doesn't.
     """
     policy = scope.policy
-    is_by_helper = step.action not in (StepAction.EVICT, StepAction.DELETE)
+    is_by_helper = not facts_of_step(step.action).removes_pod
     if not (policy.has_role or (is_by_helper and policy.select.labels)):
         return ()
     drawn = read_workload(reads, WorkloadKey.parse(intent.workload))

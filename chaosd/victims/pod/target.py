@@ -7,42 +7,32 @@ from datetime import datetime
 
 from msgspec.structs import astuple, replace
 
+from chaosd.actions import action_of_step
 from chaosd.config.model import Action, BudgetMode, Configuration, Helper, TargetKind
 from chaosd.history.revision import revision_of
-from chaosd.k8s.budgets import Budget
 from chaosd.k8s.meta import PARTS, WorkloadKey
-from chaosd.k8s.pods import Pod
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.budgets import budget_reasons
-from chaosd.victims.eligibility import Filter, job_reasons
+from chaosd.victims.eligibility import Filter
 from chaosd.victims.etcd.placement import declared_pods
+from chaosd.victims.pod.actions import pod_action
+from chaosd.victims.pod.base import Chosen, plan_kill
 from chaosd.victims.pod.drawn import (
     DrawnWorkload,
     container_of,
     read_container_dispute,
     read_pod_reasons,
 )
-from chaosd.victims.pod.eviction import fence_step, recheck_pod, removal_action, send_step
+from chaosd.victims.pod.eviction import fence_step, recheck_pod, send_step
 from chaosd.victims.pod.freeze import fence_freeze, last_resort, recheck_freeze, start_freeze
 from chaosd.victims.pod.roles import read_roles, recheck_role
 from chaosd.victims.pod.strays import end_strays
-from chaosd.victims.pod.take import choose_drill, choose_group, next_pod, recheck_consent
+from chaosd.victims.pod.take import next_pod, recheck_consent
 from chaosd.victims.pod.thaw import thaw
 from chaosd.victims.recovery import read_recovery
-from chaosd.victims.target import (
-    Candidate,
-    Examined,
-    Impact,
-    Next,
-    Recovery,
-    Scope,
-    Struck,
-    Target,
-    Undone,
-    pod_victim,
-)
+from chaosd.victims.target import Candidate, Examined, Next, Recovery, Scope, Struck, Target, Undone
 from chaosd.victims.unseen import read_budgets, recheck_budgets
 from chaosd.victims.workloads import Survey, candidate_of, read_namespace_state, read_workload
 
@@ -131,30 +121,15 @@ class PodTarget(Target):
             return Examined(tuple(dict.fromkeys(reasons)))
         if container and (disputed := read_container_dispute(self._reads, drawn, pod, container)):
             return Examined(disputed)
-        return self._plan(drawn, key, pod, container, budgets)
-
-    def _plan(
-        self,
-        drawn: DrawnWorkload,
-        key: WorkloadKey,
-        pod: Pod,
-        container: str,
-        budgets: Sequence[Budget],
-    ) -> Examined:
-        """Add what the policy's action takes besides the eligible ``pod``."""
-        policy = drawn.rules.policy
-        victims: Sequence[Pod] | Reason = (pod,)
-        group = None
-        if policy.pdb is BudgetMode.EXERCISE:
-            victims = choose_drill(self._reads, drawn, pod, budgets)
-        elif policy.take:
-            chosen = choose_group(self._reads, drawn, pod, policy.take)
-            victims, group = (chosen, None) if isinstance(chosen, Reason) else chosen
-        if isinstance(victims, Reason):
-            return Examined((victims,))
-        if would_fail := job_reasons(drawn.workload, len(victims), evicted=drawn.rules.evicts):
-            return Examined(would_fail)
-        return replace(_plan_kill(drawn, key, victims, container), group=group)
+        chosen = Chosen(drawn, key, pod, container, budgets)
+        if action := pod_action(self._reads, policy.action):
+            return action.plan(chosen)
+        first = StepAction.FREEZE if policy.action is Action.FREEZE else StepAction.CRASH
+        if drawn.rules.evicts:
+            return Examined(
+                (Reason(Code.NOT_INSTALLED, f"this release can't {policy.action} a pod"),)
+            )
+        return plan_kill(chosen, first)
 
     def next(self, scope: Scope, intent: Intent) -> Next:
         """The next of several pods, or the last resort for a pod that stays frozen."""
@@ -180,10 +155,14 @@ class PodTarget(Target):
         return Examined(reasons, step.victim)
 
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
+        if action := pod_action(self._reads, action_of_step(step.action)):
+            return action.strike(intent, step, timeout)
         send = start_freeze if step.action is StepAction.FREEZE else send_step
         return send(self._reads, intent, step, timeout)
 
     def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:
+        if action := pod_action(self._reads, action_of_step(step.action)):
+            return action.fence(intent, step, now)
         fence = fence_freeze if step.action is StepAction.FREEZE else fence_step
         return fence(self._reads, intent, step, now)
 
@@ -214,30 +193,3 @@ class PodTarget(Target):
         rules = Filter(scope, self._own, declared_pods(scope.configuration, workload_pods.pods))
         roles = read_roles(self._reads, scope, workload_pods.pods)
         return DrawnWorkload(*astuple(workload_pods), namespace=namespace, rules=rules, roles=roles)
-
-
-def _plan_kill(
-    drawn: DrawnWorkload, key: WorkloadKey, pods: Sequence[Pod], container: str
-) -> Examined:
-    """Describe the kill of eligible ``pods``, of which the first goes first."""
-    policy = drawn.rules.policy
-    workload = drawn.workload
-    paths = tuple(map(str, pods))
-    keys = (str(key),)
-    if drawn.rules.evicts:
-        action = removal_action(policy.pdb)
-        impact = Impact(pods=paths, workloads=keys, locks=keys)
-    else:
-        action = StepAction.FREEZE if policy.action is Action.FREEZE else StepAction.CRASH
-        impact = Impact(crashed=paths, workloads=keys, locks=keys)
-    return Examined(
-        victim=pod_victim(pods[0], container, pods[0].running_id(container)),
-        first=action,
-        impact=impact,
-        desired=drawn.desired,
-        uids={str(key): workload.uid},
-        generation=workload.generation,
-        revision=revision_of(workload),
-        drill=len(pods) if policy.pdb is BudgetMode.EXERCISE else 0,
-        role=drawn.roles.role,
-    )

@@ -1,0 +1,20 @@
+"""The actions against pods. One that isn't listed both here and in ``ACTIONS`` sends nothing."""
+
+from __future__ import annotations
+
+from chaosd.actions import ACTIONS
+from chaosd.config.model import Action
+from chaosd.kube.cluster import ClusterClient
+from chaosd.victims.pod.base import PodAction
+from chaosd.victims.pod.evict import Evict
+
+POD_ACTIONS: dict[Action, type[PodAction]] = {
+    Action.EVICT: Evict,
+}
+
+
+def pod_action(reads: ClusterClient, action: Action | None) -> PodAction | None:
+    """Return what carries out an action; None if it isn't declared."""
+    if action is None or action not in ACTIONS or action not in POD_ACTIONS:
+        return None
+    return POD_ACTIONS[action](reads)

@@ -1,0 +1,77 @@
+"""What each action against pods has to provide. :mod:`chaosd.victims.pod.actions` lists them."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
+from datetime import datetime
+
+from msgspec import Struct
+
+from chaosd.actions import facts_of_step
+from chaosd.history.revision import revision_of
+from chaosd.k8s.budgets import Budget
+from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.pods import Pod
+from chaosd.kube.cluster import ClusterClient
+from chaosd.ledger.ledger import Intent, Step, StepAction
+from chaosd.victims.eligibility import job_reasons
+from chaosd.victims.pod.drawn import DrawnWorkload
+from chaosd.victims.target import Examined, Impact, Struck, pod_victim
+
+
+class Chosen(Struct, frozen=True):
+    """A pod that has passed the checks that all actions share."""
+
+    drawn: DrawnWorkload
+    key: WorkloadKey
+    pod: Pod
+    container: str
+    """Empty if the action removes the pod."""
+    budgets: Sequence[Budget]
+    """Those of its namespace; none under ``pdb: bypass``."""
+
+
+class PodAction(ABC):
+    """One way to take a pod down.
+
+    ``PodTarget`` checks opt-in, vetoes and budgets for all of them, also right before ``strike``.
+    """
+
+    def __init__(self, reads: ClusterClient) -> None:
+        self._reads = reads
+
+    @abstractmethod
+    def plan(self, chosen: Chosen) -> Examined:
+        """Return the reasons that only this action has, or else what :func:`plan_kill` returns."""
+
+    @abstractmethod
+    def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
+        """Send the step's single request, as ``Target.strike`` describes."""
+
+    @abstractmethod
+    def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:
+        """Make sure that a late request for ``step`` fails, then report what happened."""
+
+
+def plan_kill(chosen: Chosen, first: StepAction, pods: Sequence[Pod] = ()) -> Examined:
+    """Describe the kill of the chosen pod, or of eligible ``pods`` in their order."""
+    pods = pods or (chosen.pod,)
+    drawn = chosen.drawn
+    workload = drawn.workload
+    keeps_pod = facts_of_step(first).keeps_pod
+    if would_fail := job_reasons(workload, len(pods), evicted=not keeps_pod):
+        return Examined(would_fail)
+    paths = tuple(map(str, pods))
+    keys = (str(chosen.key),)
+    removed, crashed = ((), paths) if keeps_pod else (paths, ())
+    return Examined(
+        victim=pod_victim(pods[0], chosen.container, pods[0].running_id(chosen.container)),
+        first=first,
+        impact=Impact(pods=removed, crashed=crashed, workloads=keys, locks=keys),
+        desired=drawn.desired,
+        uids={str(chosen.key): workload.uid},
+        generation=workload.generation,
+        revision=revision_of(workload),
+        role=drawn.roles.role,
+    )
