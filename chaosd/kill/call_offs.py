@@ -21,7 +21,7 @@ from chaosd.kill.log_events import IntentEvent, Operation
 from chaosd.ledger.ledger import AHEAD, Intent, Ledger, Step, StepAction, StepState
 from chaosd.ledger.rules import put_intent
 from chaosd.reasons import Code, Reason, Reasons
-from chaosd.victims.helper_steps import KILLS, call_off_detail
+from chaosd.victims.helper_steps import acts_once, call_off_detail
 from chaosd.victims.target import Scope
 from chaosd.victims.timing import not_after
 
@@ -43,7 +43,7 @@ class ProcessKiller(Protocol):
 def pending_helper_step(intent: Intent) -> Step | None:
     """The step whose helper pod may still kill, unless it is called off. A freeze has its thaw."""
     step = intent.unsettled
-    if step is None or step.action not in KILLS:
+    if step is None or not acts_once(step.action):
         return None
     return None if call_off_detail(step) else step
 

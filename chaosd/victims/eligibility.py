@@ -10,7 +10,7 @@ from functools import cache
 from msgspec.structs import replace
 
 from chaosd import duration
-from chaosd.config.model import Action
+from chaosd.actions import facts_of
 from chaosd.k8s.meta import Texts, WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.selector import Requirement, Selector
@@ -60,7 +60,7 @@ class Filter:
         self.select = scope.policy.select
         self.in_namespace = cache(self.select.in_namespace)
         self.opt_in = scope.configuration.opt_in
-        self.evicts = scope.policy.action not in (Action.CRASH, Action.FREEZE)
+        self.facts = facts_of(scope.policy.action)
         self.own = own
         self.members = members
         self.nodes_readable = scope.configuration.namespaces is None
@@ -92,7 +92,7 @@ class Filter:
             *unhealthy_reasons(workload, self.select.min_replicas, pods),
             *priority_reasons(template.spec.priority_class_name),
             *eviction_opt_outs("its pod template", template.metadata.annotations or NO_LABELS),
-            *job_reasons(workload, evicted=self.evicts),
+            *job_reasons(workload, evicted=not self.facts.keeps_pod),
             *workload.against,
         )
 

@@ -15,14 +15,14 @@ settled as having done nothing.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, NamedTuple
 
-from chaosd.actions import facts_of
+from chaosd.actions import Need, facts_of, facts_of_step
 from chaosd.calls import Answered, CallFailed, Conflict, Forbidden, NotFound, NotSent, ServerFault
-from chaosd.config.model import Action, Configuration, Helper, TargetKind
+from chaosd.config.model import Configuration, Helper, TargetKind
 from chaosd.k8s.meta import NODE
 from chaosd.k8s.pods import HELPER_LABEL, Phase, Pod, Terminated
 from chaosd.kube.cluster import ClusterClient
@@ -58,12 +58,12 @@ def helper_name(intent_id: str) -> str:
     return NAME + intent_id
 
 
-def is_helper(pod: Pod, actions: Collection[StepAction]) -> bool:
-    """Whether a pod is a helper for one of these actions.
+def order_of(pod: Pod) -> str:
+    """The kind of step that a helper pod carries out; empty for any other pod.
 
     Anyone can copy the labels, but only a privileged namespace admits ``hostPID``.
     """
-    return pod.spec.host_pid and pod.labels.get(HELPER_LABEL) in actions
+    return pod.labels.get(HELPER_LABEL, "") if pod.spec.host_pid else ""
 
 
 def time_text(at: datetime) -> str:
@@ -83,7 +83,7 @@ def helper_pod(intent: Intent, step: Step) -> dict[str, Any]:
     if helper is None or not node or not victim.identity:
         raise ValueError(f"no helper pod can {step.action} {victim}")
     times = {"--not-before": step.reserved_at, "--not-after": not_after(intent, step)}
-    is_for_container = step.action in (StepAction.CRASH, StepAction.FREEZE)
+    is_for_container = facts_of_step(step.action).keeps_pod
     arguments = ["--container-id" if is_for_container else "--boot-id", victim.identity]
     if step.action is StepAction.KILL_PROCESS:
         program, _, port = victim.container.rpartition(":")
@@ -192,7 +192,7 @@ def fence(reads: ClusterClient, intent: Intent, step: Step, now: datetime) -> St
     victim = _read_victim(reads, step)
     rejected = rejection(pod) if pod else None
     # A kubelet admits all pods again after a reboot, and may then reject the helper that caused it.
-    not_rebooted = step.action is StepAction.CRASH or now <= step.strike_by
+    not_rebooted = _ends_container(step) or now <= step.strike_by
     never_ran = rejected is not None and not_rebooted
     if step.action is StepAction.KILL_PROCESS:
         fenced = _judge_process_kill(pod, victim, late=late)
@@ -214,10 +214,15 @@ def fence(reads: ClusterClient, intent: Intent, step: Step, now: datetime) -> St
             reads.remove_pod(pod.namespace, pod.name, pod.uid)
     # Only static pods are crashed for etcd and the control plane. Their containers outlive their
     # mirror pods, so the helper may still act until its kubelet hears of the deletion.
-    is_static = step.action is StepAction.CRASH and intent.target is not TargetKind.POD
+    is_static = _ends_container(step) and intent.target is not TargetKind.POD
     if is_static and victim.gone and fenced.state is StepState.UNCLEAR and not late:
         return Struck(None)
     return fenced
+
+
+def _ends_container(step: Step) -> bool:
+    """Whether the victim is a container. Otherwise it is a node, or a process on one."""
+    return facts_of_step(step.action).ends_container
 
 
 class _VictimState(NamedTuple):
@@ -230,7 +235,7 @@ class _VictimState(NamedTuple):
 
 def _read_victim(reads: ClusterClient, step: Step) -> _VictimState:
     victim = step.victim
-    if step.action is not StepAction.CRASH:
+    if not _ends_container(step):
         node = reads.node(victim.name)
         if node is None or node.uid != victim.uid:
             return _VictimState("the node is gone", gone=True)
@@ -325,7 +330,7 @@ def _judge_by_helper(pod: Pod | None, step: Step, late: bool, ready: bool) -> St
             return Struck(StepState.REFUSED, report)
         if late and pod.finished:
             return Struck(StepState.FAILED, f"{report}, and nothing was killed")
-    if late and not ready and step.action is StepAction.CRASH and call_off_detail(step):
+    if late and not ready and _ends_container(step) and call_off_detail(step):
         # That may be why it was called off, so the workload must not be blamed.
         return Struck(StepState.UNCLEAR, f"{step.victim} is not Ready, but has not restarted")
     if late and not ready:
@@ -357,8 +362,9 @@ def describe_helper_readiness(
     clusters = {name for policy in policies for name in policy.clusters}
     on_hosts = any(cluster.endpoints for cluster in configuration.etcd if cluster.name in clusters)
     # The chart's admission policy admits only the orders that live policies need.
-    orders = {Action.FREEZE: StepAction.FREEZE, Action.REBOOT: StepAction.REBOOT}
-    order = orders.get(policies[0].action, StepAction.CRASH)
+    facts = facts_of(policies[0].action)
+    # An etcd member in a static pod is crashed.
+    order = StepAction(facts.steps[0]) if facts.helper is Need.ALWAYS else StepAction.CRASH
     action = StepAction.KILL_PROCESS if on_hosts else order
     summary = f"Helper pods run for {names}: as root of the node, from image {helper.image}."
     try:

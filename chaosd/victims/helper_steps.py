@@ -6,20 +6,15 @@ import math
 
 from msgspec.structs import replace
 
+from chaosd.actions import facts_of_step
 from chaosd.config.model import TargetKind
-from chaosd.ledger.ledger import (
-    Intent,
-    LastKill,
-    Ledger,
-    Result,
-    Step,
-    StepAction,
-    StepState,
-    workload_hash,
-)
+from chaosd.ledger.ledger import Intent, LastKill, Ledger, Result, Step, StepState, workload_hash
 
-KILLS = (StepAction.CRASH, StepAction.REBOOT, StepAction.KILL_PROCESS)
-"""The steps whose helper acts once, and leaves nothing to undo."""
+
+def acts_once(step_action: str) -> bool:
+    """Whether a helper pod carries out such a step at one moment, and leaves nothing to undo."""
+    facts = facts_of_step(step_action)
+    return facts.may_need_helper and not facts.lasts
 
 
 def call_off_detail(step: Step) -> str | None:

@@ -12,6 +12,7 @@ from typing import Any, ClassVar, Protocol
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from chaosd.actions import facts_of_step
 from chaosd.config.model import Configuration, Policy
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.k8s.nodes import Node
@@ -243,7 +244,7 @@ class Target(Protocol):
         if step.action in (StepAction.REBOOT, StepAction.TERMINATE):
             disks_lost = step.action is StepAction.TERMINATE
             return Impact(machines=(victim.name,), disks_lost=disks_lost, locks=locks)
-        if step.action in (StepAction.CRASH, StepAction.FREEZE):
+        if facts_of_step(step.action).keeps_pod:
             return Impact(crashed=(victim.path,), locks=locks)
         return Impact(pods=(victim.path,) if victim.kind == "Pod" else (), locks=locks)
 

@@ -6,10 +6,12 @@ from chaosd.actions import ACTIONS
 from chaosd.config.model import Action
 from chaosd.kube.cluster import ClusterClient
 from chaosd.victims.pod.base import PodAction
+from chaosd.victims.pod.crash import Crash
 from chaosd.victims.pod.evict import Evict
 
 POD_ACTIONS: dict[Action, type[PodAction]] = {
     Action.EVICT: Evict,
+    Action.CRASH: Crash,
 }
 
 

@@ -98,7 +98,7 @@ class DrawnWorkload(WorkloadPods, frozen=True, kw_only=True):
             yield Reason(Code.MIRROR_POD, detail)
         if pod.owner is None and not is_selected_bare_pod:
             yield Reason(Code.NO_CONTROLLER, "nothing would bring it back")
-        elif pod.owner is None and not rules.evicts and pod.spec.restart_policy == "Never":
+        elif pod.owner is None and rules.facts.keeps_pod and pod.spec.restart_policy == "Never":
             detail = "nothing would start its container again: its restartPolicy is Never"
             yield Reason(Code.NO_CONTROLLER, detail)
         signs = etcd_signs(pod)
@@ -123,7 +123,7 @@ class DrawnWorkload(WorkloadPods, frozen=True, kw_only=True):
         if not node.ready or node.deleting:
             state = "is being deleted" if node.deleting else "is not Ready"
             yield Reason(Code.NODE_NOT_READY, f"node {node.name} {state}")
-        if not rules.evicts and not node.runs_helpers:
+        if rules.facts.keeps_pod and not node.runs_helpers:
             needs = f"a {rules.policy.action} takes a helper pod"
             detail = f"{needs}, which runs on Linux only, not on {node.name}"
             yield Reason(Code.NO_HELPER, detail)

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import TypeVar
 
+from chaosd.actions import facts_of_step
 from chaosd.calls import (
     Answered,
     CallFailed,
@@ -67,7 +68,7 @@ def recheck_pod(
     pod = reads.pod(victim.namespace, victim.name)
     if pod is None or pod.uid != victim.uid:
         return (Reason(Code.GONE, "the pod is gone"),)
-    is_for_container = step.action in (StepAction.CRASH, StepAction.FREEZE)
+    is_for_container = facts_of_step(step.action).keeps_pod
     if not is_for_container and pod.resource_version != victim.resource_version:
         return (Reason(Code.CHANGED, "the pod has changed since it was chosen"),)
     if (signs := etcd_signs(pod)) and not (is_member or declared_pods(configuration, [pod])):

@@ -141,7 +141,7 @@ def group_helpers(helper_pods: Iterable[Pod]) -> Iterator[Helpers]:
     """Group the helper pods of freezes by namespace and intent. Other pods are left out."""
     by_intent: dict[tuple[str, str], dict[str, Pod]] = {}
     for pod in helper_pods:
-        if helper.is_helper(pod, (StepAction.FREEZE, StepAction.THAW)):
+        if helper.order_of(pod) in (StepAction.FREEZE, StepAction.THAW):
             key = (pod.namespace, pod.labels.get(helper.INTENT_LABEL, ""))
             by_intent.setdefault(key, {})[pod.name] = pod
     for (_, intent_id), pods in by_intent.items():

@@ -10,7 +10,7 @@ from chaosd.k8s.pods import HELPER_LABEL, Pod
 from chaosd.kube.cluster import ClusterClient
 from chaosd.text import one_line
 from chaosd.victims import helper
-from chaosd.victims.helper_steps import KILLS
+from chaosd.victims.helper_steps import acts_once
 from chaosd.victims.pod.freeze_helpers import group_helpers, time_argument
 from chaosd.victims.pod.thaw import frozen_by, thaw_stray
 
@@ -45,7 +45,7 @@ def end_strays(
 
 def _is_kill_helper(pod: Pod) -> bool:
     intent_id = pod.labels.get(helper.INTENT_LABEL, "")
-    return helper.is_helper(pod, KILLS) and pod.name == helper.helper_name(intent_id)
+    return acts_once(helper.order_of(pod)) and pod.name == helper.helper_name(intent_id)
 
 
 def _stop(reads: ClusterClient, pod: Pod, now: datetime) -> bool:

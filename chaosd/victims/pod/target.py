@@ -107,7 +107,7 @@ class PodTarget(Target):
         policy = scope.policy
         container = ""
         container_reasons: Reasons = ()
-        if not drawn.rules.evicts:
+        if drawn.rules.facts.keeps_pod:
             container, container_reasons = container_of(pod, policy.container)
         bypasses = policy.pdb is BudgetMode.BYPASS
         budgets = () if bypasses else read_budgets(self._reads, scope, key.namespace)
@@ -124,8 +124,8 @@ class PodTarget(Target):
         chosen = Chosen(drawn, key, pod, container, budgets)
         if action := pod_action(self._reads, policy.action):
             return action.plan(chosen)
-        first = StepAction.FREEZE if policy.action is Action.FREEZE else StepAction.CRASH
-        if drawn.rules.evicts:
+        first = StepAction.FREEZE
+        if policy.action is not Action.FREEZE:
             return Examined(
                 (Reason(Code.NOT_INSTALLED, f"this release can't {policy.action} a pod"),)
             )
