@@ -6,24 +6,21 @@ are seen to have been stopped. Ending the freeze is its undo: see :mod:`chaosd.v
 
 from __future__ import annotations
 
-import dataclasses
 from contextlib import suppress
-from datetime import datetime, timedelta
-
-from msgspec.structs import replace
+from datetime import datetime
 
 from chaosd.calls import Forbidden
 from chaosd.config.model import BudgetMode
 from chaosd.k8s.pods import Phase, Pod
 from chaosd.kube.cluster import ClusterClient
-from chaosd.ledger.ledger import Intent, Step, StepState, Victim
-from chaosd.reasons import Code, Reason, Reasons
+from chaosd.ledger.ledger import Intent, Step, StepState
+from chaosd.reasons import Code
 from chaosd.text import clipped
 from chaosd.victims import helper
-from chaosd.victims.budgets import budget_reasons, budgets_of
+from chaosd.victims.budgets import budget_reasons
 from chaosd.victims.eligibility import job_reasons
 from chaosd.victims.pod.drawn import CAUSED_BY_KILL, DrawnWorkload, read_pod_reasons
-from chaosd.victims.pod.eviction import recheck_pod, removal_action
+from chaosd.victims.pod.eviction import removal_action
 from chaosd.victims.pod.freeze_helpers import (
     Exit,
     exit_code,
@@ -31,7 +28,7 @@ from chaosd.victims.pod.freeze_helpers import (
     is_second_refusal,
     report_of,
 )
-from chaosd.victims.target import Next, Scope, Struck, pod_victim
+from chaosd.victims.target import Next, Struck, pod_victim
 from chaosd.victims.timing import not_after
 
 _STATE_BY_EXIT_CODE: dict[int, StepState] = {
@@ -102,36 +99,6 @@ def _judge_silence(
             never = Struck(StepState.FAILED, "the helper pod did not start, and nothing was frozen")
             return helper.with_start_failure(reads, pod.namespace, intent, never)
     return Struck(StepState.UNCLEAR, "the helper did not report whether it froze the container")
-
-
-def recheck_freeze(reads: ClusterClient, scope: Scope, intent: Intent, step: Step) -> Reasons:
-    """The reasons to end a freeze that has begun, without what the freeze itself causes."""
-    # A team's window only has to stay open for what is left of the deadline.
-    left = max(intent.recover_by - scope.now, timedelta(0))
-    scope = replace(scope, policy=dataclasses.replace(scope.policy, deadline=left))
-    reasons = recheck_pod(reads, scope, step)
-    if not reasons and intent.pdb is not BudgetMode.BYPASS:
-        reasons = _read_broken_budgets(reads, step.victim)
-    return tuple(reason for reason in reasons if reason.code not in (Code.GONE, *CAUSED_BY_KILL))
-
-
-def _read_broken_budgets(reads: ClusterClient, victim: Victim) -> Reasons:
-    """A reason for each budget that the other pods don't satisfy without the frozen one."""
-    # The pod is read last: a budget that no longer counts it must not meet a pod that is Ready.
-    budgets = reads.budgets(victim.namespace)
-    pod = reads.pod(victim.namespace, victim.name) if budgets else None
-    if pod is None:
-        return ()
-    if pod.ready:
-        return budget_reasons(pod, budgets)
-    reasons = []
-    for budget in budgets_of(pod, budgets):
-        status = budget.status
-        if status.current_healthy < status.desired_healthy:
-            counts = f"{status.desired_healthy} healthy pods and has {status.current_healthy}"
-            detail = f"the disruption budget {budget.name} needs {counts} currently"
-            reasons.append(Reason(Code.DISRUPTION_BUDGET, detail))
-    return tuple(reasons)
 
 
 def last_resort(reads: ClusterClient, intent: Intent, drawn: DrawnWorkload) -> Next:

@@ -26,7 +26,8 @@ from chaosd.victims.pod.drawn import (
     read_pod_reasons,
 )
 from chaosd.victims.pod.eviction import fence_step, recheck_pod, send_step
-from chaosd.victims.pod.freeze import fence_freeze, last_resort, recheck_freeze, start_freeze
+from chaosd.victims.pod.freeze import fence_freeze, last_resort, start_freeze
+from chaosd.victims.pod.hold import recheck_hold
 from chaosd.victims.pod.roles import read_roles, recheck_role
 from chaosd.victims.pod.strays import end_strays
 from chaosd.victims.pod.take import next_pod, recheck_consent
@@ -144,7 +145,7 @@ class PodTarget(Target):
 
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
         if step.action is StepAction.FREEZE and step.state is not StepState.RESERVED:
-            return Examined(recheck_freeze(self._reads, scope, intent, step), step.victim)
+            return Examined(recheck_hold(self._reads, scope, intent, step), step.victim)
         reasons = recheck_pod(self._reads, scope, step)
         reasons = reasons or recheck_budgets(self._reads, scope, intent, step)
         if step.number == 1 and not reasons:  # a frozen leader has lost its role by the last resort
