@@ -22,7 +22,7 @@ from datetime import date, datetime
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.actions import facts_of
+from chaosd.actions import facts_of, facts_of_step
 from chaosd.calls import CallFailed, Conflict, ServerFault, Unanswered
 from chaosd.config.model import BudgetMode, Policy, TargetKind
 from chaosd.history.placebo import as_placebo, placebo_every
@@ -41,7 +41,7 @@ from chaosd.kill.spare import Failures, KnownFailures, spare_reasons
 from chaosd.kill.steps import Steps
 from chaosd.ledger.bounds import long_name_reasons
 from chaosd.ledger.faults import Freeze
-from chaosd.ledger.ledger import Intent, Ledger, Request, Step, StepAction, Undo
+from chaosd.ledger.ledger import Intent, Ledger, Request, Step, Undo
 from chaosd.ledger.rules import Refusal, action_id, answer_request, not_leading, reserve
 from chaosd.ledger.store import LedgerUnusable, LedgerVersion, full_reasons
 from chaosd.probes.plan import (
@@ -385,7 +385,7 @@ class Attempt:
             if now >= strike_by:
                 raise _Skip(Reason(Code.TOO_LATE, "there was no time left to kill"))
             intent = self._build_intent(pod, examined, now, strike_by)
-            if examined.first is StepAction.FREEZE:
+            if facts_of_step(examined.first).lasts:
                 intent = _with_freeze(intent, policy)
             if self._slot.placebo:
                 intent = as_placebo(intent, ledger)

@@ -5,13 +5,15 @@ from __future__ import annotations
 from chaosd.actions import ACTIONS
 from chaosd.config.model import Action
 from chaosd.kube.cluster import ClusterClient
-from chaosd.victims.pod.base import PodAction
+from chaosd.victims.pod.base import LastingAction, PodAction
 from chaosd.victims.pod.crash import Crash
 from chaosd.victims.pod.evict import Evict
+from chaosd.victims.pod.freeze import FreezeContainer
 
 POD_ACTIONS: dict[Action, type[PodAction]] = {
     Action.EVICT: Evict,
     Action.CRASH: Crash,
+    Action.FREEZE: FreezeContainer,
 }
 
 
@@ -20,3 +22,12 @@ def pod_action(reads: ClusterClient, action: Action | None) -> PodAction | None:
     if action is None or action not in ACTIONS or action not in POD_ACTIONS:
         return None
     return POD_ACTIONS[action](reads)
+
+
+def lasting_action(reads: ClusterClient, action: Action) -> LastingAction:
+    """Return what ends the fault that an intent owes.
+
+    The ledger may name any action beside that debt. A thaw is always safe, so it is tried then.
+    """
+    found = pod_action(reads, action)
+    return found if isinstance(found, LastingAction) else FreezeContainer(reads)

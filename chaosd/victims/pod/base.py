@@ -14,10 +14,11 @@ from chaosd.k8s.budgets import Budget
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.kube.cluster import ClusterClient
+from chaosd.ledger.faults import Freeze
 from chaosd.ledger.ledger import Intent, Step, StepAction
 from chaosd.victims.eligibility import job_reasons
 from chaosd.victims.pod.drawn import DrawnWorkload
-from chaosd.victims.target import Examined, Impact, Struck, pod_victim
+from chaosd.victims.target import Examined, Impact, Next, Struck, Undone, pod_victim
 
 
 class Chosen(Struct, frozen=True):
@@ -52,6 +53,22 @@ class PodAction(ABC):
     @abstractmethod
     def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:
         """Make sure that a late request for ``step`` fails, then report what happened."""
+
+
+class LastingAction(PodAction):
+    """An action whose fault goes on for ``hold``.
+
+    From its reservation on, its intent has a ``freeze`` record and owes an end. Until ``end`` has
+    proven that, it keeps its locks and its share of budgets, and halts and vetoes end it early.
+    """
+
+    @abstractmethod
+    def end(self, intent: Intent, fault: Freeze, now: datetime, *, early: bool) -> Undone:
+        """End the fault if that is due, or now if ``early``, as ``Target.undo`` describes."""
+
+    @abstractmethod
+    def last_resort(self, intent: Intent, drawn: DrawnWorkload) -> Next:
+        """The step to take after ``end`` has said that it is stuck, or why there is none."""
 
 
 def plan_kill(chosen: Chosen, first: StepAction, pods: Sequence[Pod] = ()) -> Examined:

@@ -112,7 +112,7 @@ def send_step(reads: ClusterClient, intent: Intent, step: Step, timeout: float) 
     if step.action in helper.CAPABILITIES:
         return helper.strike(reads, intent, step, timeout)
     if step.action not in (StepAction.EVICT, StepAction.DELETE):
-        return Struck(StepState.REFUSED, f"{NOT_SENT}this release can't {step.action} a pod")
+        return refuse_unknown(step)
     send = reads.delete_pod if step.action is StepAction.DELETE else reads.evict
     try:
         send(step.victim, intent.grace_period_seconds, timeout)
@@ -166,10 +166,7 @@ def fence_step(reads: ClusterClient, intent: Intent, step: Step, now: datetime) 
     if step.action in helper.CAPABILITIES:
         return helper.fence(reads, intent, step, now)
     if step.action not in (StepAction.EVICT, StepAction.DELETE):
-        # Another release may have sent a helper pod for it. Only time stops that.
-        if now <= not_after(intent, step) + helper.MARGIN:
-            return Struck(None)
-        return Struck(StepState.UNCLEAR, f"this release can't tell what its {step.action} did")
+        return fence_unknown(intent, step, now)
     victim = step.victim
     pod = fence_victim(
         reads.fence_pod, lambda: reads.pod(victim.namespace, victim.name), intent, step
@@ -182,6 +179,18 @@ def fence_step(reads: ClusterClient, intent: Intent, step: Step, now: datetime) 
     if pod.deleting:
         return Struck(StepState.UNCLEAR, "the pod is terminating, by this kill or by others")
     return Struck(StepState.FAILED, "the pod is still there, and no late request can kill it now")
+
+
+def refuse_unknown(step: Step) -> Struck:
+    """Settle a step of a kind that this release doesn't send."""
+    return Struck(StepState.REFUSED, f"{NOT_SENT}this release can't {step.action} a pod")
+
+
+def fence_unknown(intent: Intent, step: Step, now: datetime) -> Struck:
+    """Another release may have sent a helper pod for such a step. Only time stops that."""
+    if now <= not_after(intent, step) + helper.MARGIN:
+        return Struck(None)
+    return Struck(StepState.UNCLEAR, f"this release can't tell what its {step.action} did")
 
 
 def result_after_conflict(error: Answered, fenced: Struck) -> Struck:

@@ -1,4 +1,4 @@
-"""Freeze a container: find out whether its helper has begun, and what else the freeze holds.
+"""The action ``freeze``: a helper pod stops the processes of one container for a while.
 
 Creating the helper pod is the step's single request. The step counts as a kill once the processes
 are seen to have been stopped. Ending the freeze is its undo: see :mod:`chaosd.victims.pod.thaw`.
@@ -13,12 +13,14 @@ from chaosd.calls import Forbidden
 from chaosd.config.model import BudgetMode
 from chaosd.k8s.pods import Phase, Pod
 from chaosd.kube.cluster import ClusterClient
-from chaosd.ledger.ledger import Intent, Step, StepState
+from chaosd.ledger.faults import Freeze
+from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
 from chaosd.reasons import Code
 from chaosd.text import clipped
 from chaosd.victims import helper
 from chaosd.victims.budgets import budget_reasons
 from chaosd.victims.eligibility import job_reasons
+from chaosd.victims.pod.base import Chosen, LastingAction, plan_kill
 from chaosd.victims.pod.drawn import CAUSED_BY_KILL, DrawnWorkload, read_pod_reasons
 from chaosd.victims.pod.eviction import removal_action
 from chaosd.victims.pod.freeze_helpers import (
@@ -28,7 +30,8 @@ from chaosd.victims.pod.freeze_helpers import (
     is_second_refusal,
     report_of,
 )
-from chaosd.victims.target import Next, Struck, pod_victim
+from chaosd.victims.pod.thaw import thaw
+from chaosd.victims.target import Examined, Next, Struck, Undone, pod_victim
 from chaosd.victims.timing import not_after
 
 _STATE_BY_EXIT_CODE: dict[int, StepState] = {
@@ -41,12 +44,26 @@ _CAUSED_BY_FREEZE = (*CAUSED_BY_KILL, Code.NOT_READY, Code.LEADER_UNKNOWN, Code.
 _MAX_MESSAGE_LENGTH = 300
 
 
-def start_freeze(reads: ClusterClient, intent: Intent, step: Step, timeout: float) -> Struck:
-    """Create the helper pod that freezes the step's victim, once."""
-    return helper.strike(reads, intent, step, timeout, freeze_manifest)
+class FreezeContainer(LastingAction):
+    """Stops all processes of one container for the policy's ``hold``."""
+
+    def plan(self, chosen: Chosen) -> Examined:
+        return plan_kill(chosen, StepAction.FREEZE)
+
+    def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
+        return helper.strike(self._reads, intent, step, timeout, freeze_manifest)
+
+    def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:
+        return _fence(self._reads, intent, step, now)
+
+    def end(self, intent: Intent, fault: Freeze, now: datetime, *, early: bool) -> Undone:
+        return thaw(self._reads, intent, fault, now, early=early)
+
+    def last_resort(self, intent: Intent, drawn: DrawnWorkload) -> Next:
+        return _evict_instead(self._reads, intent, drawn)
 
 
-def fence_freeze(reads: ClusterClient, intent: Intent, step: Step, now: datetime) -> Struck:
+def _fence(reads: ClusterClient, intent: Intent, step: Step, now: datetime) -> Struck:
     """Find out whether the step's helper has stopped the processes. Raises CallFailed.
 
     ``failed`` and ``refused`` mean that nothing is frozen and that nothing will be. After any other
@@ -101,7 +118,7 @@ def _judge_silence(
     return Struck(StepState.UNCLEAR, "the helper did not report whether it froze the container")
 
 
-def last_resort(reads: ClusterClient, intent: Intent, drawn: DrawnWorkload) -> Next:
+def _evict_instead(reads: ClusterClient, intent: Intent, drawn: DrawnWorkload) -> Next:
     """The eviction of a pod that no helper could thaw, or why the policy may not do that either."""
     pod = next((pod for pod in drawn.pods if pod.uid == intent.victim.uid), None)
     if pod is None:

@@ -7,31 +7,29 @@ from datetime import datetime
 
 from msgspec.structs import astuple, replace
 
-from chaosd.actions import action_of_step
-from chaosd.config.model import Action, BudgetMode, Configuration, Helper, TargetKind
+from chaosd.actions import action_of_step, facts_of_step
+from chaosd.config.model import BudgetMode, Configuration, Helper, TargetKind
 from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import PARTS, WorkloadKey
 from chaosd.kube.cluster import ClusterClient
-from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
+from chaosd.ledger.ledger import Intent, Step, StepState
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.budgets import budget_reasons
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.etcd.placement import declared_pods
-from chaosd.victims.pod.actions import pod_action
-from chaosd.victims.pod.base import Chosen, plan_kill
+from chaosd.victims.pod.actions import lasting_action, pod_action
+from chaosd.victims.pod.base import Chosen
 from chaosd.victims.pod.drawn import (
     DrawnWorkload,
     container_of,
     read_container_dispute,
     read_pod_reasons,
 )
-from chaosd.victims.pod.eviction import fence_step, recheck_pod, send_step
-from chaosd.victims.pod.freeze import fence_freeze, last_resort, start_freeze
+from chaosd.victims.pod.eviction import fence_unknown, recheck_pod, refuse_unknown
 from chaosd.victims.pod.hold import recheck_hold
 from chaosd.victims.pod.roles import read_roles, recheck_role
 from chaosd.victims.pod.strays import end_strays
 from chaosd.victims.pod.take import next_pod, recheck_consent
-from chaosd.victims.pod.thaw import thaw
 from chaosd.victims.recovery import read_recovery
 from chaosd.victims.target import Candidate, Examined, Next, Recovery, Scope, Struck, Target, Undone
 from chaosd.victims.unseen import read_budgets, recheck_budgets
@@ -97,6 +95,11 @@ class PodTarget(Target):
 
         Under ``pdb: respect`` the budgets must allow one disruption.
         """
+        policy = scope.policy
+        action = pod_action(self._reads, policy.action)
+        if action is None:
+            detail = f"this release can't {policy.action} a pod"
+            return Examined((Reason(Code.NOT_INSTALLED, detail),))
         key = candidate.workload
         name = candidate.key.partition("/")[2]
         drawn = candidate.seen or self.read(scope, key)
@@ -105,7 +108,6 @@ class PodTarget(Target):
         pod = next((pod for pod in drawn.pods if pod.name == name), None)
         if pod is None:
             return Examined((Reason(Code.GONE, f"there is no pod {name} of {key}"),))
-        policy = scope.policy
         container = ""
         container_reasons: Reasons = ()
         if drawn.rules.facts.keeps_pod:
@@ -122,15 +124,7 @@ class PodTarget(Target):
             return Examined(tuple(dict.fromkeys(reasons)))
         if container and (disputed := read_container_dispute(self._reads, drawn, pod, container)):
             return Examined(disputed)
-        chosen = Chosen(drawn, key, pod, container, budgets)
-        if action := pod_action(self._reads, policy.action):
-            return action.plan(chosen)
-        first = StepAction.FREEZE
-        if policy.action is not Action.FREEZE:
-            return Examined(
-                (Reason(Code.NOT_INSTALLED, f"this release can't {policy.action} a pod"),)
-            )
-        return plan_kill(chosen, first)
+        return action.plan(Chosen(drawn, key, pod, container, budgets))
 
     def next(self, scope: Scope, intent: Intent) -> Next:
         """The next of several pods, or the last resort for a pod that stays frozen."""
@@ -140,11 +134,11 @@ class PodTarget(Target):
         if isinstance(drawn, Reason):
             return Next(why=drawn.text)
         if intent.freeze:
-            return last_resort(self._reads, intent, drawn)
+            return lasting_action(self._reads, intent.action).last_resort(intent, drawn)
         return next_pod(self._reads, scope, intent, drawn)
 
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
-        if step.action is StepAction.FREEZE and step.state is not StepState.RESERVED:
+        if facts_of_step(step.action).lasts and step.state is not StepState.RESERVED:
             return Examined(recheck_hold(self._reads, scope, intent, step), step.victim)
         reasons = recheck_pod(self._reads, scope, step)
         reasons = reasons or recheck_budgets(self._reads, scope, intent, step)
@@ -156,21 +150,20 @@ class PodTarget(Target):
         return Examined(reasons, step.victim)
 
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
-        if action := pod_action(self._reads, action_of_step(step.action)):
-            return action.strike(intent, step, timeout)
-        send = start_freeze if step.action is StepAction.FREEZE else send_step
-        return send(self._reads, intent, step, timeout)
+        # By the step's action, not the intent's: a freeze can end with an eviction.
+        action = pod_action(self._reads, action_of_step(step.action))
+        return action.strike(intent, step, timeout) if action else refuse_unknown(step)
 
     def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:
-        if action := pod_action(self._reads, action_of_step(step.action)):
-            return action.fence(intent, step, now)
-        fence = fence_freeze if step.action is StepAction.FREEZE else fence_step
-        return fence(self._reads, intent, step, now)
+        action = pod_action(self._reads, action_of_step(step.action))
+        return action.fence(intent, step, now) if action else fence_unknown(intent, step, now)
 
     def undo(self, intent: Intent, now: datetime, *, early: bool) -> Undone:
         if intent.freeze is None:
             return Undone(done=True)
-        return thaw(self._reads, intent, intent.freeze, now, early=early)
+        return lasting_action(self._reads, intent.action).end(
+            intent, intent.freeze, now, early=early
+        )
 
     def end_strays(
         self, settings: Helper | None, read_owed: Callable[[], Collection[str]], now: datetime
