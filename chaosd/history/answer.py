@@ -12,7 +12,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd import duration
-from chaosd.config.model import ETCD, Action
+from chaosd.actions import facts_of
+from chaosd.config.model import ETCD
 from chaosd.history.assessment import assess
 from chaosd.history.cascades import describe_bystanders
 from chaosd.history.gaps import EVER, RECORDS_LOST, Gap, find_ledger_gap, records_begin, to_minute
@@ -30,7 +31,6 @@ from chaosd.text import several
 AROUND = timedelta(minutes=15)
 """How far before and after a given time the answer reaches."""
 _TIME_OF_DAY = re.compile(r"[0-9]{2}:[0-9]{2}(:[0-9]{2})?")
-_MACHINE_ACTIONS = (Action.REBOOT, Action.TERMINATE)
 _ON_EVERY_NODE = ("", "DaemonSet", ETCD)
 """The kinds whose pods may stay on a drained node; "" is any kind."""
 _CLUSTER_SCOPED_KINDS = {"node": NODE, NODE: NODE, ETCD: ETCD}  # etcd may be a namespace
@@ -106,7 +106,7 @@ class Place(Struct, frozen=True):
         """
         if kill.planned and kill.workload in kill.maybe:  # nothing on that machine is recorded
             return self.kind != NODE
-        if kill.action in _MACHINE_ACTIONS:
+        if facts_of(kill.action).stops_machine:
             return self.kind in _ON_EVERY_NODE
         workload = WorkloadKey.parse(kill.workload)
         took_workload = kill.victim == f"{workload.namespace}/{workload.name}"
