@@ -33,6 +33,7 @@ PURE = (
     "kill",
     "victims",
     "history",
+    "evidence",
     "actions.py",
     "duration.py",
     "k8s",

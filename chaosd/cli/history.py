@@ -10,7 +10,8 @@ from chaosd.cli.options import TargetArgument
 from chaosd.cli.output import UsageError
 from chaosd.cli.session import Session, command
 from chaosd.daemon.explain import was_it_chaosd
-from chaosd.history.answer import Place, Question, describe_answer
+from chaosd.evidence.answer_text import describe_answer
+from chaosd.history.answer import Place, Question
 from chaosd.history.links import port_forward
 from chaosd.risks.evidence import read_evidence
 

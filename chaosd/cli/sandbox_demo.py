@@ -18,19 +18,18 @@ from chaosd.cli import history
 from chaosd.cli.console import out
 from chaosd.cli.output import print_error
 from chaosd.cli.sandbox import NAMESPACE, SPEED, Stage
-from chaosd.history.assessment import Caveat, assess_intent
-from chaosd.history.cascades import Cascades, describe_bystanders
+from chaosd.evidence.assessment import Caveat, assess_intent
+from chaosd.evidence.cascades import Cascades, describe_bystanders
+from chaosd.evidence.codes import DROPS_CONNECTIONS, STAYS_IN_SERVICE
+from chaosd.evidence.serving import serving_of
+from chaosd.evidence.trials import Outcome
 from chaosd.history.records import Kill
-from chaosd.history.serving import serving_of
-from chaosd.history.trials import Outcome
 from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.kill.log_events import IntentEvent
 from chaosd.kube.api import STRATEGIC
 from chaosd.kube.resources import WORKLOADS
 from chaosd.ledger.ledger import Intent, Result, Verdict
 from chaosd.ledger.verbs import describe_victim, verb
-from chaosd.probes.freeze import STAYS_IN_SERVICE
-from chaosd.probes.shutdown import DROPS_CONNECTIONS
 from chaosd.reasons import Code, Reasons
 from chaosd.report.log import configure
 from chaosd.report.metrics import Metrics

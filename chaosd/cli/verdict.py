@@ -23,7 +23,7 @@ from chaosd.cli.requests import (
     require_leader,
 )
 from chaosd.cli.session import Session, poll
-from chaosd.history.conclusion import conclude
+from chaosd.evidence.conclusion import conclude
 from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import Kill
 from chaosd.kill.attempt import BEGUN

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration, TargetKind
-from chaosd.history.cascades import count_placebo
+from chaosd.evidence.cascades import count_placebo
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.kill.context import Context

@@ -40,11 +40,11 @@ from chaosd.daemon.queries import (
     unknown_policy,
 )
 from chaosd.daemon.wiring import Connection
+from chaosd.evidence.judgement import Evidence
 from chaosd.findings import Risks
 from chaosd.history.answer import Answer, Place, Question, read_known
 from chaosd.history.days import Days, count_days
 from chaosd.history.gaps import EVER
-from chaosd.history.judgement import Evidence
 from chaosd.kill.context import Context
 from chaosd.kill.forecast import Forecast, quick_forecast
 from chaosd.ledger.ledger import Ledger

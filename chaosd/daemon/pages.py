@@ -33,7 +33,8 @@ from chaosd.daemon.queries import (
     unknown_policy,
 )
 from chaosd.daemon.workloads_page import WorkloadsPage
-from chaosd.history.answer import describe_answer, newest_kills
+from chaosd.evidence.answer_text import describe_answer
+from chaosd.history.answer import newest_kills
 from chaosd.history.days import Days
 from chaosd.kill.context import Context
 from chaosd.kill.forecast import Forecast

@@ -24,7 +24,7 @@ from apscheduler.executors.pool import ThreadPoolExecutor
 from apscheduler.schedulers.background import BackgroundScheduler
 from apscheduler.triggers.date import DateTrigger
 
-from chaosd.history.placebo import placebo_slots
+from chaosd.evidence.placebo import placebo_slots
 from chaosd.k8s.meta import LONG_AGO
 from chaosd.kill.admission import MAX_LATE
 from chaosd.kill.attempt import SKIPPED, Attempts

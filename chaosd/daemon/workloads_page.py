@@ -13,8 +13,8 @@ from starlette.exceptions import HTTPException
 
 from chaosd.daemon.api import Api
 from chaosd.daemon.queries import WorkloadsQuery, read_query
+from chaosd.evidence.judgement import Evidence
 from chaosd.history.answer import newest_kills
-from chaosd.history.judgement import Evidence
 from chaosd.kill.context import Context
 from chaosd.report.matrix import Rows, Selection, lay_out
 

@@ -14,18 +14,12 @@ from msgspec.structs import replace
 from chaosd import duration
 from chaosd.actions import facts_of
 from chaosd.config.model import ETCD
-from chaosd.history.assessment import assess
-from chaosd.history.cascades import describe_bystanders
 from chaosd.history.gaps import EVER, RECORDS_LOST, Gap, find_ledger_gap, records_begin, to_minute
 from chaosd.history.links import kill_url
 from chaosd.history.records import Kill, Sum, Sums, begins
-from chaosd.history.serving import has_figures, overall_serving
 from chaosd.history.store import HistoryStore
-from chaosd.history.trials import Outcome
 from chaosd.k8s.meta import NODE, WorkloadKey
-from chaosd.ledger.failure_kind import Extent
-from chaosd.ledger.ledger import AHEAD, Ledger, Verdict
-from chaosd.ledger.verbs import verb
+from chaosd.ledger.ledger import AHEAD, Ledger
 from chaosd.text import several
 
 AROUND = timedelta(minutes=15)
@@ -34,7 +28,6 @@ _TIME_OF_DAY = re.compile(r"[0-9]{2}:[0-9]{2}(:[0-9]{2})?")
 _ON_EVERY_NODE = ("", "DaemonSet", ETCD)
 """The kinds whose pods may stay on a drained node; "" is any kind."""
 _CLUSTER_SCOPED_KINDS = {"node": NODE, NODE: NODE, ETCD: ETCD}  # etcd may be a namespace
-_EXTENTS = {Extent.LEADER: " (the leader)", Extent.ALL: " (all pods)"}
 _NAME = re.compile(r"[A-Za-z0-9]([-.A-Za-z0-9]{0,251}[A-Za-z0-9])?")
 
 
@@ -347,95 +340,3 @@ def _describe_unnamed(question: Question, known: KnownKills, unnamed: Kill | Non
     if periods and question.since < (summed_until := begins(max(periods) + 1)):
         when = to_minute(summed_until, known.zone)
         yield f"kills before {when} are known only as totals of workloads"
-
-
-def describe_answer(result: Answer, now: datetime, zone: str) -> Iterator[str]:
-    """Describe an answer in sentences. :func:`describe_outcome` describes each of its ``kills``."""
-    local_zone = ZoneInfo(zone)
-
-    def clock(at: datetime, day: datetime = now) -> str:
-        """Format a time, with its date unless it is on ``day``."""
-        local = at.astimezone(local_zone)
-        is_same_day = local.date() == day.astimezone(local_zone).date()
-        return f"{local:%H:%M}" if is_same_day else f"{local:%Y-%m-%d %H:%M}"
-
-    since = clock(result.since)
-    until = clock(result.until, result.since)
-    span = f"between {since} and {until}" if result.until < now else f"since {since}"
-    if result.count:
-        yield _describe_hits(result, span)
-        if more := result.count - len(result.kills):
-            yield f"and {more} more before"
-    elif not result.earlier:
-        if result.nearest:
-            nearest = (
-                f"the nearest kill was {_short_name(result.nearest)} at {clock(result.nearest.at)}"
-            )
-        else:
-            nearest = "no other kill is known"
-        yield f"{_describe_no_hit(result)} {span}; {nearest}"
-    for workload, total in sorted(result.earlier.items()):
-        first = datetime.fromtimestamp(total.first, local_zone)
-        last = datetime.fromtimestamp(total.last, local_zone)
-        yield (
-            f"{workload} was hit {several(total.kills, 'time')} from {first:%Y-%m-%d} to"
-            f" {last:%Y-%m-%d}: recovered {total.recovered}, not recovered {total.not_recovered}"
-        )
-    if more := result.earlier_workloads - len(result.earlier):
-        yield f"and {several(more, 'more workload')} before"
-    yield from (f"But {why}" for why in result.unsure)
-
-
-def _describe_hits(result: Answer, span: str) -> str:
-    target = result.target or "something"
-    certain = result.count - result.unclear
-    if not certain:
-        return f"chaosd may have hit {target} {several(result.count, 'time')} {span}"
-    text = f"chaosd hit {target} {several(certain, 'time')} {span}"
-    if result.unclear:
-        text += f", and may have {several(result.unclear, 'more time')}"
-    return text
-
-
-def _describe_no_hit(result: Answer) -> str:
-    where = f" in {result.target}" if result.target else ""
-    if result.unsure:
-        return f"no kill is on record{where}"
-    if "/" in result.target:
-        return f"chaosd did not touch {result.target}"
-    return f"chaosd touched nothing{where}"
-
-
-def describe_outcome(kill: Kill) -> str:
-    """What a kill did, and what became of its workload."""
-    did = verb(kill.kind.action).did + _EXTENTS.get(kill.kind.extent, "")
-    action_text = f"may have {did}" if kill.unclear else did
-    result = re.sub("[A-Z]", lambda capital: f" {capital[0].lower()}", kill.verdict)
-    if not result and not kill.ended:
-        result = "under way"
-    if kill.seconds is not None:
-        result += f" after {kill.seconds} s"
-    _, serving = overall_serving(kill.shown, kill.kind, kill.workloads)
-    if assess(kill).outcome is Outcome.FAILED and kill.verdict == Verdict.RECOVERED:
-        result += f", but {serving}"
-    elif has_figures(kill.shown) and kill.verdict in (Verdict.RECOVERED, Verdict.NOT_RECOVERED):
-        result += f", {serving}"
-    victim = kill.victim.rpartition("/")[2]
-    lost = [
-        several(len(pods), "more pod") if workload == kill.workload else f"pods of {workload}"
-        for workload, pods in kill.others.items()
-        if pods != (victim,)
-    ]
-    others = f" with {', '.join(lost)}" if lost else ""
-    separator = "; " if kill.shortfall else ", "
-    summary = separator.join(filter(None, (f"{action_text}{others}", kill.shortfall, result)))
-    summary += f": {kill.why}" if kill.why else ""
-    bystanders = kill.shown.bystanders
-    if bystanders and bystanders.hurt:
-        summary += f". {describe_bystanders(bystanders)}"
-    return summary
-
-
-def _short_name(kill: Kill) -> str:
-    key = WorkloadKey.parse(kill.workload)
-    return f"{key.namespace}/{key.name}" if key.namespace else str(key)

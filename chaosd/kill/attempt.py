@@ -25,8 +25,8 @@ from msgspec.structs import replace
 from chaosd.actions import facts_of, facts_of_step
 from chaosd.calls import CallFailed, Conflict, ServerFault, Unanswered
 from chaosd.config.model import BudgetMode, Policy, TargetKind
-from chaosd.history.placebo import as_placebo, placebo_every
-from chaosd.history.turns import Turns, read_turns
+from chaosd.evidence.placebo import as_placebo, placebo_every
+from chaosd.evidence.turns import Turns, read_turns
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.kill.admission import MAX_LATE, admit
 from chaosd.kill.context import Context

@@ -9,7 +9,7 @@ from typing import Protocol
 
 from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration, Policy, TargetKind
-from chaosd.history.placebo import note_placebo
+from chaosd.evidence.placebo import note_placebo
 from chaosd.history.store import HistoryStore
 from chaosd.kill.admission import Conditions
 from chaosd.kill.log_events import Operation, log_line_of

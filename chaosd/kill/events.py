@@ -8,9 +8,9 @@ from enum import StrEnum
 
 from chaosd.calls import CallFailed, Forbidden, Invalid, NotFound
 from chaosd.config.model import TargetKind
-from chaosd.history.cascades import describe_bystanders
-from chaosd.history.completeness import complete_by
-from chaosd.history.conclusion import Ending, conclude, has_conclusion
+from chaosd.evidence.cascades import describe_bystanders
+from chaosd.evidence.completeness import complete_by
+from chaosd.evidence.conclusion import Ending, conclude, has_conclusion
 from chaosd.history.kinds import describe_victims, kind_of_failure, shortfall_of
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.kill.aliases import with_old_reasons

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from chaosd.calls import CallFailed, Forbidden
 from chaosd.config.model import ETCD, Probe, ProbeTime
-from chaosd.history.placebo import end_placebo
+from chaosd.evidence.placebo import end_placebo
 from chaosd.history.records import HistoryUnreadable
 from chaosd.kill.admission import as_configured, call_off_reason
 from chaosd.kill.call_offs import CallOffs

@@ -6,11 +6,11 @@ import math
 from collections.abc import Iterable, Iterator, Mapping
 
 from chaosd.config.model import BudgetMode, Policy, TargetKind
-from chaosd.history.failures import Failure, open_failures
+from chaosd.evidence.failures import Failure, open_failures
+from chaosd.evidence.trials import EVIDENCE_SPAN
 from chaosd.history.kinds import intended_kind
 from chaosd.history.records import Kill
 from chaosd.history.store import HistoryStore
-from chaosd.history.trials import EVIDENCE_SPAN
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.measure import read_named_workload
 from chaosd.ledger.failure_kind import Extent, FailureKind

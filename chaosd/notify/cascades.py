@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 
+from chaosd.evidence.cascades import Cascades
+from chaosd.evidence.trials import EVIDENCE_SPAN
 from chaosd.history.answer import KnownKills, newest_kills
-from chaosd.history.cascades import Cascades
 from chaosd.history.store import HistoryStore
-from chaosd.history.trials import EVIDENCE_SPAN
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.shown import Weakness
 

@@ -14,13 +14,13 @@ import msgspec
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from chaosd.history.assessment import Caveat, assess_intent
-from chaosd.history.completeness import has_deciding_measurement, may_outcome_change
+from chaosd.evidence.assessment import Caveat, assess_intent
+from chaosd.evidence.completeness import has_deciding_measurement, may_outcome_change
+from chaosd.evidence.serving import NOT_SERVED, has_probed_pods, serving_of
+from chaosd.evidence.trials import Outcome, Trial
 from chaosd.history.kinds import describe_victims, kind_of_failure, nouns, shortfall_of
 from chaosd.history.links import kill_url, port_forward
 from chaosd.history.records import MAX_DOCUMENT_BYTES, pack, unpack
-from chaosd.history.serving import NOT_SERVED, has_probed_pods, serving_of
-from chaosd.history.trials import Outcome, Trial
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Halt, Intent, Ledger, Result, Verdict

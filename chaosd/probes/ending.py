@@ -7,12 +7,11 @@ import re
 
 from msgspec import Struct
 
+from chaosd.evidence.codes import IGNORES_SIGTERM, PRE_STOP_USES_GRACE_PERIOD
 from chaosd.k8s.pods import ContainerStatus
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.probes.routes import Hook, ServingPod
 
-IGNORES_SIGTERM = "ignoresSigterm"
-PRE_STOP_USES_GRACE_PERIOD = "preStopUsesGracePeriod"
 _SIGKILL = 137
 _NOT_THE_KUBELET = frozenset({"OOMKilled", "ContainerStatusUnknown"})
 """Reasons that come with exit code 137 although no grace period has ended."""

@@ -11,7 +11,8 @@ from itertools import pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.history.figures import in_seconds
+from chaosd.evidence.codes import STAYS_IN_SERVICE
+from chaosd.evidence.figures import in_seconds
 from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.probes.callers import (
     MAX_SNAPSHOT_GAP,
@@ -24,7 +25,6 @@ from chaosd.probes.callers import (
 from chaosd.probes.readiness import promised_seconds, suggest_probe
 from chaosd.probes.routes import Container, Request, Route, Serving
 
-STAYS_IN_SERVICE = "frozenPodStaysInService"
 SLACK = 5.0
 """Seconds on top of the tolerance. The kubelet, the EndpointSlice and kube-proxy each take a moment
 after a probe has failed, and the start of a freeze is known only to a few seconds."""

@@ -4,14 +4,10 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from chaosd.evidence.codes import DROPS_CONNECTIONS, NO_READY_ENDPOINT, READY_TOO_EARLY
 from chaosd.ledger.shown import Served, ServiceCheck, Shown
 from chaosd.probes.routes import Serving
-from chaosd.probes.shutdown import (
-    DROPS_CONNECTIONS,
-    NO_READY_ENDPOINT,
-    READY_TOO_EARLY,
-    drops_connections,
-)
+from chaosd.probes.shutdown import drops_connections
 from chaosd.text import several
 
 

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from chaosd.actions import facts_of_step
 from chaosd.calls import CallFailed
+from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY
 from chaosd.k8s.pods import ContainerStatus, Pod
 from chaosd.kube.api import Api
 from chaosd.kube.clock import ServerClock
@@ -28,14 +29,7 @@ from chaosd.probes.freeze import Frozen, Hold, evaluate_freeze
 from chaosd.probes.moments import with_pods
 from chaosd.probes.plan import Subject
 from chaosd.probes.routes import Container, Endpoint, Request, ServingPod
-from chaosd.probes.shutdown import (
-    DROPS_CONNECTIONS,
-    READY_TOO_EARLY,
-    Connection,
-    EndpointSnapshot,
-    Timeline,
-    evaluate_shutdown,
-)
+from chaosd.probes.shutdown import Connection, EndpointSnapshot, Timeline, evaluate_shutdown
 
 POD_TIMEOUT = 1.0
 """Real seconds for one try of a victim or its successor."""

@@ -13,6 +13,7 @@ from itertools import pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
+from chaosd.evidence.codes import DROPS_CONNECTIONS, NO_READY_ENDPOINT, READY_TOO_EARLY
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.probes.plan import CHECK_PATH
 from chaosd.probes.routes import Request, Serving
@@ -21,9 +22,6 @@ SPREAD = 2.0
 """Seconds that nodes and ingresses may need to learn that a pod takes no more requests. kube-proxy
 alone waits up to one before it writes new rules."""
 _PRE_STOP_SLEEP = 10  # seconds of sleep in the suggested fix
-DROPS_CONNECTIONS = "dropsConnections"
-READY_TOO_EARLY = "readyTooEarly"
-NO_READY_ENDPOINT = "noReadyEndpoint"
 _MIN_NOTICEABLE = 1.0  # seconds: shorter than this, samples may just have missed it
 _MAX_SNAPSHOT_GAP = 3.0  # seconds without a snapshot, in which a weakness may have come and gone
 

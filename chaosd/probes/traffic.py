@@ -14,6 +14,7 @@ from msgspec import Struct
 
 from chaosd.calls import CallFailed
 from chaosd.config.model import Prometheus
+from chaosd.evidence.codes import FAILS
 from chaosd.http import Client, Deadline
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.probes.ask import query
@@ -22,7 +23,6 @@ from chaosd.probes.traffic_sources import SOURCES, Source, selectors_for
 
 __all__ = ["AFTER", "FAILS", "SOURCES", "Counts", "ask", "evaluate_counts"]
 
-FAILS = "failsRequests"
 AFTER = 240.0
 """Seconds after a kill at which Prometheus is asked: by then it has scraped what came of it."""
 _BEFORE = 600.0

@@ -13,9 +13,9 @@ from statistics import median_low
 
 from msgspec import Struct
 
-from chaosd.history.judgement import Evidence, Judgement
-from chaosd.history.trials import Outcome
-from chaosd.history.weeks import Week
+from chaosd.evidence.judgement import Evidence, Judgement
+from chaosd.evidence.trials import Outcome
+from chaosd.evidence.weeks import Week
 from chaosd.report.declared import Declared
 from chaosd.report.rows import (
     MAX_ROWS,

@@ -11,16 +11,16 @@ from enum import StrEnum
 
 from msgspec.structs import replace
 
-from chaosd.history.assessment import Assessment, Caveat, assess
-from chaosd.history.completeness import may_outcome_change
+from chaosd.evidence.assessment import Assessment, Caveat, assess
+from chaosd.evidence.codes import PROBE_FAILED
+from chaosd.evidence.completeness import may_outcome_change
+from chaosd.evidence.serving import NOT_SERVED, overall_serving
+from chaosd.evidence.trials import Outcome
+from chaosd.evidence.weeks import request_checks
 from chaosd.history.records import TAINT, Kill
-from chaosd.history.serving import NOT_SERVED, overall_serving
-from chaosd.history.trials import Outcome
-from chaosd.history.weeks import request_checks
 from chaosd.ledger.ledger import Intent, Ledger, Verdict
 from chaosd.ledger.shown import Weakness
 from chaosd.report.declared import Declared
-from chaosd.report.fixes import PROBE_FAILED
 from chaosd.report.rows import (
     MAX_ROWS,
     WORKLOAD,

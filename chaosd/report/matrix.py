@@ -11,7 +11,7 @@ from urllib.parse import urlencode
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.history.judgement import COMMON_FAILURES, Evidence, Judgement
+from chaosd.evidence.judgement import COMMON_FAILURES, Evidence, Judgement
 from chaosd.history.kinds import nouns
 from chaosd.ledger.failure_kind import FailureKind
 

@@ -29,7 +29,7 @@ from prometheus_client.metrics_core import Metric
 
 from chaosd.actions import facts_of
 from chaosd.config.model import Action
-from chaosd.history.conclusion import Ending, has_conclusion
+from chaosd.evidence.conclusion import Ending, has_conclusion
 from chaosd.history.kinds import intended_kind, kind_of_failure
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.context import Context

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from zoneinfo import ZoneInfo
 
 from chaosd.duration import render
-from chaosd.history.answer import describe_outcome
+from chaosd.evidence.answer_text import describe_outcome
 from chaosd.reasons import Reason
 from chaosd.report.status import Obstacle, PolicyNow, State, Status
 from chaosd.text import one_line, several, table_lines, wrap
@@ -20,8 +20,8 @@ from chaosd.victims.kinds import kind_of
 if TYPE_CHECKING:
     from jinja2 import Environment
 
-    from chaosd.history.judgement import Judgement
-    from chaosd.history.tally import Tally
+    from chaosd.evidence.judgement import Judgement
+    from chaosd.evidence.tally import Tally
     from chaosd.ledger.failure_kind import FailureKind
 
 _CAMEL_CASE_BOUNDARY = re.compile(r"(?<=[a-z0-9])(?=[A-Z])")

@@ -7,12 +7,12 @@ from datetime import datetime, timedelta
 
 from msgspec import Struct
 
-from chaosd.history.assessment import assess
+from chaosd.evidence.assessment import assess
+from chaosd.evidence.trials import Trial, since_last_change
+from chaosd.evidence.weaknesses import fixes_of
 from chaosd.history.kinds import nouns
 from chaosd.history.records import TAINT, Kill
-from chaosd.history.trials import Trial, since_last_change
 from chaosd.ledger.ledger import Verdict
-from chaosd.report.fixes import fixes_of
 from chaosd.report.timeline import Tone, whole_seconds
 
 SPAN = timedelta(hours=24)

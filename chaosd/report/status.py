@@ -18,10 +18,10 @@ from msgspec.structs import force_setattr, replace
 
 from chaosd.config.model import Action, BudgetMode, Configuration, Policy, TargetKind
 from chaosd.duration import render
-from chaosd.history.assessment import Caveat, assess_intent
+from chaosd.evidence.assessment import Caveat, assess_intent
+from chaosd.evidence.serving import serving_of
+from chaosd.evidence.trials import Outcome
 from chaosd.history.kinds import shortfall_of
-from chaosd.history.serving import serving_of
-from chaosd.history.trials import Outcome
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.admission import Conditions, admit
 from chaosd.kill.context import Context

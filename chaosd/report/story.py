@@ -7,15 +7,15 @@ from datetime import datetime
 from msgspec import Struct
 
 from chaosd.actions import facts_of
-from chaosd.history.assessment import Assessment, Caveat, assess
-from chaosd.history.conclusion import conclude
+from chaosd.evidence.assessment import Assessment, Caveat, assess
+from chaosd.evidence.conclusion import conclude
+from chaosd.evidence.trials import Outcome
+from chaosd.evidence.weaknesses import Fix, fixes_of
 from chaosd.history.kinds import nouns
 from chaosd.history.records import TAINT, Kill
-from chaosd.history.trials import Outcome
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.ledger import Intent, Verdict
 from chaosd.ledger.verbs import verb
-from chaosd.report.fixes import Fix, fixes_of
 from chaosd.report.status import KillView
 from chaosd.report.timeline import Row, Tone, Unmeasured, build_timeline, whole_seconds
 from chaosd.text import as_sentence, several

@@ -16,16 +16,16 @@ from msgspec import Struct
 from chaosd.actions import facts_of
 from chaosd.config.model import Action
 from chaosd.duration import render
-from chaosd.history.failover import check_failover, describe_failover
-from chaosd.history.figures import figures, freeze_figures, in_seconds
+from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY
+from chaosd.evidence.failover import check_failover, describe_failover
+from chaosd.evidence.figures import figures, freeze_figures, in_seconds
+from chaosd.evidence.serving import check_of
 from chaosd.history.records import TAINT, Kill
-from chaosd.history.serving import check_of
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.ledger import Verdict
 from chaosd.ledger.shown import Method, Moments, Served, ServiceCheck
 from chaosd.ledger.verbs import verb
-from chaosd.probes.shutdown import DROPS_CONNECTIONS, READY_TOO_EARLY
 from chaosd.text import as_sentence, several
 
 _MAX_NAMED = 10

@@ -8,13 +8,13 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from msgspec import structs
 
 from chaosd.config.model import Configuration, Select
+from chaosd.evidence.judgement import Evidence, Running, judge_workloads
+from chaosd.evidence.placebo import describe_placebos
+from chaosd.evidence.trials import EVIDENCE_SPAN
 from chaosd.findings import Risks
 from chaosd.history.answer import Place, read_known
-from chaosd.history.judgement import Evidence, Running, judge_workloads
-from chaosd.history.placebo import describe_placebos
 from chaosd.history.revision import FULL_WORKLOAD_TYPES, revision_of
 from chaosd.history.store import HistoryStore
-from chaosd.history.trials import EVIDENCE_SPAN
 from chaosd.k8s.workloads import Workload
 from chaosd.kube import resources
 from chaosd.kube.api import Api

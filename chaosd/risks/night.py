@@ -12,13 +12,13 @@ from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from chaosd.config.model import Configuration
+from chaosd.evidence.assessment import recent_trials
+from chaosd.evidence.trials import EVIDENCE_SPAN
 from chaosd.findings import Finding, Risks, ZoneForecast
 from chaosd.history.answer import read_known
-from chaosd.history.assessment import recent_trials
 from chaosd.history.records import MAX_DOCUMENT_BYTES, pack, unpack
 from chaosd.history.revision import FULL_WORKLOAD_TYPES
 from chaosd.history.store import HistoryStore, write_document
-from chaosd.history.trials import EVIDENCE_SPAN
 from chaosd.k8s.meta import LONG_AGO, WorkloadKey
 from chaosd.kill.context import Context
 from chaosd.kube.api import Api

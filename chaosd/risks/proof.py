@@ -6,9 +6,9 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import structs
 
+from chaosd.evidence.tally import tallies
+from chaosd.evidence.trials import Trial, since_last_change
 from chaosd.findings import Finding
-from chaosd.history.tally import tallies
-from chaosd.history.trials import Trial, since_last_change
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.risks.rules import CERTIFICATE
 

@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from msgspec.structs import replace
 
-from chaosd.history.judgement import Evidence
+from chaosd.evidence.judgement import Evidence
 from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.kube import resources
 from chaosd.risks.scan import Reader

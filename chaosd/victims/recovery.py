@@ -11,7 +11,7 @@ from textwrap import shorten
 from msgspec.structs import replace
 
 from chaosd.calls import Forbidden
-from chaosd.history.placebo import as_if_killed
+from chaosd.evidence.placebo import as_if_killed
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.meta import LONG_AGO, Event, WorkloadKey
 from chaosd.k8s.pods import ContainerStatus, Pod

@@ -8,9 +8,9 @@ import pytest
 
 from chaosd.cli.sandbox import START
 from chaosd.cli.sandbox_demo import BLACKOUT, CASCADE, FIXED_WORKLOAD, PARTS, Story
+from chaosd.evidence.codes import STAYS_IN_SERVICE
 from chaosd.kill.admission import Conditions
 from chaosd.ledger.ledger import Result, Verdict
-from chaosd.probes.freeze import STAYS_IN_SERVICE
 from chaosd.reasons import Code, Reason
 from chaosd.report.metrics import Metrics
 from chaosd.report.status import Status, status

@@ -6,9 +6,9 @@ import re
 from pathlib import Path
 
 from chaosd.cli.verdict import Outcome as PipelineOutcome
-from chaosd.history.assessment import Caveat
-from chaosd.history.conclusion import Ending
-from chaosd.history.trials import Outcome
+from chaosd.evidence.assessment import Caveat
+from chaosd.evidence.conclusion import Ending
+from chaosd.evidence.trials import Outcome
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.ledger.shown import Served
 

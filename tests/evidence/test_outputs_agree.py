@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from chaosd.cli.requests import Answer
 from chaosd.cli.verdict import judge_answer
 from chaosd.config.model import Action, TargetKind
-from chaosd.history.answer import describe_outcome
-from chaosd.history.judgement import Judgement, Running, judge_workloads
+from chaosd.evidence.answer_text import describe_outcome
+from chaosd.evidence.judgement import Judgement, Running, judge_workloads
 from chaosd.history.records import Kill, Piece
 from chaosd.kill.events import build_conclusion_events
 from chaosd.ledger.faults import Group

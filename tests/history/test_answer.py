@@ -9,15 +9,8 @@ import msgspec
 import pytest
 
 from chaosd.config.model import Action
-from chaosd.history.answer import (
-    Answer,
-    KnownKills,
-    Place,
-    Question,
-    answer,
-    describe_answer,
-    describe_outcome,
-)
+from chaosd.evidence.answer_text import describe_answer, describe_outcome
+from chaosd.history.answer import Answer, KnownKills, Place, Question, answer
 from chaosd.history.records import PERIOD, PIECES, Kill, Sum, Sums, period_of
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 

@@ -8,7 +8,7 @@ from datetime import timedelta
 from msgspec.structs import replace
 
 from chaosd.config.types import MAX_KILLS_PER_DAY
-from chaosd.history.assessment import assess
+from chaosd.evidence.assessment import assess
 from chaosd.history.records import MAX_DOCUMENT_BYTES, PERIOD, Kill, Piece, read_piece
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Bystanders, Hurt, Shown, Weakness

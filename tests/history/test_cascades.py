@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from chaosd.history.cascades import count_placebo, describe_bystanders, find_falls
+from chaosd.evidence.cascades import count_placebo, describe_bystanders, find_falls
 from chaosd.ledger.cascades import CascadePlacebos
 from chaosd.ledger.shown import Bystanders, Hurt
 

@@ -7,7 +7,7 @@ from itertools import permutations
 import pytest
 
 from chaosd.config.model import Action
-from chaosd.history.failures import Failure, open_failures
+from chaosd.evidence.failures import Failure, open_failures
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Served, ServiceCheck, Shown
 from tests.history.test_judgement import API, DOWN, KEPT, OLD, WEB, checked, kill

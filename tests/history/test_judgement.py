@@ -9,10 +9,10 @@ import msgspec
 import pytest
 
 from chaosd.config.model import Action
-from chaosd.history.judgement import Judgement, Running, judge_workloads
+from chaosd.evidence.judgement import Judgement, Running, judge_workloads
+from chaosd.evidence.tally import Tally
 from chaosd.history.records import Kill, Sum
 from chaosd.history.revision import FULL_WORKLOAD_TYPES, release_of, releases_since, revision_of
-from chaosd.history.tally import Tally
 from chaosd.k8s.workloads import WORKLOADS
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness

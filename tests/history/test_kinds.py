@@ -11,12 +11,12 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.config.take import Take
-from chaosd.history.answer import describe_outcome
-from chaosd.history.conclusion import Ending, conclude
-from chaosd.history.failures import open_failures
-from chaosd.history.judgement import Evidence, Running, judge_workloads
+from chaosd.evidence.answer_text import describe_outcome
+from chaosd.evidence.conclusion import Ending, conclude
+from chaosd.evidence.failures import open_failures
+from chaosd.evidence.judgement import Evidence, Running, judge_workloads
+from chaosd.evidence.turns import Turns
 from chaosd.history.records import Kill, Piece, read_piece
-from chaosd.history.turns import Turns
 from chaosd.kill.spare import spare_reasons
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.faults import Freeze, Group, Role, Thaw

@@ -7,7 +7,7 @@ from datetime import timedelta
 import pytest
 
 from chaosd.config.model import Action
-from chaosd.history.placebo import describe_placebos, placebo_slots, rate_upper_bound
+from chaosd.evidence.placebo import describe_placebos, placebo_slots, rate_upper_bound
 from chaosd.ledger.ledger import Placebos
 from chaosd.schedule.times import Slot
 from tests.kill.scene import START, configured, policy

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from chaosd.config.model import Select
-from chaosd.history.cascades import Cascades, describe_bystanders
+from chaosd.evidence.cascades import Cascades, describe_bystanders
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Bystanders
 from chaosd.sandbox import health

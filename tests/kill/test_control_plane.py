@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action, NodeRules, Select, TargetKind
-from chaosd.history.conclusion import Ending, conclude
+from chaosd.evidence.conclusion import Ending, conclude
 from chaosd.kill.executor import settle_without_leader
 from chaosd.kill.halt import Halting
 from chaosd.kube.cluster import ClusterClient

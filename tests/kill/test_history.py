@@ -8,7 +8,8 @@ from datetime import timedelta
 
 import pytest
 
-from chaosd.history.answer import Question, describe_answer, describe_outcome, look_up
+from chaosd.evidence.answer_text import describe_answer, describe_outcome
+from chaosd.history.answer import Question, look_up
 from chaosd.history.records import Kill
 from chaosd.history.store import NAMES
 from chaosd.ledger.ledger import Verdict

@@ -8,14 +8,8 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from chaosd.history.answer import (
-    Answer,
-    Place,
-    Question,
-    describe_answer,
-    describe_outcome,
-    look_up,
-)
+from chaosd.evidence.answer_text import describe_answer, describe_outcome
+from chaosd.history.answer import Answer, Place, Question, look_up
 from chaosd.history.records import PIECES, Piece, period_of
 from chaosd.history.store import NAMES
 from chaosd.kube.documents import HistoryDocument

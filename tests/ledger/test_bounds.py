@@ -13,7 +13,7 @@ import pytest
 from msgspec import inspect
 from msgspec.structs import replace
 
-from chaosd.history.cascades import describe_bystanders
+from chaosd.evidence.cascades import describe_bystanders
 from chaosd.history.gaps import copied_so_far, find_ledger_gap
 from chaosd.history.records import Kill, Piece, Sums
 from chaosd.ledger import rules

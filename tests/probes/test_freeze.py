@@ -9,9 +9,10 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
+from chaosd.evidence.codes import STAYS_IN_SERVICE
 from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck, Shown
 from chaosd.probes.callers import KillTimes, Observed
-from chaosd.probes.freeze import STAYS_IN_SERVICE, Frozen, Hold, evaluate_freeze
+from chaosd.probes.freeze import Frozen, Hold, evaluate_freeze
 from chaosd.probes.readiness import promised_seconds, suggest_probe
 from chaosd.probes.routes import Container, HealthCheck, Request, Route, Serving
 from chaosd.probes.shutdown import Connection, EndpointSnapshot

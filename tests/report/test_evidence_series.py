@@ -6,9 +6,9 @@ from datetime import datetime, timedelta
 
 from msgspec.structs import replace
 
-from chaosd.history.judgement import Running, judge_workloads
+from chaosd.evidence.judgement import Running, judge_workloads
+from chaosd.evidence.weeks import count_weeks
 from chaosd.history.records import Kill
-from chaosd.history.weeks import count_weeks
 from chaosd.ledger.ledger import UNKNOWN
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from chaosd.report.evidence_series import list_evidence

@@ -8,9 +8,9 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.history.judgement import Evidence, Judgement, Running, judge_workloads
+from chaosd.evidence.judgement import Evidence, Judgement, Running, judge_workloads
+from chaosd.evidence.standing import Standing
 from chaosd.history.records import Kill
-from chaosd.history.standing import Standing
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
 from chaosd.report.evidence_series import list_evidence

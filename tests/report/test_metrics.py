@@ -14,11 +14,11 @@ from prometheus_client.openmetrics.parser import text_string_to_metric_families 
 from prometheus_client.parser import text_string_to_metric_families as parse
 
 from chaosd.config.model import Action, Select, TargetKind
+from chaosd.evidence.conclusion import Ending
+from chaosd.evidence.judgement import Running, judge_workloads
+from chaosd.evidence.weeks import count_weeks
 from chaosd.findings import Risks
 from chaosd.history.answer import newest_kills
-from chaosd.history.conclusion import Ending
-from chaosd.history.judgement import Running, judge_workloads
-from chaosd.history.weeks import count_weeks
 from chaosd.kill.log_events import Operation
 from chaosd.kill.state import StrayTaint
 from chaosd.ledger.ledger import UNKNOWN

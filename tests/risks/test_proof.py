@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from chaosd.config.model import Action
+from chaosd.evidence.assessment import recent_trials
 from chaosd.findings import Finding, Risks
-from chaosd.history.assessment import recent_trials
 from chaosd.history.records import Kill
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness

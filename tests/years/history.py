@@ -10,7 +10,8 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from chaosd.cli.session import NotStarted, Session
-from chaosd.history.answer import Answer, Place, Question, describe_outcome, look_up
+from chaosd.evidence.answer_text import describe_outcome
+from chaosd.history.answer import Answer, Place, Question, look_up
 from chaosd.history.records import Kill
 from chaosd.kube.clock import ServerClock
 from tests.support.inprocess import InProcessTransport

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.builders import stat
 
-from chaosd.history.tally import MIN_MEASURED_KILLS
+from chaosd.evidence.tally import MIN_MEASURED_KILLS
 from tools.monitoring.build import (
     BLUE,
     GREEN,

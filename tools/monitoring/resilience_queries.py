@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from chaosd.history.tally import MIN_MEASURED_KILLS
+from chaosd.evidence.tally import MIN_MEASURED_KILLS
 from chaosd.ledger.failure_kind import FailureKind
 from tools.monitoring.promql import CLUSTER, aggregate, join, named, replace, selector
 

@@ -20,8 +20,8 @@ from typing import Any
 import structlog
 
 from chaosd.daemon.evidence_watch import EvidenceWatch
+from chaosd.evidence.conclusion import Ending
 from chaosd.findings import Risks
-from chaosd.history.conclusion import Ending
 from chaosd.kube.api import Observe
 from chaosd.kube.clock import ServerClock
 from chaosd.ledger.ledger import EtcdCost, Halt, Intent, Verdict

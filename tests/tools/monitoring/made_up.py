@@ -9,9 +9,10 @@ from datetime import datetime, timedelta
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
+from chaosd.evidence.codes import DROPS_CONNECTIONS
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
-from chaosd.probes.shutdown import DROPS_CONNECTIONS, container_snippet
+from chaosd.probes.shutdown import container_snippet
 from tests.history.kills import over
 
 WEB = "shop/Deployment/web"

@@ -16,10 +16,10 @@ from chaosd.cli.verdict import VerdictDocument
 from chaosd.daemon.api import Kills, Policies
 from chaosd.daemon.explain import Explanation
 from chaosd.daemon.openapi import Problem as ApiProblem
+from chaosd.evidence.judgement import Evidence
 from chaosd.findings import Coverage, Finding, Risks, ZoneForecast
 from chaosd.history.answer import Answer
 from chaosd.history.days import Days
-from chaosd.history.judgement import Evidence
 from chaosd.kill import forecast
 from chaosd.kube.transport import ClusterAddress
 from chaosd.ledger.ledger import Halt

@@ -14,6 +14,7 @@ import yaml
 
 from chaosd.config.model import Action
 from chaosd.daemon.web import Answers, Web, application
+from chaosd.evidence import codes
 from chaosd.kill.log_events import IntentEvent
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.ledger.verbs import verb
@@ -100,7 +101,7 @@ def _calls(function: ast.FunctionDef, module: ast.Module) -> Iterator[str]:
 
 
 def _texts(node: ast.expr, module: ast.Module, function: ast.AST | None = None) -> list[str]:
-    """The constant strings that an expression can be, as far as its own module tells."""
+    """The constant strings that an expression can be, as far as its module and the codes tell."""
     match node:
         case ast.Constant(value=str(text)):
             return [text]
@@ -108,6 +109,8 @@ def _texts(node: ast.expr, module: ast.Module, function: ast.AST | None = None) 
             return _texts(first, module, function) + _texts(second, module, function)
         case ast.BinOp(left=left, op=ast.Add(), right=ast.Constant(value=str(suffix))):
             return [prefix + suffix for prefix in _texts(left, module, function)]
+        case ast.Name(id=name) if name.isupper() and hasattr(codes, name):
+            return [getattr(codes, name)]
         case ast.Name(id=name):
             local = _assigned(name, ast.walk(function)) if function else []
             values = local or _assigned(name, iter(module.body))

@@ -13,9 +13,9 @@ from enum import StrEnum
 from msgspec import Struct
 
 from chaosd.actions import facts_of
+from chaosd.evidence.serving import check_of
+from chaosd.evidence.trials import EVIDENCE_SPAN, Outcome, Trial
 from chaosd.history.records import Kill
-from chaosd.history.serving import check_of
-from chaosd.history.trials import EVIDENCE_SPAN, Outcome, Trial
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.ledger import Intent, Revision, Verdict

@@ -7,9 +7,9 @@ from datetime import datetime
 
 from msgspec import Struct
 
-from chaosd.history.assessment import assess
+from chaosd.evidence.assessment import assess
+from chaosd.evidence.trials import Trial
 from chaosd.history.records import Kill
-from chaosd.history.trials import Trial
 from chaosd.ledger.failure_kind import FailureKind
 
 

@@ -15,9 +15,9 @@ from msgspec.structs import replace
 
 from chaosd.actions import facts_of
 from chaosd.config.model import Configuration
-from chaosd.history.assessment import judge_check
-from chaosd.history.cascades import describe_cascade_placebos
-from chaosd.history.trials import Outcome
+from chaosd.evidence.assessment import judge_check
+from chaosd.evidence.cascades import describe_cascade_placebos
+from chaosd.evidence.trials import Outcome
 from chaosd.k8s.pods import Pod
 from chaosd.ledger.ledger import Intent, Ledger, Placebos, Result, Verdict
 from chaosd.ledger.shown import Shown

@@ -8,11 +8,11 @@ from statistics import median_low
 
 from msgspec import Struct
 
+from chaosd.evidence.serving import METHODS, has_figures
+from chaosd.evidence.standing import Outdated, Standing
+from chaosd.evidence.trials import Outcome, Trial
 from chaosd.history.kinds import nouns, what_counts
 from chaosd.history.revision import releases_since
-from chaosd.history.serving import METHODS, has_figures
-from chaosd.history.standing import Outdated, Standing
-from chaosd.history.trials import Outcome, Trial
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.shown import Method, Served
 from chaosd.text import several

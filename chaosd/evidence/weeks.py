@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from datetime import date, datetime, timedelta
 from zoneinfo import ZoneInfo
 
-from chaosd.history.assessment import assess
+from chaosd.evidence.assessment import assess
+from chaosd.evidence.trials import EVIDENCE_SPAN, Outcome
 from chaosd.history.records import TAINT, Kill
-from chaosd.history.trials import EVIDENCE_SPAN, Outcome
 from chaosd.ledger.shown import Served, ServiceCheck
 
 

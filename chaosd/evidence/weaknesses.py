@@ -6,18 +6,23 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from chaosd.history.failover import SLOW_FAILOVER
-from chaosd.history.serving import NOT_SERVED
-from chaosd.history.trials import Trial
+from chaosd.evidence.codes import (
+    DROPS_CONNECTIONS,
+    FAILS,
+    IGNORES_SIGTERM,
+    NO_READY_ENDPOINT,
+    PRE_STOP_USES_GRACE_PERIOD,
+    PROBE_FAILED,
+    READY_TOO_EARLY,
+    STAYS_IN_SERVICE,
+)
+from chaosd.evidence.failover import SLOW_FAILOVER
+from chaosd.evidence.serving import NOT_SERVED
+from chaosd.evidence.trials import Trial
 from chaosd.ledger.ledger import CAUSE_UNKNOWN, Verdict
 from chaosd.ledger.shown import Weakness
-from chaosd.probes.ending import IGNORES_SIGTERM, PRE_STOP_USES_GRACE_PERIOD
-from chaosd.probes.freeze import STAYS_IN_SERVICE
-from chaosd.probes.shutdown import DROPS_CONNECTIONS, NO_READY_ENDPOINT, READY_TOO_EARLY
-from chaosd.probes.traffic import FAILS
 from chaosd.text import as_sentence
 
-PROBE_FAILED = "probeFailed"
 TITLES = {
     DROPS_CONNECTIONS: "Add a preStop sleep",
     READY_TOO_EARLY: "Make the readiness probe wait until it serves",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from chaosd.history.figures import in_seconds
+from chaosd.evidence.figures import in_seconds
 from chaosd.ledger.shown import Failover, Served, ServiceCheck
 
 SLOW_FAILOVER = "slowFailover"

@@ -7,8 +7,9 @@ from collections.abc import Iterable, Mapping
 from msgspec import structs
 
 from chaosd.actions import facts_of
-from chaosd.history.failover import check_failover, describe_failover
-from chaosd.history.figures import figures, freeze_figures
+from chaosd.evidence.codes import FAILS, NO_READY_ENDPOINT
+from chaosd.evidence.failover import check_failover, describe_failover
+from chaosd.evidence.figures import figures, freeze_figures
 from chaosd.history.kinds import kind_of_failure
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import Extent, FailureKind
@@ -42,13 +43,13 @@ def check_of(shown: Shown, kind: FailureKind, workload: str, *, is_own: bool) ->
     check = shown.checks.get(workload, ServiceCheck())
     codes = {weakness.code for weakness in shown.weaknesses} if is_own else set()
     # Only for kills without a check: terminating pods can serve while none is ready.
-    if workload not in shown.checks and "noReadyEndpoint" in codes:
+    if workload not in shown.checks and NO_READY_ENDPOINT in codes:
         return _OUTAGE
     # Only the owner's path sees a 5xx. The metrics count errors but don't time them, so they
     # prevent a "yes" without proving a "no": single lost requests are survivable.
     could_miss_errors = check.served is Served.YES and check.method is not Method.PATH
     is_graceful = kind.extent is Extent.ONE and facts_of(kind.action).is_graceful
-    if could_miss_errors and is_graceful and "failsRequests" in codes:
+    if could_miss_errors and is_graceful and FAILS in codes:
         return structs.replace(check, served=Served.NOT_MEASURED, why=_REAL_ERRORS)
     return check
 

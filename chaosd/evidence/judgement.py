@@ -12,16 +12,16 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.actions import ACTIONS
+from chaosd.evidence.assessment import recent_trials
+from chaosd.evidence.cascades import Cascades
+from chaosd.evidence.serving import has_probed_pods
+from chaosd.evidence.standing import Outdated, Standing
+from chaosd.evidence.tally import MIN_MEASURED_KILLS, Tally, outdated_kinds, recovery_times, tallies
+from chaosd.evidence.trials import EVIDENCE_SPAN, Trial, since_last_change
 from chaosd.history.answer import Place
-from chaosd.history.assessment import recent_trials
-from chaosd.history.cascades import Cascades
 from chaosd.history.kinds import nouns, what_counts
 from chaosd.history.records import Kill, Sum
 from chaosd.history.revision import releases_since
-from chaosd.history.serving import has_probed_pods
-from chaosd.history.standing import Outdated, Standing
-from chaosd.history.tally import MIN_MEASURED_KILLS, Tally, outdated_kinds, recovery_times, tallies
-from chaosd.history.trials import EVIDENCE_SPAN, Trial, since_last_change
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision

@@ -1,4 +1,4 @@
-"""What one kill proved about one workload. :mod:`chaosd.history.assessment` decides it."""
+"""What one kill proved about one workload. :mod:`chaosd.evidence.assessment` decides it."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from zoneinfo import ZoneInfo
 
 from msgspec import Struct
 
-from chaosd.history.failover import SLOW_FAILOVER, describe_failover
-from chaosd.history.figures import figures
+from chaosd.evidence.failover import SLOW_FAILOVER, describe_failover
+from chaosd.evidence.figures import figures
+from chaosd.evidence.serving import NOT_SERVED, describe_result
 from chaosd.history.kinds import nouns
-from chaosd.history.serving import NOT_SERVED, describe_result
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision, Verdict
 from chaosd.ledger.shown import ServiceCheck, Shown

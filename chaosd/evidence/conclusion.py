@@ -9,12 +9,12 @@ from enum import StrEnum
 from msgspec import Struct
 
 from chaosd.actions import facts_of
-from chaosd.history.assessment import Assessment, Caveat, assess_intent
-from chaosd.history.cascades import describe_bystanders
-from chaosd.history.completeness import complete_by
+from chaosd.evidence.assessment import Assessment, Caveat, assess_intent
+from chaosd.evidence.cascades import describe_bystanders
+from chaosd.evidence.completeness import complete_by
+from chaosd.evidence.serving import serving_of
+from chaosd.evidence.trials import Outcome
 from chaosd.history.kinds import kind_of_failure, nouns, shortfall_of
-from chaosd.history.serving import serving_of
-from chaosd.history.trials import Outcome
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Intent, Result, Verdict
 
