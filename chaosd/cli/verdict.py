@@ -27,11 +27,11 @@ from chaosd.evidence.conclusion import conclude
 from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import Kill
 from chaosd.kill.attempt import BEGUN
+from chaosd.kill.measure import is_measured
 from chaosd.ledger.ledger import Intent, Request, Result
 from chaosd.ledger.shown import Bystanders, Shown
 from chaosd.ledger.store import LedgerUnusable
 from chaosd.ledger.verbs import describe_victim, verb
-from chaosd.probes.plan import is_measured
 from chaosd.report.status import LEASE_LOST
 
 _AFTER_DEADLINE = timedelta(minutes=3)

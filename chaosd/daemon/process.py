@@ -8,7 +8,6 @@ from functools import partial
 from threading import Lock, Thread
 from types import MappingProxyType
 
-from chaosd.daemon.aftermath import Aftermath
 from chaosd.daemon.etcd_meter import EtcdMeter
 from chaosd.daemon.etcd_watch import EtcdWatch
 from chaosd.daemon.evidence_watch import EvidenceWatch
@@ -23,10 +22,11 @@ from chaosd.kill.observer import Observer
 from chaosd.kill.reload import Reload
 from chaosd.kill.state import NOT_READ
 from chaosd.kube.cluster import ClusterClient
+from chaosd.measure.aftermath import Aftermath
+from chaosd.measure.sampler import ShutdownProbe
 from chaosd.notify.messenger import Messenger
 from chaosd.ports import Settings
 from chaosd.probes.ask import ProbeChecker, ProbeWatch
-from chaosd.probes.sampler import ShutdownProbe
 from chaosd.report.metrics import Metrics
 from chaosd.report.reporter import Reporter
 from chaosd.report.status import current_status

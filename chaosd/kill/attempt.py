@@ -36,7 +36,16 @@ from chaosd.kill.executor import MAX_TRIES, SEND_WITHIN, Executor, failed_call_r
 from chaosd.kill.guards import examine
 from chaosd.kill.limits import Reservations, limit_reasons
 from chaosd.kill.log_events import IntentEvent, Operation
-from chaosd.kill.measure import drained_subjects, measured_subject
+from chaosd.kill.measure import (
+    BASELINE,
+    SHORTEST_BASELINE,
+    Plan,
+    allows_measuring,
+    drained_subjects,
+    follows_shutdown,
+    is_measured,
+    measured_subject,
+)
 from chaosd.kill.spare import Failures, KnownFailures, spare_reasons
 from chaosd.kill.steps import Steps
 from chaosd.ledger.bounds import long_name_reasons
@@ -44,14 +53,6 @@ from chaosd.ledger.faults import Freeze
 from chaosd.ledger.ledger import Intent, Ledger, Request, Step, Undo
 from chaosd.ledger.rules import Refusal, action_id, answer_request, not_leading, reserve
 from chaosd.ledger.store import LedgerUnusable, LedgerVersion, full_reasons
-from chaosd.probes.plan import (
-    BASELINE,
-    SHORTEST_BASELINE,
-    Plan,
-    allows_measuring,
-    follows_shutdown,
-    is_measured,
-)
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.schedule.times import EVERY_WORKLOAD, Slot, intent_id
 from chaosd.schedule.windows import strikeable_until

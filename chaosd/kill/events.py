@@ -16,11 +16,11 @@ from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.kill.aliases import with_old_reasons
 from chaosd.kill.context import Context
 from chaosd.kill.log_events import IntentEvent, Operation
+from chaosd.kill.measure import is_measured
 from chaosd.ledger.faults import Thaw
 from chaosd.ledger.ledger import REPORTED, Intent, Leader, Ledger, Result, StepState, Verdict
 from chaosd.ledger.verbs import verb
 from chaosd.ports import KubeEvent
-from chaosd.probes.plan import is_measured
 from chaosd.text import clipped
 
 _RETRY_SECONDS = 60.0

@@ -5,8 +5,8 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import Any
 
-from chaosd.daemon.aftermath import Aftermath
 from chaosd.kube.cluster import ClusterClient
+from chaosd.measure.aftermath import Aftermath
 from chaosd.schedule.times import Every
 from tests.kill.process import Process
 from tests.kill.scene import Scene

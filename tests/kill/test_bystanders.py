@@ -13,12 +13,12 @@ from chaosd.config.model import Select
 from chaosd.evidence.cascades import Cascades, describe_bystanders
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Bystanders
+from chaosd.measure.bystanders import MAX_NAMESPACES, MAX_PODS
 from chaosd.sandbox import health
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.scenarios import add
 from chaosd.schedule.times import EVERY_WORKLOAD, Slot
-from chaosd.victims.bystanders import MAX_NAMESPACES, MAX_PODS
 from tests.kill import drains
 from tests.kill.aftermath import SELDOM, measuring
 from tests.kill.process import Process

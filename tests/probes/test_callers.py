@@ -9,10 +9,10 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
-from chaosd.probes.callers import KillTimes, Observed, check_service
-from chaosd.probes.results import with_check, with_grace, with_lost_tries
-from chaosd.probes.routes import Route, Serving
-from chaosd.probes.shutdown import Connection, EndpointSnapshot
+from chaosd.measure.results import with_check, with_grace, with_lost_tries
+from chaosd.measure.routes import Route, Serving
+from chaosd.measure.service_check import KillTimes, Observed, check_service
+from chaosd.measure.shutdown import Connection, EndpointSnapshot
 
 WEB = Serving("web", 8080, "main")
 UNPROBED = replace(WEB, unprobed="container main has no readiness probe")

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from chaosd.k8s.pods import ContainerStatus
-from chaosd.probes.ending import Ending, evaluate_ending
+from chaosd.measure.ending import Ending, evaluate_ending
 from tests.probes.test_routes import pod
 
 SLEEPS = [

@@ -11,11 +11,11 @@ from msgspec.structs import replace
 
 from chaosd.evidence.codes import STAYS_IN_SERVICE
 from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck, Shown
-from chaosd.probes.callers import KillTimes, Observed
-from chaosd.probes.freeze import Frozen, Hold, evaluate_freeze
-from chaosd.probes.readiness import promised_seconds, suggest_probe
-from chaosd.probes.routes import Container, HealthCheck, Request, Route, Serving
-from chaosd.probes.shutdown import Connection, EndpointSnapshot
+from chaosd.measure.freeze import Frozen, Hold, evaluate_freeze
+from chaosd.measure.readiness import promised_seconds, suggest_probe
+from chaosd.measure.routes import Container, HealthCheck, Request, Route, Serving
+from chaosd.measure.service_check import KillTimes, Observed
+from chaosd.measure.shutdown import Connection, EndpointSnapshot
 
 NEVER = 1000.0
 HTTP = {"httpGet": {"path": "/ready", "port": "http"}}

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from chaosd.ledger.shown import Burst, Moments, Served, ServiceCheck
-from chaosd.probes.callers import KillTimes, Observed
-from chaosd.probes.moments import MAX_BURSTS, service_moments, with_listing, with_pods
-from chaosd.probes.shutdown import Connection, EndpointSnapshot, Timeline
+from chaosd.measure.moments import MAX_BURSTS, service_moments, with_listing, with_pods
+from chaosd.measure.service_check import KillTimes, Observed
+from chaosd.measure.shutdown import Connection, EndpointSnapshot, Timeline
 
 BEGAN = 100.0
 KILL = (KillTimes(100.0, 100.2),)

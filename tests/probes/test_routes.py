@@ -14,9 +14,9 @@ from msgspec.structs import replace
 from chaosd.config.model import Action, BudgetMode, TargetKind
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod
+from chaosd.kill.measure import Subject, allows_measuring, is_measured
 from chaosd.ledger.shown import Method
-from chaosd.probes.plan import Subject, allows_measuring, is_measured
-from chaosd.probes.routes import (
+from chaosd.measure.routes import (
     Container,
     ContainerPort,
     Endpoint,

@@ -14,7 +14,7 @@ import pytest
 
 from chaosd.cli.sandbox import Stage
 from chaosd.ledger.ledger import Intent
-from chaosd.probes.sampler import ShutdownProbe
+from chaosd.measure.sampler import ShutdownProbe
 from chaosd.sandbox.cluster import Change, Cluster
 from chaosd.sandbox.controllers import DEPLOYMENTS
 from chaosd.sandbox.objects import Json, is_ready, key_of

@@ -12,7 +12,7 @@ import pytest
 
 from chaosd.daemon.wiring import run_in_background
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
-from chaosd.probes.sampler import ShutdownProbe
+from chaosd.measure.sampler import ShutdownProbe
 from chaosd.reasons import Reason
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.listener import Listener

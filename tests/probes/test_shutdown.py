@@ -9,8 +9,8 @@ import pytest
 import yaml
 
 from chaosd.ledger.shown import Shown, Weakness
-from chaosd.probes.routes import Request, Serving
-from chaosd.probes.shutdown import Connection, EndpointSnapshot, Timeline, evaluate_shutdown
+from chaosd.measure.routes import Request, Serving
+from chaosd.measure.shutdown import Connection, EndpointSnapshot, Timeline, evaluate_shutdown
 
 WEB = Serving("web", 8080, "main")
 

@@ -17,8 +17,8 @@ from chaosd.daemon.wiring import run_in_background
 from chaosd.evidence.codes import FAILS
 from chaosd.http import Client
 from chaosd.ledger.shown import Shown
-from chaosd.probes.sampler import ShutdownProbe
-from chaosd.probes.traffic import AFTER, SOURCES, Counts, ask, evaluate_counts
+from chaosd.measure.sampler import ShutdownProbe
+from chaosd.measure.traffic import AFTER, SOURCES, Counts, ask, evaluate_counts
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.server import AcceleratedClock
 from tests.daemon.inside import Inside

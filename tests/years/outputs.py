@@ -24,18 +24,18 @@ from chaosd.daemon.wiring import ExternalClients, connect
 from chaosd.history.records import unpack
 from chaosd.history.store import NAMES
 from chaosd.k8s.meta import Object, WorkloadKey
+from chaosd.kill.measure import CHECK_PATH, Subject
 from chaosd.kube.clock import ServerClock
 from chaosd.kube.documents import RISKS_NAME
 from chaosd.kube.resources import DEPLOYMENTS
 from chaosd.ledger.ledger import Ledger
+from chaosd.measure.ending import Ending, evaluate_ending
+from chaosd.measure.readiness import suggest_probe
+from chaosd.measure.samples import ServiceSamples
 from chaosd.notify.cascades import RecentCascades
 from chaosd.notify.layout import Layout, Markup, mark_up, split
 from chaosd.notify.messenger import Messenger
 from chaosd.notify.notifications import SentLog, Situation, compose_messages, pending_notifications
-from chaosd.probes.ending import Ending, evaluate_ending
-from chaosd.probes.plan import CHECK_PATH, Subject
-from chaosd.probes.readiness import suggest_probe
-from chaosd.probes.samples import ServiceSamples
 from chaosd.risks.night import NightlyScanner
 from tests.real.kubeconfig import write_kubeconfig
 from tests.support.inprocess import InProcessTransport

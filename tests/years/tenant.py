@@ -13,11 +13,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from chaosd.daemon.aftermath import Aftermath
 from chaosd.kill.log_events import Operation
 from chaosd.kube import resources
 from chaosd.kube.api import Observe
 from chaosd.kube.cluster import ClusterClient
+from chaosd.measure.aftermath import Aftermath
 from chaosd.reasons import Reasons
 from chaosd.report.log import configure
 from chaosd.report.metrics import Metrics

@@ -1,6 +1,6 @@
 """The Service check's verdict: did callers lose more than this kind of failure has to cost?
 
-:mod:`chaosd.probes.samples` tries the Service and reads its endpoints. Nothing here waits.
+:mod:`chaosd.measure.samples` tries the Service and reads its endpoints. Nothing here waits.
 """
 
 from __future__ import annotations
@@ -12,10 +12,10 @@ from itertools import pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
+from chaosd.kill.measure import CHECK_PATH
 from chaosd.ledger.shown import Method, Served, ServiceCheck
-from chaosd.probes.plan import CHECK_PATH
-from chaosd.probes.routes import Route, Serving
-from chaosd.probes.shutdown import SPREAD, Connection, EndpointSnapshot
+from chaosd.measure.routes import Route, Serving
+from chaosd.measure.shutdown import SPREAD, Connection, EndpointSnapshot
 
 MAX_CHECK_SECONDS = 60.0
 """For how many seconds after a kill the Service is tried, at most."""

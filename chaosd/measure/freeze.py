@@ -1,6 +1,6 @@
 """The Service check's verdict on a freeze: for how long were callers sent to the frozen pod?
 
-:mod:`chaosd.probes.samples` takes the samples. Nothing here waits or does I/O.
+:mod:`chaosd.measure.samples` takes the samples. Nothing here waits or does I/O.
 """
 
 from __future__ import annotations
@@ -14,7 +14,9 @@ from msgspec.structs import replace
 from chaosd.evidence.codes import STAYS_IN_SERVICE
 from chaosd.evidence.figures import in_seconds
 from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck, Shown, Weakness
-from chaosd.probes.callers import (
+from chaosd.measure.readiness import promised_seconds, suggest_probe
+from chaosd.measure.routes import Container, Request, Route, Serving
+from chaosd.measure.service_check import (
     MAX_SNAPSHOT_GAP,
     MAX_TRY_GAP,
     MIN_FAILURES,
@@ -22,8 +24,6 @@ from chaosd.probes.callers import (
     baseline_problem,
     controlled_failures,
 )
-from chaosd.probes.readiness import promised_seconds, suggest_probe
-from chaosd.probes.routes import Container, Request, Route, Serving
 
 SLACK = 5.0
 """Seconds on top of the tolerance. The kubelet, the EndpointSlice and kube-proxy each take a moment

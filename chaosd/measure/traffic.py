@@ -17,9 +17,9 @@ from chaosd.config.model import Prometheus
 from chaosd.evidence.codes import FAILS
 from chaosd.http import Client, Deadline
 from chaosd.ledger.shown import Shown, Weakness
+from chaosd.measure.traffic_sources import SOURCES, Source, selectors_for
 from chaosd.probes.ask import query
 from chaosd.probes.judge import Series, data_warning
-from chaosd.probes.traffic_sources import SOURCES, Source, selectors_for
 
 __all__ = ["AFTER", "FAILS", "SOURCES", "Counts", "ask", "evaluate_counts"]
 

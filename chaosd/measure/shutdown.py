@@ -1,6 +1,6 @@
 """The shutdown probe's verdict: how well does a workload stop a pod and start its successor?
 
-:mod:`chaosd.probes.samples` takes the samples: connections to the victim and its successor, and
+:mod:`chaosd.measure.samples` takes the samples: connections to the victim and its successor, and
 snapshots of their Service's EndpointSlices. Nothing here waits or does I/O.
 """
 
@@ -14,9 +14,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.codes import DROPS_CONNECTIONS, NO_READY_ENDPOINT, READY_TOO_EARLY
+from chaosd.kill.measure import CHECK_PATH
 from chaosd.ledger.shown import Shown, Weakness
-from chaosd.probes.plan import CHECK_PATH
-from chaosd.probes.routes import Request, Serving
+from chaosd.measure.routes import Request, Serving
 
 SPREAD = 2.0
 """Seconds that nodes and ingresses may need to learn that a pod takes no more requests. kube-proxy

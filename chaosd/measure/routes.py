@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from chaosd.k8s import pods as k8s_pods
 from chaosd.k8s.meta import Object, Record
 from chaosd.k8s.pods import Pod, PodSpec
+from chaosd.kill.measure import CHECK_PATH, Subject
 from chaosd.ledger.shown import Method
-from chaosd.probes.plan import CHECK_PATH, Subject
 
 SERVICE = "kubernetes.io/service-name"
 """The label by which an EndpointSlice names its Service."""

@@ -14,8 +14,8 @@ from threading import Condition, Event
 from chaosd.http import Deadline, client_context, describe_os_error
 from chaosd.kube.clock import ServerClock
 from chaosd.ledger.shown import Method
-from chaosd.probes.routes import Request, Route
-from chaosd.probes.shutdown import Connection
+from chaosd.measure.routes import Request, Route
+from chaosd.measure.shutdown import Connection
 
 Start = Callable[[Callable[[], None]], object]
 """Runs something on a thread of its own."""

@@ -12,18 +12,16 @@ from msgspec.structs import replace
 from chaosd.calls import CallFailed
 from chaosd.history.kinds import kind_of_failure
 from chaosd.http import Client
+from chaosd.kill.measure import SHORTEST_BASELINE, Plan
 from chaosd.kube.api import Api
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.ledger.shown import Moments, Served, ServiceCheck, Shown
 from chaosd.ledger.store import LedgerStore
-from chaosd.ports import Loaded
-from chaosd.probes.callers import KillTimes, count_lost_at_stop
-from chaosd.probes.destination import describe_read_failure
-from chaosd.probes.dial import Start
-from chaosd.probes.moments import service_moments, with_listing
-from chaosd.probes.plan import SHORTEST_BASELINE, Plan
-from chaosd.probes.results import merge, with_check, with_grace, with_lost_tries
-from chaosd.probes.samples import (
+from chaosd.measure.destination import describe_read_failure
+from chaosd.measure.dial import Start
+from chaosd.measure.moments import service_moments, with_listing
+from chaosd.measure.results import merge, with_check, with_grace, with_lost_tries
+from chaosd.measure.samples import (
     POD_TIMEOUT,
     EndSamples,
     ServiceSamples,
@@ -31,7 +29,9 @@ from chaosd.probes.samples import (
     pause_after,
     to_boot,
 )
-from chaosd.probes.traffic import AFTER, ask
+from chaosd.measure.service_check import KillTimes, count_lost_at_stop
+from chaosd.measure.traffic import AFTER, ask
+from chaosd.ports import Loaded
 
 _MAX_MEASUREMENTS = 20
 _MAX_WAIT_FOR_INTENT = 20.0

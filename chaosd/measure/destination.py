@@ -11,11 +11,11 @@ from collections.abc import Iterator
 
 from chaosd.calls import CallFailed, Forbidden
 from chaosd.k8s.pods import Pod
+from chaosd.kill.measure import CHECK_PATH, NOT_OPTED_IN, SHUTDOWN_PROBE, Subject, allows_measuring
 from chaosd.kube.api import Api
 from chaosd.kube.resources import ENDPOINT_SLICES, SERVICES
 from chaosd.ledger.shown import Method
-from chaosd.probes.plan import CHECK_PATH, NOT_OPTED_IN, SHUTDOWN_PROBE, Subject, allows_measuring
-from chaosd.probes.routes import (
+from chaosd.measure.routes import (
     SERVICE,
     Endpoint,
     Route,

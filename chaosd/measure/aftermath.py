@@ -18,14 +18,12 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.kill.context import Context
 from chaosd.kill.executor import failed_call_reason
-from chaosd.kill.failover import Reading, Watched, follow_failover, unmeasured
 from chaosd.kill.log_events import Operation
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.faults import Role
 from chaosd.ledger.ledger import PROBED, Intent, Ledger, Result
 from chaosd.ledger.shown import Bystanders, Failover, Shown
-from chaosd.text import clipped
-from chaosd.victims.bystanders import (
+from chaosd.measure.bystanders import (
     Snapshot,
     Victims,
     compare,
@@ -33,6 +31,8 @@ from chaosd.victims.bystanders import (
     read_before,
     with_owners,
 )
+from chaosd.measure.failover import Reading, Watched, follow_failover, unmeasured
+from chaosd.text import clipped
 from chaosd.victims.control_plane.instances import read_instance_pods
 from chaosd.victims.eligibility import ended_reason
 from chaosd.victims.workloads import read_workload

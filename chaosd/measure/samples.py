@@ -15,21 +15,21 @@ from chaosd.actions import facts_of_step
 from chaosd.calls import CallFailed
 from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY
 from chaosd.k8s.pods import ContainerStatus, Pod
+from chaosd.kill.measure import Subject
 from chaosd.kube.api import Api
 from chaosd.kube.clock import ServerClock
 from chaosd.kube.resources import PODS
 from chaosd.ledger.faults import Freeze, Thaw
 from chaosd.ledger.ledger import Intent, Step, StepState, Verdict
 from chaosd.ledger.shown import Method, Moments, Served, ServiceCheck, Shown
-from chaosd.probes.callers import MAX_CHECK_SECONDS, KillTimes, Observed, check_service
-from chaosd.probes.destination import Destination, describe_read_failure
-from chaosd.probes.dial import EVERY, Dialer, Start, dial
-from chaosd.probes.ending import Ending, evaluate_ending
-from chaosd.probes.freeze import Frozen, Hold, evaluate_freeze
-from chaosd.probes.moments import with_pods
-from chaosd.probes.plan import Subject
-from chaosd.probes.routes import Container, Endpoint, Request, ServingPod
-from chaosd.probes.shutdown import Connection, EndpointSnapshot, Timeline, evaluate_shutdown
+from chaosd.measure.destination import Destination, describe_read_failure
+from chaosd.measure.dial import EVERY, Dialer, Start, dial
+from chaosd.measure.ending import Ending, evaluate_ending
+from chaosd.measure.freeze import Frozen, Hold, evaluate_freeze
+from chaosd.measure.moments import with_pods
+from chaosd.measure.routes import Container, Endpoint, Request, ServingPod
+from chaosd.measure.service_check import MAX_CHECK_SECONDS, KillTimes, Observed, check_service
+from chaosd.measure.shutdown import Connection, EndpointSnapshot, Timeline, evaluate_shutdown
 
 POD_TIMEOUT = 1.0
 """Real seconds for one try of a victim or its successor."""

@@ -6,8 +6,8 @@ import json
 
 from msgspec.structs import replace
 
-from chaosd.probes.routes import CheckedPort, Container, HealthCheck, Request, is_path
-from chaosd.probes.shutdown import container_snippet
+from chaosd.measure.routes import CheckedPort, Container, HealthCheck, Request, is_path
+from chaosd.measure.shutdown import container_snippet
 
 _TIMINGS = ((5, 3), (3, 3), (2, 3), (2, 2), (1, 2))
 """Periods and failure thresholds, the gentlest first. A threshold of 1 would make a pod flap."""
