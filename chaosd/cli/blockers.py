@@ -21,10 +21,10 @@ from chaosd.cli.scans import (
     require_read,
 )
 from chaosd.cli.session import Session, command
-from chaosd.risks.blockers import MANAGERS, Outlook, count_checked, forecast_upgrade
-from chaosd.risks.drain import Cause
+from chaosd.risks.blockers.blockers import MANAGERS, Outlook, count_checked, forecast_upgrade
+from chaosd.risks.blockers.drain import Cause
+from chaosd.risks.blockers.survey import ESSENTIALS, list_skipped, read_fixes, read_survey
 from chaosd.risks.scan import format_remedy
-from chaosd.risks.survey import ESSENTIALS, list_skipped, read_fixes, read_survey
 from chaosd.text import several
 
 _MANIFEST = re.compile(rb"""^[\s{-]{0,20}["']?(?:apiVersion|kind)["']?\s?:""", re.MULTILINE)

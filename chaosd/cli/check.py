@@ -22,7 +22,7 @@ from chaosd.loading.document import Problem, read, render_path
 from chaosd.loading.load import read_file
 from chaosd.notify.send import describe_invalid_addresses, read_addresses
 from chaosd.probes.hypothesis import translate
-from chaosd.report.outlook import list_warnings, outlook
+from chaosd.report.pages.outlook import list_warnings, outlook
 from chaosd.schedule.windows import opening
 from chaosd.text import local, several
 from chaosd.victims.helper import describe_helper_readiness

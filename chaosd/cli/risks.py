@@ -24,10 +24,10 @@ from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import LedgerUnusable
 from chaosd.risks import sarif
 from chaosd.risks.baseline import Comparison, KnownFinding, compare, existing_file, parse_baseline
-from chaosd.risks.documents import Unreadable
-from chaosd.risks.file_scan import CannotScan, scan_sources
-from chaosd.risks.files import read_file
-from chaosd.risks.folders import InvalidFile, Source, read_sources
+from chaosd.risks.files.documents import Unreadable
+from chaosd.risks.files.file_scan import CannotScan, scan_sources
+from chaosd.risks.files.files import read_file
+from chaosd.risks.files.folders import InvalidFile, Source, read_sources
 from chaosd.risks.night import add_proof, server_addresses
 from chaosd.risks.rules import RULES
 from chaosd.risks.scan import Reader, count_findings, format_remedy, scan_cluster

@@ -18,8 +18,8 @@ from chaosd.daemon.wiring import connect
 from chaosd.kube.clock import ServerClock
 from chaosd.loading.load import FileSettings
 from chaosd.ports import Loaded
-from chaosd.report.metrics import Metrics
-from chaosd.report.reporter import Reporter
+from chaosd.report.logs.reporter import Reporter
+from chaosd.report.metrics.metrics import Metrics
 from chaosd.sandbox import examples, scenarios
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.controllers import Controllers

@@ -31,9 +31,9 @@ from chaosd.kube.resources import WORKLOADS
 from chaosd.ledger.ledger import Intent, Result, Verdict
 from chaosd.ledger.verbs import describe_victim, verb
 from chaosd.reasons import Code, Reasons
-from chaosd.report.log import configure
-from chaosd.report.metrics import Metrics
-from chaosd.report.reporter import Reporter
+from chaosd.report.logs.log import configure
+from chaosd.report.logs.reporter import Reporter
+from chaosd.report.metrics.metrics import Metrics
 from chaosd.report.status import Status
 from chaosd.sandbox.server import AcceleratedClock
 

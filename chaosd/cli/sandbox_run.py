@@ -15,9 +15,9 @@ from chaosd.cli.sandbox import SCENARIOS, SPEED, START, Stage
 from chaosd.cli.sandbox_demo import OWN_FILE_PARTS, PARTS, Story, run_demo
 from chaosd.cli.sandbox_etcd import find_etcd
 from chaosd.daemon.run import on_signals
-from chaosd.report.log import configure
-from chaosd.report.metrics import Metrics
-from chaosd.report.reporter import Reporter
+from chaosd.report.logs.log import configure
+from chaosd.report.logs.reporter import Reporter
+from chaosd.report.metrics.metrics import Metrics
 from chaosd.sandbox import examples
 from chaosd.sandbox.server import AcceleratedClock
 

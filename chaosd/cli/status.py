@@ -26,7 +26,7 @@ from chaosd.kill.lead import ACTIVITY, LEDGER_UID, Activity, read_spec
 from chaosd.kill.state import StrayTaint
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import LedgerNewer, LedgerStore, LedgerUnusable, LedgerVersion
-from chaosd.report.page import status_text
+from chaosd.report.pages.page import status_text
 from chaosd.report.status import LEASE_LOST, Status, StatusInputs
 from chaosd.report.status import status as status_of
 from chaosd.text import one_line

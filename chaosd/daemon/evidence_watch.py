@@ -15,8 +15,8 @@ from chaosd.k8s.workloads import Workload
 from chaosd.kill.context import Context
 from chaosd.ledger.ledger import Ledger
 from chaosd.reasons import Code
-from chaosd.report.evidence_series import EvidenceSeries, list_evidence
-from chaosd.report.metrics import Metrics
+from chaosd.report.metrics.evidence_series import EvidenceSeries, list_evidence
+from chaosd.report.metrics.metrics import Metrics
 from chaosd.risks.evidence import read_evidence
 from chaosd.risks.scan import Reader
 from chaosd.victims.opt_in import NO_LABELS, OptInState, opt_in_reasons

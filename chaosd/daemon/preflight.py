@@ -14,7 +14,7 @@ from chaosd.kill.context import Context
 from chaosd.kill.halt import StrayWatch
 from chaosd.kube.cluster import ClusterClient
 from chaosd.reasons import Code, Reason
-from chaosd.report.outlook import outlook
+from chaosd.report.pages.outlook import outlook
 from chaosd.victims.helper import describe_helper_readiness
 from chaosd.victims.rights import (
     find_missing_permissions,

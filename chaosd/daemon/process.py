@@ -27,8 +27,8 @@ from chaosd.measure.sampler import ShutdownProbe
 from chaosd.notify.messenger import Messenger
 from chaosd.ports import Settings
 from chaosd.probes.ask import ProbeChecker, ProbeWatch
-from chaosd.report.metrics import Metrics
-from chaosd.report.reporter import Reporter
+from chaosd.report.logs.reporter import Reporter
+from chaosd.report.metrics.metrics import Metrics
 from chaosd.report.status import current_status
 from chaosd.risks.night import NightlyScanner
 from chaosd.serving import HttpServer

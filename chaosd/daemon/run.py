@@ -22,9 +22,9 @@ from chaosd.daemon.wiring import connect
 from chaosd.kube.clock import ServerClock
 from chaosd.kube.transport import is_in_pod
 from chaosd.loading.load import FileSettings
-from chaosd.report.log import configure
-from chaosd.report.metrics import Metrics
-from chaosd.report.reporter import Reporter
+from chaosd.report.logs.log import configure
+from chaosd.report.logs.reporter import Reporter
+from chaosd.report.metrics.metrics import Metrics
 
 _EXIT_FAILURE = 1
 _STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)

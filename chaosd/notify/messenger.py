@@ -26,7 +26,7 @@ from chaosd.notify.notifications import (
     pending_notifications,
 )
 from chaosd.notify.send import PLATFORM, file_name, read_addresses, send
-from chaosd.risks.blockers import Blocker
+from chaosd.risks.blockers.blockers import Blocker
 from chaosd.risks.cluster import Cluster
 
 _STEP_SECONDS = 20.0

@@ -26,11 +26,11 @@ from chaosd.kube.documents import RISKS_NAME, HistoryDocument
 from chaosd.kube.resources import PERSISTENT_VOLUMES, SERVICES
 from chaosd.ledger.bounds import clip
 from chaosd.ledger.ledger import Ledger, Revision
-from chaosd.risks.blockers import Blocker
+from chaosd.risks.blockers.blockers import Blocker
+from chaosd.risks.blockers.survey import lasting_blockers
 from chaosd.risks.proof import with_proof
 from chaosd.risks.revisions import read_revisions
 from chaosd.risks.scan import MAX_FINDINGS_PER_RULE, Reader, count_findings, scan_cluster
-from chaosd.risks.survey import lasting_blockers
 from chaosd.risks.zone_scan import EACH, NoForecast, scan_zones
 from chaosd.schedule.times import number
 from chaosd.victims.rights import find_missing_permissions, permissions_for_risks

@@ -17,7 +17,7 @@ from urllib.parse import quote
 
 from chaosd.findings import Coverage, Finding
 from chaosd.risks.baseline import Comparison, Place, parse_place
-from chaosd.risks.folders import STDIN
+from chaosd.risks.files.folders import STDIN
 from chaosd.risks.rules import RULES
 from chaosd.risks.scan import format_remedy
 from chaosd.text import one_line

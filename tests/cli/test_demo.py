@@ -12,7 +12,7 @@ from chaosd.evidence.codes import STAYS_IN_SERVICE
 from chaosd.kill.admission import Conditions
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.reasons import Code, Reason
-from chaosd.report.metrics import Metrics
+from chaosd.report.metrics.metrics import Metrics
 from chaosd.report.status import Status, status
 from chaosd.sandbox.server import AcceleratedClock
 from chaosd.schedule.windows import Always, Windows

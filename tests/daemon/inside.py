@@ -15,9 +15,9 @@ from chaosd.daemon.wiring import build_context, connect
 from chaosd.kube.api import RetryPolicy
 from chaosd.kube.clock import ServerClock
 from chaosd.loading.load import FileSettings
-from chaosd.report.log import configure
-from chaosd.report.metrics import Metrics
-from chaosd.report.reporter import Reporter
+from chaosd.report.logs.log import configure
+from chaosd.report.logs.reporter import Reporter
+from chaosd.report.metrics.metrics import Metrics
 from chaosd.report.status import current_status
 from chaosd.sandbox.server import AcceleratedClock
 from tests.daemon.site import Site

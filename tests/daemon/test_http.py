@@ -12,7 +12,7 @@ from prometheus_client.openmetrics.parser import text_string_to_metric_families 
 from prometheus_client.parser import text_string_to_metric_families as text_metrics
 
 from chaosd.daemon.web import Answers, listen, serve
-from chaosd.report.metrics import Metrics
+from chaosd.report.metrics.metrics import Metrics
 from chaosd.serving import HttpServer
 
 PATHS = ("/metrics", "/healthz", "/readyz", "/")

@@ -18,7 +18,7 @@ from chaosd.kill.observer import Observer
 from chaosd.kube.clock import ServerClock
 from chaosd.ledger import store
 from chaosd.loading.load import FileSettings
-from chaosd.report.matrix import Matrix
+from chaosd.report.pages.matrix import Matrix
 from chaosd.sandbox import Cluster, ManualClock, scenarios
 from tests.cli.support import config
 from tests.history.kills import START, over

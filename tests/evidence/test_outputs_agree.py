@@ -19,9 +19,9 @@ from chaosd.ledger.faults import Group
 from chaosd.ledger.ledger import UNKNOWN, Intent, Ledger, Request, StepAction, StepState
 from chaosd.ledger.shown import Failover, Served, ServiceCheck, Shown
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
-from chaosd.report.kill_series import list_kills
+from chaosd.report.metrics.kill_series import list_kills
+from chaosd.report.pages.story import story_of_intent
 from chaosd.report.status import KillView
-from chaosd.report.story import story_of_intent
 from tests.report.stories import CART, INTENTS, NODE, SERVED, START, killed, step
 from tests.report.test_page import home
 from tests.support.intents import WEB

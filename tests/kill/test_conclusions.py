@@ -11,7 +11,7 @@ from chaosd.config.take import Take
 from chaosd.ledger.shown import Bystanders, FrozenPod, Hurt, Method, Served, ServiceCheck, Shown
 from chaosd.notify.cascades import RecentCascades
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
-from chaosd.report.metrics import Metrics
+from chaosd.report.metrics.metrics import Metrics
 from tests.kill import troubles as on
 from tests.kill.scene import Scene, configured, only, policy
 from tests.kill.test_freeze import frozen_scene

@@ -15,7 +15,7 @@ from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import Result, StepAction, StepState, Verdict
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.reasons import Code
-from chaosd.report.story import story_of_intent
+from chaosd.report.pages.story import story_of_intent
 from chaosd.sandbox import elections
 from chaosd.victims.pod.eviction import send_step
 from tests.kill import troubles as on

@@ -18,7 +18,7 @@ from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.faults import Freeze, Thaw
 from chaosd.ledger.ledger import Intent, Result, Step, StepAction, StepState, Verdict
-from chaosd.report.story import story_of_intent
+from chaosd.report.pages.story import story_of_intent
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims import helper
 from chaosd.victims.kinds import KINDS

@@ -9,7 +9,7 @@ import pytest
 from chaosd.config.model import TargetKind
 from chaosd.kube.cluster import ClusterClient
 from chaosd.loading.load import load_text
-from chaosd.report.outlook import Outlook, outlook
+from chaosd.report.pages.outlook import Outlook, outlook
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.node.target import NodeTarget
 from chaosd.victims.pod.target import PodTarget

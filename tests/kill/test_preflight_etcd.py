@@ -12,7 +12,7 @@ from chaosd.config.model import Configuration, TargetKind
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.loading.load import load_text
 from chaosd.reasons import Code, Reason
-from chaosd.report.outlook import outlook
+from chaosd.report.pages.outlook import outlook
 from chaosd.victims.etcd.advice import etcd_advice
 from chaosd.victims.target import Candidate, Scope, Target
 

@@ -9,7 +9,7 @@ import pytest
 from chaosd.config.model import Action
 from chaosd.history.records import TAINT, Kill
 from chaosd.ledger.ledger import Result, Verdict
-from chaosd.report.metrics import Metrics
+from chaosd.report.metrics.metrics import Metrics
 from tests.kill.drains import begun, reboots
 from tests.kill.scene import Scene, only
 from tests.kill.test_reboot import yard

@@ -23,7 +23,7 @@ from chaosd.notify.notifications import (
     pending_notifications,
 )
 from chaosd.notify.send import PLATFORM
-from chaosd.risks.blockers import Blocker
+from chaosd.risks.blockers.blockers import Blocker
 from tests.ledger.ledgers import HOUR, NOW, WEB, intent
 
 DAY = timedelta(days=1)

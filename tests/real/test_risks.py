@@ -13,10 +13,10 @@ from typing import Any
 import pytest
 
 from chaosd.findings import Finding
-from chaosd.risks.blockers import forecast_upgrade
+from chaosd.risks.blockers.blockers import forecast_upgrade
+from chaosd.risks.blockers.survey import read_survey
 from chaosd.risks.rules import RULES
 from chaosd.risks.scan import Reader, scan_cluster
-from chaosd.risks.survey import read_survey
 from tests.contract.manifests import Json, budget, deployment, pod
 from tests.contract.site import STRATEGIC, Place, Site
 from tests.contract.sites import NODES, real_site

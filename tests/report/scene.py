@@ -23,9 +23,9 @@ from chaosd.ledger.ledger import Intent, Step, StepState, Victim
 from chaosd.ledger.store import Document, LedgerStore
 from chaosd.ports import KubeEvent, Loaded
 from chaosd.reasons import Code, Reason
-from chaosd.report.log import configure
-from chaosd.report.metrics import Metrics
-from chaosd.report.reporter import Reporter
+from chaosd.report.logs.log import configure
+from chaosd.report.logs.reporter import Reporter
+from chaosd.report.metrics.metrics import Metrics
 from chaosd.report.status import current_status
 from chaosd.schedule.times import Every, Slot
 from chaosd.schedule.week import parse_clock, parse_days

@@ -9,7 +9,7 @@ import pytest
 
 from chaosd.history.days import DayOfKills, Days, IncompleteDays
 from chaosd.kill.forecast import Kill
-from chaosd.report.calendar import twelve_months
+from chaosd.report.pages.calendar import twelve_months
 from chaosd.schedule.windows import parse_windows
 from tests.report.scene import policy
 

@@ -11,8 +11,8 @@ from chaosd.evidence.weeks import count_weeks
 from chaosd.history.records import Kill
 from chaosd.ledger.ledger import UNKNOWN
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
-from chaosd.report.evidence_series import list_evidence
-from chaosd.report.rows import MAX_ROWS, Table
+from chaosd.report.metrics.evidence_series import list_evidence
+from chaosd.report.metrics.rows import MAX_ROWS, Table
 from tests.history.kills import over
 from tests.ledger.ledgers import NOW, WEB
 

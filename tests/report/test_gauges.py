@@ -13,7 +13,7 @@ from chaosd.kill.admission import Conditions
 from chaosd.kill.lead import Activity
 from chaosd.kill.state import StrayTaint, Survey
 from chaosd.ledger.ledger import Verdict
-from chaosd.report.metrics import Metrics
+from chaosd.report.metrics.metrics import Metrics
 from chaosd.report.status import Status, StatusInputs, status
 from tests.report.scene import START, configuration, nights, policy
 from tests.report.test_status import HALT, LEADER, ago, intent, ledger, open_intent

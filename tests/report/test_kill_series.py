@@ -14,9 +14,9 @@ from chaosd.config.model import Action, TargetKind
 from chaosd.ledger.ledger import Intent, Ledger, Result, StepState, Undo, Verdict, Victim
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.measure.shutdown import container_snippet
-from chaosd.report.evidence_series import EvidenceSeries
-from chaosd.report.kill_series import list_kills
-from chaosd.report.rows import MAX_ROWS, Series, Table, weakness_labels
+from chaosd.report.metrics.evidence_series import EvidenceSeries
+from chaosd.report.metrics.kill_series import list_kills
+from chaosd.report.metrics.rows import MAX_ROWS, Series, Table, weakness_labels
 from chaosd.victims.target import Recovery, Struck
 from tests.history.kills import over
 from tests.ledger.ledgers import API, NOW, WEB, intent

@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from structlog.types import FilteringBoundLogger
 
-from chaosd.report.log import REDACTED, configure
+from chaosd.report.logs.log import REDACTED, configure
 
 TOKEN = "eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJjaGFvc2QifQ.c2lnbmF0dXJl"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from chaosd.history.revision import release_of, releases_since
-from chaosd.report.log import without_secrets
+from chaosd.report.logs.log import without_secrets
 from tests.victims.subjects import workload
 
 

@@ -13,9 +13,9 @@ from chaosd.evidence.standing import Standing
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
-from chaosd.report.evidence_series import list_evidence
-from chaosd.report.matrix import MAX_OWNERS_OFFERED, NO_OWNER, Rows, Selection, lay_out
-from chaosd.report.page import text
+from chaosd.report.metrics.evidence_series import list_evidence
+from chaosd.report.pages.matrix import MAX_OWNERS_OFFERED, NO_OWNER, Rows, Selection, lay_out
+from chaosd.report.pages.page import text
 from tests.daemon.reading import Page
 from tests.history.test_judgement import API, DOWN, KEPT, NEW, NOW, WEB, checked, kill
 from tests.report.test_page import shown

@@ -24,9 +24,9 @@ from chaosd.kill.state import StrayTaint
 from chaosd.ledger.ledger import UNKNOWN
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from chaosd.ports import Loaded
-from chaosd.report import evidence_series, kill_series
-from chaosd.report.evidence_series import list_evidence
-from chaosd.report.metrics import DECLARED, Metrics
+from chaosd.report.metrics import evidence_series, kill_series
+from chaosd.report.metrics.evidence_series import list_evidence
+from chaosd.report.metrics.metrics import DECLARED, Metrics
 from tests.history.kills import frozen_leader
 from tests.report.etcd_scene import backed_up, drilled, saw, standing, with_sizes
 from tests.report.scene import CART, START, WEB, Scene, configuration, nights, policy
@@ -123,7 +123,7 @@ def test_everything_declared_is_served_under_its_name() -> None:
         )
     names = [declared.name for declared in DECLARED]
     repeated = {name for name in names if names.count(name) > 1}
-    assert not repeated, "declare each metric only once in chaosd/report/metrics.py"
+    assert not repeated, "declare each metric only once in chaosd/report/metrics/metrics.py"
 
 
 def test_the_accept_header_chooses_the_format() -> None:

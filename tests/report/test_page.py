@@ -16,7 +16,7 @@ from chaosd.kill.admission import Conditions
 from chaosd.kill.state import Survey
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.reasons import Code, Reason
-from chaosd.report.page import configmap, few, headline, html, tone
+from chaosd.report.pages.page import configmap, few, headline, html, tone
 from chaosd.report.status import KillView, Status, StatusInputs
 from chaosd.report.status import status as status_of
 from tests.daemon.reading import Page
@@ -289,7 +289,9 @@ def test_what_is_part_of_an_etcd_cluster_says_so() -> None:
     assert "No policy applies to it, and none names etcd cluster main." in words
 
 
-STATIC = {file.name: file.read_text() for file in (files("chaosd.report") / "static").iterdir()}
+STATIC = {
+    file.name: file.read_text() for file in (files("chaosd.report.pages") / "static").iterdir()
+}
 
 
 @pytest.mark.parametrize("name", STATIC)

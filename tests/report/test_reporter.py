@@ -15,7 +15,7 @@ from chaosd.ledger.ledger import Halt
 from chaosd.ledger.rules import halt
 from chaosd.ledger.store import LedgerLost, LedgerUnusable
 from chaosd.reasons import Code, Reason
-from chaosd.report.log import Repeats, mask_varying
+from chaosd.report.logs.log import Repeats, mask_varying
 from chaosd.report.status import Status, StatusInputs, current_status, status
 from tests.kill.test_events_nodes import draining
 from tests.report.scene import START, Scene, Time, configuration, nights, policy

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from chaosd.report.page import status_text
+from chaosd.report.pages.page import status_text
 from chaosd.report.status import current_status
 from tests.kill.test_freeze import frozen_scene
 from tests.report.test_page import home

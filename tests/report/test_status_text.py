@@ -14,7 +14,7 @@ from chaosd.kill.admission import Conditions
 from chaosd.ledger.ledger import Halt, StepState
 from chaosd.ledger.rules import halt
 from chaosd.ledger.store import HALT_ANNOTATION
-from chaosd.report.page import WIDTH, status_text
+from chaosd.report.pages.page import WIDTH, status_text
 from chaosd.report.status import Status, StatusInputs, current_status, status
 from chaosd.victims.target import Struck
 from tests.report.scene import START, Scene, configuration, nights, policy

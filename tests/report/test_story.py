@@ -11,10 +11,10 @@ from chaosd.history.records import Kill, read_piece
 from chaosd.ledger.ledger import Intent, Ledger, Revision
 from chaosd.ledger.rules import prune
 from chaosd.ledger.shown import Moments, ServiceCheck, Shown, Weakness
-from chaosd.report.axis import Axis
-from chaosd.report.recent import describe_recent, recently_killed
-from chaosd.report.story import Story, story_of_intent, story_of_kill
-from chaosd.report.timeline import Mark, Shape, Tone
+from chaosd.report.pages.axis import Axis
+from chaosd.report.pages.recent import describe_recent, recently_killed
+from chaosd.report.pages.story import Story, story_of_intent, story_of_kill
+from chaosd.report.pages.timeline import Mark, Shape, Tone
 from tests.daemon.reading import Page
 from tests.report.stories import (
     CART,

@@ -12,10 +12,10 @@ from chaosd.evidence.judgement import Running, judge_workloads
 from chaosd.history.records import Kill
 from chaosd.ledger.ledger import UNKNOWN, Intent
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
-from chaosd.report.log import configure
-from chaosd.report.matrix import Selection, lay_out
-from chaosd.report.metrics import Metrics
-from chaosd.report.reporter import Reporter
+from chaosd.report.logs.log import configure
+from chaosd.report.logs.reporter import Reporter
+from chaosd.report.metrics.metrics import Metrics
+from chaosd.report.pages.matrix import Selection, lay_out
 from chaosd.report.status import KillView
 from tests.daemon.reading import Page
 from tests.history.kills import START, over

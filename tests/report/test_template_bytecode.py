@@ -6,7 +6,7 @@ from pathlib import Path
 
 from jinja2 import DictLoader, Environment
 
-from chaosd.report.template_bytecode import TemplateBytecode, compile_templates
+from chaosd.report.pages.template_bytecode import TemplateBytecode, compile_templates
 
 
 def make_environment(folder: Path, source: str, **options: bool) -> Environment:

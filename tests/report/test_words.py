@@ -7,7 +7,7 @@ from datetime import timedelta
 import pytest
 
 from chaosd.reasons import Code, Reason
-from chaosd.report.page import away, clock, heading_and_detail, seconds, words
+from chaosd.report.pages.page import away, clock, heading_and_detail, seconds, words
 from chaosd.report.status import Obstacle, WhyNot
 from chaosd.text import several
 from tests.report.scene import START

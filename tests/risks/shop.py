@@ -10,8 +10,8 @@ from typing import Any
 
 from chaosd.findings import Finding
 from chaosd.risks.census import Census
-from chaosd.risks.files import parse
-from chaosd.risks.manifests import LocatedObject, build_census
+from chaosd.risks.files.files import parse
+from chaosd.risks.files.manifests import LocatedObject, build_census
 from chaosd.risks.scan import judge
 from chaosd.sandbox.writes import STRATEGIC_PATCH, apply_patch
 

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from chaosd.findings import Finding
-from chaosd.risks.manifests import judge_manifests
+from chaosd.risks.files.manifests import judge_manifests
 from tests.risks.shop import NOW, Json, fixed, located
 
 CASES = Path(__file__).parent / "cases"

@@ -11,7 +11,7 @@ import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from chaosd.risks.documents import Unreadable, read_documents, read_text, split
+from chaosd.risks.files.documents import Unreadable, read_documents, read_text, split
 
 
 def values(text: str) -> list[Any]:

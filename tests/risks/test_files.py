@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
-from chaosd.risks.files import parse
+from chaosd.risks.files.files import parse
 from tests.cli.support import chaosd
 from tests.risks.repository import CASES, app, deployment, documents, rules_of, scan, service
 from tests.risks.shop import SHOP

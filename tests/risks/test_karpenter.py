@@ -6,7 +6,7 @@ from datetime import timedelta
 
 import pytest
 
-from chaosd.risks.karpenter import FOREVER, parse_protection
+from chaosd.risks.blockers.karpenter import FOREVER, parse_protection
 
 
 @pytest.mark.parametrize(

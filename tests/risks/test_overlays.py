@@ -11,8 +11,8 @@ from random import Random
 import pytest
 import yaml
 
-from chaosd.risks.files import parse
-from chaosd.risks.overlays import render
+from chaosd.risks.files.files import parse
+from chaosd.risks.files.overlays import render
 from tests.risks.repository import app, budget, documents, places_of, rules_of, scan, write
 from tests.risks.test_files import break_value
 

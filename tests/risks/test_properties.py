@@ -8,7 +8,7 @@ from random import Random
 
 from chaosd.findings import Finding
 from chaosd.k8s.selector import from_label_selector
-from chaosd.risks.manifests import judge_manifests
+from chaosd.risks.files.manifests import judge_manifests
 from chaosd.risks.scan import Reader, scan_cluster
 from tests.risks.sandboxed import lab_with
 from tests.risks.shop import NOW, Json, fixed, located

@@ -12,7 +12,7 @@ from chaosd.k8s.meta import Condition
 from chaosd.k8s.pods import Taint
 from chaosd.risks.census import Census
 from chaosd.risks.cluster import NodeSummary, PodSummary
-from chaosd.risks.manifests import LocatedObject, build_census
+from chaosd.risks.files.manifests import LocatedObject, build_census
 from chaosd.risks.objects import Budget
 from chaosd.risks.rules import RULES
 from chaosd.risks.scan import format_remedy

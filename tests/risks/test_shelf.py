@@ -6,9 +6,9 @@ import random
 from typing import Any
 
 from chaosd.k8s.meta import LONG_AGO, Object, ObjectMeta
+from chaosd.risks.blockers.survey import lasting_blockers
 from chaosd.risks.scan import MAX_FINDINGS_PER_RULE
 from chaosd.risks.shelf import Shelf, without_repeats
-from chaosd.risks.survey import lasting_blockers
 from tests.risks.sandboxed import lab_with
 from tests.risks.shop import Json, shop
 from tests.risks.test_scan import TOO_TIGHT, scan

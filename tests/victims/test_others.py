@@ -30,7 +30,7 @@ from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import Verdict
 from chaosd.loading.kinds import guard_plugin
 from chaosd.reasons import Code
-from chaosd.report.page import text
+from chaosd.report.pages.page import text
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.changes import ChangedWorkloads
 from tests.kill import troubles as on

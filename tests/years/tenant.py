@@ -19,9 +19,9 @@ from chaosd.kube.api import Observe
 from chaosd.kube.cluster import ClusterClient
 from chaosd.measure.aftermath import Aftermath
 from chaosd.reasons import Reasons
-from chaosd.report.log import configure
-from chaosd.report.metrics import Metrics
-from chaosd.report.reporter import Reporter
+from chaosd.report.logs.log import configure
+from chaosd.report.logs.reporter import Reporter
+from chaosd.report.metrics.metrics import Metrics
 from chaosd.sandbox import elections
 from chaosd.sandbox.cluster import Change, Cluster
 from chaosd.sandbox.objects import Resource

@@ -52,7 +52,7 @@ DECODED_KINDS: dict[str, tuple[str, ...] | str] = {
     "chaosd.risks.objects.ScaledObject": ("ScaledObject",),
     "chaosd.risks.objects.Service": ("Service",),
     "chaosd.risks.objects.Workload": tuple(TEMPLATES),
-    "chaosd.risks.survey._Workload": tuple(TEMPLATES),
+    "chaosd.risks.blockers.survey._Workload": tuple(TEMPLATES),
     "chaosd.risks.zones.objects.Workload": tuple(TEMPLATES),
     "chaosd.k8s.nodes.Node": _ADMINS,
     "chaosd.k8s.volumes.PersistentVolume": _ADMINS,
@@ -64,7 +64,7 @@ DECODED_KINDS: dict[str, tuple[str, ...] | str] = {
     "chaosd.kube.documents._Stored": "it is in chaosd's namespace",
     "chaosd.victims.etcd.drill.record._ConfigMap": "it is in chaosd's namespace",
     "chaosd.kube.api._Page": "the API server writes it",
-    "chaosd.risks.kustomization.Kustomization": "it is a file",
+    "chaosd.risks.files.kustomization.Kustomization": "it is a file",
 }
 """The kinds that a decoder and its subclasses read, or why a tenant can't write them."""
 

@@ -31,9 +31,9 @@ from chaosd.kube.events import KubeEvents
 from chaosd.kube.transport import ApiServer
 from chaosd.ledger.store import LedgerStore
 from chaosd.loading.load import FileSettings
-from chaosd.report.log import configure
-from chaosd.report.metrics import Metrics
-from chaosd.report.reporter import Reporter
+from chaosd.report.logs.log import configure
+from chaosd.report.logs.reporter import Reporter
+from chaosd.report.metrics.metrics import Metrics
 from chaosd.schedule.times import Slot
 from chaosd.victims.node.target import NodeTarget
 from chaosd.victims.pod.target import PodTarget

@@ -17,11 +17,11 @@ from chaosd.cli.sandbox import Stage
 from chaosd.kill.halt import resume_now
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
-from chaosd.report.log import configure
-from chaosd.report.metrics import Metrics
-from chaosd.report.page import text_environment
-from chaosd.report.reporter import Reporter
-from chaosd.report.template_bytecode import compile_templates
+from chaosd.report.logs.log import configure
+from chaosd.report.logs.reporter import Reporter
+from chaosd.report.metrics.metrics import Metrics
+from chaosd.report.pages.page import text_environment
+from chaosd.report.pages.template_bytecode import compile_templates
 from chaosd.sandbox.server import AcceleratedClock
 from tools.benchmarks import children
 from tools.benchmarks.figures import Figure

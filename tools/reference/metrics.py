@@ -7,15 +7,15 @@ from collections.abc import Iterable
 from chaosd.config.model import Action, TargetKind
 from chaosd.daemon.evidence_watch import MAX_AGE_SECONDS
 from chaosd.ledger.ledger import KEEP, Result, Verdict
-from chaosd.report.declared import Declared
-from chaosd.report.kill_series import UNCLEAR, Comeback
-from chaosd.report.metrics import DECLARED, HALT_SOURCES
-from chaosd.report.rows import MAX_ROWS, MAX_TEXT_LENGTH, Table
+from chaosd.report.metrics.declared import Declared
+from chaosd.report.metrics.kill_series import UNCLEAR, Comeback
+from chaosd.report.metrics.metrics import DECLARED, HALT_SOURCES
+from chaosd.report.metrics.rows import MAX_ROWS, MAX_TEXT_LENGTH, Table
 
 _HEAD = """\
 # Metrics
 
-<!-- Generated from chaosd/report/metrics.py by `make docs`. Do not edit. -->
+<!-- Generated from chaosd/report/metrics/metrics.py by `make docs`. Do not edit. -->
 
 chaosd serves these at `/metrics`, beside those of the process (`process_*`) and of Python
 (`python_*`). Times are Unix time. If the configuration has a `cluster`, every series has it as a

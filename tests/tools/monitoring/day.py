@@ -27,9 +27,9 @@ from chaosd.kube.clock import ServerClock
 from chaosd.ledger.ledger import EtcdCost, Halt, Intent, Verdict
 from chaosd.ledger.rules import halt
 from chaosd.ledger.store import LedgerStore
-from chaosd.report.metrics import Metrics
-from chaosd.report.reporter import Reporter
-from chaosd.report.rows import MAX_ROWS, Table
+from chaosd.report.logs.reporter import Reporter
+from chaosd.report.metrics.metrics import Metrics
+from chaosd.report.metrics.rows import MAX_ROWS, Table
 from tests.history.kills import frozen_leader
 from tests.report.etcd_scene import backed_up, drilled, standing, with_sizes
 from tests.support import scenarios

@@ -25,12 +25,12 @@ from chaosd.kube.transport import ClusterAddress
 from chaosd.ledger.ledger import Halt
 from chaosd.loading.document import Problem
 from chaosd.reasons import Reason
-from chaosd.report import outlook
-from chaosd.report.agenda import Agenda
+from chaosd.report.pages import outlook
+from chaosd.report.pages.agenda import Agenda
+from chaosd.report.pages.story import Story
 from chaosd.report.status import HaltNow, NodeHeld, Status
-from chaosd.report.story import Story
-from chaosd.risks import blockers
 from chaosd.risks.baseline import Comparison
+from chaosd.risks.blockers import blockers
 from chaosd.victims.etcd.drill.result import DrillResult
 from chaosd.victims.etcd.health import ClusterHealth
 

@@ -19,7 +19,7 @@ from chaosd.kill.log_events import IntentEvent
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.ledger.verbs import verb
 from chaosd.reasons import Code
-from chaosd.report.metrics import DECLARED
+from chaosd.report.metrics.metrics import DECLARED
 from chaosd.risks.rules import RULES
 
 ROOT = Path(__file__).parents[3]

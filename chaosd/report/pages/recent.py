@@ -13,7 +13,7 @@ from chaosd.evidence.weaknesses import fixes_of
 from chaosd.history.kinds import nouns
 from chaosd.history.records import TAINT, Kill
 from chaosd.ledger.ledger import Verdict
-from chaosd.report.timeline import Tone, whole_seconds
+from chaosd.report.pages.timeline import Tone, whole_seconds
 
 SPAN = timedelta(hours=24)
 _WORST_FIRST = (Tone.BAD, Tone.OPEN, Tone.NEUTRAL, Tone.GOOD)

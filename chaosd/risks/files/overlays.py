@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Any
 
 from chaosd.k8s.selector import Selector
-from chaosd.risks import kustomization as model
-from chaosd.risks.documents import Unreadable
-from chaosd.risks.files import (
+from chaosd.risks.files import kustomization as model
+from chaosd.risks.files.documents import Unreadable
+from chaosd.risks.files.files import (
     Contents,
     InvalidManifest,
     Manifest,
@@ -28,10 +28,10 @@ from chaosd.risks.files import (
     read_manifests,
     show_path,
 )
+from chaosd.risks.files.kustomization import Image, Kustomization, Labels, Patch, Target
+from chaosd.risks.files.patches import apply_operations, merge
+from chaosd.risks.files.templates import is_template
 from chaosd.risks.kinds import CLUSTER_WIDE
-from chaosd.risks.kustomization import Image, Kustomization, Labels, Patch, Target
-from chaosd.risks.patches import apply_operations, merge
-from chaosd.risks.templates import is_template
 from chaosd.text import clipped
 
 MAX_RESOURCES = 100_000

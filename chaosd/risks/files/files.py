@@ -14,7 +14,7 @@ import msgspec
 
 from chaosd.k8s.meta import API_GROUPS, Object
 from chaosd.loading.document import Problem
-from chaosd.risks.documents import (
+from chaosd.risks.files.documents import (
     MAX_DEPTH,
     Document,
     Part,
@@ -23,8 +23,8 @@ from chaosd.risks.documents import (
     read_text,
     split,
 )
+from chaosd.risks.files.manifests import LocatedObject
 from chaosd.risks.kinds import KINDS, RUN_PODS, find_invalid_field, type_of
-from chaosd.risks.manifests import LocatedObject
 from chaosd.text import clipped
 
 MAX_PROBLEMS = 50

@@ -8,7 +8,7 @@ from typing import Any
 from chaosd.duration import render
 from chaosd.ledger.ledger import Intent
 from chaosd.reasons import Code
-from chaosd.report.changes import LoggedState, reason_fields
+from chaosd.report.logs.changes import LoggedState, reason_fields
 from chaosd.victims.etcd.backups import BackupState, backup_reasons
 from chaosd.victims.etcd.health import ClusterHealth
 

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from chaosd.k8s.meta import Object
 from chaosd.k8s.pods import Pod
-from chaosd.risks.folders import Source
+from chaosd.risks.files.folders import Source
 from chaosd.risks.objects import Job
 
 _NAMES = {

@@ -15,10 +15,15 @@ from chaosd.kill.log_events import IntentEvent, Operation
 from chaosd.ledger.ledger import Intent, Verdict
 from chaosd.ledger.shown import Served
 from chaosd.reasons import Code, Reasons
-from chaosd.report.changes import LoggedState, reason_fields
-from chaosd.report.etcd_log import cost_fields, describe_backup, describe_members, describe_snapshot
-from chaosd.report.log import Repeats, mask_varying
-from chaosd.report.metrics import HALT_SOURCES, Metrics
+from chaosd.report.logs.changes import LoggedState, reason_fields
+from chaosd.report.logs.etcd_log import (
+    cost_fields,
+    describe_backup,
+    describe_members,
+    describe_snapshot,
+)
+from chaosd.report.logs.log import Repeats, mask_varying
+from chaosd.report.metrics.metrics import HALT_SOURCES, Metrics
 from chaosd.report.status import HaltNow, Status, current_status
 from chaosd.schedule.times import intent_id
 

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Iterable
 from pathlib import Path
 
-from chaosd.risks.files import KNOWN_KINDS, UnreadPart, show_path
+from chaosd.risks.files.files import KNOWN_KINDS, UnreadPart, show_path
 
 CHART_FILE = "Chart.yaml"
 

@@ -17,15 +17,15 @@ from chaosd.k8s.volumes import PersistentVolume
 from chaosd.kube import resources
 from chaosd.kube.api import Api
 from chaosd.kube.resources import Resource
-from chaosd.risks.blockers import Blocker, permanent_blockers
+from chaosd.risks.blockers.blockers import Blocker, permanent_blockers
+from chaosd.risks.blockers.drain import Cause, CoveredPods, DrainedPod, DrainedStatus, Survey
+from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT
+from chaosd.risks.blockers.unblock import add_fixes, is_about_budgets
 from chaosd.risks.cluster import KARPENTER, NodeSummary, manager_of
 from chaosd.risks.compactor import Compactor, only_readiness, pod_metadata
-from chaosd.risks.drain import Cause, CoveredPods, DrainedPod, DrainedStatus, Survey
-from chaosd.risks.karpenter import DO_NOT_DISRUPT
 from chaosd.risks.objects import Budget, Service
 from chaosd.risks.scan import MAX_FINDINGS_PER_RULE, Reader
 from chaosd.risks.shelf import Shelf
-from chaosd.risks.unblock import add_fixes, is_about_budgets
 
 T = TypeVar("T")
 Item = TypeVar("Item", bound=Object)

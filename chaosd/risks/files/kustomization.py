@@ -11,8 +11,8 @@ import msgspec
 from msgspec import field
 
 from chaosd.k8s.meta import Record, without_null
-from chaosd.risks.documents import Unreadable, read_documents, split
-from chaosd.risks.files import read_file
+from chaosd.risks.files.documents import Unreadable, read_documents, split
+from chaosd.risks.files.files import read_file
 
 FILE_NAMES = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 

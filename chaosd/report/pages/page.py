@@ -206,12 +206,12 @@ def _environment(*, for_browsers: bool) -> Environment:
     # Imported late to save memory in a daemon whose page is never opened.
     from jinja2 import Environment, PackageLoader, StrictUndefined  # noqa: PLC0415
 
-    from chaosd.report.template_bytecode import TemplateBytecode  # noqa: PLC0415
+    from chaosd.report.pages.template_bytecode import TemplateBytecode  # noqa: PLC0415
 
     text_options = {"finalize": _sanitize, "bytecode_cache": TemplateBytecode()}
     options: dict[str, Any] = {} if for_browsers else text_options
     environment = Environment(
-        loader=PackageLoader("chaosd.report"),
+        loader=PackageLoader("chaosd.report.pages"),
         autoescape=for_browsers,
         undefined=StrictUndefined,
         trim_blocks=True,

@@ -16,8 +16,8 @@ from msgspec import Struct, field
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Phase, Pod, PodSpec, PodStatus
 from chaosd.k8s.scheduling import are_tolerated
+from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT, FOREVER, parse_protection
 from chaosd.risks.cluster import HOSTNAME, KARPENTER, Cluster, SelectorIndex, workload_of
-from chaosd.risks.karpenter import DO_NOT_DISRUPT, FOREVER, parse_protection
 from chaosd.risks.objects import Budget
 from chaosd.risks.pod_template import Affinity, TemplateSpec
 from chaosd.text import clipped, listed

@@ -10,9 +10,9 @@ from msgspec import Struct
 
 from chaosd.k8s.meta import WorkloadKey, find_condition
 from chaosd.risks.advice import format_span
+from chaosd.risks.blockers.drain import Cause, CoveredPods, HeldPods, Obstacle, Survey
+from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT
 from chaosd.risks.cluster import KARPENTER
-from chaosd.risks.drain import Cause, CoveredPods, HeldPods, Obstacle, Survey
-from chaosd.risks.karpenter import DO_NOT_DISRUPT
 from chaosd.risks.objects import Budget
 from chaosd.text import clipped, several
 

@@ -36,10 +36,10 @@ from chaosd.kill.context import Context
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import EtcdCost, Intent, Ledger, Result, Verdict
 from chaosd.reasons import Code, Reasons
-from chaosd.report import evidence_series, kill_series, rows
-from chaosd.report.declared import Declared, Values, by_labels, gauge_family
-from chaosd.report.evidence_series import EvidenceSeries
-from chaosd.report.exposition import EncodedRows, encode, with_cluster
+from chaosd.report.metrics import evidence_series, kill_series, rows
+from chaosd.report.metrics.declared import Declared, Values, by_labels, gauge_family
+from chaosd.report.metrics.evidence_series import EvidenceSeries
+from chaosd.report.metrics.exposition import EncodedRows, encode, with_cluster
 from chaosd.report.status import PolicyNow, State, Status
 from chaosd.victims.etcd.backups import BackupState, BackupStates, GoodSnapshot
 from chaosd.victims.etcd.drill.status import DrillStatus

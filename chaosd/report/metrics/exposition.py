@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from prometheus_client.exposition import choose_encoder
 from prometheus_client.metrics_core import Metric
 
-from chaosd.report.rows import Series
+from chaosd.report.metrics.rows import Series
 
 _END = b"# EOF\n"
 """The last line of OpenMetrics."""

@@ -13,9 +13,8 @@ from msgspec import Struct, structs
 
 from chaosd.findings import Manifest
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.risks.cluster import KARPENTER
-from chaosd.risks.drain import Cause, Survey, WorkloadPods
-from chaosd.risks.obstacles import (
+from chaosd.risks.blockers.drain import Cause, Survey, WorkloadPods
+from chaosd.risks.blockers.obstacles import (
     Case,
     Drainer,
     Explanation,
@@ -23,6 +22,7 @@ from chaosd.risks.obstacles import (
     explain,
     explain_protected_node,
 )
+from chaosd.risks.cluster import KARPENTER
 from chaosd.text import several
 
 _LONG_GRACE_SECONDS = 600

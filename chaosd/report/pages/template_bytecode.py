@@ -1,7 +1,7 @@
 """Bytecode for the text templates, which would otherwise be compiled by every command.
 
-``python -m chaosd.report.template_bytecode`` writes it, as the image's build does. Nothing else
-writes it. A template is compiled as usual if its bytecode is missing or out of date.
+``python -m chaosd.report.pages.template_bytecode`` writes it, as the image's build does. Nothing
+else writes it. A template is compiled as usual if its bytecode is missing or out of date.
 """
 
 from __future__ import annotations
@@ -52,6 +52,6 @@ def compile_templates(environment: jinja2.Environment, folder: Path = FOLDER) ->
 
 
 if __name__ == "__main__":
-    from chaosd.report.page import text_environment
+    from chaosd.report.pages.page import text_environment
 
     compile_templates(text_environment())

@@ -10,7 +10,7 @@ from prometheus_client.metrics_core import Metric
 from chaosd.evidence.weaknesses import TITLES
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.shown import Weakness
-from chaosd.report.declared import Declared, gauge_family
+from chaosd.report.metrics.declared import Declared, gauge_family
 from chaosd.text import clipped
 
 Labels = Mapping[str, str]

@@ -10,9 +10,9 @@ from datetime import datetime
 
 from msgspec import structs
 
-from chaosd.risks.blockers import Blocker
+from chaosd.risks.blockers.blockers import Blocker
+from chaosd.risks.blockers.drain import Cause
 from chaosd.risks.census import Census
-from chaosd.risks.drain import Cause
 from chaosd.risks.rules import budgets
 from chaosd.risks.rules.subject import MIN_AGE, Plan, Scan, Subject
 

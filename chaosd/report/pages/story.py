@@ -16,8 +16,8 @@ from chaosd.history.records import TAINT, Kill
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.ledger import Intent, Verdict
 from chaosd.ledger.verbs import verb
+from chaosd.report.pages.timeline import Row, Tone, Unmeasured, build_timeline, whole_seconds
 from chaosd.report.status import KillView
-from chaosd.report.timeline import Row, Tone, Unmeasured, build_timeline, whole_seconds
 from chaosd.text import as_sentence, several
 
 

@@ -10,9 +10,9 @@ from typing import IO, NamedTuple
 
 from chaosd.k8s.meta import Object
 from chaosd.loading.document import Problem
-from chaosd.risks import kustomization, overlays, templates
-from chaosd.risks.documents import Unreadable, read_text
-from chaosd.risks.files import Contents, InvalidManifest, read_contents, read_file, show_path
+from chaosd.risks.files import kustomization, overlays, templates
+from chaosd.risks.files.documents import Unreadable, read_text
+from chaosd.risks.files.files import Contents, InvalidManifest, read_contents, read_file, show_path
 from chaosd.risks.objects import Budget, DaemonSet, Deployment, StatefulSet, Workload
 from chaosd.text import listed
 

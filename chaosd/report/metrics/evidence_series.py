@@ -16,8 +16,8 @@ from msgspec import Struct
 from chaosd.evidence.judgement import Evidence, Judgement
 from chaosd.evidence.trials import Outcome
 from chaosd.evidence.weeks import Week
-from chaosd.report.declared import Declared
-from chaosd.report.rows import (
+from chaosd.report.metrics.declared import Declared
+from chaosd.report.metrics.rows import (
     MAX_ROWS,
     WORKLOAD,
     Series,

@@ -20,8 +20,8 @@ from chaosd.evidence.weeks import request_checks
 from chaosd.history.records import TAINT, Kill
 from chaosd.ledger.ledger import Intent, Ledger, Verdict
 from chaosd.ledger.shown import Weakness
-from chaosd.report.declared import Declared
-from chaosd.report.rows import (
+from chaosd.report.metrics.declared import Declared
+from chaosd.report.metrics.rows import (
     MAX_ROWS,
     WORKLOAD,
     Series,

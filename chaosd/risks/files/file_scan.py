@@ -11,11 +11,11 @@ from msgspec import structs
 
 from chaosd.findings import Coverage, Finding
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.risks.environments import Environment, group
-from chaosd.risks.files import show_path
-from chaosd.risks.folders import Source
+from chaosd.risks.files.environments import Environment, group
+from chaosd.risks.files.files import show_path
+from chaosd.risks.files.folders import Source
+from chaosd.risks.files.manifests import LocatedObject, judge_manifests
 from chaosd.risks.kinds import CLUSTER_WIDE, KINDS
-from chaosd.risks.manifests import LocatedObject, judge_manifests
 from chaosd.risks.objects import Workload
 from chaosd.text import listed
 

@@ -17,7 +17,7 @@ import msgspec
 import yaml
 from yaml import AliasEvent, MappingEndEvent, MappingStartEvent, ScalarEvent, SequenceEndEvent
 
-from chaosd.risks.scalars import NUMBER_STARTS, WORDS, read_scalar
+from chaosd.risks.files.scalars import NUMBER_STARTS, WORDS, read_scalar
 
 MAX_BYTES = 1024**3
 """The largest file."""
