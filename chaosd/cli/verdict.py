@@ -65,7 +65,7 @@ _PROBLEMS = {
 }
 
 
-class Finding(Struct, frozen=True):
+class AttemptState(Struct, frozen=True):
     """What is known of an attempt. ``waiting`` says what is still to come; None if nothing is."""
 
     outcome: Outcome
@@ -88,27 +88,29 @@ class VerdictDocument(Struct, frozen=True, rename="camel"):
     also_hurt: tuple[str, ...] | None
 
 
-def judge_answer(answer: Answer, now: datetime, *, has_service_check: bool) -> Finding:
+def judge_answer(answer: Answer, now: datetime, *, has_service_check: bool) -> AttemptState:
     """Decide what an attempt has shown so far."""
     intent = answer.intent
     request = answer.request
     if intent is None:
         if request.answer in (Result.KILLED, Result.UNCLEAR, BEGUN):
-            return Finding(Outcome.INCONCLUSIVE, "The ledger has lost the record of this kill.")
+            return AttemptState(
+                Outcome.INCONCLUSIVE, "The ledger has lost the record of this kill."
+            )
         if request.answer or (now - request.at).total_seconds() > ANSWER_SECONDS:
             reasons = tuple(reason.text for reason in request.reasons) or (answer.summary,)
-            return Finding(Outcome.NOT_KILLED, "Nothing was killed.", reasons)
+            return AttemptState(Outcome.NOT_KILLED, "Nothing was killed.", reasons)
         summary = "chaosd has not answered yet, and may still kill."
-        return Finding(Outcome.INCONCLUSIVE, summary, waiting="waiting for the outcome")
+        return AttemptState(Outcome.INCONCLUSIVE, summary, waiting="waiting for the outcome")
     if intent.dry_run:
         summary = "Nothing was killed, because the policy is a dry run."
         would = f"It would have {verb(intent.performed).did} {describe_victim(intent)}."
-        return Finding(Outcome.NOT_KILLED, summary, (would,))
+        return AttemptState(Outcome.NOT_KILLED, summary, (would,))
     conclusion = conclude(intent, now, is_measured=has_service_check)
     waiting = None if conclusion.is_final else _describe_wait(intent)
     if intent.result in (Result.REFUSED, Result.FAILED) and Kill.of(intent) is None:
-        return Finding(Outcome.NOT_KILLED, conclusion.summary, waiting=waiting)
-    return Finding(Outcome(conclusion.ending), conclusion.summary, conclusion.details, waiting)
+        return AttemptState(Outcome.NOT_KILLED, conclusion.summary, waiting=waiting)
+    return AttemptState(Outcome(conclusion.ending), conclusion.summary, conclusion.details, waiting)
 
 
 def _describe_wait(intent: Intent) -> str:
@@ -130,7 +132,7 @@ class _Wait:
         self._has_service_check = policy is None or is_measured(policy)
         self._has_told_victim = False
         self.answer = Answer(request)
-        self.finding = Finding(Outcome.NOT_KILLED, "Nothing was killed.")
+        self.state = AttemptState(Outcome.NOT_KILLED, "Nothing was killed.")
 
     def run(self, timeout: float | None) -> None:
         """Post the request, and wait until there is nothing more to learn, or no time left."""
@@ -141,7 +143,7 @@ class _Wait:
         # The kill's deadline is known only once there is an intent.
         poll(self._read, self._wait_for_intent, min(timeout or math.inf, 2 * ANSWER_SECONDS))
         intent = self.answer.intent
-        if intent and self.finding.waiting:
+        if intent and self.state.waiting:
             if timeout is None:
                 seconds = (
                     intent.recover_by + _AFTER_DEADLINE - session.clock.now()
@@ -149,20 +151,20 @@ class _Wait:
             else:
                 seconds = timeout - (time.monotonic() - began)
             poll(self._read, lambda progress: progress, seconds)
-        if self.finding.waiting:
+        if self.state.waiting:
             self.give_up(f"The command timed out after {time.monotonic() - began:.0f} s.")
 
     def _post(self) -> None:
         """From the moment that the request may be in the ledger, a kill can't be ruled out."""
         request = self.answer.request
-        unposted = self.finding
-        self.finding = judge_answer(self.answer, request.at, has_service_check=False)
+        unposted = self.state
+        self.state = judge_answer(self.answer, request.at, has_service_check=False)
         try:
             note(post(self._session, request))
         except (Unanswered, ServerFault):
             raise
         except (CallFailed, Failed, LedgerUnusable):
-            self.finding = unposted
+            self.state = unposted
             raise
 
     def _wait_for_intent(self, progress: str | None) -> str | None:
@@ -176,25 +178,25 @@ class _Wait:
             raise Failed("the ledger no longer has this kill")
         now = session.clock.now()
         self.answer = answer
-        self.finding = judge_answer(answer, now, has_service_check=self._has_service_check)
+        self.state = judge_answer(answer, now, has_service_check=self._has_service_check)
         intent = answer.intent
         if intent and intent.result is Result.KILLED and not self._has_told_victim:
             self._has_told_victim = True
             note(f"{verb(intent.performed).did} {describe_victim(intent)} (intent {intent.id})")
-        if self.finding.waiting is None:
+        if self.state.waiting is None:
             return None
         is_held, silence = read_leader_silence(session)
         if intent and silence > _MAX_LEADERLESS:
             raise Failed(f"chaosd has had no leader for {silence.total_seconds():.0f} s")
         if is_held and silence <= LEASE_LOST:
-            return self.finding.waiting
+            return self.state.waiting
         return "chaosd has no leader; waiting for the next one to go on"
 
     def give_up(self, why: str) -> None:
         """End with what is known, and say why there is no more."""
-        finding = self.finding
-        advice = (_GOES_ON,) if finding.waiting else ()
-        self.finding = replace(finding, details=(*finding.details, why, *advice))
+        state = self.state
+        advice = (_GOES_ON,) if state.waiting else ()
+        self.state = replace(state, details=(*state.details, why, *advice))
 
 
 def run_for_verdict(
@@ -210,25 +212,25 @@ def run_for_verdict(
         exit_code = _INTERRUPTED
     except (CallFailed, Failed, LedgerUnusable) as error:
         wait.give_up(f"The command could not go on ({describe_error(error, read_only=True)}).")
-    finding = wait.finding
+    state = wait.state
     if as_junit:
-        typer.echo(render_junit(_as_case(wait.answer, finding, session.clock.now())))
-        note(finding.summary)
+        typer.echo(render_junit(_as_case(wait.answer, state, session.clock.now())))
+        note(state.summary)
     else:
-        details = (f"  {detail}" for detail in finding.details)
-        session.print_change(_as_document(wait.answer, finding), finding.summary, *details)
-    raise typer.Exit(exit_code or _EXIT_CODES[finding.outcome])
+        details = (f"  {detail}" for detail in state.details)
+        session.print_change(_as_document(wait.answer, state), state.summary, *details)
+    raise typer.Exit(exit_code or _EXIT_CODES[state.outcome])
 
 
-def _as_document(answer: Answer, finding: Finding) -> dict[str, object]:
+def _as_document(answer: Answer, state: AttemptState) -> dict[str, object]:
     intent = answer.intent
     shown = intent.shown if intent else Shown()
     bystanders = shown.bystanders or Bystanders()
     verdict = VerdictDocument(
-        outcome=finding.outcome,
-        summary=finding.summary,
-        details=finding.details,
-        complete=finding.waiting is None,
+        outcome=state.outcome,
+        summary=state.summary,
+        details=state.details,
+        complete=state.waiting is None,
         kind=str(kind_of_failure(intent)) if intent else None,
         recovery_seconds=intent.recovery_seconds if intent else None,
         failover_seconds=shown.failover.seconds if shown.failover else None,
@@ -238,7 +240,7 @@ def _as_document(answer: Answer, finding: Finding) -> dict[str, object]:
     return {**answer.document, "verdict": verdict}
 
 
-def _as_case(answer: Answer, finding: Finding, now: datetime) -> Case:
+def _as_case(answer: Answer, state: AttemptState, now: datetime) -> Case:
     """The name stays the same from run to run, so that a CI system can show the test's history."""
     request = answer.request
     workload = answer.intent.workload if answer.intent else request.workload
@@ -247,7 +249,7 @@ def _as_case(answer: Answer, finding: Finding, now: datetime) -> Case:
         name=workload or "any workload",
         began=request.at,
         seconds=(now - request.at).total_seconds(),
-        problem=_PROBLEMS.get(finding.outcome),
-        message=finding.summary,
-        details=finding.details,
+        problem=_PROBLEMS.get(state.outcome),
+        message=state.summary,
+        details=state.details,
     )

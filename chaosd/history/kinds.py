@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from chaosd.actions import facts_of
 from chaosd.config.model import Policy
+from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.failure_kind import Extent, FailureKind
-from chaosd.ledger.faults import Thaw
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.text import several
 

@@ -48,8 +48,8 @@ from chaosd.kill.measure import (
 )
 from chaosd.kill.spare import Failures, KnownFailures, spare_reasons
 from chaosd.kill.steps import Steps
+from chaosd.ledger.action_state import Freeze
 from chaosd.ledger.bounds import long_name_reasons
-from chaosd.ledger.faults import Freeze
 from chaosd.ledger.ledger import Intent, Ledger, Request, Step, Undo
 from chaosd.ledger.rules import Refusal, action_id, answer_request, not_leading, reserve
 from chaosd.ledger.store import LedgerUnusable, LedgerVersion, full_reasons

@@ -17,7 +17,7 @@ from chaosd.kill.aliases import with_old_reasons
 from chaosd.kill.context import Context
 from chaosd.kill.log_events import IntentEvent, Operation
 from chaosd.kill.measure import is_measured
-from chaosd.ledger.faults import Thaw
+from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.ledger import REPORTED, Intent, Leader, Ledger, Result, StepState, Verdict
 from chaosd.ledger.verbs import verb
 from chaosd.ports import KubeEvent

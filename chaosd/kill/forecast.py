@@ -31,7 +31,7 @@ MAX_FORECAST_DAYS = 31
 MAX_FORECAST_KILLS = 500
 
 
-class Kill(Struct, frozen=True, rename="camel"):
+class PlannedKill(Struct, frozen=True, rename="camel"):
     """A predicted kill.
 
     ``workload`` is ``*`` if the draw decides at that moment. A budget ``drill`` may take several
@@ -55,7 +55,7 @@ class Forecast(Struct, frozen=True, rename="camel"):
 
     now: datetime
     until: datetime
-    kills: tuple[Kill, ...]
+    kills: tuple[PlannedKill, ...]
     more: bool = False
     """Whether there are further kills before ``until``."""
     unknown: Mapping[str, str] = {}
@@ -99,7 +99,7 @@ def forecast(
     after: datetime,
     until: datetime,
     ledger: Ledger | None = None,
-) -> Iterator[Kill]:
+) -> Iterator[PlannedKill]:
     """Predict the kills in (after, until], given the past kills in ``ledger``.
 
     Its halts and open intents don't count. Without a ledger, nothing was ever killed.
@@ -148,7 +148,7 @@ def _kills(
     configuration: Configuration,
     rates: Mapping[str, Sequence[Rate]],
     ledger: Ledger,
-) -> Iterator[Kill]:
+) -> Iterator[PlannedKill]:
     """The kills of these slots, as in :func:`forecast`."""
     reservations = Reservations(ledger)
     # Changed in place: a new ledger for each kill would make long forecasts quadratic.
@@ -184,4 +184,4 @@ def _kills(
                 last_kills[workload_hash(slot.workload)] = LastKill(int(at.timestamp()), 0)
             drill = policy.pdb is BudgetMode.EXERCISE
             failure = describe_failure(policy)
-            yield Kill(slot.at, policy.name, slot.workload, policy.dry_run, drill, failure)
+            yield PlannedKill(slot.at, policy.name, slot.workload, policy.dry_run, drill, failure)

@@ -15,8 +15,8 @@ from msgspec import Meta, Struct, field
 
 from chaosd.config.model import Action, BudgetMode, Helper, TargetKind
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.ledger.action_state import Freeze, Group, Role
 from chaosd.ledger.cascades import CascadePlacebos
-from chaosd.ledger.faults import Freeze, Group, Role
 from chaosd.ledger.shown import Shown
 from chaosd.reasons import Reason
 from chaosd.text import OpenEnum, local

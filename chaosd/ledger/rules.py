@@ -78,7 +78,7 @@ from datetime import datetime, timedelta
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.ledger.faults import Freeze, Thaw
+from chaosd.ledger.action_state import Freeze, Thaw
 from chaosd.ledger.last_kills import Needs, prune_last_kills
 from chaosd.ledger.ledger import (
     KEEP,

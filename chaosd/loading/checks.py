@@ -23,8 +23,8 @@ from chaosd.config.model import (
 from chaosd.config.types import KeyPath, Mistakes, camel, quote
 from chaosd.duration import render
 from chaosd.loading.document import render_path
-from chaosd.loading.failures import check_failure
 from chaosd.loading.kinds import NotInstalled, describe_kind, read_options
+from chaosd.loading.pod_checks import check_failure
 from chaosd.probes.judge import ALERTS
 from chaosd.schedule.times import Cron, MeanTime, check_meantime, cron_times
 from chaosd.schedule.windows import Windows, open_intervals, strikeable_intervals

@@ -20,7 +20,7 @@ from chaosd.kill.context import Context
 from chaosd.kill.executor import failed_call_reason
 from chaosd.kill.log_events import Operation
 from chaosd.kube.cluster import ClusterClient
-from chaosd.ledger.faults import Role
+from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import PROBED, Intent, Ledger, Result
 from chaosd.ledger.shown import Bystanders, Failover, Shown
 from chaosd.measure.bystanders import (

@@ -15,7 +15,7 @@ from chaosd.http import Deadline, client_context, describe_os_error
 from chaosd.kube.clock import ServerClock
 from chaosd.ledger.shown import Method
 from chaosd.measure.routes import Request, Route
-from chaosd.measure.shutdown import Connection
+from chaosd.measure.shutdown import Sample
 
 Start = Callable[[Callable[[], None]], object]
 """Runs something on a thread of its own."""
@@ -38,7 +38,7 @@ _LOCAL_ERRNOS = frozenset(
 
 def dial(
     at: float, address: str, port: int, request: Request | None, timeout: float, linger: float = 0.0
-) -> Connection | None:
+) -> Sample | None:
     """Open a connection and send the request. Without one, wait ``linger`` seconds for a reset.
 
     Returns None if this process is out of resources, which says nothing about the other side.
@@ -53,19 +53,19 @@ def dial(
                 with suppress(TimeoutError):
                     connection.recv(1024)
     except TimeoutError:
-        return Connection(at, f"no answer within {timeout:g} s")
+        return Sample(at, f"no answer within {timeout:g} s")
     except OSError as error:
         if error.errno in _LOCAL_ERRNOS:
             return None
         refused = isinstance(error, ConnectionRefusedError)
-        return Connection(at, describe_os_error(error).lower(), refused=refused)
-    return Connection(at)
+        return Sample(at, describe_os_error(error).lower(), refused=refused)
+    return Sample(at)
 
 
-def _judge_answer(at: float, status: int | None, request: Request) -> Connection:
+def _judge_answer(at: float, status: int | None, request: Request) -> Sample:
     if status is None:
-        return Connection(at, "no HTTP answer")
-    return Connection(at, f"status {status}" if request.strict and status >= 500 else "", status)
+        return Sample(at, "no HTTP answer")
+    return Sample(at, f"status {status}" if request.strict and status >= 500 else "", status)
 
 
 def _get(connection: socket.socket, request: Request, deadline: Deadline) -> int | None:
@@ -137,7 +137,7 @@ class Dialer:
         self._stopped = Event()
         self._changed = Condition()
         self._in_flight = 0
-        self._tries: list[tuple[str | None, Connection]] = []
+        self._tries: list[tuple[str | None, Sample]] = []
 
     def run(self) -> None:
         """Begin tries until it is stopped."""
@@ -172,7 +172,7 @@ class Dialer:
         finally:
             self._end(control, tried)
 
-    def _end(self, control: str | None, tried: Connection | None) -> None:
+    def _end(self, control: str | None, tried: Sample | None) -> None:
         with self._changed:
             self._in_flight -= 1
             if tried is not None:
@@ -192,13 +192,13 @@ class Dialer:
         with self._changed:
             self._changed.wait_for(lambda: not self._in_flight, 2 * TIMEOUT)
 
-    def tries(self) -> list[Connection]:
+    def tries(self) -> list[Sample]:
         """List the finished tries of the Service, in the order in which they began."""
         with self._changed:
             ended = [tried for control, tried in self._tries if control is None]
         return sorted(ended, key=lambda tried: tried.at)
 
-    def control_tries(self) -> list[tuple[str, Connection]]:
+    def control_tries(self) -> list[tuple[str, Sample]]:
         """List the finished control tries, with the UIDs of their pods."""
         with self._changed:
             return [(control, tried) for control, tried in self._tries if control is not None]

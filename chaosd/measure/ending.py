@@ -24,7 +24,7 @@ _HANDLE_SIGTERM = (
 )
 
 
-class Ending(Struct, frozen=True):
+class PodExit(Struct, frozen=True):
     """What was seen of a pod's end, in seconds since its eviction was sent.
 
     It still ran at ``ran``, and had ended at ``ended`` (None: that was not seen). ``statuses`` are
@@ -37,7 +37,7 @@ class Ending(Struct, frozen=True):
     why: str = "its exit code was not seen"
 
 
-def evaluate_ending(pod: ServingPod, grace: float, ending: Ending) -> Shown:
+def evaluate_ending(pod: ServingPod, grace: float, ending: PodExit) -> Shown:
     """Evaluate how a pod ended, given ``grace`` seconds to stop."""
     if ending.ended is None:
         return Shown(unknown={IGNORES_SIGTERM: "it was not seen to end"})

@@ -15,7 +15,7 @@ from chaosd.evidence.failover import failover_limit
 from chaosd.k8s.leases import Lease
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.selector import Selector
-from chaosd.ledger.faults import Role
+from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Failover
 from chaosd.text import clipped

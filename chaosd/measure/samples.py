@@ -19,17 +19,17 @@ from chaosd.kill.measure import Subject
 from chaosd.kube.api import Api
 from chaosd.kube.clock import ServerClock
 from chaosd.kube.resources import PODS
-from chaosd.ledger.faults import Freeze, Thaw
+from chaosd.ledger.action_state import Freeze, Thaw
 from chaosd.ledger.ledger import Intent, Step, StepState, Verdict
 from chaosd.ledger.shown import Method, Moments, Served, ServiceCheck, Shown
 from chaosd.measure.destination import Destination, describe_read_failure
 from chaosd.measure.dial import EVERY, Dialer, Start, dial
-from chaosd.measure.ending import Ending, evaluate_ending
+from chaosd.measure.ending import PodExit, evaluate_ending
 from chaosd.measure.freeze import Frozen, Hold, evaluate_freeze
 from chaosd.measure.moments import with_pods
 from chaosd.measure.routes import Container, Endpoint, Request, ServingPod
 from chaosd.measure.service_check import MAX_CHECK_SECONDS, KillTimes, Observed, check_service
-from chaosd.measure.shutdown import Connection, EndpointSnapshot, Timeline, evaluate_shutdown
+from chaosd.measure.shutdown import EndpointSnapshot, Sample, Timeline, evaluate_shutdown
 
 POD_TIMEOUT = 1.0
 """Real seconds for one try of a victim or its successor."""
@@ -401,7 +401,7 @@ class ShutdownSamples:
             return self._destination.is_permitted
         return self._destination.may_connect(self._pod.uid)
 
-    def _try(self, pod: ServingPod, request: Request | None = None) -> Connection | None:
+    def _try(self, pod: ServingPod, request: Request | None = None) -> Sample | None:
         at = self._api.clock.boot()
         return dial(at, pod.status.pod_ip, self._serving.port, request, POD_TIMEOUT)
 
@@ -472,7 +472,7 @@ class EndSamples:
         self._pod = pod
         self._version = pod.resource_version
         self._last_read = -math.inf
-        self._ending = Ending()
+        self._ending = PodExit()
 
     @property
     def done(self) -> bool:
@@ -491,7 +491,7 @@ class EndSamples:
             return
         if pod is not None and pod.uid == self._pod.uid and not pod.finished:
             self._version = version  # the pod's own may be too old for a watch
-            self._ending = Ending(ran=started - kill.sent)
+            self._ending = PodExit(ran=started - kill.sent)
             return
         ended = clock.boot() - kill.sent
         self._ending = replace(self._ending, ended=ended, statuses=self._terminated_statuses([pod]))

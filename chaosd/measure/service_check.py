@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from chaosd.kill.measure import CHECK_PATH
 from chaosd.ledger.shown import Method, Served, ServiceCheck
 from chaosd.measure.routes import Route, Serving
-from chaosd.measure.shutdown import SPREAD, Connection, EndpointSnapshot
+from chaosd.measure.shutdown import SPREAD, EndpointSnapshot, Sample
 
 MAX_CHECK_SECONDS = 60.0
 """For how many seconds after a kill the Service is tried, at most."""
@@ -62,8 +62,8 @@ class Observed(Struct, frozen=True):
     """
 
     kills: Sequence[KillTimes]
-    tries: Sequence[Connection] = ()
-    controls: Sequence[Connection] = ()
+    tries: Sequence[Sample] = ()
+    controls: Sequence[Sample] = ()
     snapshots: Sequence[EndpointSnapshot] = ()
     recovered_at: float | None = None
     crash: bool = False
@@ -78,11 +78,11 @@ class Observed(Struct, frozen=True):
         return _CRASH if self.crash else _EVICTION
 
     @property
-    def baseline(self) -> list[Connection]:
+    def baseline(self) -> list[Sample]:
         return [tried for tried in self.tries if tried.at < self.sent - _IN_FLIGHT]
 
     @property
-    def during(self) -> list[Connection]:
+    def during(self) -> list[Sample]:
         return [tried for tried in self.tries if tried.at >= self.sent - _IN_FLIGHT]
 
 
@@ -139,7 +139,7 @@ def _check_by_tries(check: ServiceCheck, serving: Serving, observed: Observed) -
     return _pass_if_observed(check, serving, observed)
 
 
-def baseline_problem(baseline: Sequence[Connection], method: Method | None) -> str | None:
+def baseline_problem(baseline: Sequence[Sample], method: Method | None) -> str | None:
     """Say why the baseline makes later tries meaningless; None if it is good."""
     if error := next((tried.error for tried in baseline if tried.error), None):
         return f"it failed before the kill, too ({error})"

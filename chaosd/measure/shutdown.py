@@ -26,7 +26,7 @@ _MIN_NOTICEABLE = 1.0  # seconds: shorter than this, samples may just have misse
 _MAX_SNAPSHOT_GAP = 3.0  # seconds without a snapshot, in which a weakness may have come and gone
 
 
-class Connection(Struct, frozen=True):
+class Sample(Struct, frozen=True):
     """One try: a connection or a request.
 
     ``error`` is "" if it succeeded. ``status`` is the HTTP status, if there was a response.
@@ -72,8 +72,8 @@ class Timeline(Struct, frozen=True):
     ``sent`` is when chaosd sent the kill. It took effect between then and 0, when it was confirmed.
     """
 
-    victim: Sequence[Connection] = ()
-    successor: Sequence[Connection] = ()
+    victim: Sequence[Sample] = ()
+    successor: Sequence[Sample] = ()
     snapshots: Sequence[EndpointSnapshot] = ()
     sent: float = 0.0
 

@@ -17,7 +17,7 @@ from chaosd.config.model import Configuration, Policy
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.k8s.nodes import Node
 from chaosd.k8s.pods import Pod
-from chaosd.ledger.faults import Freeze, Group, Role
+from chaosd.ledger.action_state import Freeze, Group, Role
 from chaosd.ledger.ledger import (
     UNKNOWN,
     Intent,

@@ -15,7 +15,7 @@ from chaosd.evidence.answer_text import describe_outcome
 from chaosd.evidence.judgement import Judgement, Running, judge_workloads
 from chaosd.history.records import Kill, Piece
 from chaosd.kill.events import build_conclusion_events
-from chaosd.ledger.faults import Group
+from chaosd.ledger.action_state import Group
 from chaosd.ledger.ledger import UNKNOWN, Intent, Ledger, Request, StepAction, StepState
 from chaosd.ledger.shown import Failover, Served, ServiceCheck, Shown
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications

@@ -9,7 +9,7 @@ import msgspec
 
 from chaosd.config.model import Action
 from chaosd.history.records import Kill
-from chaosd.ledger.faults import Freeze, Role
+from chaosd.ledger.action_state import Freeze, Role
 from chaosd.ledger.ledger import Intent, Result, StepState, Verdict, Victim
 from chaosd.ledger.shown import Failover, FrozenPod, Shown
 from tests.ledger.ledgers import intent

@@ -18,8 +18,8 @@ from chaosd.evidence.judgement import Evidence, Running, judge_workloads
 from chaosd.evidence.turns import Turns
 from chaosd.history.records import Kill, Piece, read_piece
 from chaosd.kill.spare import spare_reasons
+from chaosd.ledger.action_state import Freeze, Group, Role, Thaw
 from chaosd.ledger.failure_kind import FailureKind
-from chaosd.ledger.faults import Freeze, Group, Role, Thaw
 from chaosd.ledger.ledger import UNKNOWN, Intent, Ledger, Result, Verdict
 from chaosd.ledger.shown import (
     Bystanders,

@@ -22,7 +22,7 @@ from chaosd.config.model import (
 )
 from chaosd.k8s.selector import Selector
 from chaosd.kill.halt import Halting
-from chaosd.ledger.faults import Thaw
+from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.ledger import Result, StepAction
 from chaosd.sandbox import elections
 from chaosd.sandbox.cluster import Cluster

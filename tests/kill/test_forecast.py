@@ -21,7 +21,7 @@ from chaosd.kill.forecast import (
     MAX_FORECAST_KILLS,
     MAX_FORECAST_SLOTS,
     MAX_FORECAST_WORK,
-    Kill,
+    PlannedKill,
     forecast,
     policy_slots,
     quick_forecast,
@@ -60,7 +60,7 @@ class Case(NamedTuple):
     def slots(self) -> list[Slot]:
         return list(policy_slots(self.configuration, SEED, self.rates, NOW, self.until))
 
-    def forecast(self, ledger: Ledger | None = None, after: datetime = NOW) -> list[Kill]:
+    def forecast(self, ledger: Ledger | None = None, after: datetime = NOW) -> list[PlannedKill]:
         return list(forecast(self.configuration, SEED, self.rates, after, self.until, ledger))
 
     def gap(self, name: str, workload: str) -> timedelta:
@@ -116,7 +116,7 @@ def open_at(one: Policy, at: datetime) -> bool:
     return at.weekday() < 5 and day + 9 * HOUR <= at and at + one.deadline < day + 17 * HOUR
 
 
-def naive(case: Case) -> Iterator[Kill]:
+def naive(case: Case) -> Iterator[PlannedKill]:
     """A plain loop over everything that was struck before."""
     struck: list[tuple[datetime, str, Policy]] = []
 
@@ -149,7 +149,7 @@ def naive(case: Case) -> Iterator[Kill]:
             ]
             if not any(at < then + rest for then in named):
                 struck.append((at, slot.workload, one))
-                yield Kill(slot.at, slot.policy, slot.workload, one.dry_run)
+                yield PlannedKill(slot.at, slot.policy, slot.workload, one.dry_run)
 
 
 @settings(max_examples=40)
@@ -172,7 +172,7 @@ def test_a_forecast_is_the_same_every_time(case: Case) -> None:
 # ------------------------------------------------------------------ how long it takes
 
 
-def calls_of(kills: Iterator[Kill], number: int) -> int:
+def calls_of(kills: Iterator[PlannedKill], number: int) -> int:
     """How many calls of functions it takes to find so many more kills."""
     calls = 0
 

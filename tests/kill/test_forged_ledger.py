@@ -15,7 +15,7 @@ import pytest
 
 from chaosd.config.model import Action, BudgetMode, Helper, TargetKind
 from chaosd.ledger import store
-from chaosd.ledger.faults import Freeze, Group, Role
+from chaosd.ledger.action_state import Freeze, Group, Role
 from chaosd.ledger.ledger import (
     EtcdCost,
     Intent,

@@ -18,7 +18,7 @@ from chaosd.helper.freeze import MAX_HOLD_SECONDS
 from chaosd.helper.world import READY_PORT
 from chaosd.kill.halt import Halting, put_back
 from chaosd.kube.cluster import ClusterClient
-from chaosd.ledger.faults import Thaw
+from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.ledger import Ledger, Result, StepAction, Verdict
 from chaosd.ledger.rules import put_intent
 from chaosd.probes.ask import EVERY

@@ -10,7 +10,7 @@ from functools import cache
 import pytest
 
 from chaosd.config.model import Configuration
-from chaosd.kill.forecast import Kill, forecast
+from chaosd.kill.forecast import PlannedKill, forecast
 from chaosd.ledger.ledger import Ledger
 from chaosd.loading.load import load_text
 from chaosd.sandbox.cluster import Cluster
@@ -123,7 +123,7 @@ class Life:
             self.process.step("plan")
             self.planned += self.scene.configuration.survey_every
 
-    def kills(self) -> list[Kill]:
+    def kills(self) -> list[PlannedKill]:
         """What was struck (or would have been), by the slots of it."""
         done = [ended.intent for process in self.scene.processes for ended in process.ended]
         result = []
@@ -131,7 +131,9 @@ class Life:
             if intent:
                 policy, _, rest = intent.action_id.partition("/")
                 workload, _, at = rest.rpartition("#")[0].rpartition("/")
-                result.append(Kill(datetime.fromisoformat(at), policy, workload, intent.dry_run))
+                result.append(
+                    PlannedKill(datetime.fromisoformat(at), policy, workload, intent.dry_run)
+                )
         return result
 
     def rates(self) -> dict[str, list[Rate]]:
@@ -141,7 +143,7 @@ class Life:
         # The dry run draws from all, and has no schedule of theirs.
         return {"mean": [Rate(name, schedule.mean, schedule.min_gap) for name in names]}
 
-    def forecast(self, until: datetime, ledger: Ledger | None = None) -> list[Kill]:
+    def forecast(self, until: datetime, ledger: Ledger | None = None) -> list[PlannedKill]:
         scene = self.scene
         seed = scene.configuration.seed or ""
         after = scene.now() if ledger else scene.start

@@ -14,7 +14,7 @@ from chaosd.config.model import ALLOW_OUTAGE, BudgetMode, Limits, Policy
 from chaosd.config.take import Take
 from chaosd.kill.forecast import forecast
 from chaosd.kill.limits import Reservations
-from chaosd.ledger.faults import Group
+from chaosd.ledger.action_state import Group
 from chaosd.ledger.ledger import Ledger, Result, Verdict
 from chaosd.ledger.rules import put_intent
 from chaosd.probes.judge import State

@@ -17,7 +17,7 @@ from msgspec.structs import replace as replace_fields
 from chaosd.config.model import Action
 from chaosd.history.records import PIECES, read_piece
 from chaosd.history.store import NAMES
-from chaosd.ledger.faults import Thaw
+from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.ledger import VERSION, StepState, Verdict
 from chaosd.ledger.rules import halt
 from chaosd.ledger.store import decode

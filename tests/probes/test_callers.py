@@ -12,16 +12,16 @@ from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.measure.results import with_check, with_grace, with_lost_tries
 from chaosd.measure.routes import Route, Serving
 from chaosd.measure.service_check import KillTimes, Observed, check_service
-from chaosd.measure.shutdown import Connection, EndpointSnapshot
+from chaosd.measure.shutdown import EndpointSnapshot, Sample
 
 WEB = Serving("web", 8080, "main")
 UNPROBED = replace(WEB, unprobed="container main has no readiness probe")
 YES, NO, NOT_MEASURED = Served.YES, Served.NO, Served.NOT_MEASURED
 
 
-def tries(fails: Callable[[float], bool] = lambda _: False, end: int = 20) -> list[Connection]:
+def tries(fails: Callable[[float], bool] = lambda _: False, end: int = 20) -> list[Sample]:
     times = [number / 10 for number in range(-50, end * 10 + 1)]
-    return [Connection(at, "connection refused" if fails(at) else "") for at in times]
+    return [Sample(at, "connection refused" if fails(at) else "") for at in times]
 
 
 def snapshots(
@@ -92,7 +92,7 @@ FAILING = tries(every_third(2, 9))
     [
         ({"tries": tries(lambda at: at == -3 or 2 < at < 9)}, "failed before the kill"),
         ({"tries": FAILING[48:]}, "no time to try it before"),
-        ({"tries": FAILING, "controls": [Connection(at, "timeout") for at in (3, 7)]}, "untouched"),
+        ({"tries": FAILING, "controls": [Sample(at, "timeout") for at in (3, 7)]}, "untouched"),
         (
             {
                 "tries": FAILING,

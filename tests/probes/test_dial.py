@@ -17,7 +17,7 @@ from chaosd.kube.clock import ServerClock
 from chaosd.ledger.shown import Method
 from chaosd.measure.dial import Dialer, dial
 from chaosd.measure.routes import Request, Route
-from chaosd.measure.shutdown import Connection
+from chaosd.measure.shutdown import Sample
 from tests.support.etcd_members.authority import Authority
 from tests.support.waiting import until
 
@@ -57,17 +57,17 @@ def answering(answer: bytes, heard: list[bytes] | None = None) -> Callable[[sock
 @pytest.mark.parametrize(
     ("answer", "strict", "expected"),
     [
-        (b"HTTP/1.1 200 OK\r\n\r\n" + b"x" * 1_000_000, True, Connection(0, "", 200)),
-        (b"HTTP/1.0 302 Found\r\nLocation: /other\r\n\r\n", True, Connection(0, "", 302)),
-        (b"HTTP/1.1 503 No\r\n\r\n", True, Connection(0, "status 503", 503)),
-        (b"HTTP/1.1 503 No\r\n\r\n", False, Connection(0, "", 503)),
-        (b"", False, Connection(0, "no HTTP answer")),
-        (b"SSH-2.0-something\r\n", False, Connection(0, "no HTTP answer")),
+        (b"HTTP/1.1 200 OK\r\n\r\n" + b"x" * 1_000_000, True, Sample(0, "", 200)),
+        (b"HTTP/1.0 302 Found\r\nLocation: /other\r\n\r\n", True, Sample(0, "", 302)),
+        (b"HTTP/1.1 503 No\r\n\r\n", True, Sample(0, "status 503", 503)),
+        (b"HTTP/1.1 503 No\r\n\r\n", False, Sample(0, "", 503)),
+        (b"", False, Sample(0, "no HTTP answer")),
+        (b"SSH-2.0-something\r\n", False, Sample(0, "no HTTP answer")),
     ],
     ids=["large", "redirect", "5xx", "5xx of a probe", "closed", "no HTTP"],
 )
 def test_one_request_is_sent_and_judged_by_its_status(
-    answer: bytes, expected: Connection, *, strict: bool
+    answer: bytes, expected: Sample, *, strict: bool
 ) -> None:
     heard: list[bytes] = []
     with server(answering(answer, heard)) as port:
@@ -88,14 +88,14 @@ def test_https_needs_no_trusted_certificate(tmp_path: Path) -> None:
 
     with server(handle) as port:
         request = Request("/", "web.shop.svc", tls=True)
-        assert dial(0, HERE, port, request, PATIENT) == Connection(0, "", 200)
+        assert dial(0, HERE, port, request, PATIENT) == Sample(0, "", 200)
 
 
 def test_a_frozen_server_accepts_connections_and_answers_no_request() -> None:
     with socket.create_server((HERE, 0)) as frozen:
         port = frozen.getsockname()[1]
-        assert dial(0, HERE, port, None, PATIENT, linger=0.05) == Connection(0)
-        assert dial(0, HERE, port, STRICT, 0.2) == Connection(0, "no answer within 0.2 s")
+        assert dial(0, HERE, port, None, PATIENT, linger=0.05) == Sample(0)
+        assert dial(0, HERE, port, STRICT, 0.2) == Sample(0, "no answer within 0.2 s")
 
 
 def test_a_proxy_that_resets_has_refused() -> None:
@@ -104,7 +104,7 @@ def test_a_proxy_that_resets_has_refused() -> None:
 
     with server(reset) as port:
         tried = dial(0, HERE, port, None, PATIENT, linger=PATIENT)
-    assert tried == Connection(0, "connection reset by peer")
+    assert tried == Sample(0, "connection reset by peer")
 
 
 @pytest.mark.parametrize(("method", "one_in"), [(Method.PATH, 1), (Method.PROBE_PATH, 5)])

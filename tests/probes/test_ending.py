@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from chaosd.k8s.pods import ContainerStatus
-from chaosd.measure.ending import Ending, evaluate_ending
+from chaosd.measure.ending import PodExit, evaluate_ending
 from tests.probes.test_routes import pod
 
 SLEEPS = [
@@ -19,10 +19,10 @@ SLEEPS = [
 ]
 
 
-def at_the_end(code: int, reason: str = "Error") -> Ending:
+def at_the_end(code: int, reason: str = "Error") -> PodExit:
     """It lasted for its 30 s."""
     status = {"name": "main", "state": {"terminated": {"exitCode": code, "reason": reason}}}
-    return Ending(30, 32, (msgspec.convert(status, ContainerStatus),))
+    return PodExit(30, 32, (msgspec.convert(status, ContainerStatus),))
 
 
 def hooked(hook: dict[str, Any]) -> Any:
@@ -55,8 +55,8 @@ def test_a_hook_of_unknown_length_may_be_the_cause() -> None:
     assert "its preStop hook doesn't end in time, or it ignores SIGTERM" in weakness.said
 
 
-@pytest.mark.parametrize("ending", [Ending(2, 3), at_the_end(0), at_the_end(143)])
-def test_a_pod_that_ends_by_itself_is_cleared_however_late_that_is_seen(ending: Ending) -> None:
+@pytest.mark.parametrize("ending", [PodExit(2, 3), at_the_end(0), at_the_end(143)])
+def test_a_pod_that_ends_by_itself_is_cleared_however_late_that_is_seen(ending: PodExit) -> None:
     shown = evaluate_ending(pod(), 30, ending)
     assert (shown.weaknesses, [*shown.passed]) == ((), ["ignoresSigterm"])
 
@@ -64,18 +64,18 @@ def test_a_pod_that_ends_by_itself_is_cleared_however_late_that_is_seen(ending: 
 @pytest.mark.parametrize(
     "ending",
     [
-        Ending(30, 32),
-        Ending(600),
+        PodExit(30, 32),
+        PodExit(600),
         at_the_end(137, "OOMKilled"),
         at_the_end(137, "ContainerStatusUnknown"),
     ],
 )
 def test_without_an_exit_code_of_the_kubelets_kill_nobody_is_blamed_or_cleared(
-    ending: Ending,
+    ending: PodExit,
 ) -> None:
     shown = evaluate_ending(pod(), 30, ending)
     assert (shown.weaknesses, shown.passed, [*shown.unknown]) == ((), {}, ["ignoresSigterm"])
 
 
 def test_a_hook_is_not_blamed_for_time_in_which_the_pod_was_not_read() -> None:
-    assert evaluate_ending(hooked(SLEEPS[1]), 30, Ending(1, 40)).weaknesses == ()
+    assert evaluate_ending(hooked(SLEEPS[1]), 30, PodExit(1, 40)).weaknesses == ()

@@ -15,7 +15,7 @@ from chaosd.measure.freeze import Frozen, Hold, evaluate_freeze
 from chaosd.measure.readiness import promised_seconds, suggest_probe
 from chaosd.measure.routes import Container, HealthCheck, Request, Route, Serving
 from chaosd.measure.service_check import KillTimes, Observed
-from chaosd.measure.shutdown import Connection, EndpointSnapshot
+from chaosd.measure.shutdown import EndpointSnapshot, Sample
 
 NEVER = 1000.0
 HTTP = {"httpGet": {"path": "/ready", "port": "http"}}
@@ -33,9 +33,9 @@ def observe(leaves: float, held: float = 60, replicas: int = 3) -> Observed:
     """Five requests a second go to the pods in turn. Those of the last 2 s get a late answer."""
     fails_until = min(leaves, held - 2)
     tries = [
-        Connection(n / 5, "no answer")
+        Sample(n / 5, "no answer")
         if n % replicas == 0 and 0 <= n / 5 <= fails_until
-        else Connection(n / 5, status=200)
+        else Sample(n / 5, status=200)
         for n in range(-40, 320)
     ]
     snapshots = [
@@ -108,8 +108,8 @@ def test_the_only_pod_fails_its_callers_also_without_requests() -> None:
 
 def test_what_spoils_the_measurement_blames_nobody_and_clears_nobody() -> None:
     hung = observe(NEVER)
-    controls = [Connection(at, "no answer") for at in range(64)]
-    early = [Connection(-5, "no answer"), *hung.tries[20:]]
+    controls = [Sample(at, "no answer") for at in range(64)]
+    early = [Sample(-5, "no answer"), *hung.tries[20:]]
     gap = [tried for tried in observe(4).tries if not 33 < tried.at < 55]
     for observed, why in (
         (replace(hung, controls=controls), "could not reach the untouched pods"),

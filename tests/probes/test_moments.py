@@ -5,7 +5,7 @@ from __future__ import annotations
 from chaosd.ledger.shown import Burst, Moments, Served, ServiceCheck
 from chaosd.measure.moments import MAX_BURSTS, service_moments, with_listing, with_pods
 from chaosd.measure.service_check import KillTimes, Observed
-from chaosd.measure.shutdown import Connection, EndpointSnapshot, Timeline
+from chaosd.measure.shutdown import EndpointSnapshot, Sample, Timeline
 
 BEGAN = 100.0
 KILL = (KillTimes(100.0, 100.2),)
@@ -13,7 +13,7 @@ KILL = (KillTimes(100.0, 100.2),)
 
 def test_many_failures_are_stored_as_a_few_bursts_that_count_them_all() -> None:
     times = [100.5, 100.6, *(100.0 + number**2 for number in range(2, 12))]
-    observed = Observed(KILL, [*(Connection(at, "refused") for at in times), Connection(230.0)])
+    observed = Observed(KILL, [*(Sample(at, "refused") for at in times), Sample(230.0)])
     moments = service_moments(observed, ServiceCheck(Served.NO, tries=13, failed=12), BEGAN)
     assert (moments.hit, moments.tried) == (0.2, 130)
     assert len(moments.failures) == MAX_BURSTS
@@ -22,7 +22,7 @@ def test_many_failures_are_stored_as_a_few_bursts_that_count_them_all() -> None:
 
 
 def test_failures_that_the_check_does_not_count_are_not_drawn() -> None:
-    observed = Observed(KILL, [Connection(101.0, "timeout")])
+    observed = Observed(KILL, [Sample(101.0, "timeout")])
     assert service_moments(observed, ServiceCheck(tries=1), BEGAN).failures == ()
 
 
@@ -38,8 +38,8 @@ def test_only_a_pod_that_was_in_its_service_leaves_it() -> None:
 
 
 def test_blind_connections_give_no_moment() -> None:
-    victim = [Connection(100.3), Connection(100.4, "refused"), Connection(100.5, "refused")]
-    timeline = Timeline(victim, [Connection(107.0)], [EndpointSnapshot(106.0, successor=True)])
+    victim = [Sample(100.3), Sample(100.4, "refused"), Sample(100.5, "refused")]
+    timeline = Timeline(victim, [Sample(107.0)], [EndpointSnapshot(106.0, successor=True)])
     seen = with_pods(Moments(), timeline, BEGAN, is_blind=False)
     assert seen == Moments(accepted=0.3, refused=0.4, successor=6, serving=7)
     assert with_pods(Moments(), timeline, BEGAN, is_blind=True) == Moments(successor=6)

@@ -10,25 +10,25 @@ import yaml
 
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.measure.routes import Request, Serving
-from chaosd.measure.shutdown import Connection, EndpointSnapshot, Timeline, evaluate_shutdown
+from chaosd.measure.shutdown import EndpointSnapshot, Sample, Timeline, evaluate_shutdown
 
 WEB = Serving("web", 8080, "main")
 
 
-def refusal(at: float) -> Connection:
-    return Connection(at, "connection refused", refused=True)
+def refusal(at: float) -> Sample:
+    return Sample(at, "connection refused", refused=True)
 
 
-def connections(until: float, start: float = -5.0, end: float = 40.0) -> list[Connection]:
+def connections(until: float, start: float = -5.0, end: float = 40.0) -> list[Sample]:
     """A try each tenth of a second, accepted before ``until``."""
     times = [round(start + number / 10, 1) for number in range(round((end - start) * 10))]
-    return [Connection(at) if at < until else refusal(at) for at in times]
+    return [Sample(at) if at < until else refusal(at) for at in times]
 
 
-def begun(ready: float, accepts: float) -> tuple[list[Connection], list[EndpointSnapshot]]:
+def begun(ready: float, accepts: float) -> tuple[list[Sample], list[EndpointSnapshot]]:
     """A successor, and looks each half second at a Service of two, from which the victim is gone
     after 3 s."""
-    tries = [refusal(at / 10) if at / 10 < accepts else Connection(at / 10) for at in range(200)]
+    tries = [refusal(at / 10) if at / 10 < accepts else Sample(at / 10) for at in range(200)]
     times = [number / 2 for number in range(-10, 80)]
     return tries, [EndpointSnapshot(at, at < 3, at < 0, 1, at >= ready) for at in times]
 
@@ -85,7 +85,7 @@ def test_who_is_ready_before_it_serves_is_told_by_how_much(accepts: float, said:
 def test_time_without_samples_accuses_nobody() -> None:
     """Here nobody looked for three seconds, as on a busy machine."""
     _, snapshots = begun(4, 0)
-    tries = [refusal(3.9), Connection(7.0)]
+    tries = [refusal(3.9), Sample(7.0)]
     late = [snapshot for snapshot in snapshots if not 0 < snapshot.at < 3]
     assert evaluate_shutdown(WEB, Timeline(connections(2.1), tries, late), 2).weaknesses == ()
 
@@ -107,7 +107,7 @@ def test_a_kill_whose_answer_comes_late_is_timed_from_its_request(
 
 def test_who_never_accepted_a_connection_did_not_stop_accepting_them() -> None:
     """The first try of a short baseline may time out only after the kill."""
-    dropped = Timeline([Connection(at + 0.5, "no answer within 1 s") for at in range(5)])
+    dropped = Timeline([Sample(at + 0.5, "no answer within 1 s") for at in range(5)])
     result = evaluate_shutdown(WEB, dropped.since(0.1), 2)
     assert result.weaknesses == ()
     assert "no answer within 1 s" in result.blind
@@ -143,16 +143,14 @@ def test_the_time_without_any_ready_pod_is_measured(replicas: int, remedy: str) 
 
 def test_connections_that_fail_before_the_kill_blame_nobody() -> None:
     """A NetworkPolicy may keep chaosd out; and one lost packet afterwards is no end."""
-    closed = [Connection(5.1 + at / 10, "no answer within 1 s" if at else "") for at in range(50)]
+    closed = [Sample(5.1 + at / 10, "no answer within 1 s" if at else "") for at in range(50)]
     blind = evaluate_shutdown(WEB, Timeline(closed, sent=9).since(10), 2)
     assert blind.weaknesses == ()
     assert "no answer within 1 s" in blind.blind
-    slow = Timeline(
-        [refusal(at / 10) if at > 92 else Connection(at / 10) for at in range(200)], sent=9
-    )
+    slow = Timeline([refusal(at / 10) if at > 92 else Sample(at / 10) for at in range(200)], sent=9)
     (weakness,) = evaluate_shutdown(WEB, slow.since(10), 2).weaknesses  # its answer took a second
     assert weakness.said.startswith("a pod stopped accepting connections as soon as it was told")
-    lost = [Connection(at / 10, "lost" if at == 1 else "") for at in range(-50, 100)]
+    lost = [Sample(at / 10, "lost" if at == 1 else "") for at in range(-50, 100)]
     assert evaluate_shutdown(WEB, Timeline(lost), 2).weaknesses == ()
 
 
@@ -183,7 +181,7 @@ def test_a_time_without_looks_clears_nobody() -> None:
 
 def test_a_new_pod_that_is_not_reached_at_first_is_neither_blamed_nor_cleared() -> None:
     """The network may need a while to let chaosd through to it."""
-    tries = [Connection(at, "no answer within 1 s" if at < 7 else "") for at in range(3, 8)]
+    tries = [Sample(at, "no answer within 1 s" if at < 7 else "") for at in range(3, 8)]
     result = evaluate_shutdown(WEB, Timeline((), tries, begun(4, 0)[1]), 2)
     assert result.weaknesses == ()
     assert "readyTooEarly" not in result.passed
@@ -202,7 +200,7 @@ def test_accepted_connections_clear_only_a_pod_whose_probe_asks_it(unprobed: str
 def test_errors_on_the_owners_path_show_a_pod_that_is_ready_too_early() -> None:
     """The suggested probe asks the same path, which stays text in YAML."""
     request = Request("/a: {b}#", "web.shop.svc", strict=True)
-    tries = [Connection(at, "status 503", 503) for at in range(4, 12)] + [Connection(12, "", 200)]
+    tries = [Sample(at, "status 503", 503) for at in range(4, 12)] + [Sample(12, "", 200)]
     (weakness,) = evaluate_shutdown(
         WEB, Timeline((), tries, begun(4, 0)[1]), 2, request=request
     ).weaknesses

@@ -8,7 +8,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from chaosd.config.model import Action, TargetKind
-from chaosd.ledger.faults import Freeze, Group, Role, Thaw
+from chaosd.ledger.action_state import Freeze, Group, Role, Thaw
 from chaosd.ledger.ledger import (
     EtcdCost,
     Intent,

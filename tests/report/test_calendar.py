@@ -8,7 +8,7 @@ from datetime import UTC, date, datetime
 import pytest
 
 from chaosd.history.days import DayOfKills, Days, IncompleteDays
-from chaosd.kill.forecast import Kill
+from chaosd.kill.forecast import PlannedKill
 from chaosd.report.pages.calendar import twelve_months
 from chaosd.schedule.windows import parse_windows
 from tests.report.scene import policy
@@ -23,8 +23,8 @@ COUNTED = Days(
     (IncompleteDays(None, date(2026, 3, 3), "the history begins"),),
 )
 PLANNED = (
-    Kill(datetime(2026, 3, 14, 23, 30, tzinfo=UTC), "web", "*"),
-    Kill(datetime(2026, 3, 16, 9, tzinfo=UTC), "team", "*", dry_run=True),
+    PlannedKill(datetime(2026, 3, 14, 23, 30, tzinfo=UTC), "web", "*"),
+    PlannedKill(datetime(2026, 3, 16, 9, tzinfo=UTC), "team", "*", dry_run=True),
 )
 
 

@@ -29,7 +29,7 @@ from chaosd.kube.clock import ServerClock
 from chaosd.kube.documents import RISKS_NAME
 from chaosd.kube.resources import DEPLOYMENTS
 from chaosd.ledger.ledger import Ledger
-from chaosd.measure.ending import Ending, evaluate_ending
+from chaosd.measure.ending import PodExit, evaluate_ending
 from chaosd.measure.readiness import suggest_probe
 from chaosd.measure.samples import ServiceSamples
 from chaosd.notify.cascades import RecentCascades
@@ -107,7 +107,7 @@ def measurements(world: World, namespace: str, name: str) -> Iterator[str]:
     subject = Subject(key, pod, replicas=2, path=path, requests=True)
     samples = ServiceSamples(api, subject, None, lambda _: None)
     samples.take_snapshot()
-    ending = evaluate_ending(samples.pod, 30, Ending(30, 31, samples.pod.statuses))
+    ending = evaluate_ending(samples.pod, 30, PodExit(30, 31, samples.pod.statuses))
     yield from (weakness.remedy for weakness in ending.weaknesses)
     for container in samples.pod.spec.containers or ():
         for is_blind in (False, True):

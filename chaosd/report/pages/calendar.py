@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from chaosd.config.model import Policy
 from chaosd.history.days import Days
-from chaosd.kill.forecast import Kill
+from chaosd.kill.forecast import PlannedKill
 from chaosd.schedule.windows import merge, open_intervals
 from chaosd.text import several
 
@@ -77,7 +77,7 @@ def twelve_months(
     first: date,
     policies: Iterable[Policy],
     counted: Days | None,
-    planned: Iterable[Kill],
+    planned: Iterable[PlannedKill],
     now: datetime,
     zone: str,
 ) -> list[Month]:

@@ -14,7 +14,7 @@ from chaosd.k8s.budgets import Budget
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.kube.cluster import ClusterClient
-from chaosd.ledger.faults import Freeze
+from chaosd.ledger.action_state import Freeze
 from chaosd.ledger.ledger import Intent, Step, StepAction
 from chaosd.victims.eligibility import job_reasons
 from chaosd.victims.pod.drawn import DrawnWorkload

@@ -13,7 +13,7 @@ from chaosd.calls import Forbidden
 from chaosd.config.model import BudgetMode
 from chaosd.k8s.pods import Phase, Pod
 from chaosd.kube.cluster import ClusterClient
-from chaosd.ledger.faults import Freeze
+from chaosd.ledger.action_state import Freeze
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
 from chaosd.reasons import Code
 from chaosd.text import clipped

@@ -11,7 +11,7 @@ from chaosd.config.model import Policy
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.kube.cluster import ClusterClient
-from chaosd.ledger.faults import Role
+from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import Intent, Step
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.eligibility import label_reasons

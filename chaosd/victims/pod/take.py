@@ -15,7 +15,7 @@ from chaosd.config.take import MAX_PODS, Take
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.pods import Pod
 from chaosd.kube.cluster import ClusterClient
-from chaosd.ledger.faults import Group
+from chaosd.ledger.action_state import Group
 from chaosd.ledger.ledger import Intent, Step, StepAction
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import several

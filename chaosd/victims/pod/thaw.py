@@ -19,7 +19,7 @@ from chaosd.calls import CallFailed, Conflict
 from chaosd.config.model import Helper
 from chaosd.k8s.pods import Pod
 from chaosd.kube.cluster import ClusterClient
-from chaosd.ledger.faults import Freeze, Thaw
+from chaosd.ledger.action_state import Freeze, Thaw
 from chaosd.ledger.ledger import Intent, StepState
 from chaosd.victims.pod.freeze_helpers import (
     VICTIM,

@@ -98,7 +98,7 @@ SHAPES: Mapping[str, object] = {
         "copy": str,
         "halted": bool,
     },
-    "plan": [forecast.Kill],
+    "plan": [forecast.PlannedKill],
     "halt": {
         "cluster": ClusterAddress,
         "acknowledged": bool,
