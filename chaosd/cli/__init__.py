@@ -1,4 +1,7 @@
-"""The command line. Slow imports (Kubernetes, the daemon) wait until they are needed."""
+"""The command line. Read ``commands`` first: it lists the module of each command.
+
+Slow imports (Kubernetes, the daemon) wait until they are needed. Rules belong in lower packages.
+"""
 
 from __future__ import annotations
 

@@ -1,1 +1,5 @@
-"""The history: what chaosd did in recent months, and what its kills showed."""
+"""Past kills in their ConfigMaps: storage and look-up.
+
+Read ``records`` first, then ``store``. ``answer`` finds the kills of a place and time, and ``gaps``
+says when records may be missing. What a kill proved belongs in ``chaosd.evidence``.
+"""

@@ -1,5 +1,5 @@
 """Read a configuration file and its environment variables, and validate them.
 
-Validation needs the kinds of victims, so this package is above ``chaosd.victims``. The model,
-``chaosd.config``, is below it.
+Read ``load`` first. Validation needs the kinds of victims, so this package is above
+``chaosd.victims``. The model, ``chaosd.config``, is below it.
 """

@@ -1,4 +1,7 @@
-"""When kills are due: windows, schedules and mean times, as arithmetic."""
+"""When kills are due, as arithmetic. Read ``windows`` first, then ``times``.
+
+Nothing here knows the cluster or the ledger.
+"""
 
 from __future__ import annotations
 

@@ -1,1 +1,5 @@
-"""Kinds of victims: what could be killed, how, and what became of it."""
+"""Kinds of victims: what could be killed, how, and whether it is back.
+
+Read ``target`` first: ``pod``, ``node``, ``etcd`` and ``control_plane`` each implement it.
+``eligibility`` and ``opt_in`` say who is spared. Halts, windows and limits are in ``chaosd.kill``.
+"""

@@ -1,1 +1,5 @@
-"""Nodes as victims."""
+"""Nodes as victims. Read ``target`` first.
+
+``eligibility``, ``blockers`` and ``capacity`` say why a node is spared. ``drain`` plans the
+evictions, and ``machine`` the reboot or termination after them.
+"""
