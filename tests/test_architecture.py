@@ -18,6 +18,8 @@ from typing import Any
 import pytest
 from packaging.requirements import Requirement
 
+from tests.support.lock_files import locked
+
 ROOT = Path(__file__).parent.parent
 PACKAGE = ROOT / "chaosd"
 MODULES = sorted(PACKAGE.rglob("*.py"))
@@ -261,6 +263,18 @@ def test_every_folder_of_tests_is_a_package() -> None:
     assert [folder.name for folder in folders if not (folder / "__init__.py").exists()] == []
 
 
+def test_no_module_imports_a_test_module() -> None:
+    """Shared helpers live in support modules, so that a test file can move or go on its own."""
+    violations = [
+        f"{path.relative_to(ROOT)}:{line} imports {name}"
+        for folder in FOLDERS
+        for path in sorted((ROOT / folder).rglob("*.py"))
+        for line, name in imported(ast.parse(path.read_text()))
+        if any(part.startswith("test_") for part in name.split("."))
+    ]
+    assert violations == []
+
+
 LOCK_LINE = re.compile(
     r"""
       [a-z0-9-]+==[\w.!+]+ ([ ];[ ][^\\]+)? [ ]\\    # name==version, perhaps a marker
@@ -271,12 +285,6 @@ LOCK_LINE = re.compile(
 )
 LOCKS = ("requirements.txt", "requirements-dev.txt")
 EXTRA_LOCKS = ("requirements-aws.txt",)
-
-
-def locked(name: str) -> dict[str, str]:
-    """The version of each package in a lock file."""
-    pins = re.findall(r"^([\w-]+)==(\S+)", (ROOT / name).read_text(), re.MULTILINE)
-    return dict(pins)
 
 
 @pytest.mark.parametrize("name", LOCKS + EXTRA_LOCKS)

@@ -11,9 +11,9 @@ import yaml
 from chaosd.cli.aliases import describe_rule
 from chaosd.ledger.ledger import Ledger
 from chaosd.victims.target import Right
+from tests.cli.held_nodes import holding, taint, taints
 from tests.cli.shop import WEB, Shop, leading
 from tests.cli.support import EXAMPLES, ROOT, Answer, chaosd
-from tests.cli.test_undo import holding, taint, taints
 from tests.support.sandbox import Rule
 from tools.reference.surface import inputs
 

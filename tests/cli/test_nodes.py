@@ -8,9 +8,9 @@ import msgspec
 import pytest
 
 from chaosd.ledger.ledger import Intent, Ledger, Result, Verdict
+from tests.cli.held_nodes import drain, taints
 from tests.cli.shop import Shop, leading
 from tests.cli.support import config
-from tests.cli.test_undo import drain, taints
 from tests.support import scenarios
 
 FILE = """

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from chaosd.ledger.ledger import Ledger
+from tests.cli.installation import install
 from tests.cli.shop import FILE, Shop, leading
-from tests.cli.test_session import install
 from tests.support.sandbox import Denial
 
 DRY_RUN = FILE.replace("dryRun: false", "dryRun: true")

@@ -2,13 +2,8 @@
 
 from __future__ import annotations
 
-import os
 import signal
 import socket
-import subprocess
-import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -23,6 +18,7 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.server import SandboxServer
 from chaosd.victims.node.target import NodeTarget
 from chaosd.victims.target import Scope
+from tests.cli.sandbox_process import started
 from tests.cli.support import ROOT, chaosd, in_a_process
 from tests.support.clock import VirtualClock
 from tests.support.inprocess import InProcessTransport
@@ -35,34 +31,6 @@ def configuration(scenario: str) -> Configuration:
     loaded = load_text(path.read_text(), {})
     assert loaded.configuration is not None, loaded.problems
     return loaded.configuration
-
-
-@contextmanager
-def started(folder: Path, *options: str) -> Iterator[subprocess.Popen[str]]:
-    """The sandbox in a process of its own, with its temporary files in ``folder``; it runs.
-
-    The proxy that doesn't answer is no matter, since loopback is never reached through one.
-    """
-    process = subprocess.Popen(
-        [sys.executable, "-m", "chaosd.cli.main", "sandbox", *options],
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        env={
-            **os.environ,
-            "TMPDIR": str(folder),
-            "PYTHONUNBUFFERED": "1",
-            "http_proxy": "http://127.0.0.1:9",
-        },
-    )
-    assert process.stdout is not None
-    try:
-        assert any("kubeconfig " in line for line in process.stdout)
-        assert [*folder.iterdir()] != []
-        yield process
-    finally:
-        process.kill()
-        process.communicate()
 
 
 @pytest.mark.usefixtures("_hears_the_terminal")

@@ -9,30 +9,10 @@ import pytest
 
 from chaosd.cli.session import identify_user
 from chaosd.ledger.ledger import LastKill, Ledger, workload_hash
+from tests.cli.installation import install
 from tests.cli.shop import FILE, WEB, Shop
 from tests.cli.support import chaosd, config
 from tests.support.sandbox import Denial
-
-ZONE = "timezone: Europe/Berlin\n"
-
-
-def install(shop: Shop, text: str = ZONE + FILE, **environ: str) -> None:
-    """What the chart makes: a Deployment that mounts the file from a ConfigMap."""
-    labels = {"app.kubernetes.io/name": "chaosd"}
-    container = {
-        "name": "chaosd",
-        "image": "chaosd",
-        "args": ["run", "/etc/chaosd/chaosd.yaml"],
-        "env": [{"name": name, "value": value} for name, value in environ.items()],
-    }
-    volumes = [{"name": "config", "configMap": {"name": "chaosd-config"}}]
-    pod = {"containers": [container], "volumes": volumes}
-    template = {"metadata": {"labels": labels}, "spec": pod}
-    spec = {"replicas": 0, "selector": {"matchLabels": labels}, "template": template}
-    meta = {"name": "chaosd", "namespace": "chaosd", "labels": labels}
-    shop.cluster.add("deployments.apps", {"metadata": meta, "spec": spec})
-    meta = {"name": "chaosd-config", "namespace": "chaosd"}
-    shop.cluster.add("configmaps", {"metadata": meta, "data": {"chaosd.yaml": text}})
 
 
 def test_from_a_laptop_it_is_what_chaosd_uses(shop: Shop) -> None:

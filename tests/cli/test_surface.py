@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.cli.backups import Desk
+from tests.cli.held_nodes import holding
 from tests.cli.shop import FILE, WEB, Shop, leading
-from tests.cli.test_backup import Desk
-from tests.cli.test_undo import holding
 from tests.daemon.served import served
 from tools.reference.surface.answers import SHAPES, Field, fields
 

@@ -21,6 +21,7 @@ T = TypeVar("T")
 
 GRACE = 30.0
 """A pod's terminationGracePeriodSeconds, unless it says otherwise."""
+LEFT_OPEN = "stopped waiting for what hangs: whoever leads next settles what is open"
 
 
 class Child:

@@ -16,6 +16,7 @@ from chaosd.ledger.rules import REQUEST_LIFETIME, post_request
 from chaosd.ledger.store import LedgerStore
 from chaosd.sandbox.server import AcceleratedClock
 from tests.daemon.bell import PATIENCE
+from tests.daemon.child import LEFT_OPEN
 from tests.daemon.hold import Hold
 from tests.daemon.inside import START, Inside
 from tests.daemon.site import FILE, Site, only_web
@@ -24,7 +25,6 @@ from tests.support.sandbox import Faults, Rule
 SPEED = 5.0
 """A lease lasts for seconds of real time, too."""
 EVICTION = "create /api/v1/namespaces/shop/pods/*/eviction"
-LEFT_OPEN = "stopped waiting for what hangs: whoever leads next settles what is open"
 RARELY = FILE.replace("every: 1s", "every: 365d")
 
 

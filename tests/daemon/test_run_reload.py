@@ -7,7 +7,7 @@ from pathlib import Path
 from tests.daemon.child import Child
 from tests.daemon.site import FILE, Site
 from tests.daemon.together import together
-from tests.loading.test_watching import Volume
+from tests.loading.volume import Volume
 
 
 def mounted(site: Site) -> Volume:

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.daemon.child import Child
+from tests.daemon.child import LEFT_OPEN, Child
 from tests.daemon.hold import Hold
 from tests.daemon.site import Site, only_web
-from tests.daemon.test_process import LEFT_OPEN
 
 EVICTION = "create /api/v1/namespaces/shop/pods/*/eviction"
 LOOK, CHANGE = (

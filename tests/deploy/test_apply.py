@@ -24,11 +24,11 @@ from chaosd.ledger.ledger import StepAction
 from chaosd.loading.load import load_text
 from chaosd.victims.helper import CAPABILITIES, NAME, pod_manifest
 from chaosd.victims.rights import find_missing_permissions, needed_permissions
-from tests.deploy.test_rbac import CONFIGURATIONS, ENDPOINTS, HELPER, live, members, policy
+from tests.deploy.configurations import CONFIGURATIONS, ENDPOINTS, HELPER, live, members, policy
 from tests.deploy.tools import CHART, ROOT, Helm, Json, find, lacks
 from tests.kill import troubles
+from tests.kill.freezes import scene_of
 from tests.kill.helper_side import HELPERS
-from tests.kill.test_freeze import scene_of
 from tests.real.control_plane import ControlPlane, binary, require_binaries
 from tests.real.kubeconfig import write_kubeconfig
 from tests.support.releases import FIRST, PREVIOUS, check_out

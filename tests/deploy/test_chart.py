@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from chaosd.loading.load import load_text
-from tests.deploy.test_rbac import HELPER
+from tests.deploy.configurations import HELPER
 from tests.deploy.tools import CHART, ROOT, Helm, Json, Refused
 
 EXAMPLES = sorted((ROOT / "config").glob("*.yaml"))

@@ -24,7 +24,7 @@ from chaosd.loading.load import load_text
 from tests.daemon.site import Site
 from tests.deploy.dockerfile import Builder, Image, base_images, instructions
 from tests.deploy.tools import ROOT, Helm, find, lacks
-from tests.test_architecture import locked
+from tests.support.lock_files import locked
 
 DOCKERFILE = ROOT / "Dockerfile"
 USER = 65532

@@ -150,3 +150,7 @@ def connect(kubeconfig: str) -> Iterator[Cluster]:
                     yield Cluster(kubeconfig, api)
             finally:
                 proxy.terminate()
+
+
+def nodes_of(cluster: Cluster, namespace: str) -> list[str]:
+    return [pod["spec"]["nodeName"] for pod in cluster.ready_pods(namespace, "app=web", 2)]

@@ -6,16 +6,12 @@ import os
 
 import pytest
 
-from tests.e2e.cluster import PATIENCE, Cluster
+from tests.e2e.cluster import PATIENCE, Cluster, nodes_of
 from tests.e2e.manifests import Workload, first_pod_on
 from tests.e2e.release import Release
 from tests.support.waiting import until
 
 WEB = Workload("web")
-
-
-def nodes_of(cluster: Cluster, namespace: str) -> list[str]:
-    return [pod["spec"]["nodeName"] for pod in cluster.ready_pods(namespace, "app=web", 2)]
 
 
 def test_an_uninstall_during_a_drain_returns_the_node(

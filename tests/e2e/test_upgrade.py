@@ -8,10 +8,9 @@ import os
 import pytest
 
 from chaosd.ledger.store import decode
-from tests.e2e.cluster import PATIENCE, restarts
+from tests.e2e.cluster import PATIENCE, nodes_of, restarts
 from tests.e2e.manifests import Workload, first_pod_on
 from tests.e2e.tenant import OWNER_KIND, OWNERS, VICTIM, Tenant
-from tests.e2e.test_nodes import nodes_of
 from tests.support.releases import check_out
 from tests.support.waiting import until
 

@@ -22,8 +22,8 @@ from chaosd.notify.notifications import SentLog, Situation, pending_notification
 from chaosd.report.metrics.kill_series import list_kills
 from chaosd.report.pages.story import story_of_intent
 from chaosd.report.status import KillView
+from tests.report.rendering import home
 from tests.report.stories import CART, INTENTS, NODE, SERVED, START, killed, step
-from tests.report.test_page import home
 from tests.support.intents import WEB
 
 NOW = START + timedelta(minutes=30)

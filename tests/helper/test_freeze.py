@@ -23,7 +23,7 @@ import pytest
 from chaosd.helper.__main__ import World, main
 from chaosd.sandbox.freeze_helpers import MAX_HOLD
 from tests.helper.machines import CONTAINER, ORDERED, OTHER, UNTIL, rfc3339, scope_of
-from tests.helper.test_for_real import ROOT, Processes, never
+from tests.helper.real_processes import ROOT, Processes, never
 from tests.support.waiting import until
 
 REAL = World()

@@ -10,7 +10,7 @@ from chaosd.config.model import Action
 from chaosd.evidence.failures import Failure, open_failures
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Served, ServiceCheck, Shown
-from tests.history.test_judgement import API, DOWN, KEPT, OLD, WEB, checked, kill
+from tests.evidence.kills import API, DOWN, KEPT, OLD, WEB, checked, kill
 
 
 def test_the_newest_failure_is_open_in_whatever_order_the_kills_come() -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from typing import Any
 
 import msgspec
@@ -16,27 +16,9 @@ from chaosd.history.revision import FULL_WORKLOAD_TYPES, release_of, releases_si
 from chaosd.k8s.workloads import WORKLOADS
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
-from tests.history.kills import a_kill
+from tests.evidence.kills import API, DOWN, KEPT, NEW, NOW, WEB, checked, kill
 
-NOW = datetime(2026, 12, 15, 16, tzinfo=UTC)
-WEB, API = "shop/Deployment/web", "shop/Deployment/api"
-OLD, NEW = Revision("3", "aaaa"), Revision("5", "aaaa")
 DROPS = Weakness("dropsConnections", "stopped accepting connections too soon", "preStop: ...")
-KEPT = ServiceCheck(Served.YES, "web", Method.CONNECTIONS, 140)
-DOWN = ServiceCheck(Served.NO, "web", Method.CONNECTIONS, 240, 198, 19.8, setup=OLD.setup)
-
-
-def kill(days: float, seconds: int | None = 14, workload: str = WEB, **more: Any) -> Kill:
-    """So many days ago; without ``seconds`` the workload did not recover."""
-    verdict = "notRecovered" if seconds is None else "recovered"
-    usual: dict[str, Any] = {"verdict": verdict, "seconds": seconds, "revision": OLD}
-    item = msgspec.structs.replace(a_kill(int(days * 100)), workload=workload)
-    return msgspec.structs.replace(item, at=NOW - timedelta(days=days), **{**usual, **more})
-
-
-def checked(days: float, check: ServiceCheck, workload: str = WEB, **more: Any) -> Kill:
-    """A kill with a Service check."""
-    return kill(days, workload=workload, shown=Shown(checks={workload: check}), **more)
 
 
 def judged(*kills: Kill, revision: Revision = NEW, **more: Any) -> Judgement:

@@ -13,8 +13,8 @@ from chaosd.notify.cascades import RecentCascades
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.report.metrics.metrics import Metrics
 from tests.kill import troubles as on
+from tests.kill.freezes import frozen_scene
 from tests.kill.scene import Scene, configured, only, policy
-from tests.kill.test_freeze import frozen_scene
 
 API = "shop/Deployment/api"
 

@@ -24,7 +24,7 @@ from tests.kill.control_plane import API_SERVER, SYSTEM, crashes, label, plane, 
 from tests.kill.helper_side import MAKES_HELPER, helpers, lost
 from tests.kill.process import Hook, Process, die
 from tests.kill.scene import Scene, changed, codes, only, policy
-from tests.report.test_story import page
+from tests.report.rendering import page
 from tests.support import scenarios
 from tests.years.world import Died
 

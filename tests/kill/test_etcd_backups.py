@@ -13,20 +13,17 @@ import pytest
 
 from chaosd.calls import Unanswered
 from chaosd.config.backup import EtcdBackup
-from chaosd.config.model import Action, EtcdCluster, Helper, Policy
+from chaosd.config.model import EtcdCluster, Helper, Policy
 from chaosd.daemon.etcd_watch import EtcdWatch
 from chaosd.http import Sink
 from chaosd.reasons import Code
-from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.etcd.backup_gate import BackupGate
+from tests.kill.etcd_scene import HELPERS, MAIN, MOVE, POLICIES, data, with_web
 from tests.kill.scene import Scene, codes, configured, policy
-from tests.kill.test_etcd_guard import HELPERS, MAIN, POLICIES, data
-from tests.support import scenarios
 from tests.support.etcd import EtcdOfPods
-from tests.victims.etcd.test_snapshot import DATABASE, DIGEST, to_lines
+from tests.victims.etcd.snapshots import DATABASE, DIGEST, to_lines
 
 HOUR = timedelta(hours=1)
-MOVE = dataclasses.replace(POLICIES["etcd"], action=Action.MOVE_LEADER)
 
 
 class Snapshots(EtcdOfPods):
@@ -95,11 +92,6 @@ def test_other_workloads_are_killed_meanwhile(tmp_path: Path) -> None:
     scene = Scene(configured(policy(), etcd=(cluster,)), with_web)
     scene.sandbox.etcd = Snapshots(scene)
     assert scene.leader().attempt().result == "killed"
-
-
-def with_web(cluster: Cluster) -> None:
-    data(cluster, opt_in=False)
-    scenarios.deployment(cluster, "shop", "web", 3, opt_in=True)
 
 
 def test_a_new_backup_opens_the_gate_and_a_recovery_does_not_need_it(tmp_path: Path) -> None:

@@ -4,82 +4,24 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable
-from datetime import timedelta
 from typing import Any
 
 import pytest
 
-from chaosd.config.model import (
-    Action,
-    BudgetMode,
-    Configuration,
-    EtcdCluster,
-    EtcdPods,
-    Helper,
-    NodeRules,
-    Policy,
-    Select,
-    TargetKind,
-)
+from chaosd.config.model import Action, BudgetMode, EtcdPods
 from chaosd.config.take import Take
 from chaosd.k8s.selector import Selector
 from chaosd.kill.attempt import SKIPPED
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
+from tests.kill.etcd_scene import CLAIM, MAIN, POLICIES, SELECT, data, etcd, node_policy, scene_of
 from tests.kill.machines import Machines
-from tests.kill.process import Ended, Hook, Process
+from tests.kill.process import Ended, Hook
 from tests.kill.scene import LEDGER, Scene, changed, codes, configured, policy
 from tests.support import scenarios
 from tests.support.context import swap
 from tests.support.etcd import EtcdOfPods
-
-MAIN = EtcdCluster(name="main", pods=EtcdPods("shop", Selector.parse("app=etcd"), scheme="http"))
-CLAIM = {"volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "data"}}]}
-SELECT = Select(min_age=timedelta(0), kinds=("StatefulSet",))
-HELPERS = "chaosd-helper"
-RULES = NodeRules(max_unavailable=2, last_of_zone=True)
-
-
-def data(cluster: Cluster, **options: Any) -> None:
-    """Three members in pods on opted-in nodes, and the helpers' namespace."""
-    scenarios.namespace(cluster, HELPERS)
-    for node in list(cluster.all("nodes")):
-        with cluster.edit("nodes", "", node["metadata"]["name"]) as item:
-            item["metadata"]["labels"]["chaosd.io/enabled"] = "true"
-    usual = {"image": "etcd:3.6", "pod_spec": CLAIM, "opt_in": True}
-    scenarios.stateful_set(cluster, "shop", "etcd", 3, **{**usual, **options})
-
-
-def node_policy(action: Action, **fields: Any) -> Policy:
-    usual: dict[str, Any] = {"target": TargetKind.NODE, "action": action, "node": RULES}
-    return policy(**{**usual, "hold": timedelta(0), **fields})
-
-
-POLICIES = {
-    "evict": policy(select=SELECT),
-    "delete": policy(select=SELECT, pdb=BudgetMode.BYPASS),
-    "crash": policy(select=SELECT, action=Action.CRASH),
-    "drain": node_policy(Action.DRAIN),
-    "reboot": node_policy(Action.REBOOT, pdb=BudgetMode.BYPASS),
-    "etcd": policy(target=TargetKind.ETCD, action=Action.KILL, clusters=("main",)),
-}
-
-
-def scene_of(one: Policy, *, declared: bool = True, **options: Any) -> tuple[Scene, Process]:
-    """A cluster with etcd, and a leader with this policy."""
-    configuration: Configuration = configured(
-        one, etcd=(MAIN,) if declared else (), helper=Helper(HELPERS, "chaosd:1")
-    )
-    scene = Scene(configuration, lambda cluster: data(cluster, **options))
-    scene.sandbox.etcd = EtcdOfPods(scene.cluster, "shop", "etcd", 3)
-    return scene, scene.leader()
-
-
-def etcd(scene: Scene) -> EtcdOfPods:
-    result = scene.sandbox.etcd
-    assert isinstance(result, EtcdOfPods)
-    return result
 
 
 @pytest.mark.parametrize("name", list(POLICIES))

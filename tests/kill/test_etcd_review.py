@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-from typing import Any
 
 import pytest
 
@@ -12,22 +11,14 @@ from chaosd.k8s.selector import Selector
 from chaosd.ledger.ledger import Result
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
+from tests.kill.etcd_scene import CLAIM, HELPERS, POLICIES, Between, data, reload, scene_of
 from tests.kill.process import Ended, Process
 from tests.kill.scene import Scene, codes, configured
-from tests.kill.test_etcd_guard import CLAIM, HELPERS, POLICIES, data, scene_of
 from tests.support import scenarios
-from tests.support.context import swap
 from tests.support.etcd import EtcdOfPods
 
 HELPER = Helper(HELPERS, "chaosd:1")
 OTHERS = EtcdCluster(name="main", pods=EtcdPods("shop", Selector.parse("app=kv"), scheme="http"))
-
-
-def reload(scene: Scene, process: Process, **fields: Any) -> None:
-    """The file says something else from now on."""
-    known: Configuration = scene.configuration
-    scene.file.write(dataclasses.replace(known, **fields), "second")
-    process.step("reload")
 
 
 @pytest.mark.parametrize("name", ["evict", "delete", "crash", "drain", "reboot"])
@@ -45,26 +36,6 @@ def test_a_name_that_was_given_to_another_cluster(name: str) -> None:
     else:
         assert Code.LOOKS_LIKE_ETCD in codes(ended)
     assert scene.victims() == []
-
-
-class Between:
-    """Has something done between the reservation of a step and its strike, when the guard is asked
-    for the second time."""
-
-    def __init__(self, process: Process, do: Any) -> None:
-        self._guard = process.context.guard
-        self._do = do
-        self.asked = 0
-        swap(process.context, guard=self)
-
-    def object_to(self, configuration: Configuration, *args: Any) -> Any:
-        self.asked += 1
-        if self.asked == 2:
-            configuration = self._do() or configuration
-        return self._guard.object_to(configuration, *args)
-
-    def healed(self, *args: Any) -> Any:
-        return self._guard.healed(*args)
 
 
 @pytest.mark.parametrize("name", ["evict", "delete", "crash", "reboot", "etcd"])

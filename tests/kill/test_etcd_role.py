@@ -11,10 +11,9 @@ import pytest
 from chaosd.config.model import Action, EtcdCluster, Policy
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.reasons import Code
+from tests.kill.etcd_scene import MAIN, POLICIES, Between, data, etcd, reload, scene_of
 from tests.kill.process import Ended, Hook
 from tests.kill.scene import LEDGER, Scene, configured
-from tests.kill.test_etcd_guard import MAIN, POLICIES, data, etcd, scene_of
-from tests.kill.test_etcd_review import Between, reload
 from tests.support.etcd import EtcdOfPods
 
 Meanwhile = Callable[[Scene], None]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
 from typing import Any
 
 import msgspec
@@ -10,9 +9,9 @@ import pytest
 
 from chaosd.config.model import Action
 from chaosd.kill.events import build_events, build_step_events
-from chaosd.ledger.ledger import Intent, Result, Step, StepAction, StepState, Verdict, Victim
+from chaosd.ledger.ledger import Result, Step, StepAction, StepState, Verdict
 from tests.report.scene import START
-from tests.report.test_status_nodes import drain
+from tests.report.statuses import drain, draining, eviction
 
 ID = "a" * 20
 
@@ -69,19 +68,6 @@ def test_the_event_is_on_that_very_node() -> None:
     where = {(item.kind, item.namespace, item.object_name, item.uid) for item in result}
     assert where == {("Node", "", "n1", "u-1")}
     assert [item.reason for item in result] == ["ChaosDrained", "ChaosRecovered"]
-
-
-def eviction(number: int, state: StepState) -> Step:
-    pod = Victim("shop", f"web-{number}", f"p-{number}", "3", "n1")
-    at = START - timedelta(minutes=3)
-    return Step(number, pod, at, at, state, settled_at=at)
-
-
-def draining() -> Intent:
-    """A drain with an eviction that worked, one that did not and one that nobody knows of."""
-    states = (StepState.KILLED, StepState.REFUSED, StepState.RESERVED)
-    steps = [eviction(number, state) for number, state in enumerate(states, start=2)]
-    return msgspec.structs.replace(drain(), steps=(*drain().steps, *steps))
 
 
 def test_each_pod_that_a_drain_took_is_told_who_did_it() -> None:

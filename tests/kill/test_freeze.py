@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from chaosd.config.model import MAX_FREEZE, Action, BudgetMode, Helper, Limits, Select
+from chaosd.config.model import MAX_FREEZE, BudgetMode, Helper, Limits
 from chaosd.helper.__main__ import _build_parser
 from chaosd.helper.freeze import MAX_HOLD_SECONDS
 from chaosd.helper.world import READY_PORT
@@ -28,46 +28,16 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.freeze_helpers import EXIT_REFUSED, kill_helper
 from tests.kill import troubles as on
 from tests.kill.cluster_side import NAMESPACE, connection
+from tests.kill.freezes import FREEZE, frozen_scene, is_frozen, scene_of
 from tests.kill.helper_side import HELPER, HELPERS, MAKES_HELPER, helpers, lost
+from tests.kill.probe_scene import Watched, probed
 from tests.kill.process import Hook, Process, die
 from tests.kill.scene import LEDGER, Scene, changed, codes, configured, only, policy
-from tests.kill.test_probes import Watched, probed
 from tests.support import scenarios
 from tests.support.sandbox import Denial
 from tests.years.world import Died
 
-FREEZE = policy(
-    action=Action.FREEZE,
-    hold=timedelta(seconds=40),
-    deadline=timedelta(minutes=5),
-    select=Select(min_age=timedelta(0), names="^web$"),
-)
 HTTP = {"httpGet": {"port": 80}, "periodSeconds": 2, "failureThreshold": 2}
-
-
-def scene_of(
-    *others: Any, container: dict[str, Any] | None = None, **options: Any
-) -> tuple[Scene, Process]:
-    def fill(cluster: Cluster) -> None:
-        scenarios.namespace(cluster, HELPERS)
-        scenarios.deployment(cluster, "shop", "web", 3, opt_in=True, container=container or {})
-
-    scene = Scene(configured(*others or (FREEZE,), helper=HELPER), fill)
-    return scene, scene.leader(**options)
-
-
-def frozen_scene(*policies: Any, **options: Any) -> tuple[Scene, Process]:
-    scene, process = scene_of(*policies, **options)
-    process.attempt()
-    scene.run(8)
-    assert is_frozen(scene)
-    assert only(scene).result is Result.KILLED
-    return scene, process
-
-
-def is_frozen(scene: Scene) -> bool:
-    scene.settle()
-    return bool(scene.cluster.freezer.frozen(scene.now()))
 
 
 def kill_the_helper(scene: Scene) -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from chaosd.ledger.ledger import StepState
 from tests.kill.drains import taints
 from tests.kill.helper_side import helpers
+from tests.kill.reboots import begun, boots
 from tests.kill.scene import only
-from tests.kill.test_reboot import begun, boots
 
 
 def test_a_full_node_is_not_waited_for() -> None:

@@ -16,10 +16,10 @@ from chaosd.ledger.ledger import Verdict
 from chaosd.report.status import KillView, current_status
 from tests.kill import troubles as on
 from tests.kill.cluster_side import NAMESPACE, cordon
+from tests.kill.node_outcomes import after, budget_refuses_one_pod
 from tests.kill.process import Process
+from tests.kill.recoveries import DEADLINE, resize, struck
 from tests.kill.scene import Scene, only
-from tests.kill.test_observe import DEADLINE, resize, struck
-from tests.kill.test_what_was_done import after, budget_refuses_one_pod
 
 
 def release(scene: Scene) -> None:

@@ -4,49 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from datetime import timedelta
-from typing import Any
 
 import msgspec
 import pytest
 
-from chaosd.config.model import Configuration, Limits, Select
+from chaosd.config.model import Limits, Select
 from chaosd.kill.attempt import SKIPPED
 from chaosd.ledger.ledger import Ledger, Result, Verdict
 from chaosd.ledger.rules import Refusal, forgive
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
-from chaosd.sandbox.pods import Timings
 from tests.kill import troubles as on
+from tests.kill.recoveries import DEADLINE, resize, slow, struck
 from tests.kill.scene import Scene, codes, configured, only, policy
 from tests.support import scenarios
-
-DEADLINE = 60  # seconds, as tests.kill.scene.policy has it
-ONE_AT_ONCE = configured(policy(), limits=Limits(concurrent=1))
-
-
-def slow(start: float, stop: float = 0) -> Timings:
-    """Pods that take so many seconds to become Ready, and to stop."""
-    return Timings(schedule=(0, 0), start=(start, start), stop=(stop, stop))
-
-
-def struck(
-    fill: Callable[[Cluster], None],
-    start: float = 0,
-    stop: float = 0,
-    configuration: Configuration = ONE_AT_ONCE,
-    **slot: Any,
-) -> Scene:
-    """A scene in which one pod has just been killed."""
-    scene = Scene(configuration, fill, slow(start, stop))
-    scene.settle()
-    assert scene.leader().attempt(**slot).result == "killed"
-    return scene
-
-
-def resize(scene: Scene, replicas: int) -> None:
-    with scene.cluster.edit("deployments.apps", "shop", "web") as item:
-        item["spec"]["replicas"] = replicas
-        item["metadata"]["generation"] += 1
 
 
 def verdicts(scene: Scene) -> list[str]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
 
 import pytest
 
@@ -11,56 +10,19 @@ from chaosd.config.model import Configuration, OnFailure, Probe, ProbeTime, Prom
 from chaosd.history.records import Kill
 from chaosd.kill.lead import ACTIVITY, Activity
 from chaosd.ledger.rules import resume
-from chaosd.probes.ask import EVERY, ProbeChecker, ProbeWatch
+from chaosd.probes.ask import EVERY, ProbeWatch
 from chaosd.probes.judge import ALERTS, State, against_kill, next_answer
 from chaosd.reasons import Code
 from chaosd.report.status import KillView
 from chaosd.sandbox.pods import Timings
 from tests.kill import troubles as on
 from tests.kill.drains import drains, shop, taints
-from tests.kill.process import Hook, Process
+from tests.kill.probe_scene import Monitoring, Watched, probed
+from tests.kill.process import Hook
 from tests.kill.scene import LEDGER, Scene, codes, configured, only, policy
 
 SLOW = Timings(schedule=(0, 0), start=(45, 45), stop=(0, 0))
 PROMETHEUS = Prometheus(url="http://prometheus:9090")
-
-
-class Monitoring(ProbeChecker):
-    """Says what a test wants it to say."""
-
-    state = State.HOLDS
-
-    def ask(self, configuration: Configuration, probe: Probe) -> tuple[State, str]:
-        return self.state, "0.2, expected < 0.01"
-
-
-class Watched:
-    """A scene with one process, whose probes are asked as its daemon would."""
-
-    def __init__(self, scene: Scene, **options: Any) -> None:
-        scene.settle()
-        self.scene = scene
-        self.monitoring = Monitoring()
-        self.process = self.starts(**options)
-
-    def starts(self, name: str = "a", **options: Any) -> Process:
-        """A process that leads."""
-        process = self.scene.leader(name=name, **options)
-        self.watch = ProbeWatch(process.context, self.monitoring, lambda do: do())
-        self.watch.step()
-        return process
-
-    def says(self, state: State, seconds: float = 2 * EVERY) -> None:
-        """Let that be the answer for so long."""
-        self.monitoring.state = state
-        for _ in range(int(seconds / EVERY)):
-            self.watch.step()
-            self.scene.run(EVERY)
-
-
-def probed(on_failure: OnFailure = "record") -> Configuration:
-    probe = Probe(name="errors", query="errors", expect="< 0.01", on_failure=on_failure)
-    return configured(probes=(probe,))
 
 
 @pytest.mark.parametrize(

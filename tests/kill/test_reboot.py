@@ -8,53 +8,21 @@ from typing import Any
 
 import pytest
 
-from chaosd.config.model import Action, BudgetMode, Configuration, TargetKind
+from chaosd.config.model import Action, BudgetMode, TargetKind
 from chaosd.kill.halt import Halting, put_back
 from chaosd.ledger.ledger import Halt, Result, StepAction, StepState, Verdict
-from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import REBOOT as REBOOT_SECONDS
 from chaosd.schedule.windows import Always, Windows
 from tests.kill import troubles as on
 from tests.kill.cluster_side import connection
-from tests.kill.drains import begun as begun_drain
-from tests.kill.drains import drains, pods_on, reboots, taints, with_helpers
+from tests.kill.drains import drains, pods_on, reboots, taints
 from tests.kill.helper_side import MAKES_HELPER, helpers, lost
 from tests.kill.process import Hook, Process, die
+from tests.kill.reboots import begun, boot_id, boots
 from tests.kill.scene import LEDGER, Scene, configured, only
 from tests.support import scenarios
 from tests.support.sandbox import Denial
 from tests.years.world import Died
-
-
-def yard(cluster: Cluster) -> None:
-    """As in the tests of drains; a machine takes ten seconds to restart."""
-    with_helpers(cluster)
-    with cluster.edit("nodes", "", "n1") as item:
-        item["metadata"].setdefault("annotations", {})[REBOOT_SECONDS] = "10"
-
-
-def begun(configuration: Configuration | None = None, **options: Any) -> tuple[Scene, Process]:
-    return begun_drain(yard, configuration or reboots(), **options)
-
-
-def boot_id(scene: Scene) -> str:
-    node = scene.cluster.get("nodes", "", "n1")
-    assert node is not None
-    return str(node["status"]["nodeInfo"]["bootID"])
-
-
-def boots(scene: Scene) -> list[str]:
-    """Every boot ID that n1 has from now on, as it changes."""
-    seen = [boot_id(scene)]
-
-    def look(change: Any) -> None:
-        if change.resource == "nodes" and change.new and change.new["metadata"]["name"] == "n1":
-            now = change.new["status"]["nodeInfo"]["bootID"]
-            if now != seen[-1]:
-                seen.append(now)
-
-    scene.cluster.subscribe(look)
-    return seen
 
 
 def frozen(scene: Scene, process: Process) -> None:

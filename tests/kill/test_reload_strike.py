@@ -20,9 +20,9 @@ from tests.kill import troubles as on
 from tests.kill.drains import drains, ends, pods_on, taints
 from tests.kill.drains import shop as nodes
 from tests.kill.machines import Machines
+from tests.kill.manual_attempts import answer, ask
 from tests.kill.process import Hook, Process
 from tests.kill.scene import LEDGER, WRITES, Scene, changed, configured, only, policy
-from tests.kill.test_requests import answer, ask
 from tests.support.guard import Silent
 
 FREEZE = Windows("UTC", (), (Always("freeze"),))

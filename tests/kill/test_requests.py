@@ -9,29 +9,17 @@ import pytest
 
 from chaosd.config.model import Action, Limits
 from chaosd.kill.attempt import SKIPPED
-from chaosd.ledger.ledger import Request
-from chaosd.ledger.rules import REQUEST_LIFETIME, post_request
+from chaosd.ledger.rules import REQUEST_LIFETIME
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
 from tests.kill import troubles as on
 from tests.kill.helper_side import HELPER, HELPERS
+from tests.kill.manual_attempts import answer, ask
 from tests.kill.process import Hook, Process, die
 from tests.kill.scene import LEDGER, Scene, codes, configured, policy
 from tests.support import scenarios
 from tests.years.world import Died
-
-
-def ask(scene: Scene, name: str = "abcdefgh", workload: str = "", to: str = "web") -> Request:
-    """Somebody's ``chaosd attempt``."""
-    now = scene.now()
-    request = Request(name, to, "ann", now, now + REQUEST_LIFETIME, workload)
-    scene.store().change(lambda ledger: post_request(ledger, request))
-    return request
-
-
-def answer(scene: Scene, name: str = "abcdefgh") -> Request:
-    return scene.ledger().requests[name]
 
 
 def test_it_is_attempted_and_answered_within_seconds() -> None:

@@ -21,9 +21,9 @@ from chaosd.probes.judge import State
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
 from tests.kill import troubles as on
+from tests.kill.probe_scene import Watched, probed
 from tests.kill.process import Hook, Process, die
 from tests.kill.scene import LEDGER, START, Scene, configured, only, policy
-from tests.kill.test_probes import Watched, probed
 from tests.support import scenarios
 
 SLOW = Timings(schedule=(0, 0), start=(20, 20), stop=(2, 2))

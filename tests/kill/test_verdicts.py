@@ -18,9 +18,9 @@ from chaosd.victims.target import Recovery
 from tests.kill import troubles as on
 from tests.kill.drains import HOLD, begun, held, reboots
 from tests.kill.process import Hook
+from tests.kill.reboots import yard
+from tests.kill.recoveries import DEADLINE, resize, slow, struck
 from tests.kill.scene import Scene, configured, only, policy
-from tests.kill.test_observe import DEADLINE, resize, slow, struck
-from tests.kill.test_reboot import yard
 from tests.ledger import ledgers
 from tests.support import scenarios
 

@@ -10,17 +10,12 @@ from chaosd.config.model import Action
 from chaosd.history.records import TAINT, Kill
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.report.metrics.metrics import Metrics
-from tests.kill.drains import begun, reboots
+from tests.kill.node_outcomes import after, budget_refuses_one_pod
 from tests.kill.scene import Scene, only
-from tests.kill.test_reboot import yard
 
 
 def helper_is_forbidden(scene: Scene) -> None:
     scene.fault(do="status", status=403, verbs=("create",), path="/pods$")
-
-
-def budget_refuses_one_pod(scene: Scene) -> None:
-    scene.fault(do="status", status=429, path="/pods/db-0/eviction$")
 
 
 def volumes_are_unreadable(scene: Scene) -> None:
@@ -29,14 +24,6 @@ def volumes_are_unreadable(scene: Scene) -> None:
 
 def budget_refuses_all(scene: Scene) -> None:
     scene.fault(do="status", status=429, path="/eviction$")
-
-
-def after(trouble: Callable[[Scene], None], *, reboot: bool = True) -> Scene:
-    scene, process = begun(yard, reboots() if reboot else None)
-    trouble(scene)
-    process.attempt(policy="nodes")
-    scene.run(150)
-    return scene
 
 
 def events_of_node(scene: Scene) -> dict[str, str]:

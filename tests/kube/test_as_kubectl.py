@@ -10,7 +10,6 @@ import base64
 import json
 import os
 import re
-import shutil
 import subprocess
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -21,10 +20,10 @@ import pytest
 
 from chaosd.calls import CallFailed
 from chaosd.kube.transport import ApiServer
+from tests.kube.kubeconfigs import Json, kubeconfig
 from tests.kube.recorder import Recorder, Seen
 from tests.support.etcd_members.authority import Authority
 
-Json = dict[str, Any]
 V1 = "client.authentication.k8s.io/v1"
 BETA = "client.authentication.k8s.io/v1beta1"
 
@@ -40,25 +39,6 @@ class Case(NamedTuple):
     kubeconfig: str = "$HOME/config"
     context: str = ""
     refused: bool = False
-
-
-def kubeconfig(user: Json | None = None, **cluster: Any) -> Json:
-    """One context; without ``user`` a token signs in."""
-    given = {key.replace("_", "-"): value for key, value in cluster.items()}
-    trusting: Json = {"server": "$HTTPS", "certificate-authority-data": "$CA_DATA", **given}
-    return {
-        "apiVersion": "v1",
-        "kind": "Config",
-        "clusters": [
-            {
-                "name": "c",
-                "cluster": {key: value for key, value in trusting.items() if value is not None},
-            }
-        ],
-        "users": [{"name": "u", "user": {"token": "t0k3n"} if user is None else user}],
-        "contexts": [{"name": "x", "context": {"cluster": "c", "user": "u"}}],
-        "current-context": "x",
-    }
 
 
 def one(
@@ -325,16 +305,6 @@ CASES = {
     "oidc over plain HTTP": one(oidc("$JWT"), server="$HTTP", certificate_authority_data=None),
     "gcp": one({"auth-provider": {"name": "gcp", "config": {"access-token": "t"}}}, refused=True),
 }
-
-
-@pytest.fixture(scope="module")
-def kubectl() -> str:
-    here = Path(__file__).parents[2] / ".tools/bin"
-    result = shutil.which("kubectl", path=f"{here}:{os.environ.get('PATH', '')}")
-    if result is None:
-        assert "CI" not in os.environ, "kubectl is missing: nothing checks that chaosd is like it"
-        pytest.skip("kubectl is missing")
-    return result
 
 
 @pytest.fixture(scope="module")

@@ -15,8 +15,8 @@ import yaml
 
 from chaosd.calls import SignInFailed
 from chaosd.kube.transport import ApiServer
+from tests.kube.kubeconfigs import kubeconfig
 from tests.kube.recorder import Recorder
-from tests.kube.test_as_kubectl import kubeconfig, kubectl  # noqa: F401
 from tests.support.etcd_members.authority import Authority
 from tests.support.loopback import serving
 
@@ -103,7 +103,7 @@ class Laptop:
     def last_token(self):
         return dict(self.server.seen[-1].headers)["authorization"].removeprefix("Bearer ")
 
-    def run(self, kubectl):  # noqa: F811
+    def run(self, kubectl):
         command = [kubectl, "get", "--raw", "/api", f"--kubeconfig={self.file}"]
         environ = {"PATH": os.environ["PATH"], "HOME": str(self.file.parent)}
         subprocess.run(command, env=environ, capture_output=True, timeout=60, check=True)
@@ -144,7 +144,7 @@ def test_nothing_else_changes_in_the_kubeconfig(laptop):
     assert {*laptop.file.parent.iterdir()} == files
 
 
-def test_kubectl_and_chaosd_take_turns(laptop, kubectl):  # noqa: F811
+def test_kubectl_and_chaosd_take_turns(laptop, kubectl):
     """Each goes on with the refresh token that the other one saved."""
     transport = laptop.chaosd()
     assert laptop.token_sent_by(transport) == laptop.provider.issued[0]

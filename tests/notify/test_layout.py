@@ -18,7 +18,7 @@ from chaosd.notify.layout import MAX_PARTS, Layout, Markup, mark_up, split
 from chaosd.notify.notifications import MIN_INTERVAL, SentLog, Situation
 from chaosd.notify.send import deliver, describe_invalid_addresses
 from tests.ledger.ledgers import HOUR, NOW
-from tests.notify.test_notifications import kill, remembered, tell
+from tests.notify.messages import kill, remembered, tell
 from tests.victims.etcd.stub import Request, Stub, http
 
 YAML = "spec:\n  containers:\n    - image: web@sha256:abc_def_1"

@@ -11,8 +11,8 @@ from chaosd.ledger.ledger import Ledger, Verdict
 from chaosd.notify.messenger import Messenger
 from chaosd.sandbox.cluster import Cluster
 from tests.daemon.served import FILE, Served, served, shop
+from tests.notify.messages import kill
 from tests.notify.receivers import webhook
-from tests.notify.test_notifications import kill
 from tests.support.sandbox import Rule
 
 

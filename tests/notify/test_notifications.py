@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from datetime import datetime, timedelta
 from typing import Any
 
@@ -15,55 +15,22 @@ from chaosd.config.model import Action
 from chaosd.history.records import pack, unpack
 from chaosd.ledger.ledger import Halt, Intent, Ledger, Result, Verdict
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
-from chaosd.notify.notifications import (
-    Message,
-    SentLog,
-    Situation,
-    compose_messages,
-    pending_notifications,
-)
+from chaosd.notify.notifications import SentLog, Situation, compose_messages, pending_notifications
 from chaosd.notify.send import PLATFORM
 from chaosd.risks.blockers.blockers import Blocker
 from tests.ledger.ledgers import HOUR, NOW, WEB, intent
+from tests.notify.messages import kill, remembered, tell
 
 DAY = timedelta(days=1)
-NOTHING = SentLog()
 DROPS = Weakness("dropsConnections", "it stopped too early", "preStop: {sleep: {seconds: 10}}")
 KEPT = Shown(checks={WEB: ServiceCheck(Served.YES, "web", Method.CONNECTIONS, 140)})
 DOWN = Shown(checks={WEB: ServiceCheck(Served.NO, "web", Method.CONNECTIONS, 240, 198, 19.8)})
 MONDAY = datetime.fromisoformat("2026-03-09T09:30:00Z")
 
 
-def kill(
-    at: datetime = NOW, workload: str = WEB, verdict: Verdict = Verdict.RECOVERED, **fields: object
-) -> Intent:
-    """A kill, judged after 12 seconds or at its deadline."""
-    took = timedelta(seconds=12 if verdict is Verdict.RECOVERED else 600)
-    over = {"result": Result.KILLED, "verdict": verdict, "verdict_at": at + took}
-    return intent("web", workload, at, **{**over, **fields})
-
-
-def remembered(*intents: Intent) -> Ledger:
-    return Ledger(outcomes={intent.id: intent for intent in intents})
-
-
 def blocker(workload: str, owner: str, *, always: bool = True) -> Blocker:
     facts = {"owner": owner, "owner_from": "team", "workload": workload, "why": "a budget"}
     return Blocker(**facts, always=always, pods=1, nodes=1, run="kubectl delete pdb x")  # type: ignore[arg-type]
-
-
-def tell(
-    known: Situation, told: SentLog = NOTHING, owners: Mapping[str, str] = {WEB: "shop"}
-) -> tuple[list[Message], SentLog]:
-    """The messages of one moment, to ``shop`` and the platform, and what is told afterwards."""
-    result = [
-        (notification, owners.get(notification.workload, notification.owner or PLATFORM))
-        for notification in pending_notifications(known, told)
-    ]
-    sent = [*compose_messages(result, told, ("shop", PLATFORM), known.now)]
-    for message in sent:
-        told = told.plus(message, known.now)
-    return sent, SentLog.read(told.encode())
 
 
 def test_a_workload_that_did_not_recover() -> None:

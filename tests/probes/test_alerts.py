@@ -17,10 +17,10 @@ from chaosd.loading.load import load_text
 from chaosd.probes.ask import ProbeChecker
 from chaosd.probes.judge import NO_ALERTS, State, probes
 from tests.kill.scene import configured
-from tests.probes.test_prometheus import ask, samples
+from tests.probes.prometheus import ask, samples
 from tests.support.waiting import until
+from tests.tools.monitoring.alertmanager import alertmanager
 from tests.tools.monitoring.prometheus import Prometheus
-from tests.tools.monitoring.test_inhibition import alertmanager
 from tests.victims.etcd.stub import Pieces, Stub, http
 
 PAGE = (Path(__file__).parents[2] / "docs" / "probes.md").read_text()

@@ -13,6 +13,7 @@ from chaosd.config.model import Probe, Prometheus, TlsFiles
 from chaosd.probes.ask import ProbeChecker
 from chaosd.probes.judge import State, probes
 from tests.kill.scene import configured
+from tests.probes.prometheus import vector
 from tests.support.etcd_members.authority import Authority
 from tests.support.ports import steady_ports
 from tests.victims.etcd.stub import Pieces, Stub, http
@@ -26,11 +27,6 @@ PARTIAL = "receive series from Addr: 10.0.0.7:10901: rpc error: code = Unavailab
 def asker() -> Iterator[ProbeChecker]:
     with closing(ProbeChecker()) as asker:
         yield asker
-
-
-def vector(*values: str) -> dict[str, Any]:
-    result = [{"metric": {"n": str(n)}, "value": [1.5, text]} for n, text in enumerate(values)]
-    return {"status": "success", "data": {"resultType": "vector", "result": result}}
 
 
 def ask_prometheus(asker: ProbeChecker, url: str, **server: Any) -> tuple[State, str]:

@@ -10,7 +10,7 @@ import yaml
 
 from chaosd.k8s.pods import ContainerStatus
 from chaosd.measure.ending import PodExit, evaluate_ending
-from tests.probes.test_routes import pod
+from tests.measure.pods import pod
 
 SLEEPS = [
     {"sleep": {"seconds": 30}},

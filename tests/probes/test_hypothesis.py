@@ -2,41 +2,19 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from chaosd.config.model import Configuration
-from chaosd.loading.load import load_text
-from tests.cli.support import Answer, chaosd, config
-
-VALUE = "$.data.result[*].value[1]"
-VARIABLES = {"shop": "https://shop.example.com", "token": {"type": "env", "key": "HOME"}}
+from tests.cli.support import chaosd, config
+from tests.probes.experiments import VALUE, prometheus, translated
 
 
 def http(tolerance: Any = 200, **provider: Any) -> dict[str, Any]:
     """A probe of a URL."""
     provider = {"type": "http", "url": "${shop}/healthz", **provider}
     return {"name": "The shop answers!", "provider": provider, "tolerance": tolerance}
-
-
-def prometheus(func: str, tolerance: Any, query: str = "up", **more: Any) -> dict[str, Any]:
-    """A probe of chaostoolkit-prometheus."""
-    provider = {"type": "python", "module": "chaosprometheus.probes", "func": func}
-    arguments = {"query": query, **more}
-    return {"name": func, "provider": {**provider, "arguments": arguments}, "tolerance": tolerance}
-
-
-def translated(folder: Path, *probes: object, **variables: str) -> tuple[Answer, Configuration]:
-    """What the command answers, and the configuration that this makes."""
-    hypothesis = {"steady-state-hypothesis": {"probes": probes}}
-    text = json.dumps({"configuration": VARIABLES | variables, **hypothesis}, indent="\t")
-    answer = chaosd("probes", config(folder, text, "experiment.json"))
-    loaded = load_text(f"policies: []\n{answer.out}", {})
-    assert loaded.configuration is not None, (answer, loaded.problems)
-    return answer, loaded.configuration
 
 
 def test_what_is_printed_is_a_configuration(tmp_path: Path) -> None:

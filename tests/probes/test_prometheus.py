@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -11,12 +10,13 @@ import pytest
 
 from chaosd.config import model
 from chaosd.probes.ask import ProbeChecker, ProbeWatch
-from chaosd.probes.judge import State, probes
+from chaosd.probes.judge import State
 from chaosd.reasons import Code
 from tests.kill import troubles as on
 from tests.kill.process import Ended
 from tests.kill.scene import Scene, codes, configured
-from tests.probes.test_hypothesis import VALUE, prometheus, translated
+from tests.probes.experiments import VALUE, prometheus, translated
+from tests.probes.prometheus import ask, samples
 from tests.support.ports import steady_ports
 from tests.support.waiting import until
 from tests.tools.monitoring.prometheus import Prometheus, program
@@ -33,15 +33,6 @@ ALERTS = [
 ]
 
 
-def samples(folder: Path, *minutes_ago: float) -> Path:
-    """Scrapes of the past."""
-    now = time.time()
-    lines = [f"up {{}} 1 {now - 60 * ago:.0f}" for ago in sorted(minutes_ago, reverse=True)]
-    path = folder / "samples"
-    path.write_text("\n".join(["# TYPE up gauge", *lines, "# EOF\n"]).replace(" {}", ""))
-    return path
-
-
 @pytest.fixture(scope="module")
 def firing(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]:
     program("prometheus")
@@ -51,13 +42,6 @@ def firing(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]:
     with Prometheus(folder, past, rules) as server:
         until(lambda: "ALERTS_FOR_STATE" in server.metrics(), lambda: "no alert")
         yield server
-
-
-def ask(server: Prometheus, alerts: str = 'severity="critical"') -> tuple[State, str]:
-    whole = configured(prometheus=model.Prometheus(url=server.url, alerts=alerts))
-    (ready,) = probes(whole)
-    with closing(ProbeChecker()) as asker:
-        return asker.ask(whole, ready)
 
 
 def test_a_firing_alert_is_named(firing: Prometheus) -> None:

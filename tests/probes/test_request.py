@@ -15,7 +15,7 @@ from chaosd.loading.load import load_text
 from chaosd.probes.ask import ProbeChecker
 from chaosd.probes.backup_age import read_backup_age
 from chaosd.probes.judge import State, probes
-from tests.probes.test_ask import vector
+from tests.probes.prometheus import vector
 from tests.victims.etcd.stub import Stub, http
 
 SECRET = "c2VjcmV0OnNlY3JldA=="

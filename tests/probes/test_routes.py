@@ -31,15 +31,7 @@ from chaosd.measure.routes import (
     serving,
 )
 from tests.kill.scene import policy
-
-META = {"creationTimestamp": "2026-03-04T10:00:00Z", "namespace": "shop"}
-
-
-def pod(**container: Any) -> ServingPod:
-    """One container, which says this of itself."""
-    spec = {"containers": [{"name": "main", **container}]}
-    item = {"metadata": {**META, "name": "web-1", "uid": "1"}, "spec": spec}
-    return msgspec.convert(item, ServingPod, strict=False)
+from tests.measure.pods import META, pod
 
 
 def behind(service: str = "web", pods: str = "12", **port: Any) -> ServiceSlice:

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
 from threading import Thread
 from typing import Any
-
-import pytest
 
 from chaosd.cli.sandbox import Stage
 from chaosd.ledger.ledger import Intent
@@ -23,6 +20,7 @@ from chaosd.sandbox.server import AcceleratedClock, HttpPods
 from tests.daemon.inside import Inside
 from tests.daemon.site import EVICTION, QUICK, Site
 from tests.support import scenarios
+from tests.support.marks import linux_only
 from tests.support.sandbox import Faults, Rule
 from tests.support.waiting import until
 from tools.benchmarks.crowd import silent
@@ -41,8 +39,6 @@ policies:
 ONE_KILL = "limits: {perDay: 1}" + FILE.replace("10s", "1s")
 SLICES_OF_SHOP = "/shop/endpointslices$"
 OPTED_IN = {OPT_IN: "true"}
-
-linux_only = pytest.mark.skipif(sys.platform != "linux", reason="pods need all of 127.0.0.0/8")
 
 
 def deaf(cluster: Cluster) -> Cluster:

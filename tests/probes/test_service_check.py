@@ -24,8 +24,8 @@ from chaosd.schedule.times import EVERY_WORKLOAD, Slot
 from tests.daemon.inside import START as NOW
 from tests.daemon.inside import Inside
 from tests.daemon.site import QUICK, Site
-from tests.probes.test_sampler import linux_only
 from tests.support import scenarios
+from tests.support.marks import linux_only
 from tests.support.sandbox import Denial
 from tests.support.waiting import until
 

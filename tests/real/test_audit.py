@@ -23,15 +23,13 @@ from tests.contract import manifests
 from tests.contract.manifests import OPT_IN, Json
 from tests.contract.site import MERGE, Place, Site
 from tests.deploy.rights import Right, granted, without_double
+from tests.real.audit import ENDLESS, OF_EVERYBODY, narrowest, seldom
 from tests.real.control_plane import ControlPlane
 from tests.real.daemon import Daemon
 from tests.real.deployed import Deployed, live, policy
 from tests.support.waiting import until
 
-ENDLESS = {"endless": "true"}
 PATIENCE = 150.0
-# What every account may ask of the API server (system:basic-user).
-OF_EVERYBODY = {("create", "selfsubjectaccessreviews")}
 
 
 def _cron_job(place: Place, name: str) -> None:
@@ -188,31 +186,6 @@ def abandoned(number: int, pod: Json) -> Intent:
         recover_by=now + timedelta(seconds=60),
         steps=(Step(0, victim, now, late),),
     )
-
-
-def narrowest(audited: Json, rights: set[Right]) -> Right | None:
-    """The narrowest of the rights that allow a request; None when none of them does."""
-    ref = audited.get("objectRef")
-    if ref is None:
-        return None
-    resource = "/".join(filter(None, (ref["resource"], ref.get("subresource"))))
-    fit = [
-        right
-        for right in rights
-        if (right.group, right.resource) == (ref.get("apiGroup", ""), resource)
-        and right.verb == audited["verb"]
-        and right.namespace in (None, ref.get("namespace"))
-        and right.name in ("", ref.get("name"))
-    ]
-    return min(fit, key=lambda item: (item.namespace is None, item.name == ""), default=None)
-
-
-def seldom(right: Right) -> bool:
-    """Whether it takes months or a night until a right is used. What chaosd may read doesn't depend
-    on the configuration, so it reads but a part of it. It watches only a pod that lasts for its
-    whole grace period, which the end-to-end tests have."""
-    kept = any(word in right.name for word in ("history", "risks", "messages"))
-    return kept or right.verb in ("get", "list", "watch")
 
 
 class Runs:

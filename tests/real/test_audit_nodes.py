@@ -15,14 +15,14 @@ from tests.contract import manifests
 from tests.contract.manifests import OPT_IN, Json
 from tests.contract.site import Site
 from tests.deploy.rights import Right, granted, without_double
+from tests.real.audit import ENDLESS, OF_EVERYBODY, narrowest, seldom
 from tests.real.control_plane import ControlPlane
 from tests.real.daemon import Daemon
 from tests.real.deployed import Deployed, policy
 from tests.real.fleet import PATIENCE, Fleet, node_policy
+from tests.real.machines import KEYS, PRIVILEGED, REGION, Machines, helper_pod, runs
 from tests.real.proxy import EVICTION, Fault
 from tests.real.scene import at_once
-from tests.real.test_audit import ENDLESS, OF_EVERYBODY, narrowest, seldom
-from tests.real.test_nodes_machines import KEYS, PRIVILEGED, REGION, Machines, helper_pod, runs
 from tests.support.waiting import until
 
 LIMITS = {"perHour": 1000, "perDay": 1000, "concurrent": 1}

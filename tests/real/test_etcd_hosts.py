@@ -28,7 +28,7 @@ from chaosd.sandbox.pods import Kubelet, Timings
 from chaosd.victims.etcd.clusters import EtcdClusters, EtcdGuard
 from chaosd.victims.etcd.gateway import HttpGateway
 from chaosd.victims.etcd.target import EtcdTarget
-from tests.helper.test_for_real import never
+from tests.helper.real_processes import never
 from tests.kill.cluster_side import connection
 from tests.kill.scene import Scene, configured, only
 from tests.real.etcd_scene import declared, member_policy, pids

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.real.test_etcd_faults_daemon import FILE, Running, running
+from tests.real.etcd_daemon import FILE, Running
 from tests.support.waiting import until
-
-__all__ = ["running"]
 
 
 def declare_backups(file: Path, max_age: str) -> None:

@@ -11,28 +11,19 @@ from pathlib import Path
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
-import boto3
 import pytest
 from moto.server import ThreadedMotoServer
 
 from chaosd.ledger.ledger import Intent, Result, StepAction, StepState, Verdict
 from tests.contract.manifests import OPT_IN, Json, deployment
-from tests.contract.site import Place, Site
+from tests.contract.site import Site
 from tests.real.control_plane import ControlPlane
 from tests.real.deployed import Deployed, live, policy
 from tests.real.fleet import PATIENCE, Fleet, node_policy, path
+from tests.real.machines import KEYS, PRIVILEGED, REGION, Machines, helper_pod, runs
 from tests.real.scene import at_once
 from tests.support.loopback import Exchange, serving
 from tests.support.waiting import until
-
-PRIVILEGED = {"pod-security.kubernetes.io/enforce": "privileged"}
-REGION = "eu-west-1"
-KEYS = {"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test"}
-
-
-def helper_pod(place: Place, intent: Intent) -> Json:
-    """The helper pod of an intent, once it is there."""
-    return until(lambda: place.get("pods", f"chaosd-helper-{intent.id}"), seconds=PATIENCE)
 
 
 def as_documented(pod: Json, intent: Intent, action: str, node: str, *told: str) -> None:
@@ -98,16 +89,6 @@ def rebooted(real: Site, plane: ControlPlane, folder: Path, *, happens: bool) ->
         assert chaosd.denied() == []
 
 
-def runs(place: Place, pod: Json, container_id: str, restarts: int) -> None:
-    """Report the container that a pod runs, as its kubelet does."""
-    name = pod["metadata"]["name"]
-    pods = place.get("pods", name)
-    assert pods is not None
-    (status,) = pods["status"]["containerStatuses"]
-    status |= {"containerID": f"containerd://{container_id}", "restartCount": restarts}
-    place.patch("pods", name, {"status": {"containerStatuses": [status]}}, "status")
-
-
 def crashed(real: Site, plane: ControlPlane, folder: Path, *, happens: bool) -> None:
     """The helper is told one container of one pod; another container ID is a crash."""
     folder.mkdir()
@@ -148,29 +129,6 @@ def crashed(real: Site, plane: ControlPlane, folder: Path, *, happens: bool) -> 
 
 
 # ------------------------------------------------------------------ EC2
-
-
-class Machines:
-    """EC2 at moto's server, and a proxy that can lose the answer to an end."""
-
-    def __init__(self, address: str) -> None:
-        self.address = address
-        session = boto3.session.Session(
-            aws_access_key_id="test", aws_secret_access_key="test", region_name=REGION
-        )
-        self._ec2 = session.client("ec2", endpoint_url=address)
-
-    def start(self, count: int) -> list[str]:
-        """So many machines; their IDs."""
-        image = self._ec2.describe_images()["Images"][0]["ImageId"]
-        made = self._ec2.run_instances(ImageId=image, MinCount=count, MaxCount=count)
-        return [instance["InstanceId"] for instance in made["Instances"]]
-
-    def states(self) -> dict[str, str]:
-        """The state of each machine."""
-        reservations = self._ec2.describe_instances()["Reservations"]
-        machines = [instance for group in reservations for instance in group["Instances"]]
-        return {machine["InstanceId"]: machine["State"]["Name"] for machine in machines}
 
 
 @contextmanager

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.cli.sandbox_process import started
 from tests.cli.support import ROOT
-from tests.cli.test_sandbox import started
 from tests.real.control_plane import binary
 from tests.support.etcd_members import require_etcd
 from tests.support.waiting import PATIENCE, until

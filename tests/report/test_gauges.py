@@ -16,8 +16,7 @@ from chaosd.ledger.ledger import Verdict
 from chaosd.report.metrics.metrics import Metrics
 from chaosd.report.status import Status, StatusInputs, status
 from tests.report.scene import START, configuration, nights, policy
-from tests.report.test_status import HALT, LEADER, ago, intent, ledger, open_intent
-from tests.report.test_status_nodes import TAINTED, drain
+from tests.report.statuses import HALT, LEADER, TAINTED, ago, drain, intent, ledger, open_intent
 
 SOON = START + timedelta(minutes=3)
 POLICIES = configuration(

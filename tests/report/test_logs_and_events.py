@@ -15,12 +15,11 @@ from chaosd.kill.reload import Reload
 from chaosd.ledger.ledger import Result, StepState, Verdict
 from chaosd.ledger.shown import Bystanders, FrozenPod, Hurt, Method, Served, ServiceCheck, Shown
 from chaosd.ports import KubeEvent, Loaded
+from tests.kill.freezes import frozen_scene
 from tests.kill.scene import only
-from tests.kill.test_events_nodes import draining
-from tests.kill.test_freeze import frozen_scene
 from tests.kill.troubles import WEB
 from tests.report.scene import START, Scene, configuration, nights, policy
-from tests.report.test_status_nodes import drain
+from tests.report.statuses import drain, draining
 
 DOCS = Path(__file__).parent.parent.parent / "docs"
 

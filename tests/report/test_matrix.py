@@ -17,8 +17,8 @@ from chaosd.report.metrics.evidence_series import list_evidence
 from chaosd.report.pages.matrix import MAX_OWNERS_OFFERED, NO_OWNER, Rows, Selection, lay_out
 from chaosd.report.pages.page import text
 from tests.daemon.reading import Page
-from tests.history.test_judgement import API, DOWN, KEPT, NEW, NOW, WEB, checked, kill
-from tests.report.test_page import shown
+from tests.evidence.kills import API, DOWN, KEPT, NEW, NOW, WEB, checked, kill
+from tests.report.rendering import shown
 
 BEFORE = Revision("1", "before")
 SURVIVED = [checked(days, KEPT) for days in range(1, 6)]

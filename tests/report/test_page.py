@@ -12,51 +12,19 @@ import pytest
 
 from chaosd.config.model import Action, TargetKind
 from chaosd.daemon.explain import Explanation, PolicyExplained
-from chaosd.kill.admission import Conditions
 from chaosd.kill.state import Survey
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.reasons import Code, Reason
-from chaosd.report.pages.page import configmap, few, headline, html, tone
-from chaosd.report.status import KillView, Status, StatusInputs
-from chaosd.report.status import status as status_of
-from tests.daemon.reading import Page
+from chaosd.report.pages.page import few, headline, tone
+from chaosd.report.status import KillView
 from tests.ledger.ledgers import LEADER, STOP, configuration, intent, led, policy, reserved, stuck
 from tests.ledger.ledgers import NOW as LEDGERS_NOW
+from tests.report.rendering import AROUND, HERE, home, look, shown
 from tests.report.scene import START, nights
-from tests.report.test_status_nodes import drain
+from tests.report.statuses import drain
 from tests.support.etcd import health, reply
 
 NOW = datetime(2026, 3, 4, 12, tzinfo=UTC)
-AROUND = Conditions(now=LEDGERS_NOW)
-HERE = StatusInputs(holder=LEADER.holder, halts_seen={("annotation", "drill"): LEDGERS_NOW})
-
-
-def look(**changes: object) -> Status:
-    """The status of one live policy, with some arguments changed."""
-    given = {"ledger": led(), "configuration": configuration(), "conditions": AROUND, "known": HERE}
-    return status_of(**{**given, **changes})  # type: ignore[arg-type]
-
-
-def shown(template: str, now: datetime, root: str = "./", **fields: object) -> Page:
-    """A page, which is sound."""
-    about = {"cluster": "", "version": "1", "configmap": configmap("chaosd"), "page": template}
-    page = Page(html(template, now, "UTC", root, about | fields))
-    assert page.wrong == []
-    return page
-
-
-def home(*kills: KillView, **changes: object) -> Page:
-    """The first page of a status, with these kills."""
-    status = look(**changes)
-    return shown(
-        "home.html",
-        status.now,
-        status=status,
-        plan=None,
-        plan_trouble="not yet",
-        kills=kills,
-        recent=None,
-    )
 
 
 # ---- the sentence at the top

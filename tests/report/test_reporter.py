@@ -17,10 +17,8 @@ from chaosd.ledger.store import LedgerLost, LedgerUnusable
 from chaosd.reasons import Code, Reason
 from chaosd.report.logs.log import Repeats, mask_varying
 from chaosd.report.status import Status, StatusInputs, current_status, status
-from tests.kill.test_events_nodes import draining
 from tests.report.scene import START, Scene, Time, configuration, nights, policy
-from tests.report.test_status import HALT, ledger
-from tests.report.test_status_nodes import drain
+from tests.report.statuses import HALT, drain, draining, ledger
 
 QUIET = status(ledger(), configuration(), Conditions(START), known=StatusInputs(holder="x"))
 BLIND = status(None, configuration(), Conditions(START), ledger_problem="it is gone")

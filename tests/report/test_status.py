@@ -8,11 +8,10 @@ from typing import Any
 import msgspec
 import pytest
 
-from chaosd.config.model import Action, Configuration, Limits, TargetKind
-from chaosd.kill.admission import Conditions
+from chaosd.config.model import Configuration, Limits
 from chaosd.kill.lead import Activity, LeaseSpec
 from chaosd.kill.state import LastAttempt, Survey
-from chaosd.ledger.ledger import Halt, Intent, Leader, Ledger, Result, Step, StepState, Verdict
+from chaosd.ledger.ledger import Ledger, Result, Step, Verdict
 from chaosd.reasons import Code, Reason
 from chaosd.report.status import (
     MAX_OUTCOMES_SHOWN,
@@ -24,67 +23,7 @@ from chaosd.report.status import (
     status,
 )
 from tests.report.scene import START, VICTIM, configuration, nights, policy
-
-HALT = Halt("alice", "deploy freeze", START - timedelta(minutes=5))
-LEADER = Leader("chaosd-0.aaaa", 3, START - timedelta(hours=2))
-AROUND = Conditions(now=START)
-
-
-def ago(**span: float) -> Any:
-    return START - timedelta(**span)
-
-
-def intent(number: int = 0, **changes: Any) -> Intent:
-    """A real kill that recovered, with some fields changed."""
-    at = ago(hours=3, minutes=number)
-    step = Step(1, VICTIM, at, at + timedelta(seconds=10), StepState.KILLED)
-    plain = Intent(
-        id=f"{number:020x}",
-        action_id=f"web/*/x#{number}",
-        policy="web",
-        target=TargetKind.POD,
-        action=Action.EVICT,
-        workload="shop/Deployment/web",
-        victim=VICTIM,
-        reserved_at=at,
-        deadline=600,
-        recover_by=at + timedelta(minutes=10),
-        steps=(step,),
-        result=Result.KILLED,
-        settled_at=at,
-        verdict=Verdict.RECOVERED,
-        verdict_at=at + timedelta(seconds=34),
-        closed_at=at + timedelta(seconds=34),
-    )
-    return msgspec.structs.replace(plain, **changes)
-
-
-def open_intent(**changes: Any) -> Intent:
-    """A kill that nobody has seen recover."""
-    closed: dict[str, Any] = {"verdict": None, "verdict_at": None, "closed_at": None}
-    return intent(**{**closed, **changes})
-
-
-def ledger(*intents: Intent, **changes: Any) -> Ledger:
-    """A ledger with a leader and these intents."""
-    still_open = {intent.id: intent for intent in intents if intent.closed_at is None}
-    closed = {intent.id: intent for intent in intents if intent.closed_at is not None}
-    return Ledger(**{"leader": LEADER, "intents": still_open, "outcomes": closed, **changes})
-
-
-def seen(
-    book: Ledger | None = None,
-    settings: Configuration | None = None,
-    known: StatusInputs | None = None,
-    **conditions: Any,
-) -> Status:
-    """The status of a ledger (one with nothing but a leader) under a live configuration."""
-    return status(
-        book or ledger(),
-        settings or configuration(),
-        msgspec.structs.replace(AROUND, **conditions),
-        known=known or StatusInputs(),
-    )
+from tests.report.statuses import AROUND, HALT, ago, intent, ledger, open_intent, seen
 
 
 def test_nothing_speaks_against_a_quiet_live_configuration() -> None:

@@ -2,20 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Any
-
-from chaosd.config.model import Action, TargetKind
 from tests.report.etcd_scene import saw, standing
 from tests.report.scene import Scene, configuration, policy
-from tests.report.test_status_text import section, text_of, told
-from tests.support.etcd import reply
-
-ETCD: dict[str, Any] = {
-    "target": TargetKind.ETCD,
-    "action": Action.KILL,
-    "clusters": ("main",),
-}
-ONE_DOWN = standing(reply("a"), "connection refused", reply("c"))
+from tests.report.statuses import ETCD, ONE_DOWN, section, text_of, told
 
 
 def test_each_cluster_is_in_the_table() -> None:

@@ -14,8 +14,7 @@ from chaosd.schedule.windows import parse_windows
 from chaosd.victims.etcd.health import ClusterHealth
 from tests.report.etcd_scene import standing
 from tests.report.scene import START, configuration, policy
-from tests.report.test_status import ago, intent, ledger, open_intent, seen
-from tests.report.test_status_etcd import ETCD, ONE_DOWN
+from tests.report.statuses import ETCD, ONE_DOWN, ago, intent, ledger, open_intent, seen
 
 
 def test_since_is_the_start_of_an_intent_but_the_verdict_of_an_unrecovered_one() -> None:

@@ -8,47 +8,11 @@ from typing import Any
 import msgspec
 import pytest
 
-from chaosd.config.model import Action, TargetKind
-from chaosd.ledger.ledger import Intent, Result, Step, StepAction, StepState, Undo, Verdict, Victim
+from chaosd.config.model import Action
+from chaosd.ledger.ledger import Result, StepState, Undo, Verdict
 from chaosd.report.status import Phase, nodes_held
 from tests.report.scene import START
-from tests.report.test_status import ledger, open_intent, seen
-
-NODE = Victim("", "n1", "u-1", "7", "n1", "Node")
-TAINTED = START - timedelta(minutes=6)
-
-
-def drain(**changes: Any) -> Intent:
-    """A drain that has one pod left, tainted 6 minutes ago."""
-    at = TAINTED - timedelta(seconds=2)
-    taint = Step(
-        number=1,
-        victim=NODE,
-        reserved_at=at,
-        strike_by=at + timedelta(seconds=10),
-        state=StepState.DONE,
-        settled_at=TAINTED,
-        action=StepAction.TAINT,
-    )
-    plain = open_intent(
-        id="a" * 20,
-        policy="weekly",
-        target=TargetKind.NODE,
-        action=Action.DRAIN,
-        workload="Node/n1",
-        victim=NODE,
-        reserved_at=at,
-        recover_by=at + timedelta(minutes=15),
-        result=None,
-        settled_at=None,
-        steps=(taint,),
-        undo=Undo("n1", "u-1", "a" * 20),
-        hold=300.0,
-        left=1,
-        seen="1 pods left; shop/web-1: disruptionBudget",
-    )
-    return msgspec.structs.replace(plain, **changes)
-
+from tests.report.statuses import TAINTED, drain, ledger, open_intent, seen
 
 EMPTY = {"result": Result.KILLED, "settled_at": START - timedelta(minutes=1)}
 

@@ -15,32 +15,15 @@ from chaosd.ledger.ledger import Halt, StepState
 from chaosd.ledger.rules import halt
 from chaosd.ledger.store import HALT_ANNOTATION
 from chaosd.report.pages.page import WIDTH, status_text
-from chaosd.report.status import Status, StatusInputs, current_status, status
+from chaosd.report.status import Status, StatusInputs, status
 from chaosd.victims.target import Struck
 from tests.report.scene import START, Scene, configuration, nights, policy
-from tests.report.test_status import ledger
-from tests.report.test_status_nodes import drain
-
-
-def told(scene: Scene) -> Status:
-    """The status as a daemon puts it together."""
-    scene.observer.step()
-    return current_status(scene.context)
-
-
-def text_of(scene: Scene) -> str:
-    return status_text(told(scene), "chaosd")
+from tests.report.statuses import drain, ledger, section, text_of, told
 
 
 def stop(scene: Scene, why: str = "deploy freeze") -> None:
     at = scene.time.now()
     scene.context.store.change(lambda ledger: halt(ledger, Halt("alice", why, at)))
-
-
-def section(text: str, title: str) -> list[list[str]]:
-    """The rows of a table, split at its columns."""
-    block = next(part for part in text.split("\n\n") if part.startswith(title))
-    return [re.split(r" {2,}", line.strip()) for line in block.splitlines()[1:]]
 
 
 def test_it_begins_with_whether_victims_can_be_killed() -> None:

@@ -15,7 +15,7 @@ from chaosd.report.pages.axis import Axis
 from chaosd.report.pages.recent import describe_recent, recently_killed
 from chaosd.report.pages.story import Story, story_of_intent, story_of_kill
 from chaosd.report.pages.timeline import Mark, Shape, Tone
-from tests.daemon.reading import Page
+from tests.report.rendering import page
 from tests.report.stories import (
     CART,
     INTENTS,
@@ -27,18 +27,12 @@ from tests.report.stories import (
     killed,
     measured,
 )
-from tests.report.test_page import shown
 from tests.stored import stored
 from tests.support.intents import WEB
 
 
 def told(name: str) -> Story:
     return story_of_intent(INTENTS[name], after(5) if name == "watched" else LATER)
-
-
-def page(story: Story) -> Page:
-    axis = Axis.of(story.timeline)
-    return shown("kill.html", LATER, "../", story=story, axis=axis, has_policy=True)
 
 
 def times(story: Story) -> dict[str, str]:

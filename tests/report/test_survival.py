@@ -20,7 +20,7 @@ from chaosd.report.status import KillView
 from tests.daemon.reading import Page
 from tests.history.kills import START, over
 from tests.ledger.ledgers import WEB, changed
-from tests.report.test_page import home, shown
+from tests.report.rendering import home, shown
 
 KEPT = ServiceCheck(Served.YES, "web", Method.CONNECTIONS, 140)
 DOWN = ServiceCheck(Served.NO, "web", Method.PATH, 240, 198, 19.8)

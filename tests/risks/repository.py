@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
+from copy import deepcopy
 from pathlib import Path
+from random import Random
+from typing import Any
+
+import yaml
 
 from tests.cli.support import Answer, chaosd
+from tests.risks.shop import Json
 
 CASES = Path(__file__).parent / "cases"
+ODD_VALUES = (None, "", "x", "nan%", "\x1b", -1, 0, 10**30, 1.5, True, [], [None], ["x"], [{}], {})
 
 
 def deployment(replicas: object = 2, name: str = "web") -> str:
@@ -88,3 +95,21 @@ def places_of(answer: Answer, folder: Path) -> list[str]:
         f"{finding['rule']} {finding['place'].removeprefix(f'{folder}/')}"
         for finding in answer.json["findings"]
     ]
+
+
+def load(case: str) -> list[Json]:
+    return list(filter(None, yaml.safe_load_all((CASES / f"{case}.yaml").read_text())))
+
+
+def break_value(random: Random, value: Any) -> None:
+    """Replace one value at any depth by an odd one."""
+    places = []
+    pending = [value]
+    while pending:
+        parent = pending.pop()
+        for key in range(len(parent)) if isinstance(parent, list) else parent:
+            places.append((parent, key))
+            if isinstance(parent[key], dict | list):
+                pending.append(parent[key])
+    parent, key = random.choice(places)
+    parent[key] = deepcopy(random.choice(ODD_VALUES))

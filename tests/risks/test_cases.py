@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import json
-from pathlib import Path
 
 import pytest
-import yaml
 
 from chaosd.findings import Finding
 from chaosd.risks.files.manifests import judge_manifests
+from tests.risks.repository import load
 from tests.risks.shop import NOW, Json, fixed, located
 
-CASES = Path(__file__).parent / "cases"
 NEVER = "budget-never-allows"
 RULES_BY_CASE: dict[str, list[str]] = {
     "control-plain": ["one-replica"],
@@ -46,10 +44,6 @@ RULES_BY_CASE: dict[str, list[str]] = {
     "cluster/database-with-standby": [],
     "cluster/webhook-daemonset": [],
 }
-
-
-def load(case: str) -> list[Json]:
-    return list(filter(None, yaml.safe_load_all((CASES / f"{case}.yaml").read_text())))
 
 
 def judged(manifests: list[Json]) -> list[Finding]:

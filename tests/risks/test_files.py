@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from copy import deepcopy
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -13,7 +12,16 @@ import yaml
 
 from chaosd.risks.files.files import parse
 from tests.cli.support import chaosd
-from tests.risks.repository import CASES, app, deployment, documents, rules_of, scan, service
+from tests.risks.repository import (
+    CASES,
+    app,
+    break_value,
+    deployment,
+    documents,
+    rules_of,
+    scan,
+    service,
+)
 from tests.risks.shop import SHOP
 
 WEB = """\
@@ -171,23 +179,6 @@ def test_an_unknown_kind_with_pods_is_a_gap() -> None:
 
 def test_a_missing_separator_is_pointed_out() -> None:
     assert "Is a --- missing?" in scan("-", stdin=deployment() + service()).out
-
-
-ODD_VALUES = (None, "", "x", "nan%", "\x1b", -1, 0, 10**30, 1.5, True, [], [None], ["x"], [{}], {})
-
-
-def break_value(random: Random, value: Any) -> None:
-    """Replace one value at any depth by an odd one."""
-    places = []
-    pending = [value]
-    while pending:
-        parent = pending.pop()
-        for key in range(len(parent)) if isinstance(parent, list) else parent:
-            places.append((parent, key))
-            if isinstance(parent[key], dict | list):
-                pending.append(parent[key])
-    parent, key = random.choice(places)
-    parent[key] = deepcopy(random.choice(ODD_VALUES))
 
 
 def break_text(random: Random, text: bytes) -> bytes:

@@ -10,16 +10,16 @@ import pytest
 
 from chaosd.calls import ServerFault
 from chaosd.findings import Finding, Risks
-from chaosd.risks.night import Night, NightlyScanner, last_scan_due
+from chaosd.risks.night import Night, last_scan_due
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.rights import permissions_for_risks
 from tests.daemon.reading import Page
-from tests.daemon.served import FILE, Served, served, shop
+from tests.daemon.served import FILE, served, shop
+from tests.risks.scans import DUE, watching
 from tests.support import scenarios
 from tests.support.sandbox import Denial, Rule
 
 SHY = "shop/Deployment/shy"
-DUE = last_scan_due("x", "UTC", datetime(2026, 3, 4, 10, tzinfo=UTC))
 
 
 def strict(cluster: Cluster) -> None:
@@ -29,13 +29,6 @@ def strict(cluster: Cluster) -> None:
     scenarios.pdb(cluster, "shop", "shy", min_available=2)
     with cluster.edit("deployments.apps", "shop", "shy") as item:
         item["metadata"]["annotations"] = {"squad": "payments"}
-
-
-def watching(found: Served) -> NightlyScanner:
-    """What looks at night, in a process that has just begun to."""
-    connection = found.daemon.connection
-    server = connection.where().server
-    return NightlyScanner(found.daemon.context, connection.api, connection.namespace, server)
 
 
 @pytest.mark.parametrize("zone", ["UTC", "Asia/Tokyo", "America/New_York"])

@@ -13,8 +13,16 @@ import yaml
 
 from chaosd.risks.files.files import parse
 from chaosd.risks.files.overlays import render
-from tests.risks.repository import app, budget, documents, places_of, rules_of, scan, write
-from tests.risks.test_files import break_value
+from tests.risks.repository import (
+    app,
+    break_value,
+    budget,
+    documents,
+    places_of,
+    rules_of,
+    scan,
+    write,
+)
 
 AUTOSCALER = """\
 apiVersion: autoscaling/v2

@@ -7,22 +7,13 @@ from typing import Any
 
 import pytest
 
-from chaosd.findings import Coverage, Finding
+from chaosd.findings import Coverage
 from chaosd.risks.scan import Reader, scan_cluster
+from tests.risks.repository import CASES, load
 from tests.risks.sandboxed import deny, lab_with, resource_id
+from tests.risks.scans import TOO_TIGHT, scan
 from tests.risks.shop import SHOP, Json, shop
-from tests.risks.test_cases import CASES, load
 from tests.support.lab import Lab
-
-TOO_TIGHT: dict[str, Json | None] = {
-    "PodDisruptionBudget": {"spec": {"maxUnavailable": None, "minAvailable": 2}}
-}
-
-
-def scan(lab: Lab, namespaces: list[str] | None = None) -> tuple[list[Finding], Coverage]:
-    reader = Reader(lab.api, namespaces)
-    reader.read_namespaces()
-    return list(scan_cluster(reader, {})), reader.coverage()
 
 
 def rules(lab: Lab) -> list[str]:

@@ -10,8 +10,8 @@ from chaosd.risks.blockers.survey import lasting_blockers
 from chaosd.risks.scan import MAX_FINDINGS_PER_RULE
 from chaosd.risks.shelf import Shelf, without_repeats
 from tests.risks.sandboxed import lab_with
+from tests.risks.scans import TOO_TIGHT, scan
 from tests.risks.shop import Json, shop
-from tests.risks.test_scan import TOO_TIGHT, scan
 
 
 def named(namespace: str, name: str) -> Object:

@@ -20,7 +20,7 @@ from tests.contract.manifests import Json, deployment
 from tests.daemon.reading import Page
 from tests.daemon.served import FILE, served, shop
 from tests.risks.placements import in_zones, spread, terms
-from tests.risks.test_night import DUE, watching
+from tests.risks.scans import DUE, watching
 from tests.support.sandbox import Denial, SandboxServer
 
 HONOR: Json = {"nodeTaintsPolicy": "Honor"}

@@ -12,8 +12,8 @@ import pytest
 from chaosd.cli.output import Failed
 from chaosd.cli.sandbox_etcd import find_etcd
 from chaosd.sandbox.members import CLIENT_PORT, Members
+from tests.cli.sandbox_process import started
 from tests.cli.support import chaosd, in_a_process
-from tests.cli.test_sandbox import started
 from tests.support.waiting import PATIENCE
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="members need all of 127.0.0.0/8")

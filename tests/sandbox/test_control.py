@@ -12,8 +12,8 @@ from chaosd.sandbox import Api, Request
 from chaosd.sandbox.control import MAX_RULES
 from chaosd.sandbox.journal import MAX_TEXT, Journal
 from chaosd.sandbox.server import SandboxServer
+from tests.sandbox.manual import PAGE
 from tests.sandbox.support import MERGE, PODS, shop
-from tests.sandbox.test_docs import PAGE
 
 FAULTS = "/sandbox/faults"
 DENIALS = "/sandbox/denials"

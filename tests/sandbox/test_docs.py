@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import subprocess
 import sys
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -14,9 +13,8 @@ from chaosd.sandbox import heartbeats, pods
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.examples import demo
 from chaosd.sandbox.objects import is_ready
+from tests.sandbox.manual import PAGE
 from tests.support.clock import VirtualClock
-
-PAGE = (Path(__file__).parents[2] / "docs" / "sandbox.md").read_text()
 
 
 def test_every_annotation_is_explained() -> None:

@@ -6,8 +6,8 @@ import pytest
 
 from chaosd.sandbox import elections, health
 from chaosd.sandbox.objects import Json, find_condition, is_ready, labels_of
+from tests.sandbox.freezes import HTTP, container, freeze, pod, web
 from tests.sandbox.support import PODS, World, make_world
-from tests.sandbox.test_freezes import HTTP, container, freeze, pod, web
 from tests.support import scenarios
 
 QUICK = {**HTTP, "periodSeconds": 2, "failureThreshold": 2}

@@ -22,8 +22,8 @@ from chaosd.sandbox.pods import LISTEN_AFTER, START, UNREADY_ON_SHUTDOWN, WARM_U
 from chaosd.sandbox.scenarios import HTTP, add
 from chaosd.sandbox.server import HttpPods, SandboxServer
 from chaosd.sandbox.services import SERVICE_LABEL, SLICES
+from tests.sandbox.freezes import freeze
 from tests.sandbox.support import PODS, World, make_world
-from tests.sandbox.test_freezes import freeze
 from tests.support import scenarios
 from tests.support.clock import VirtualClock
 from tests.support.waiting import until

@@ -9,10 +9,7 @@ from __future__ import annotations
 import dataclasses
 import importlib
 import os
-import re
-import subprocess
 import sys
-import tomllib
 from collections.abc import Callable
 from datetime import timedelta
 from functools import partial
@@ -35,22 +32,15 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.changes import ChangedWorkloads
 from tests.kill import troubles as on
 from tests.kill.cluster_side import connection
+from tests.kill.etcd_scene import MAIN, data
 from tests.kill.process import Process
 from tests.kill.scene import Scene, codes, configured, only, policy
-from tests.kill.test_etcd_guard import MAIN, data
 from tests.support import scenarios
 from tests.support.guard import Silent
+from tests.victims.example_plugin import checked, shown
 
-PAGE = Path(__file__).parents[2] / "docs" / "victims.md"
 NAME = TargetKind("tests.example.com/workload")
 Fill = Callable[[Cluster], None]
-
-
-def shown(language: str, begin: str = "") -> str:
-    """A block of code of the page."""
-    match = re.search(rf"```{language}\n({begin}.*?)```", PAGE.read_text(), re.DOTALL)
-    assert match
-    return match[1]
 
 
 def brought() -> type[ChangedWorkloads]:
@@ -308,30 +298,6 @@ def test_without_the_package_nothing_is_killed() -> None:
     other.step("reload")
     (reason,) = (reason for reason in other.attempt().reasons if reason.code is Code.NOT_INSTALLED)
     assert f"no installed package provides {NAME}" in reason.detail
-
-
-def checked(tmp_path: Path, text: str) -> str:
-    """What ``chaosd check`` says of a configuration where the package of the page is installed."""
-    (tmp_path / "outage.py").write_text(shown("python"))
-    about = tmp_path / "outage-1.0.dist-info"
-    about.mkdir(exist_ok=True)
-    (about / "METADATA").write_text("Metadata-Version: 2.1\nName: outage\nVersion: 1.0\n")
-    points = tomllib.loads(shown("toml"))["project"]["entry-points"]
-    ((group, entries),) = points.items()
-    lines = [f"[{group}]", *(f"{name} = {where}" for name, where in entries.items())]
-    (about / "entry_points.txt").write_text("\n".join(lines))
-    file = tmp_path / "chaosd.yaml"
-    file.write_text(text)
-    ran = subprocess.run(
-        [sys.executable, "-m", "chaosd.cli.main", "check", str(file)],
-        env={**os.environ, "PYTHONPATH": str(tmp_path)},
-        cwd=PAGE.parents[1],
-        capture_output=True,
-        text=True,
-        check=False,
-        timeout=60,
-    )
-    return ran.stdout + ran.stderr
 
 
 def test_the_configuration_of_the_page(tmp_path: Path) -> None:

@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 import re
-import subprocess
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 import httpx
 import yaml
 
-from tests.support.ports import steady_ports
 from tests.support.waiting import until
-from tests.tools.monitoring.prometheus import program, rules_hold
+from tests.tools.monitoring.alertmanager import alertmanager
+from tests.tools.monitoring.prometheus import rules_hold
 
 PAGE = Path(__file__).parents[3] / "docs" / "monitoring.md"
 POD = 'namespace="shop", workload_type="deployment"'
@@ -72,32 +69,3 @@ def test_alertmanager_holds_back_what_a_kill_explains(tmp_path: Path) -> None:
             return held if len(alerts) == len(firing) and held else None
 
         assert until(held_back) == [firing[1]]
-
-
-@contextmanager
-def alertmanager(folder: Path) -> Iterator[str]:
-    """A real one with the settings in a folder, alone; gives its address."""
-    [port] = steady_ports(1)
-    command = [
-        program("prometheus-alertmanager"),
-        f"--config.file={folder / 'alertmanager.yaml'}",
-        f"--storage.path={folder / 'data'}",
-        f"--web.listen-address=127.0.0.1:{port}",
-        "--cluster.listen-address=",
-    ]
-    with (folder / "log").open("w") as log:
-        process = subprocess.Popen(command, stdout=log, stderr=log)
-    url = f"http://127.0.0.1:{port}"
-
-    def ready() -> bool:
-        assert process.poll() is None, (folder / "log").read_text()
-        with suppress(httpx.TransportError):
-            return httpx.get(f"{url}/-/ready").status_code == 200
-        return False
-
-    try:
-        until(ready)
-        yield url
-    finally:
-        process.kill()
-        process.wait()

@@ -5,18 +5,14 @@ from __future__ import annotations
 import re
 import tomllib
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 from jsonschema import Draft202012Validator
 
+from tests.tools.reference.inputs import CHART, ROOT, VALUES
 from tools.reference.chart import values_schema
-
-ROOT = Path(__file__).parents[3]
-CHART = ROOT / "deploy" / "chart"
-VALUES = yaml.safe_load((CHART / "values.yaml").read_text())
 
 
 def patterns(schema: object) -> Iterator[str]:

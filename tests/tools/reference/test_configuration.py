@@ -4,32 +4,18 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
 
 import pytest
-import yaml
 from jsonschema import Draft202012Validator
 
 from chaosd.loading.load import load, load_text
 from chaosd.loading.schema import about, json_schema, keys
+from tests.tools.reference.inputs import plain
 from tools.reference.configuration import groups, markdown, variables
 
 ROOT = Path(__file__).parents[3]
 NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
 FILES = sorted((ROOT / "config").glob("*.yaml"))
-
-
-def plain(text: str) -> Any:
-    """YAML with all scalars as a schema sees them: dates stay texts, as in YAML 1.2."""
-
-    class Loader(yaml.SafeLoader):
-        pass
-
-    Loader.yaml_implicit_resolvers = {
-        first: [(tag, regex) for tag, regex in rules if not tag.endswith(":timestamp")]
-        for first, rules in yaml.SafeLoader.yaml_implicit_resolvers.items()
-    }
-    return yaml.load(text, Loader)
 
 
 def test_the_schema_is_a_schema() -> None:

@@ -13,9 +13,8 @@ from jsonschema import Draft202012Validator
 from chaosd.loading.load import load_text
 from chaosd.loading.schema import json_schema
 from tests.tools.reference.blocks import Block, read_blocks
-from tests.tools.reference.test_chart import VALUES
-from tests.tools.reference.test_configuration import plain
-from tests.victims.test_others import checked
+from tests.tools.reference.inputs import VALUES, plain
+from tests.victims.example_plugin import checked
 from tools.reference.chart import values_schema
 
 ROOT = Path(__file__).parents[3]

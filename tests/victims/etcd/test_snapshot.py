@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import base64
 import hashlib
-import json
 import tracemalloc
 from collections.abc import Iterator
 from contextlib import closing
@@ -15,17 +13,10 @@ from chaosd.calls import CallFailed
 from chaosd.config.model import EtcdCluster
 from chaosd.victims.etcd.gateway import HttpGateway
 from chaosd.victims.etcd.snapshot import SnapshotVerifier
+from tests.victims.etcd.snapshots import DATABASE, DIGEST, to_lines
 from tests.victims.etcd.stub import BRIEF, Answers, Stub, http
 
-DATABASE = b"a Secret".ljust(1024, b".")
-DIGEST = hashlib.sha256(DATABASE).digest()
 STREAM_HEAD = b"HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n"
-
-
-def to_lines(*blobs: bytes) -> bytes:
-    """As etcd's gateway sends them."""
-    messages = ({"result": {"blob": base64.b64encode(blob).decode()}} for blob in blobs)
-    return b"".join(json.dumps(message).encode() + b"\n" for message in messages)
 
 
 def check(answer: Answers, timeout: float = 60) -> int:

@@ -1,0 +1,1 @@
+"""Tests of what chaosd measures during a kill."""

@@ -1,0 +1,52 @@
+"""Renders the home page and the page of one kill."""
+
+from __future__ import annotations
+
+from datetime import datetime
+
+from chaosd.kill.admission import Conditions
+from chaosd.report.pages.axis import Axis
+from chaosd.report.pages.page import configmap, html
+from chaosd.report.pages.story import Story
+from chaosd.report.status import KillView, Status, StatusInputs
+from chaosd.report.status import status as status_of
+from tests.daemon.reading import Page
+from tests.ledger.ledgers import LEADER, configuration, led
+from tests.ledger.ledgers import NOW as LEDGERS_NOW
+from tests.report.stories import LATER
+
+AROUND = Conditions(now=LEDGERS_NOW)
+HERE = StatusInputs(holder=LEADER.holder, halts_seen={("annotation", "drill"): LEDGERS_NOW})
+
+
+def look(**changes: object) -> Status:
+    """The status of one live policy, with some arguments changed."""
+    given = {"ledger": led(), "configuration": configuration(), "conditions": AROUND, "known": HERE}
+    return status_of(**{**given, **changes})  # type: ignore[arg-type]
+
+
+def shown(template: str, now: datetime, root: str = "./", **fields: object) -> Page:
+    """A page, which is sound."""
+    about = {"cluster": "", "version": "1", "configmap": configmap("chaosd"), "page": template}
+    page = Page(html(template, now, "UTC", root, about | fields))
+    assert page.wrong == []
+    return page
+
+
+def home(*kills: KillView, **changes: object) -> Page:
+    """The first page of a status, with these kills."""
+    status = look(**changes)
+    return shown(
+        "home.html",
+        status.now,
+        status=status,
+        plan=None,
+        plan_trouble="not yet",
+        kills=kills,
+        recent=None,
+    )
+
+
+def page(story: Story) -> Page:
+    axis = Axis.of(story.timeline)
+    return shown("kill.html", LATER, "../", story=story, axis=axis, has_policy=True)

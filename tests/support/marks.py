@@ -1,0 +1,9 @@
+"""Pytest marks that several test modules share."""
+
+from __future__ import annotations
+
+import sys
+
+import pytest
+
+linux_only = pytest.mark.skipif(sys.platform != "linux", reason="pods need all of 127.0.0.0/8")
