@@ -66,15 +66,23 @@ class Off:
 
 
 class Hook:
-    """A transport that has something done once, right before the ``nth`` request whose
-    ``METHOD PATH`` and a blank hold ``where``: what others do meanwhile, at the worst moment."""
+    """A transport that calls ``do`` once, right before a request, to provoke a race.
 
-    def __init__(self, where: str, do: Callable[[], object], nth: int = 1) -> None:
-        self.where, self.do, self.left = where, do, nth
+    A request matches if ``"METHOD PATH "`` contains ``where``. ``on_request`` counts matching
+    requests from 1. With None, the hook does nothing until :meth:`arm` is called.
+    """
+
+    def __init__(self, where: str, do: Callable[[], object], on_request: int | None = 1) -> None:
+        self.where, self.do = where, do
+        self.left = on_request or 0
         self.transport: Any = None
 
+    def arm(self, *, on_request: int) -> None:
+        """Fire before that matching request, counted from now: 1 is the next one."""
+        self.left = on_request
+
     def __call__(self, transport: Any) -> Hook:
-        """Stand before this transport."""
+        """Wrap this transport."""
         self.transport = transport
         return self
 

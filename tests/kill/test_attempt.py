@@ -72,7 +72,7 @@ def test_everything_is_asked_again_after_the_victim_was_read(
 def test_a_halt_breaks_a_swap_under_way(stop: Trouble) -> None:
     """It came between the last look at the ledger and the reservation: nothing is reserved."""
     scene = Scene(fill=on.shop)
-    hook = Hook(f"PATCH {LEDGER}", lambda: stop(scene, scene.processes[0]), nth=2)
+    hook = Hook(f"PATCH {LEDGER}", lambda: stop(scene, scene.processes[0]), on_request=2)
     ended = scene.leader(through=hook).attempt()
     assert hook.left == 0
     assert codes(ended) == {Code.HALTED}

@@ -135,7 +135,7 @@ def test_a_limit_below_the_budget() -> None:
 def test_the_others_do_not_hold() -> None:
     """Once the first pod is gone two more break: the budget refuses the second eviction, and the
     workload has failed before its deadline."""
-    hook = Hook(EVICTION, lambda: None, nth=2)
+    hook = Hook(EVICTION, lambda: None, on_request=2)
     scene, process = scene_of(through=hook)
 
     def overload() -> None:
@@ -205,9 +205,9 @@ def test_a_change_of_its_spec_ends_the_drill() -> None:
 )
 def test_the_leader_dies_in_the_middle(where: str, nth: int) -> None:
     """The next one goes on or ends it: never more pods than the budget let go at the beginning."""
-    hook = Hook(where, die, nth=0)
+    hook = Hook(where, die, on_request=None)
     scene, process = scene_of(through=hook)
-    hook.left = nth
+    hook.arm(on_request=nth)
     process.live("web", 5)
     scene.process("b").start()
     scene.run(90)

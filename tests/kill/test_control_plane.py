@@ -122,7 +122,7 @@ def test_a_halt_in_the_file_during_the_last_check_creates_no_helper() -> None:
         if scene.store().read().ledger.intents:
             scene.file.write(changed(scene.configuration, halted=True), "second")
         else:
-            hook.left = 1
+            hook.arm(on_request=1)
 
     hook = Hook("/namespaces/kube-node-lease/", halt_once_reserved)
     process = scene.leader(through=hook)
@@ -265,9 +265,11 @@ def test_everything_is_checked_again_right_before_the_kill(change: str, code: Co
             with cluster.edit("pods", SYSTEM, API_SERVER) as pod:
                 pod["status"]["containerStatuses"][0]["containerID"] = "containerd://" + "1" * 64
 
-    hook = Hook("PATCH /api/v1/namespaces/chaosd/configmaps/chaosd-ledger", interfere, nth=0)
+    hook = Hook(
+        "PATCH /api/v1/namespaces/chaosd/configmaps/chaosd-ledger", interfere, on_request=None
+    )
     process = scene.leader(through=hook)
-    hook.left = 1
+    hook.arm(on_request=1)
 
     assert process.attempt().result == "refused"
     assert f"[{code}]" in only(scene).detail

@@ -132,9 +132,9 @@ def test_the_others_are_checked_again_right_before_the_reboot() -> None:
         scenarios.set_node_ready(scene.cluster, "s2", False)
 
     scene = servers(TALOS, TALOS, TALOS, pdb=BudgetMode.BYPASS)
-    hook = Hook(f"PATCH {LEDGER}", another_fails, 0)
+    hook = Hook(f"PATCH {LEDGER}", another_fails, on_request=None)
     process = scene.leader(through=hook)
-    hook.left = 1  # the reservation
+    hook.arm(on_request=1)  # the reservation
     process.attempt(policy="nodes")
     intent = only(scene)
     assert (intent.steps[0].was_not_sent, helpers(scene)) == (True, [])

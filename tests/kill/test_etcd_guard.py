@@ -163,9 +163,9 @@ def test_members_that_are_declared_elsewhere_by_now() -> None:
     scene.sandbox.etcd = EtcdOfPods(scene.cluster, "shop", "etcd", 3)
     moved = EtcdPods("elsewhere", Selector.parse("app=etcd"))
     other = changed(scene.configuration, etcd=(dataclasses.replace(MAIN, pods=moved),))
-    hook = Hook(f"PATCH {LEDGER}", lambda: scene.file.write(other, "second"), nth=0)
+    hook = Hook(f"PATCH {LEDGER}", lambda: scene.file.write(other, "second"), on_request=None)
     process = scene.leader(through=hook)
-    hook.left = 1
+    hook.arm(on_request=1)
     assert process.attempt().result == str(Result.REFUSED)
     assert scene.victims() == []
 

@@ -110,9 +110,11 @@ def test_a_policy_that_changes(policies: tuple[Policy, ...], detail: str) -> Non
     """What it asks for right before the strike counts; without it, nobody knows."""
     scene = Scene(configured(ONLY_FOLLOWERS, etcd=(MAIN,)), data)
     scene.sandbox.etcd = EtcdOfPods(scene.cluster, "shop", "etcd", 3)
-    hook = Hook(f"PATCH {LEDGER}", lambda: reload(scene, process, policies=policies), nth=0)
+    hook = Hook(
+        f"PATCH {LEDGER}", lambda: reload(scene, process, policies=policies), on_request=None
+    )
     process = scene.leader(through=hook)
-    hook.left = 1
+    hook.arm(on_request=1)
     ended = process.attempt()
     (intent,) = scene.ledger().all_intents()
     assert ended.result == str(Result.REFUSED if detail else Result.KILLED)
@@ -130,10 +132,10 @@ def test_a_cluster_that_opted_out() -> None:
     hook = Hook(
         f"PATCH {LEDGER}",
         lambda: reload(scene, process, policies=(changed,), etcd=(MAIN, other)),
-        nth=0,
+        on_request=None,
     )
     process = scene.leader(through=hook)
-    hook.left = 1
+    hook.arm(on_request=1)
     ended = process.attempt()
     (intent,) = scene.ledger().all_intents()
     assert ended.result == str(Result.REFUSED)

@@ -86,7 +86,7 @@ def test_events_that_can_not_be_made_are_seldom_tried_again(status: int) -> None
 
 def test_a_kill_is_counted_by_a_leader_that_lost_the_lease_for_a_moment() -> None:
     """Nobody else has led meanwhile, so nobody else counts it."""
-    hook = Hook("/deployments/web ", lambda: hold("another"), nth=0)
+    hook = Hook("/deployments/web ", lambda: hold("another"), on_request=None)
     scene = Scene(configured(policy()), on.web(3, opt_in=True), TIMINGS)
     process = scene.leader(through=hook)
 
@@ -96,7 +96,7 @@ def test_a_kill_is_counted_by_a_leader_that_lost_the_lease_for_a_moment() -> Non
         process.step("lead", "lead")
 
     process.attempt()
-    hook.left = 1
+    hook.arm(on_request=1)
     process.step("observe")
     assert not process.context.leading
     hold("")
@@ -119,7 +119,7 @@ def test_a_kill_is_counted_by_who_led_then() -> None:
 def test_a_ledger_that_goes_away_while_telling_stops_nothing() -> None:
     """The observer says why it can't go on, and does when the ledger is back."""
     scene = Scene(configured(policy()), on.web(3, opt_in=True), TIMINGS)
-    process = scene.leader(through=Hook("/events", lambda: remove(scene), nth=2))
+    process = scene.leader(through=Hook("/events", lambda: remove(scene), on_request=2))
     process.attempt()
     kept = scene.cluster.get("configmaps", NAMESPACE, "chaosd-ledger")
     assert kept

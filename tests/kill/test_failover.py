@@ -141,10 +141,12 @@ def test_nothing_is_killed_if_the_leader_changes_after_the_choice(
 ) -> None:
     scene = electing(election, **keys, **action)
     hook = Hook(
-        RESERVES, lambda: elections.make_leader(scene.cluster, leader(scene, leads=False)), 0
+        RESERVES,
+        lambda: elections.make_leader(scene.cluster, leader(scene, leads=False)),
+        on_request=None,
     )
     process = measuring(scene, through=hook)
-    hook.left = 1
+    hook.arm(on_request=1)
     assert process.attempt().result == "refused"
     assert (lost(scene), helpers(scene)) == ([], [])
 

@@ -282,9 +282,9 @@ def test_a_late_freeze_does_not_outlive_its_thaw() -> None:
 @pytest.mark.parametrize("nth", [1, 2, 3, 4, 5, 6])
 def test_the_daemon_dies_at_each_write(nth: int) -> None:
     """Its helper is killed too, so only the next leader can end the freeze."""
-    hook = Hook(f"PATCH {LEDGER}", die, 0)
+    hook = Hook(f"PATCH {LEDGER}", die, on_request=None)
     scene, process = scene_of(through=hook)
-    hook.left = nth
+    hook.arm(on_request=nth)
     with suppress(Died):
         process.attempt()
         scene.run(8)
@@ -411,9 +411,9 @@ def test_nothing_is_frozen_from_a_namespace_that_the_ledger_does_not_name() -> N
         moved = changed(scene.configuration, helper=Helper("moved", HELPER.image))
         scene.file.write(moved, "second")
 
-    hook = Hook(f"PATCH {LEDGER}", move_helpers, 0)
+    hook = Hook(f"PATCH {LEDGER}", move_helpers, on_request=None)
     scene, process = scene_of(through=hook)
-    hook.left = 1
+    hook.arm(on_request=1)
     process.attempt()
     scene.run(5)
     assert (is_frozen(scene), only(scene).result) == (False, Result.REFUSED)

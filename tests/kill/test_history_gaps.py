@@ -71,7 +71,7 @@ def delete(scene: Scene, *names: str) -> None:
 def test_a_kill_whose_answer_never_came_may_have_happened() -> None:
     """The daemon died before it could write down the result, and nobody leads."""
     scene = Scene(fill=on.web(3, opt_in=True))
-    hook = Hook("/configmaps/chaosd-ledger", die, nth=0)
+    hook = Hook("/configmaps/chaosd-ledger", die, on_request=None)
     process = scene.leader(through=hook)
     scene.cluster.subscribe(lambda change: setattr(hook, "left", int(change.resource == "pods")))
     with pytest.raises(Died):

@@ -77,9 +77,9 @@ def web(cluster: Cluster) -> None:
 def test_a_veto_after_the_reservation(one: Policy, change: Change, why: str) -> None:
     """Nothing is sent, and the ledger has the reason."""
     scene = Scene(configured(one, helper=HELPER), web)
-    hook = Hook(f"PATCH {LEDGER}", lambda: change(scene), nth=0)
+    hook = Hook(f"PATCH {LEDGER}", lambda: change(scene), on_request=None)
     process = scene.leader(through=hook)
-    hook.left = 1
+    hook.arm(on_request=1)
     assert process.attempt().result == str(Result.REFUSED)
     crash_by_pod = one.action is Action.CRASH and why == "changed"
     assert only(scene).steps[0].was_not_sent
@@ -102,9 +102,9 @@ def test_the_label_of_one_pod_does_not_speak_for_another() -> None:
         label(scene, "pods", "shop", first, None)
         label(scene, "pods", "shop", other, "true")
 
-    hook = Hook(f"PATCH {LEDGER}", swap, nth=0)
+    hook = Hook(f"PATCH {LEDGER}", swap, on_request=None)
     process = scene.leader(through=hook)
-    hook.left = 1
+    hook.arm(on_request=1)
     assert process.attempt().result == str(Result.REFUSED)
     assert only(scene).detail.startswith("not sent: it has not opted in")
 
@@ -121,11 +121,11 @@ def test_the_label_of_one_pod_does_not_speak_for_another() -> None:
 def test_a_veto_amid_a_drain(change: Change) -> None:
     """The pod whose eviction was reserved stays where it is."""
     scene = Scene(configured(drains()), shop)
-    hook = Hook(f"PATCH {LEDGER}", lambda: change(scene), nth=0)
+    hook = Hook(f"PATCH {LEDGER}", lambda: change(scene), on_request=None)
     process = scene.leader(through=hook)
     assert process.attempt(policy="nodes").result == "begun"
     before = pods_on(scene).count("web")
-    hook.left = 3  # of the eviction of db, then of its outcome, then of the first web
+    hook.arm(on_request=3)  # of the eviction of db, then of its outcome, then of the first web
     scene.run(30)
     assert pods_on(scene).count("web") == before
     assert "says chaosd.io/enabled=no" in only(scene).detail
@@ -137,9 +137,9 @@ def test_a_veto_of_what_runs_on_a_node_that_is_about_to_restart(who: Callable[..
     """Without a drain nobody else would ask it."""
     item = drains(action=Action.REBOOT, pdb=BudgetMode.BYPASS)
     scene = Scene(configured(item, helper=HELPER), with_helpers)
-    hook = Hook(f"PATCH {LEDGER}", lambda: who(scene, value="no"), nth=0)
+    hook = Hook(f"PATCH {LEDGER}", lambda: who(scene, value="no"), on_request=None)
     process = scene.leader(through=hook)
-    hook.left = 1
+    hook.arm(on_request=1)
     assert process.attempt(policy="nodes").result == str(Result.REFUSED)
     assert "says chaosd.io/enabled=no" in only(scene).detail
     assert helpers(scene) == []
@@ -155,9 +155,9 @@ def test_a_node_whose_status_changes_meanwhile_is_drained_all_the_same(moment: s
         with scene.cluster.edit("nodes", "", "n1") as node:
             node["status"]["images"] = [{"names": ["web:2"], "sizeBytes": 1}]
 
-    hook = Hook(moment, report, nth=0)
+    hook = Hook(moment, report, on_request=None)
     process = scene.leader(through=hook)
-    hook.left = 1
+    hook.arm(on_request=1)
     assert process.attempt(policy="nodes").result == "begun"
     assert taints(scene) == [only(scene).id]
 
@@ -170,9 +170,9 @@ def test_a_veto_that_comes_while_the_process_is_frozen_in_its_last_look() -> Non
         scene.clock.advance(4)
         ON_WORKLOAD(scene, value="false")
 
-    hook = Hook("GET /api/v1/namespaces/shop ", freeze, nth=0)
+    hook = Hook("GET /api/v1/namespaces/shop ", freeze, on_request=None)
     process = scene.leader(through=hook)
-    hook.left = 2  # the first one is for choosing the pod
+    hook.arm(on_request=2)  # the first one is for choosing the pod
     assert process.attempt().result == str(Result.REFUSED)
     assert (hook.left, scene.victims()) == (0, [])
     assert "not sent: the workload says" in only(scene).detail
@@ -184,11 +184,11 @@ def test_an_api_server_that_is_too_slow_for_a_last_look() -> None:
 
     def slow() -> None:
         scene.clock.advance(3)
-        hook.left = 1
+        hook.arm(on_request=1)
 
-    hook = Hook("GET /api/v1/namespaces/shop ", slow, nth=0)
+    hook = Hook("GET /api/v1/namespaces/shop ", slow, on_request=None)
     process = scene.leader(through=hook)
-    hook.left = 2
+    hook.arm(on_request=2)
     assert process.attempt().result == str(Result.REFUSED)
     assert scene.victims() == []
     assert only(scene).detail.endswith("[tooSlow]")

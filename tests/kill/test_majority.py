@@ -140,9 +140,9 @@ def test_a_pod_that_fails_after_the_draw_counts_against_the_majority() -> None:
     for name in ("nats-3", "nats-4"):  # so that neither is drawn
         with scene.cluster.edit("pods", "shop", name) as pod:
             pod["metadata"]["labels"]["chaosd.io/enabled"] = "false"
-    hook = Hook(f"PATCH {LEDGER}", two_others_fail, 0)
+    hook = Hook(f"PATCH {LEDGER}", two_others_fail, on_request=None)
     process = scene.leader(through=hook)
-    hook.left = 1  # the reservation
+    hook.arm(on_request=1)  # the reservation
     process.attempt()
     assert scene.victims() == []
     assert ALLOW_OUTAGE in only(scene).detail
@@ -167,10 +167,10 @@ def test_a_member_that_fails_after_a_node_was_drawn_counts(taking: Policy) -> No
     hook = Hook(
         f"PATCH {LEDGER}",
         lambda: scenarios.set_pod_ready(scene.cluster, "shop", "nats-2", False),
-        0,
+        on_request=None,
     )
     process = scene.leader(through=hook)
-    hook.left = 1  # the reservation
+    hook.arm(on_request=1)  # the reservation
     process.attempt(policy="nodes")
     scene.run(20)
     assert scene.victims() == []

@@ -85,9 +85,9 @@ def test_an_alert_between_reservation_and_kill_still_counts() -> None:
         firing = next_answer(None, State.FAILS, "KubeAPIDown", scene.now())
         watched.process.context.probes.answers = {ALERTS: firing}
 
-    hook = Hook(f"PATCH {LEDGER}", burns, nth=0)
+    hook = Hook(f"PATCH {LEDGER}", burns, on_request=None)
     watched = Watched(scene, through=hook)
-    hook.left = 1
+    hook.arm(on_request=1)
     watched.process.attempt()
     assert only(scene).detail == "not sent: an alert is firing (KubeAPIDown) [alertFiring]"
     assert scene.victims() == []

@@ -85,7 +85,7 @@ def scene_of(
     """A scene with a leader, and what reloads right before a swap of its ledger, when its ``left``
     is set: the step that is reserved by it has been admitted by then."""
     scene = Scene(configuration, fill)
-    hook = Hook(f"PATCH {LEDGER}", lambda: reload(scene, process), nth=0)
+    hook = Hook(f"PATCH {LEDGER}", lambda: reload(scene, process), on_request=None)
     process = scene.leader(through=hook, **options)
     scene.asked()
     return scene, process, hook
@@ -110,7 +110,7 @@ def test_a_reload_after_the_reservation(stop: str, pdb: BudgetMode) -> None:
     """Nothing is sent, the reason is written down, and limits and locks are given back."""
     reload, why = STOPS[stop]
     scene, process, hook = scene_of(configured(policy(pdb=pdb), limits=ONE), on.shop, reload)
-    hook.left = 1
+    hook.arm(on_request=1)
     assert process.attempt().result == str(Result.REFUSED)
     intent = only(scene)
     assert (intent.result, intent.steps[0].state) == (Result.REFUSED, StepState.REFUSED)
@@ -133,7 +133,7 @@ def test_a_policy_that_asks_for_something_else(fields: dict[str, Any], why: str)
     """What was reserved is not what it says any more."""
     live = configured(policy(pdb=BudgetMode.BYPASS))
     scene, process, hook = scene_of(live, on.shop, altered(**fields))
-    hook.left = 1
+    hook.arm(on_request=1)
     assert process.attempt().result == str(Result.REFUSED)
     assert only(scene).detail == f"not sent: policy web {why} {CHANGED}"
     assert sent(scene) == []
@@ -166,9 +166,9 @@ def test_the_file_on_the_disk_counts(
     path.write_text(LIVE)
     scene = Scene(fill=on.shop)
     settings = FileSettings(path, {"CHAOSD_HALTED": "false"}, scene.now)
-    hook = Hook(f"PATCH {LEDGER}", lambda: change(path), nth=0)
+    hook = Hook(f"PATCH {LEDGER}", lambda: change(path), on_request=None)
     process = scene.process(through=hook, settings=settings).start()
-    hook.left = 1
+    hook.arm(on_request=1)
     ended = process.attempt()
     assert hook.left == 0
     assert ended.result == str(Result.REFUSED if why else Result.KILLED)
@@ -179,7 +179,7 @@ def test_the_file_on_the_disk_counts(
 def test_a_reload_that_changes_nothing_for_it() -> None:
     """Its strike is made."""
     scene, process, hook = scene_of(configured(), on.shop, renamed)
-    hook.left = 1
+    hook.arm(on_request=1)
     assert process.attempt().result == str(Result.KILLED)
     assert hook.left == 0
     assert len(scene.victims()) == 1
@@ -192,7 +192,7 @@ def test_the_attempt_that_a_person_asked_for(stop: str) -> None:
     scene, _, hook = scene_of(configured(), on.shop, reload)
     scene.run(3)
     ask(scene)
-    hook.left = 1  # when it is reserved
+    hook.arm(on_request=1)  # when it is reserved
     scene.run(5)
     assert hook.left == 0
     assert answer(scene).answer == str(Result.REFUSED)
@@ -205,7 +205,7 @@ def test_a_drain_that_never_began(stop: str) -> None:
     """It is over with its first step, also while the file is invalid, and goes on with no other."""
     reload, why = STOPS[stop]
     scene, process, hook = scene_of(configured(drains(), limits=ONE), nodes, reload)
-    hook.left = 1
+    hook.arm(on_request=1)
     assert process.attempt(policy="nodes").result == str(Result.REFUSED)
     assert (taints(scene), sent(scene)) == ([], [])
     scene.run(5)
@@ -229,7 +229,7 @@ def test_a_reload_after_a_later_reservation(stop: str, skip: int) -> None:
     reload, why = STOPS[stop]
     scene, process, hook = scene_of(configured(drains()), nodes, reload)
     assert process.attempt(policy="nodes").result == "begun"
-    hook.left = 1 + skip  # an eviction is reserved and settled by two swaps
+    hook.arm(on_request=1 + skip)  # an eviction is reserved and settled by two swaps
     scene.run(20)
     assert hook.left == 0
     assert len(scene.victims()) == skip // 2
@@ -246,7 +246,7 @@ def test_an_invalid_file_after_a_later_reservation() -> None:
     """That eviction is not sent; the node stays held, and the drain goes on with a valid file."""
     scene, process, hook = scene_of(configured(drains()), nodes, spoiled)
     process.attempt(policy="nodes")
-    hook.left = 1
+    hook.arm(on_request=1)
     scene.run(20)
     assert [step.state for step in only(scene).steps] == [StepState.DONE, StepState.REFUSED]
     assert (scene.victims(), taints(scene)) == ([], [only(scene).id])
@@ -259,7 +259,7 @@ def test_a_file_that_stays_invalid_keeps_no_node() -> None:
     """At the deadline what was taken is put back all the same."""
     scene, process, hook = scene_of(configured(drains()), nodes, spoiled)
     process.attempt(policy="nodes")
-    hook.left = 1
+    hook.arm(on_request=1)
     scene.run(245)
     intent = only(scene)
     assert (intent.result, intent.keys) == (Result.REFUSED, ())

@@ -157,7 +157,7 @@ def test_one_that_expired_before_it_could_begin_is_answered_as_late() -> None:
 
 def dies(scene: Scene, where: str, nth: int) -> Process:
     """A leader that is gone right before a request of its own."""
-    process = scene.process(through=Hook(where, die, nth))
+    process = scene.process(through=Hook(where, die, on_request=nth))
     with pytest.raises(Died):
         scene.run(30)
     process.die()

@@ -146,8 +146,8 @@ def test_a_crash_reads_the_budget_again_once_it_is_reserved() -> None:
             budget["status"]["disruptionsAllowed"] = 0
 
     scene = Scene(configured(replace(CRASH, select=CART), helper=HELPER), shop(1), SLOW)
-    hook = Hook(f"PATCH {LEDGER}", use_up, 0)
+    hook = Hook(f"PATCH {LEDGER}", use_up, on_request=None)
     process = scene.leader(through=hook)
-    hook.left = 1  # the reservation
+    hook.arm(on_request=1)  # the reservation
     process.attempt(policy="first")
     assert (only(scene).steps[0].was_not_sent, helpers(scene)) == (True, [])

@@ -158,7 +158,7 @@ def test_it_stops_after_the_third_of_six(
     trouble: Callable[[Scene, Process], None], why: str
 ) -> None:
     """The result says what was really taken, and the others are given back to the limits."""
-    hook = Hook(DELETES, lambda: trouble(scene, process), 3)
+    hook = Hook(DELETES, lambda: trouble(scene, process), on_request=3)
     scene, process = scene_of(EVERYTHING, shop(1, "true"), through=hook)
     process.attempt()
     scene.run(30)
@@ -175,7 +175,7 @@ def test_a_failing_probe_stops_it() -> None:
         watched.watch.step()
 
     scene = Scene(configured(EVERYTHING, probes=probed().probes), shop(1, "true"), SLOW)
-    watched = Watched(scene, through=Hook(DELETES, fails, 2))
+    watched = Watched(scene, through=Hook(DELETES, fails, on_request=2))
     watched.process.attempt()
     watched.says(State.FAILS, 40)
     assert (len(scene.victims()), only(scene).result) == (2, Result.KILLED)
@@ -200,7 +200,7 @@ def test_it_stops_when_another_pod_goes_down() -> None:
 
 def test_pods_that_were_replaced_meanwhile_were_not_down_together() -> None:
     scene = Scene(configured(EVERYTHING), shop(None, "true"))
-    scene.leader(through=Hook(DELETES, scene.settle, 2)).attempt()
+    scene.leader(through=Hook(DELETES, scene.settle, on_request=2)).attempt()
     intent = only(scene)
     assert (len(intent.pods_taken), intent.took_all) == (6, False)
 
@@ -208,10 +208,10 @@ def test_pods_that_were_replaced_meanwhile_were_not_down_together() -> None:
 @pytest.mark.parametrize("nth", range(1, 7))
 def test_the_daemon_dies_at_each_write(nth: int) -> None:
     """The next leader takes no pod twice, no replacement, and no more than three."""
-    hook = Hook(f"PATCH {LEDGER}", die, 0)
+    hook = Hook(f"PATCH {LEDGER}", die, on_request=None)
     scene, process = scene_of(takes(HALF), shop(3), through=hook)
     before = {f"shop/{pod['metadata']['name']}" for pod in scene.cluster.all("pods", "shop")}
-    hook.left = nth
+    hook.arm(on_request=nth)
     process.live("web", 0)
     assert not hook.left
     scene.process("b")
@@ -225,9 +225,9 @@ def test_the_daemon_dies_at_each_write(nth: int) -> None:
 @pytest.mark.parametrize("take", [Take(2), ALL])
 def test_a_forged_group_takes_no_more_than_policy_and_owner_allow(take: Take) -> None:
     """The ledger says that five pods are no outage. The budget lets two go."""
-    hook = Hook(f"PATCH {LEDGER}", die, 0)
+    hook = Hook(f"PATCH {LEDGER}", die, on_request=None)
     scene, process = scene_of(takes(Take(2), BudgetMode.BYPASS), shop(2), through=hook)
-    hook.left = 3
+    hook.arm(on_request=3)
     process.live("web", 0)
 
     def forge(ledger: Ledger) -> Ledger:
