@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from tests.browser.judged import violations, wider_than_the_screen
+from tests.browser.page_checks import violations, wider_than_the_screen
 from tests.browser.visit import PHONE, Visitor
 
 

@@ -7,7 +7,7 @@ from playwright.sync_api import Page
 
 from chaosd.cli.sandbox import Stage
 from chaosd.daemon.web import serve
-from tests.browser.judged import violations
+from tests.browser.page_checks import violations
 from tests.browser.stages import annotated
 from tests.browser.visit import Visitor, still
 

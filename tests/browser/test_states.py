@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import Browser, Page
 
 from chaosd.cli.sandbox import Stage
-from tests.browser.judged import violations, wider_than_the_screen
+from tests.browser.page_checks import violations, wider_than_the_screen
 from tests.browser.stages import annotated, staged, status_of
 from tests.browser.visit import PHONE, Visitor, visiting
 from tests.support.waiting import until

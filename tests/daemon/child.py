@@ -15,7 +15,7 @@ import httpx
 from tests.daemon.bell import PATIENCE
 from tests.daemon.launch import STACKS, Forked, Launched
 from tests.daemon.site import Site
-from tests.support.telling import total, with_values
+from tests.support.outputs import total, with_values
 
 T = TypeVar("T")
 

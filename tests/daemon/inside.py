@@ -21,7 +21,7 @@ from chaosd.report.metrics.metrics import Metrics
 from chaosd.report.status import current_status
 from chaosd.sandbox.server import AcceleratedClock
 from tests.daemon.site import Site
-from tests.support.telling import samples, total, with_values
+from tests.support.outputs import samples, total, with_values
 
 START = datetime.fromisoformat("2026-03-04T10:00:00Z")
 

@@ -11,7 +11,7 @@ import pytest
 
 from chaosd.daemon.loop import STUCK_AFTER, Loop
 from tests.daemon.bell import PATIENCE
-from tests.daemon.hands import Hands
+from tests.daemon.manual_clock import Hands
 from tests.support.tape import Tape
 
 TOMORROW = timedelta(days=1)

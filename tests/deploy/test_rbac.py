@@ -11,7 +11,7 @@ from chaosd.config.model import Configuration
 from chaosd.loading.load import load_text
 from chaosd.victims.rights import needed_permissions, permissions_for_risks
 from tests.deploy.configurations import CONFIGURATIONS
-from tests.deploy.rights import Right, granted, needed, without_double
+from tests.deploy.permissions import Right, granted, needed, without_double
 from tests.deploy.tools import NAMESPACE, ROOT, Helm, Json
 
 EXAMPLES = sorted((ROOT / "config").glob("*.yaml"))

@@ -7,7 +7,7 @@ import os
 import pytest
 
 from tests.e2e.cluster import PATIENCE, Cluster
-from tests.risks.zone_trial import ZoneTrial
+from tests.risks.zones.trial import ZoneTrial
 
 
 @pytest.mark.full

@@ -19,9 +19,9 @@ from chaosd.schedule.times import MeanTime
 from chaosd.victims.rate import GAP_ANNOTATION, MEAN_ANNOTATION
 from tests.history.kills import over
 from tests.kill import drains
-from tests.kill.aftermath import SELDOM
 from tests.kill.helper_side import HELPER, HELPERS
 from tests.kill.scene import Scene, codes, configured, only, policy
+from tests.measure.aftermath import SELDOM
 from tests.support import scenarios
 
 WEB = "shop/Deployment/web"

@@ -11,8 +11,8 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.scenarios import add
 from tests.kill import drains
-from tests.kill.aftermath import SELDOM, measuring
 from tests.kill.scene import Scene, configured, only, policy
+from tests.measure.aftermath import SELDOM, measuring
 from tests.support import scenarios
 
 ODD_OWNERS = {

@@ -24,12 +24,12 @@ from chaosd.ledger.store import decode
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.scenarios import add
-from tests.kill.aftermath import SELDOM
 from tests.kill.cluster_side import NAMESPACE, cordon
 from tests.kill.drains import drains, held, pods_on, taints
 from tests.kill.helper_side import HELPER, HELPERS, helpers, lost
 from tests.kill.scene import Scene, codes, configured, policy
 from tests.kill.troubles import STOP
+from tests.measure.aftermath import SELDOM
 from tests.stored import RELEASES, stored
 from tests.support import scenarios
 from tests.support.releases import check_out

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.contract.manifests import Json
-from tests.deploy.rights import Right
+from tests.deploy.permissions import Right
 
 ENDLESS = {"endless": "true"}
 # What every account may ask of the API server (system:basic-user).

@@ -14,7 +14,7 @@ from pathlib import Path
 from types import MappingProxyType, TracebackType
 from typing import Any, Self
 
-from tests.support.telling import total, with_values
+from tests.support.outputs import total, with_values
 from tests.support.waiting import until
 
 _NOT_OURS = ("CHAOSD_", "KUBE", "POD_")

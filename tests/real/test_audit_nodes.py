@@ -14,7 +14,7 @@ from chaosd.ledger.ledger import Verdict
 from tests.contract import manifests
 from tests.contract.manifests import OPT_IN, Json
 from tests.contract.site import Site
-from tests.deploy.rights import Right, granted, without_double
+from tests.deploy.permissions import Right, granted, without_double
 from tests.real.audit import ENDLESS, OF_EVERYBODY, narrowest, seldom
 from tests.real.control_plane import ControlPlane
 from tests.real.daemon import Daemon

@@ -9,7 +9,7 @@ import pytest
 
 from tests.contract.sites import NODES, real_site
 from tests.real.control_plane import binary, running_control_plane
-from tests.risks.zone_trial import ZoneTrial
+from tests.risks.zones.trial import ZoneTrial
 
 
 @pytest.mark.timeout(300)

@@ -3,7 +3,7 @@
 Two processes of the real engine with the real metrics, a simulated cluster, and a story: a workload
 that does not recover, a broken file, a halt, a pod of chaosd that is replaced, an etcd cluster that
 loses its quorum, and in the end nobody to scrape. How long API requests take, how etcd is, a
-freeze, a missed slot and what made_up.py has are made up.
+freeze, a missed slot and what synthetic.py has are made up.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from tests.report.etcd_scene import backed_up, drilled, standing, with_sizes
 from tests.support import scenarios
 from tests.support.etcd import reply
 from tests.support.sandbox import Rule
-from tests.tools.monitoring.made_up import measured, past_kills
+from tests.tools.monitoring.synthetic import measured, past_kills
 from tests.years.daemon import Daemon, connected
 from tests.years.world import Wire, World
 

@@ -21,7 +21,7 @@ from tests.kill.troubles import WEB
 from tests.report.scene import START, Scene, configuration, nights, policy
 from tests.report.statuses import drain, draining
 
-DOCS = Path(__file__).parent.parent.parent / "docs"
+DOCS = Path(__file__).parents[3] / "docs"
 
 
 def blocks(language: str) -> list[str]:

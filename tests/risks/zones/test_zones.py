@@ -19,8 +19,8 @@ from tests.cli.support import Answer, chaosd, config
 from tests.contract.manifests import Json, deployment
 from tests.daemon.reading import Page
 from tests.daemon.served import FILE, served, shop
-from tests.risks.placements import in_zones, spread, terms
 from tests.risks.scans import DUE, watching
+from tests.risks.zones.placements import in_zones, spread, terms
 from tests.support.sandbox import Denial, SandboxServer
 
 HONOR: Json = {"nodeTaintsPolicy": "Honor"}

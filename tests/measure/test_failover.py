@@ -17,10 +17,10 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.objects import Json
 from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.scenarios import add
-from tests.kill.aftermath import SELDOM, measuring
 from tests.kill.helper_side import HELPER, HELPERS, helpers, lost
 from tests.kill.process import Hook
 from tests.kill.scene import Scene, configured, only, policy
+from tests.measure.aftermath import SELDOM, measuring
 from tests.support import scenarios
 
 LOCK = {elections.LEASE: "lock"}

@@ -20,9 +20,9 @@ from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.scenarios import add
 from chaosd.schedule.times import EVERY_WORKLOAD, Slot
 from tests.kill import drains
-from tests.kill.aftermath import SELDOM, measuring
 from tests.kill.process import Process
 from tests.kill.scene import Scene, configured, only, policy
+from tests.measure.aftermath import SELDOM, measuring
 from tests.support import scenarios
 
 DB = "shop/Deployment/db"

@@ -16,8 +16,8 @@ from chaosd.k8s.quantity import amount
 from chaosd.risks.cluster import ZONE
 from tests.cli.support import chaosd
 from tests.contract.manifests import Json
-from tests.risks import placements
-from tests.risks.placements import FAILING, NAMESPACE, POOL, ZONES
+from tests.risks.zones import placements
+from tests.risks.zones.placements import FAILING, NAMESPACE, POOL, ZONES
 from tests.support.waiting import until
 
 _TAINT = "example.com/unreachable:NoSchedule"

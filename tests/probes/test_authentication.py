@@ -13,8 +13,8 @@ from chaosd.config.model import Prometheus, TlsFiles
 from chaosd.http import Client, Deadline
 from chaosd.probes.ask import query
 from tests.support.etcd_members.authority import Authority
+from tests.victims.etcd.json_encodings import WAYS
 from tests.victims.etcd.stub import Pieces, Request, Stub, http
-from tests.victims.etcd.writings import WAYS
 
 PATIENT = 60.0
 TOKEN = "eyJhbGciOiJSUzI1NiJ9.e30.c2lnbmVk"

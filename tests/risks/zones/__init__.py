@@ -1,0 +1,1 @@
+"""Tests of the forecast for a zone outage."""
