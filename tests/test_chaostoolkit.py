@@ -40,7 +40,7 @@ def chaos_run(site: Site, experiment: str) -> Any:
     return json.loads(journal.read_text())
 
 
-def test_the_experiment_of_the_page(tmp_path: Path) -> None:
+def test_the_documented_experiment_runs(tmp_path: Path) -> None:
     """It kills one pod and completes; while chaosd is halted, the action fails and says why."""
     (experiment,) = re.findall(r"```json\n(.*?)```", PAGE.read_text(), re.DOTALL)
     clock = AcceleratedClock(datetime.now(UTC))

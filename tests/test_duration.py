@@ -1,4 +1,4 @@
-"""Durations: what parses, what is refused with what advice, and the way back to text."""
+"""Durations: parsing, error hints, and formatting."""
 
 from __future__ import annotations
 

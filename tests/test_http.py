@@ -44,7 +44,7 @@ def forever(stub: Stub, first: bytes, again: bytes) -> Iterator[bytes]:
         yield again
 
 
-def test_a_request_is_told_from_a_reply() -> None:
+def test_the_method_and_the_host_are_sent_as_asked() -> None:
     """POST with a body, GET without; the host as it was asked, without anything secret."""
     with Stub(http(b"abc", 418)) as stub, closing(Client()) as client:
         reply = client.send(NO_TLS, f"{stub.url}/a?b=c", b"{}", Deadline(PATIENT))
@@ -68,8 +68,8 @@ def test_a_request_is_told_from_a_reply() -> None:
     ],
     ids=["silence", "headers", "body", "chunks", "interim"],
 )
-def test_who_drips_is_cut_off(client: Client, first: bytes, again: bytes) -> None:
-    """The deadline is for all of it: this server would go on for ever."""
+def test_a_trickling_response_times_out(client: Client, first: bytes, again: bytes) -> None:
+    """The deadline is for all of it: this server would go on forever."""
     with (
         Stub(lambda _: forever(stub, first, again)) as stub,
         pytest.raises(Unanswered, match=f"{stub.url}: no complete answer in time"),
@@ -77,7 +77,7 @@ def test_who_drips_is_cut_off(client: Client, first: bytes, again: bytes) -> Non
         get(client, stub.url, BRIEF)
 
 
-def test_who_takes_a_connection_and_says_nothing_of_tls_is_cut_off(tmp_path: Path) -> None:
+def test_a_stalled_tls_handshake_times_out(tmp_path: Path) -> None:
     """A frozen process: the kernel connects for it."""
     tls = Authority(tmp_path).issue("client")
     with socket.create_server(("127.0.0.1", 0)) as frozen, closing(Client()) as client:
@@ -115,7 +115,7 @@ def test_a_huge_answer_is_not_read(client: Client, told: bool) -> None:
         assert len(get(client, stub.url)) == MAX_BODY_BYTES
 
 
-def test_a_redirect_is_an_answer(client: Client) -> None:
+def test_a_redirect_is_returned_and_not_followed(client: Client) -> None:
     """Nobody is sent elsewhere."""
     with Stub(http(b"", 301, Location="/other")) as stub:
         get(client, stub.url)
@@ -134,13 +134,13 @@ def test_a_redirect_is_an_answer(client: Client) -> None:
         b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
     ],
 )
-def test_what_is_no_http_is_told(client: Client, answer: bytes) -> None:
+def test_a_non_http_response_is_reported(client: Client, answer: bytes) -> None:
     """Other protocols, and answers that break off."""
     with Stub([answer, b""]) as stub, pytest.raises(Unanswered, match=stub.url):
         get(client, stub.url)
 
 
-def test_nobody_there_is_told(client: Client) -> None:
+def test_a_refused_connection_is_reported(client: Client) -> None:
     """In the system's words, and as not sent."""
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
@@ -171,19 +171,19 @@ def test_nobody_there_is_told(client: Client) -> None:
         "https://.:1",
     ],
 )
-def test_what_is_no_address_is_told(client: Client, url: str) -> None:
+def test_an_invalid_address_is_reported(client: Client, url: str) -> None:
     """Nothing is sent, and nothing else is raised."""
     with pytest.raises(NotSent):
         get(client, url)
 
 
-def test_a_place_says_nothing_that_is_secret() -> None:
+def test_a_printed_url_contains_no_secret() -> None:
     """No user, no password, no path; brackets stay."""
     assert url_origin("https://me:secret@host:1/path?token=x#y") == "https://host:1"
     assert url_origin("http://[::1]:2379/x") == "http://[::1]:2379"
 
 
-def test_a_connection_that_was_given_up_is_not_taken_again(client: Client) -> None:
+def test_an_abandoned_connection_is_not_reused(client: Client) -> None:
     """A member that was restarted: the next request finds it."""
     with Stub([http(), b""]) as stub:
         for _ in range(3):
@@ -192,7 +192,7 @@ def test_a_connection_that_was_given_up_is_not_taken_again(client: Client) -> No
     assert [request.connection for request in stub.requests] == [1, 2, 3]
 
 
-def test_threads_share_it() -> None:
+def test_threads_share_a_client() -> None:
     """Each gets the answer to its own request."""
 
     def echo(request: Request) -> Pieces:
@@ -218,7 +218,7 @@ def test_threads_share_it() -> None:
     assert stub.connections <= 6
 
 
-def test_ipv6_is_asked_as_such(client: Client) -> None:
+def test_ipv6_addresses_work(client: Client) -> None:
     """The host keeps its brackets in the request."""
     with socket.create_server(("::1", 0), family=socket.AF_INET6) as server:
         seen: list[bytes] = []
@@ -245,7 +245,9 @@ def authority(tmp_path: Path) -> Authority:
     return Authority(tmp_path)
 
 
-def test_it_shows_its_certificate_and_checks_theirs(authority: Authority, client: Client) -> None:
+def test_the_client_sends_its_certificate_and_verifies_the_servers(
+    authority: Authority, client: Client
+) -> None:
     """With the right files it works; each wrong one is told."""
     server, own = authority.issue("server"), authority.issue("client")
     foreign = Authority(own.ca.parent, "foreign").issue("stranger")
@@ -261,7 +263,7 @@ def test_it_shows_its_certificate_and_checks_theirs(authority: Authority, client
             get(client, stub.url, tls=TlsFiles(str(own.ca)))
 
 
-def test_a_name_is_checked_and_another_can_be_asked_for(
+def test_the_host_name_is_verified_and_can_be_overridden(
     authority: Authority, client: Client
 ) -> None:
     """The certificates are for localhost and 127.0.0.1."""
@@ -285,7 +287,7 @@ def test_an_expired_server_is_refused(authority: Authority, client: Client) -> N
         get(client, stub.url, tls=own)
 
 
-def test_a_rotated_certificate_is_shown_from_the_next_request_on(
+def test_a_rotated_certificate_is_used_from_the_next_request_on(
     authority: Authority, client: Client
 ) -> None:
     """Connections with the one before are given up, but for those in use."""

@@ -1,4 +1,4 @@
-"""How an HTTP server of ours ends."""
+"""How chaosd's HTTP servers shut down."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from starlette.types import Receive, Scope, Send
 from chaosd.serving import Server
 
 
-def test_a_request_without_an_answer_is_cut_at_the_end() -> None:
+def test_an_unanswered_request_is_cut_off_at_shutdown() -> None:
     reached = threading.Event()
 
     async def never(_scope: Scope, receive: Receive, _send: Send) -> None:

@@ -9,8 +9,8 @@ from chaosd.text import local, table_lines, wrap
 LONG = f"{'n' * 40}/Deployment/{'w' * 63}"
 
 
-def test_names_stay_whole_and_the_last_column_is_wrapped() -> None:
-    """As kubectl has it, and people can copy them; a column without content takes no room."""
+def test_names_are_not_split_and_the_last_column_is_wrapped() -> None:
+    """As kubectl has it, and people can copy them; a column without content takes no space."""
     rows = [
         ("shop/Deployment/web", "", "one reason and another one that is longer"),
         (LONG, "", ""),
@@ -36,7 +36,7 @@ def test_a_sentence_is_wrapped_and_a_command_is_not() -> None:
     assert wrap("chaosd touched nothing in shop", 20) == ["chaosd touched", "  nothing in shop"]
 
 
-def test_what_people_type_can_not_draw_on_the_terminal() -> None:
+def test_user_input_cannot_control_the_terminal() -> None:
     """Control characters of reasons are no part of a table."""
     assert table_lines(("a", "b"), [("x\x1b[2J", "y\x07z")])[1] == "x [2J  y z"
 

@@ -24,7 +24,7 @@ def files(tls: Tls) -> TlsFiles:
     return TlsFiles(str(tls.ca), str(tls.cert), str(tls.key))
 
 
-def test_what_is_trusted_and_shown(authority: Authority) -> None:
+def test_the_context_trusts_the_ca_and_has_the_client_certificate(authority: Authority) -> None:
     """Names and chains are checked; each file counts for whether it is still the same."""
     tls = files(authority.issue("client"))
     context, first = context_of(tls), digest_of(tls)
@@ -37,7 +37,7 @@ def test_what_is_trusted_and_shown(authority: Authority) -> None:
     assert digest_of(tls) != first
 
 
-def test_a_rotation_that_is_caught_half_way_is_told_and_passes(authority: Authority) -> None:
+def test_a_half_rotated_pair_is_reported_and_then_recovers(authority: Authority) -> None:
     """A certificate whose key has not come yet, and half a file; whole, the new ones count."""
     tls = files(authority.issue("client"))
     other = authority.issue("other")
@@ -53,9 +53,7 @@ def test_a_rotation_that_is_caught_half_way_is_told_and_passes(authority: Author
 
 
 @pytest.mark.parametrize("which", ["ca", "cert", "key"])
-def test_a_file_that_is_missing_or_no_file_is_told_by_name(
-    authority: Authority, which: str
-) -> None:
+def test_a_missing_or_irregular_file_is_reported_by_name(authority: Authority, which: str) -> None:
     """Also when there was one before: whoever takes a certificate away means it."""
     tls = files(authority.issue("client"))
     path = Path(getattr(tls, which))
@@ -69,7 +67,7 @@ def test_a_file_that_is_missing_or_no_file_is_told_by_name(
 
 @pytest.mark.parametrize("content", [b"", b"nothing", b"-----BEGIN CERTIFICATE-----\nAA==\n"])
 @pytest.mark.parametrize("which", ["ca", "cert", "key"])
-def test_a_file_that_is_no_pem_is_told_by_name(
+def test_a_file_that_is_not_pem_is_reported_by_name(
     authority: Authority, which: str, content: bytes
 ) -> None:
     """Whatever is in it."""
@@ -80,7 +78,7 @@ def test_a_file_that_is_no_pem_is_told_by_name(
         context_of(tls)
 
 
-def test_a_key_with_a_password_is_told_and_nobody_is_asked_for_it(authority: Authority) -> None:
+def test_an_encrypted_key_is_reported_without_a_prompt(authority: Authority) -> None:
     """OpenSSL would ask at the terminal."""
     made = authority.issue("client")
     key = serialization.load_pem_private_key(made.key.read_bytes(), None)

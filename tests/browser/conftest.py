@@ -1,4 +1,4 @@
-"""A browser for all of these tests, and a daemon in the sandbox that it looks at."""
+"""A shared browser, and a daemon in the sandbox for it to visit."""
 
 from __future__ import annotations
 

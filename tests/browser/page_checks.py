@@ -1,4 +1,4 @@
-"""What is wrong with a page that looks right."""
+"""Finds defects in a page that renders without visible errors."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The daemon in the sandbox, as the browser finds it."""
+"""Puts the daemon in the sandbox into the states that browser tests need."""
 
 from __future__ import annotations
 

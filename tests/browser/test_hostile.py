@@ -1,4 +1,4 @@
-"""What others write into the cluster is shown as text, and never becomes a part of the page."""
+"""Text from the cluster is escaped, and never becomes markup."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def visitor(browser: Browser, hostile: Stage) -> Iterator[Visitor]:
 
 
 @pytest.mark.parametrize("view", VIEWS)
-def test_no_markup_of_others_is_run(visitor: Visitor, view: str) -> None:
+def test_injected_markup_is_never_run(visitor: Visitor, view: str) -> None:
     """No script ran, no picture was asked for, and the name of the cluster reads as written."""
     page = visitor.opened(view)
     assert page.evaluate("window.struck") is None
@@ -54,7 +54,7 @@ def test_no_markup_of_others_is_run(visitor: Visitor, view: str) -> None:
     assert "<script>window.struck = 'cluster'</script>" in page.get_by_role("banner").inner_text()
 
 
-def test_the_reason_of_a_halt_reads_as_written(visitor: Visitor) -> None:
+def test_a_halt_reason_is_escaped(visitor: Visitor) -> None:
     """Also after the script put newer parts in."""
     page = still(visitor.tab())
     page.goto("/")
@@ -66,20 +66,20 @@ def test_the_reason_of_a_halt_reads_as_written(visitor: Visitor) -> None:
     assert page.evaluate("window.struck") is None
 
 
-def test_the_name_of_a_window_reads_as_written(visitor: Visitor) -> None:
-    """Where it says why nothing may be struck."""
+def test_a_window_name_is_escaped(visitor: Visitor) -> None:
+    """Where it says why nothing may be killed."""
     page = visitor.opened("/policies")
     assert "<img src=x onerror=" in page.get_by_role("main").inner_text()
 
 
-def test_an_annotation_reads_as_written(visitor: Visitor) -> None:
+def test_an_annotation_is_escaped(visitor: Visitor) -> None:
     """A workload's own rate that can't be read is a reason, with what stands there."""
     page = visitor.opened(f"/why?target={VICTIM}")
     assert IMAGE in page.get_by_role("main").inner_text()
 
 
 @pytest.mark.parametrize("target", [SCRIPT, IMAGE, '"><svg onload="window.struck=1">', "a'b\"c"])
-def test_a_question_reads_as_asked(visitor: Visitor, target: str) -> None:
+def test_a_search_query_is_escaped(visitor: Visitor, target: str) -> None:
     """It comes back in the field and in the answer, as text."""
     page = visitor.opened(f"/why?target={quote(target, safe='')}")
     visitor.expected("4(04|22)")

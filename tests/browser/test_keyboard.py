@@ -1,4 +1,4 @@
-"""Without a mouse: everything is reached in order, and one sees where one is."""
+"""Everything can be reached by keyboard, in order, with a visible focus."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def test_tab_reaches_everything(visitor: Visitor, view: str, screen: dict[str, i
 
 
 @pytest.mark.parametrize("view", VIEWS)
-def test_the_first_link_skips_what_is_the_same_everywhere(visitor: Visitor, view: str) -> None:
+def test_the_first_link_skips_the_navigation(visitor: Visitor, view: str) -> None:
     """Tab, Enter, Tab: one is past the head of the page."""
     page = visitor.tab()
     still(page)
@@ -62,7 +62,7 @@ def test_the_first_link_skips_what_is_the_same_everywhere(visitor: Visitor, view
     assert page.evaluate("!document.activeElement.closest('header')")
 
 
-def test_a_question_is_asked_with_enter(visitor: Visitor) -> None:
+def test_enter_submits_the_search(visitor: Visitor) -> None:
     """From the first page to the reasons, by keys alone."""
     page = visitor.opened("/")
     page.get_by_role("searchbox").focus()

@@ -1,4 +1,4 @@
-"""A page that stays open: it follows what happens, and leaves people where they are."""
+"""An open page updates itself, and keeps the focus, input and scroll position."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def test_a_kill_appears_by_itself(visitor: Visitor) -> None:
     assert newest(page) > before
 
 
-def test_what_is_being_typed_stays(visitor: Visitor) -> None:
+def test_a_refresh_keeps_typed_text(visitor: Visitor) -> None:
     """Text, cursor and focus."""
     page = visitor.opened("/")
     field = page.get_by_role("searchbox")
@@ -62,7 +62,7 @@ def test_what_is_being_typed_stays(visitor: Visitor) -> None:
     assert field.input_value() == "myshop/Deployment/web"
 
 
-def test_the_focus_stays_on_a_link_whose_part_is_new(visitor: Visitor) -> None:
+def test_a_refresh_keeps_the_focus_on_a_link(visitor: Visitor) -> None:
     """The element is another one, and has the focus and the outline again."""
     page = visitor.opened("/")
     link = page.locator("#next tbody a").nth(1)
@@ -72,7 +72,7 @@ def test_the_focus_stays_on_a_link_whose_part_is_new(visitor: Visitor) -> None:
     assert link.evaluate("one => one === document.activeElement")
 
 
-def test_what_is_looked_at_stays_where_it_is(visitor: Visitor) -> None:
+def test_a_refresh_keeps_the_scroll_position(visitor: Visitor) -> None:
     """Parts above grow and shrink by rows; what is on the screen does not move."""
     page = visitor.opened("/", viewport={"width": 1280, "height": 500}, reduced_motion="reduce")
     page.locator("#policies").evaluate("one => one.scrollIntoView()")
@@ -98,7 +98,7 @@ def test_a_wide_table_stays_scrolled(visitor: Visitor) -> None:
 
 def test_the_headline_is_read_out_when_it_changes(own: Visitor, stage: Stage) -> None:
     """And by kubectl alone it changes: a halt by an annotation is in the banner, with its reason.
-    What stays the same is not said again at every look."""
+    What stays the same is not said again at every check."""
     annotated(stage, {"chaosd.io/halt": "a drill"})
     page = own.opened("/")
     page.wait_for_function(f"{HEADLINE} === 'Nothing can be killed now'")
@@ -116,7 +116,7 @@ def test_the_headline_is_read_out_when_it_changes(own: Visitor, stage: Stage) ->
     assert page.locator("#headline").get_attribute("aria-live") == "polite"
 
 
-def test_a_page_that_nobody_sees_asks_for_nothing(visitor: Visitor) -> None:
+def test_a_hidden_tab_sends_no_requests(visitor: Visitor) -> None:
     """In the background no timer goes off; in front again, it looks at once."""
     page = still(visitor.tab())
     page.goto("/")

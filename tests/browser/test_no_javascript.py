@@ -1,4 +1,4 @@
-"""Without JavaScript: all of it is there, as of when it was loaded."""
+"""Without JavaScript the page is complete, as of when it was loaded."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _SENT = """
 
 
 @pytest.mark.parametrize("view", VIEWS)
-def test_a_script_adds_nothing(visitor: Visitor, view: str) -> None:
+def test_the_content_is_the_same_without_javascript(visitor: Visitor, view: str) -> None:
     """What it shows at first is what was sent, and what was sent is seen without it."""
     page = still(visitor.tab())
     sent = page.goto(view)
@@ -24,7 +24,7 @@ def test_a_script_adds_nothing(visitor: Visitor, view: str) -> None:
     assert not plain.locator("main [hidden]").count()
 
 
-def test_the_first_page_answers(visitor: Visitor) -> None:
+def test_the_home_page_works_without_javascript(visitor: Visitor) -> None:
     """Whether anything can be killed, how to stop it, what comes, and what was done."""
     page = visitor.opened("/", java_script_enabled=False)
     now = page.get_by_role("region", name="Now", exact=True)

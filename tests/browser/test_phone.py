@@ -1,4 +1,4 @@
-"""On a phone: all that a table says is in sight, in whole words, and still a table to a reader."""
+"""On a phone, tables show every cell, split no word, and stay tables for screen readers."""
 
 from __future__ import annotations
 

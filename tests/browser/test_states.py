@@ -1,4 +1,4 @@
-"""The first page in hard times: what is wrong stands there, and it stays readable."""
+"""The home page shows problems and stays readable."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def at_rest(stage: Stage) -> None:
     until(lambda: not status_of(stage)["openIntents"], "nothing under way")
 
 
-def test_halted(own: Visitor, stage: Stage) -> None:
+def test_the_page_shows_a_halt(own: Visitor, stage: Stage) -> None:
     """Who, why, and how it goes on again, instead of how to stop it."""
     annotated(stage, {"chaosd.io/halt": "incident 4711"})
     until(lambda: status_of(stage)["halts"], "a halt")
@@ -38,8 +38,8 @@ def test_halted(own: Visitor, stage: Stage) -> None:
     assert "Stop it now" not in page.get_by_role("main").inner_text()
 
 
-def test_a_configuration_with_mistakes(own: Visitor, stage: Stage) -> None:
-    """Each mistake, with its line; nothing new is killed until they are mended."""
+def test_a_configuration_with_errors(own: Visitor, stage: Stage) -> None:
+    """Each error, with its line; nothing new is killed until they are fixed."""
     stage.file.write_text(stage.file.read_text().replace("target: pod", "target: <moon>"))
     until(lambda: "<moon>" in str(status_of(stage)["problems"]), "mistakes")
     at_rest(stage)

@@ -1,4 +1,4 @@
-"""Each view in each size and colour: whole, readable, and without a complaint of the browser."""
+"""Each view is complete and readable in each size and colour scheme."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def test_a_kill_has_a_page(visitor: Visitor, screen: dict[str, int], colours: st
 
 
 @pytest.mark.parametrize("colours", ["light", "dark"])
-def test_a_page_that_is_not_there_is_a_page(visitor: Visitor, colours: str) -> None:
+def test_an_unknown_path_gets_an_error_page(visitor: Visitor, colours: str) -> None:
     """It leads back to what is there, in the same clothes."""
     page = visitor.opened(MISSING, viewport=PHONE, color_scheme=colours)
     assert visitor.expected("404")
@@ -60,7 +60,7 @@ def test_zoomed_to_200_percent(visitor: Visitor, view: str) -> None:
 
 
 @pytest.mark.parametrize("view", VIEWS)
-def test_printed_nothing_is_cut_off(visitor: Visitor, view: str) -> None:
+def test_printing_cuts_nothing_off(visitor: Visitor, view: str) -> None:
     """Paper can't be scrolled: everything fits its width, and what only a screen needs is gone."""
     page = visitor.opened(view, viewport=PAPER)
     page.emulate_media(media="print")
@@ -73,7 +73,7 @@ def test_printed_nothing_is_cut_off(visitor: Visitor, view: str) -> None:
 
 
 @pytest.mark.parametrize("view", VIEWS)
-def test_it_is_not_framed(visitor: Visitor, view: str) -> None:
+def test_the_page_cannot_be_framed(visitor: Visitor, view: str) -> None:
     """Nobody lays the page under something else to be clicked."""
     page = visitor.opened("/why")
     address = page.url.removesuffix("/why") + view

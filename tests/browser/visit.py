@@ -1,4 +1,4 @@
-"""Tabs of the browser that remember everything that went wrong in them."""
+"""Browser tabs that record every error."""
 
 from __future__ import annotations
 

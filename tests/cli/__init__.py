@@ -1,1 +1,1 @@
-"""The commands, as people give them."""
+"""Tests of the command line."""

@@ -1,4 +1,4 @@
-"""The shop that commands are given to, and the signals that they hear."""
+"""The simulated shop that commands run against, and their signal handlers."""
 
 from __future__ import annotations
 

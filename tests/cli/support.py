@@ -1,4 +1,4 @@
-"""Giving commands, and what they answered."""
+"""Runs commands and captures their output."""
 
 from __future__ import annotations
 

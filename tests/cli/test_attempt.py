@@ -10,7 +10,7 @@ from tests.cli.shop import WEB, Shop, leading
 
 
 def test_an_attempt_kills_one_pod(shop: Shop) -> None:
-    """The leader strikes, and the answer names the victim; another pod comes in its place."""
+    """The leader kills, and the answer names the victim; another pod comes in its place."""
     before = shop.pods("web")
     with leading(shop):
         answer = shop.say("attempt", "web", "--target", WEB, "-o", "json")
@@ -30,7 +30,7 @@ def test_a_dry_run_is_fine_too(shop: Shop) -> None:
     assert shop.pods("web") == before
 
 
-def test_what_speaks_against_it_is_said(shop: Shop) -> None:
+def test_a_skipped_attempt_prints_its_reasons(shop: Shop) -> None:
     """A workload that the policy does not choose from: exit 1 with the reasons."""
     with leading(shop):
         answer = shop.say("attempt", "web", "--target", "shop/Deployment/api")
@@ -39,7 +39,7 @@ def test_what_speaks_against_it_is_said(shop: Shop) -> None:
     assert "nameNotSelected" in answer.err
 
 
-def test_a_policy_that_there_is_not(shop: Shop) -> None:
+def test_an_unknown_policy_is_an_error(shop: Shop) -> None:
     """Only the running chaosd knows its policies, and it says so."""
     with leading(shop):
         answer = shop.say("attempt", "wbe", "-o", "json")
@@ -47,7 +47,7 @@ def test_a_policy_that_there_is_not(shop: Shop) -> None:
     assert answer.json["reasons"][0]["detail"] == "no policy wbe now; there is web, mean"
 
 
-def test_nobody_leads(shop: Shop) -> None:
+def test_an_attempt_without_a_leader(shop: Shop) -> None:
     """It is said at once, and no request is left behind."""
     shop.write(shop.holding())
     answer = shop.say("attempt", "web")
@@ -56,7 +56,7 @@ def test_nobody_leads(shop: Shop) -> None:
     assert shop.ledger().requests == {}
 
 
-def test_forgiving_lets_a_workload_go(shop: Shop) -> None:
+def test_forgive_unblocks_a_workload(shop: Shop) -> None:
     """Its intent is closed, with who said so."""
     shop.write(shop.unrecovered())
     answer = shop.say("forgive", WEB, "-o", "json")
@@ -80,7 +80,7 @@ def test_forgiving_a_workload_that_recovered_and_did_not_survive(shop: Shop) -> 
     assert shop.say("forgive", WEB).code == 1
 
 
-def test_forgiving_what_needs_none(shop: Shop) -> None:
+def test_forgiving_a_workload_that_is_not_blocked(shop: Shop) -> None:
     """Exit 1, and the workloads that could be meant."""
     shop.write(shop.unrecovered())
     answer = shop.say("forgive", "shop/Deployment/api")

@@ -1,4 +1,4 @@
-"""`chaosd check-backup` when files, programs, disks and people misbehave.
+"""`chaosd check-backup` with bad files, failing programs, full disks and signals.
 
 Shell scripts stand in for etcd here. tests/real/test_restore_drill.py has the real one.
 """
@@ -61,7 +61,7 @@ def test_a_signal_ends_it_cleanly(desk: Desk, program: str, number: signal.Signa
     assert desk.fail(code=130)["outcome"] == "interrupted"
 
 
-def test_a_copy_that_does_not_fit_is_no_bad_backup(desk: Desk) -> None:
+def test_a_full_disk_is_not_reported_as_a_bad_backup(desk: Desk) -> None:
     resource = pytest.importorskip("resource")
     desk.save("etcd.db", gzip.compress(DATABASE + bytes(80 << 20), 1))
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
@@ -149,7 +149,7 @@ def test_invalid_input_exits_2(desk: Desk) -> None:
         ({}, {"cluster_uid": None}, "unverified"),
     ],
 )
-def test_only_what_was_seen_is_good(
+def test_only_a_verified_backup_passes(
     held: dict[str, Any], asked: dict[str, Any], outcome: str
 ) -> None:
     contents = replace(Contents(9, 9, True, False, UID, NOW), **held)
@@ -170,5 +170,5 @@ def test_only_what_was_seen_is_good(
     ],
     ids=range(7),
 )
-def test_a_strange_value_gives_nothing(value: bytes) -> None:
+def test_an_unexpected_value_is_ignored(value: bytes) -> None:
     assert (read_uid(value), read_renew_time(value)) == (None, None)

@@ -1,4 +1,4 @@
-"""Commands and a cluster that can't be had: a few clear words, never a traceback."""
+"""An unreachable cluster gives a short error message, never a traceback."""
 
 from __future__ import annotations
 
@@ -72,9 +72,7 @@ def no_such_plugin(folder: Path) -> Path:
         (no_such_plugin, "the credential plugin /nonexistent/plugin is not installed"),
     ],
 )
-def test_a_kubeconfig_that_is_of_no_use(
-    tmp_path: Path, command: str, make: Any, words: str
-) -> None:
+def test_an_unusable_kubeconfig(tmp_path: Path, command: str, make: Any, words: str) -> None:
     """One line that names the file and what is wrong with it."""
     answer = say(command, make(tmp_path))
     assert (answer.code, answer.out) == (2, "")
@@ -83,7 +81,7 @@ def test_a_kubeconfig_that_is_of_no_use(
     assert "s3cr3t" not in line
 
 
-def test_nobody_answers(tmp_path: Path) -> None:
+def test_an_unreachable_api_server(tmp_path: Path) -> None:
     """The address that refuses is named, to who looks and to who acts."""
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
@@ -123,6 +121,6 @@ def test_something_else_than_an_api_server(shop: Shop) -> None:
         (Forbidden(403, "Forbidden", "not you"), True, "the API server does not allow it: not you"),
     ],
 )
-def test_words(error: CallFailed, read_only: bool, words: str) -> None:
+def test_error_messages(error: CallFailed, read_only: bool, words: str) -> None:
     """Who only looked need not wonder whether anything was done."""
     assert describe_error(error, read_only=read_only).startswith(words)

@@ -57,7 +57,9 @@ def test_a_valid_file_is_summed_up(tmp_path: Path) -> None:
         (", limits: {perDay: 30}", "web asks for 70 a day, its limits.perDay lets 30 through"),
     ],
 )
-def test_a_limit_that_cuts_a_schedule_is_said(tmp_path: Path, changes: str, says: str) -> None:
+def test_a_limit_that_cuts_a_schedule_short_is_reported(
+    tmp_path: Path, changes: str, says: str
+) -> None:
     """Counted on days on which the windows open."""
     text = f"""
 windows: {{allow: [{{weekly: {{days: Mon-Fri, from: "09:00", to: "20:50"}}}}]}}
@@ -71,7 +73,7 @@ policies:
 
 
 def test_declared_etcd_clusters_are_explained(tmp_path: Path) -> None:
-    """Each with who may strike its members; programs read mistakes alone."""
+    """Each with who may kill its members; programs read errors alone."""
     path = config(
         tmp_path,
         """
@@ -92,7 +94,7 @@ def test_a_halted_file_says_so(tmp_path: Path) -> None:
     assert "halted: true, so nothing is killed" in answer.out
 
 
-def test_all_mistakes_come_at_once(tmp_path: Path) -> None:
+def test_all_errors_come_at_once(tmp_path: Path) -> None:
     """Each with its key path, its line and what to write; exit 2, and no traceback."""
     answer = chaosd("check", config(tmp_path, BAD), "--output", "json")
     assert answer.code == 2
@@ -112,7 +114,7 @@ def test_all_mistakes_come_at_once(tmp_path: Path) -> None:
     assert not [item for item in answer.json if not item["message"]]
 
 
-def test_mistakes_in_text_point_into_the_file(tmp_path: Path) -> None:
+def test_errors_in_text_point_into_the_file(tmp_path: Path) -> None:
     """Editors jump to FILE:LINE; nothing goes to standard output."""
     path = config(tmp_path, BAD)
     answer = chaosd("check", path)
@@ -122,14 +124,14 @@ def test_mistakes_in_text_point_into_the_file(tmp_path: Path) -> None:
 
 
 def test_overrides_of_the_environment_are_checked_too(tmp_path: Path) -> None:
-    """A variable is named as the place of its mistake."""
+    """A variable is named as the place of its error."""
     answer = chaosd("check", config(tmp_path, GOOD), "-o", "json", CHAOSD_LIMITS__PER_HOUR="none")
     assert answer.code == 2
     assert answer.json[0]["path"] == "CHAOSD_LIMITS__PER_HOUR"
     assert answer.json[0]["line"] is None
 
 
-def test_asking_a_cluster_that_is_not_there(tmp_path: Path) -> None:
+def test_an_unreachable_cluster_is_reported(tmp_path: Path) -> None:
     """A valid file and no cluster is no wrong input: exit 1, one line."""
     answer = chaosd("check", config(tmp_path, GOOD), "--cluster")
     assert answer.code == 1

@@ -13,7 +13,7 @@ policies:
 """
 
 
-def test_a_cluster_that_cannot_be_asked_is_told(shop: Shop) -> None:
+def test_an_unreachable_etcd_cluster_is_reported(shop: Shop) -> None:
     """With the reason, for people and for programs."""
     with Stub(http({"code": 3, "message": "etcdserver: user name is empty"}, 400)) as stub:
         shop.file.write_text(CHECKED.format(url=stub.url))

@@ -30,7 +30,7 @@ def test_it_says_what_needs_the_helper_and_what_is_missing(shop: Shop) -> None:
     assert shop.cluster.all("pods", "chaosd-helper") == []
 
 
-def test_a_right_that_helper_pods_need(shop: Shop) -> None:
+def test_a_permission_that_helper_pods_need(shop: Shop) -> None:
     """It is asked for in the helper's namespace alone."""
     shop.file.write_text(CRASH)
     scenarios.namespace(shop.cluster, "chaosd-helper")

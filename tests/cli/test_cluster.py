@@ -14,7 +14,7 @@ from tests.support.sandbox import Denial
 FROM = "2027-01-04T00:00:00Z"
 
 
-def test_what_it_would_do_there_in_plain_words(shop: Shop) -> None:
+def test_check_describes_what_the_configuration_would_do(shop: Shop) -> None:
     """Permissions are fine, and each policy says what it would take down how often."""
     answer = shop.say("check", shop.file, "--cluster")
     assert answer.code == 0
@@ -24,7 +24,7 @@ def test_what_it_would_do_there_in_plain_words(shop: Shop) -> None:
     assert "mean: DRY RUN, would kill one pod" in answer.out
 
 
-def test_in_json(shop: Shop) -> None:
+def test_check_prints_json(shop: Shop) -> None:
     """The numbers behind the words."""
     answer = shop.say("check", shop.file, "--cluster", "-o", "json").json
     assert (answer["mistakes"], answer["missing"]) == ([], [])
@@ -43,7 +43,7 @@ def test_a_missing_permission_names_its_rule(shop: Shop) -> None:
     assert "kubectl create clusterrole chaosd-create-pods-eviction" in words
 
 
-def test_a_permission_that_it_can_do_without(shop: Shop) -> None:
+def test_a_missing_optional_permission(shop: Shop) -> None:
     """It is named, and the exit code stays 0."""
     shop.server.api.access.deny(Denial("create", "", "events"))
     answer = shop.say("check", shop.file, "--cluster", "-o", "json")
@@ -52,7 +52,7 @@ def test_a_permission_that_it_can_do_without(shop: Shop) -> None:
     assert answer.json["outlook"]["policies"]
 
 
-def test_mistakes_come_before_the_cluster_is_asked(shop: Shop) -> None:
+def test_configuration_errors_come_before_any_request(shop: Shop) -> None:
     """A broken file is the same wrong input with a cluster."""
     shop.file.write_text("dryRun: maybe\n")
     answer = shop.say("check", shop.file, "--cluster", "-o", "json")
@@ -76,7 +76,7 @@ def test_a_plan_asks_the_cluster_for_seed_and_workloads(shop: Shop) -> None:
 
 
 @pytest.mark.parametrize("is_open", [True, False])
-def test_a_plan_remembers_what_is_over(shop: Shop, is_open: bool) -> None:
+def test_a_plan_includes_past_kills(shop: Shop, is_open: bool) -> None:
     """A gap that began lately holds back the first kill of its workload; what is still open, and
     would stop everything, is not counted."""
     first = next(
@@ -96,7 +96,7 @@ def test_a_plan_remembers_what_is_over(shop: Shop, is_open: bool) -> None:
     assert "*" in {item["workload"] for item in again}
 
 
-def test_a_plan_counts_what_limits_look_back_at(shop: Shop) -> None:
+def test_a_plan_counts_past_kills_against_limits(shop: Shop) -> None:
     """Kills of the last hours leave less for the next ones."""
     shop.file.write_text(shop.file.read_text() + "limits: {perDay: 3, perHour: 3}\n")
     args = ("plan", shop.file, "--days", 1, "-o", "json")

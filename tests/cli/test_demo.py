@@ -1,4 +1,4 @@
-"""``chaosd sandbox --demo``: each run shows all that it is there to show."""
+"""``chaosd sandbox --demo``: each run shows everything that the demo promises."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def look(*, is_open: bool) -> Status:
     return status(led(), configuration(policy(windows=windows)), Conditions(START))
 
 
-def test_it_misses_all_that_there_is_to_show() -> None:
+def test_an_empty_demo_lists_everything_it_has_yet_to_show() -> None:
     """Not the kills alone; a blackout window only counts when it has ended."""
     story = Story(Metrics("sandbox"), AcceleratedClock(START))
     assert story.missing == [*PARTS]

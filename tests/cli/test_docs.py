@@ -1,4 +1,4 @@
-"""What is written about the commands is true of them."""
+"""The documentation of the commands matches the commands."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def quoted(path: Path) -> list[str]:
 
 
 @pytest.mark.parametrize("path", [*PAGES, *EXAMPLES], ids=lambda path: path.name)
-def test_commands_that_are_quoted_can_be_given(path: Path) -> None:
+def test_quoted_commands_are_valid(path: Path) -> None:
     """Each parses as it stands there, beside the example that it names."""
     group: Any = get_command(app)
     with chdir(EXAMPLES[0].parent):
@@ -77,7 +77,7 @@ def test_commands_that_are_quoted_can_be_given(path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", PAGES, ids=lambda path: path.name)
-def test_links_lead_somewhere(path: Path) -> None:
+def test_no_link_is_broken(path: Path) -> None:
     """Files that are linked are there, and so are the headings."""
     missing = []
     for target, anchor in LINK.findall(path.read_text()):

@@ -15,7 +15,7 @@ def explained(shop: Shop, *args: object) -> Answer:
     return shop.say("explain", *args, "-f", shop.file)
 
 
-def test_everything_by_policy(shop: Shop) -> None:
+def test_all_workloads_are_listed_by_policy(shop: Shop) -> None:
     """A funnel, the eligible ones, and why the others are not."""
     shop.write(Ledger())
     answer = explained(shop)
@@ -27,7 +27,7 @@ def test_everything_by_policy(shop: Shop) -> None:
     assert "disruptionBudget" in answer.out
 
 
-def test_a_pod_that_was_named_does_not_speak_for_its_workload(shop: Shop) -> None:
+def test_the_reasons_of_a_named_pod_are_not_those_of_its_workload(shop: Shop) -> None:
     """Its budget lets none go: that is said of the pod, and the workload is not called eligible."""
     shop.write(Ledger())
     pod = next(name for _, name in shop.cluster.keys("pods") if name.startswith("api-"))
@@ -63,7 +63,7 @@ def test_everything_in_json(shop: Shop) -> None:
 
 
 @pytest.mark.parametrize("named", [WEB, "pod"])
-def test_two_ways_to_name_one(shop: Shop, named: str) -> None:
+def test_both_ways_to_name_a_workload_work(shop: Shop, named: str) -> None:
     """A workload in full, or one of its pods."""
     pods = shop.pods("web")
     target = f"shop/{pods[0]}" if named == "pod" else named
@@ -75,7 +75,7 @@ def test_two_ways_to_name_one(shop: Shop, named: str) -> None:
     assert shown == ([f"shop/{pods[0]}"] if named == "pod" else [f"shop/{pod}" for pod in pods])
 
 
-def test_who_never_opted_in(shop: Shop) -> None:
+def test_a_workload_that_never_opted_in(shop: Shop) -> None:
     """All reasons of all policies, readably."""
     answer = explained(shop, "shop/Deployment/shy")
     assert "shop/Deployment/shy: not a candidate" in answer.out
@@ -113,14 +113,14 @@ def test_a_pod_of_a_cron_job(shop: Shop) -> None:
         ("Etcd/nope", "no etcd cluster nope is declared; none is"),
     ],
 )
-def test_names_that_name_nothing(shop: Shop, target: str, words: str) -> None:
+def test_invalid_target_names(shop: Shop, target: str, words: str) -> None:
     """Exit 2, and what to write."""
     answer = explained(shop, target)
     assert (answer.code, answer.out) == (2, "")
     assert words in answer.err
 
 
-def test_what_belongs_to_another_is_led_there(shop: Shop) -> None:
+def test_an_owned_object_points_to_its_owner(shop: Shop) -> None:
     """A Deployment's ReplicaSet is there, and stands for nothing by itself."""
     name = next(name for _, name in shop.cluster.keys("replicasets.apps") if "web-" in name)
     answer = explained(shop, f"shop/ReplicaSet/{name}")
@@ -135,7 +135,7 @@ def test_what_belongs_to_another_is_led_there(shop: Shop) -> None:
         ("node/nope", Denial("get", "", "nodes"), 0),
     ],
 )
-def test_what_can_not_be_read_is_not_gone(
+def test_an_unreadable_object_is_not_reported_as_deleted(
     shop: Shop, target: str, denied: Denial, code: int
 ) -> None:
     """Only the server's 404 says that it is not there."""
@@ -145,8 +145,8 @@ def test_what_can_not_be_read_is_not_gone(
     assert (answer.code, "there is no " + target.split("/")[-2] in answer.err) == (code, False)
 
 
-def test_what_may_strike_and_has_nothing_to(shop: Shop) -> None:
-    """A policy that is free to strike does not say so above a workload that it can't take."""
+def test_a_live_policy_without_victims(shop: Shop) -> None:
+    """A policy that is free to kill does not say so above a workload that it can't take."""
     with leading(shop):
         answer = explained(shop, "shop/Deployment/shy")
         everything = explained(shop)
@@ -155,14 +155,14 @@ def test_what_may_strike_and_has_nothing_to(shop: Shop) -> None:
     assert "policy web: can kill now" in everything.out
 
 
-def test_one_is_not_several(shop: Shop) -> None:
+def test_counts_use_singular_and_plural_correctly(shop: Shop) -> None:
     """Counts agree with their nouns."""
     with shop.cluster.edit("deployments.apps", "shop", "api") as item:
         del item["metadata"]["labels"]["chaosd.io/enabled"]
     assert "1 workload checked: eligible 1" in explained(shop).out
 
 
-def test_what_may_not_be_read_is_said(shop: Shop) -> None:
+def test_a_denied_read_is_reported(shop: Shop) -> None:
     """Nothing can be explained: exit 1 with the reason."""
     shop.server.api.access.deny(Denial("list", "apps"))
     answer = explained(shop)

@@ -13,7 +13,7 @@ from tests.support.sandbox import Denial, Rule
 LEDGER = "/configmaps/chaosd-ledger"
 
 
-def test_a_halt_is_written_with_who_and_why_and_acknowledged(shop: Shop) -> None:
+def test_a_halt_records_who_and_why_and_is_acknowledged(shop: Shop) -> None:
     """Nothing is under way, so nothing has to be awaited."""
     shop.write(Ledger())
     before = shop.now
@@ -27,7 +27,7 @@ def test_a_halt_is_written_with_who_and_why_and_acknowledged(shop: Shop) -> None
 
 
 @pytest.mark.parametrize(("args", "why"), [((), "no reason given"), (("-r", "x" * 501), "x" * 500)])
-def test_no_reason_is_needed_and_none_is_too_long(
+def test_the_reason_is_optional_and_has_no_length_limit(
     shop: Shop, args: tuple[str, ...], why: str
 ) -> None:
     """Whoever wants it to stop at 3 a.m. is not sent back to write something else."""
@@ -48,7 +48,7 @@ def test_the_first_halt_stays(shop: Shop) -> None:
     assert shop.ledger().halt == first
 
 
-def test_in_json(shop: Shop) -> None:
+def test_halt_prints_json(shop: Shop) -> None:
     """Programs read whether it is acknowledged."""
     shop.write(Ledger())
     answer = shop.say("halt", "--reason", "release", "-o", "json")
@@ -57,8 +57,8 @@ def test_in_json(shop: Shop) -> None:
     assert answer.json["waitingFor"] == []
 
 
-def test_what_nobody_settles_is_fenced_from_here(shop: Shop) -> None:
-    """A dead leader left a step behind: its pod is touched so that no late strike can land, and
+def test_halt_fences_a_step_that_no_leader_settles(shop: Shop) -> None:
+    """A dead leader left a step behind: its pod is touched so that no late kill can land, and
     only then is the halt acknowledged."""
     intent = shop.intent(-30)
     shop.write(shop.holding(intent))
@@ -72,7 +72,7 @@ def test_what_nobody_settles_is_fenced_from_here(shop: Shop) -> None:
     assert pod["metadata"]["resourceVersion"] != intent.victim.resource_version
 
 
-def test_what_may_still_be_struck_is_awaited(shop: Shop) -> None:
+def test_halt_waits_for_a_kill_that_may_still_land(shop: Shop) -> None:
     """The halt is in force, but it is not acknowledged before the outcome is known: exit 1."""
     shop.write(shop.holding(shop.intent(600)))
     answer = shop.say("halt", "--reason", "incident", "--timeout", 1)
@@ -82,7 +82,7 @@ def test_what_may_still_be_struck_is_awaited(shop: Shop) -> None:
     assert shop.ledger().halt is not None
 
 
-def test_one_policy_is_paused_and_others_are_not_awaited(shop: Shop) -> None:
+def test_pausing_one_policy_does_not_wait_for_others(shop: Shop) -> None:
     """What is under way for another policy does not matter."""
     shop.write(shop.holding(shop.intent(600)))
     assert shop.say("halt", "--policy", "mean", "-f", shop.file).code == 0
@@ -128,7 +128,7 @@ def test_an_unset_shell_variable_does_not_mean_everything(
 
 
 @pytest.mark.parametrize("when", ["before", "after"])
-def test_a_lost_answer_is_no_lost_halt(shop: Shop, when: str) -> None:
+def test_a_halt_is_stored_although_its_response_is_lost(shop: Shop, when: str) -> None:
     """The swap is done again until it is certain."""
     shop.write(Ledger())
     rule = Rule(do="lost", when=when, verbs=("patch",), path=LEDGER, count=1)  # type: ignore[arg-type]
@@ -138,7 +138,7 @@ def test_a_lost_answer_is_no_lost_halt(shop: Shop, when: str) -> None:
     assert shop.ledger().halt is not None
 
 
-def test_not_being_allowed_is_said_at_once(shop: Shop) -> None:
+def test_a_missing_permission_is_reported_at_once(shop: Shop) -> None:
     """Exit 1, one line, and no halt."""
     shop.write(Ledger())
     shop.server.api.access.deny(Denial("patch", "", "configmaps"))
@@ -149,8 +149,8 @@ def test_not_being_allowed_is_said_at_once(shop: Shop) -> None:
 
 
 @pytest.mark.parametrize("gone", [True, False])
-def test_without_a_usable_ledger_it_says_that_nothing_is_struck(shop: Shop, gone: bool) -> None:
-    """Gone or damaged: chaosd does not strike without it, and the person hears that."""
+def test_without_a_usable_ledger_it_says_that_nothing_is_killed(shop: Shop, gone: bool) -> None:
+    """Gone or damaged: chaosd does not kill without it, and the person hears that."""
     shop.write("{ broken")
     if gone:
         shop.cluster.remove("configmaps", "chaosd", "chaosd-ledger")
@@ -160,8 +160,8 @@ def test_without_a_usable_ledger_it_says_that_nothing_is_struck(shop: Shop, gone
 
 
 @pytest.mark.parametrize("command", ["halt", "status"])
-def test_a_newer_chaosd_may_kill_whatever_this_one_can_read(shop: Shop, command: str) -> None:
-    """An old command on a laptop must not say that all is quiet, but how to halt all the same."""
+def test_a_ledger_of_a_newer_chaosd_is_not_taken_for_halted(shop: Shop, command: str) -> None:
+    """An old command on a laptop must not say that all is quiet, but how to halt anyway."""
     shop.write(Ledger(version=VERSION + 1))
     answer = shop.say(command)
     assert answer.code == 1
@@ -177,7 +177,7 @@ def test_a_newer_chaosd_may_kill_whatever_this_one_can_read(shop: Shop, command:
         ("forgive", WEB),
     ],
 )
-def test_the_wrong_namespace_is_no_success(shop: Shop, command: tuple[str, ...]) -> None:
+def test_halting_in_the_wrong_namespace_fails(shop: Shop, command: tuple[str, ...]) -> None:
     """No ledger is made where none was, and nobody is told that all is well."""
     shop.write(Ledger())
     answer = shop.say(*command, "--namespace", "shop")
@@ -194,7 +194,7 @@ def test_a_halt_does_not_need_the_lease(shop: Shop) -> None:
     assert shop.ledger().halt is not None
 
 
-def test_resume_takes_back_command_and_annotation(shop: Shop) -> None:
+def test_resume_clears_both_the_command_and_the_annotation(shop: Shop) -> None:
     """Both go with one swap, and who had halted is said."""
     shop.write(Ledger(halt=Halt("bob@desk", "incident", shop.now)))
     shop.annotate("by kubectl")
@@ -229,7 +229,7 @@ def test_resume_ends_the_pause_after_an_outage(shop: Shop) -> None:
     assert shop.ledger().resumed is None
 
 
-def test_resume_says_what_still_halts(shop: Shop) -> None:
+def test_resume_reports_halts_that_remain(shop: Shop) -> None:
     """Paused policies, and the configuration."""
     pause = Halt("bob@desk", "noisy", shop.now)
     shop.write(Ledger(halt=Halt("ann@laptop", "x", shop.now), paused={"mean": pause}))
@@ -281,7 +281,7 @@ def test_once_halted_an_attempt_is_not_made(shop: Shop) -> None:
         assert killed.json["workload"] == WEB
 
 
-def test_a_halt_for_some_time(shop: Shop) -> None:
+def test_a_halt_with_a_duration(shop: Shop) -> None:
     """It ends by the API server's time, and everything that shows it says when."""
     shop.write(Ledger())
     answer = shop.say("halt", "--for", "2h", "--reason", "release", "-f", shop.file)
@@ -297,7 +297,7 @@ def test_a_halt_for_some_time(shop: Shop) -> None:
     assert "halted by ann@laptop" in shop.say("resume").out
 
 
-def test_a_halt_that_is_over_is_no_halt(shop: Shop) -> None:
+def test_an_expired_halt_is_ignored(shop: Shop) -> None:
     """Nothing is said to be resumed."""
     at = shop.now - timedelta(hours=3)
     shop.write(Ledger(halt=Halt("bob@desk", "release", at, at + timedelta(hours=2))))
@@ -305,7 +305,7 @@ def test_a_halt_that_is_over_is_no_halt(shop: Shop) -> None:
 
 
 @pytest.mark.parametrize("text", ["2", "0h", "soon", "-1h", "2026-12-24"])
-def test_a_time_that_is_none_is_refused(shop: Shop, text: str) -> None:
+def test_an_invalid_duration_is_refused(shop: Shop, text: str) -> None:
     """With what to write, and before anything is halted."""
     shop.write(Ledger())
     answer = shop.say("halt", f"--for={text}")
@@ -313,7 +313,7 @@ def test_a_time_that_is_none_is_refused(shop: Shop, text: str) -> None:
     assert f"--for '{text}': " in answer.err
 
 
-def test_what_people_typed_can_not_draw_on_the_terminal(shop: Shop) -> None:
+def test_user_input_cannot_control_the_terminal(shop: Shop) -> None:
     """Whoever can write to the ledger must not be able to fake what others read."""
     shop.write(Ledger(halt=Halt("bob", "\x1b[2Jall is well", shop.now)))
     assert "\x1b" not in shop.say("halt").out + shop.say("resume").out

@@ -12,7 +12,7 @@ from chaosd.ledger.ledger import Ledger
 from tests.cli.shop import Shop
 
 
-def test_was_it_chaosd(shop: Shop) -> None:
+def test_history_answers_whether_chaosd_killed_a_pod(shop: Shop) -> None:
     """A clear no from the ledger alone; a kill that is under way is known at once."""
     shop.write(replace(shop.holding(), began=shop.now - timedelta(hours=2)))
     answer = shop.say("history", "shop", "--since", "1h", "-f", shop.file)
@@ -42,7 +42,7 @@ def test_a_ledger_that_the_lease_does_not_name_gives_no_clear_no(shop: Shop) -> 
     assert why.endswith("may be missing, because the ledger is lost or can't be read")
 
 
-def test_a_no_about_what_is_not_there_is_none(shop: Shop) -> None:
+def test_an_unknown_name_gets_no_clear_no(shop: Shop) -> None:
     """A mistyped namespace, and a chaosd that runs in another one."""
     assert "no ledger" in shop.say("history", "shop", "-f", shop.file).err
     shop.write(Ledger())
@@ -60,7 +60,7 @@ def test_a_no_about_what_is_not_there_is_none(shop: Shop) -> None:
         (("shop", "--since", "1h", "--at", "14:05"), "write one of them"),
     ],
 )
-def test_mistakes(shop: Shop, args: tuple[str, ...], says: str) -> None:
+def test_invalid_arguments(shop: Shop, args: tuple[str, ...], says: str) -> None:
     """With what to write instead."""
     answer = shop.say("history", *args, "-f", shop.file)
     assert (answer.code, says in answer.err) == (2, True)

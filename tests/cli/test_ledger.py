@@ -121,7 +121,7 @@ def test_the_halt_after_a_repair_never_ends_by_itself(shop: Shop, lasts: timedel
     assert (after.who, after.until) == ("ann@laptop" if lasts else "bob@desk", None)
 
 
-def test_the_text_stays_if_it_cannot_be_copied(shop: Shop) -> None:
+def test_a_damaged_ledger_is_kept_if_it_cannot_be_copied(shop: Shop) -> None:
     text = cut_off(busy(shop))
     shop.write(text)
     shop.server.api.faults.add(Rule(do="status", status=403, verbs=("create",)))
@@ -195,7 +195,7 @@ def test_after_resume_nothing_is_restored(shop: Shop) -> None:
     assert shop.ledger().halt is None
 
 
-def test_a_repair_does_not_overwrite_what_a_faster_daemon_began(shop: Shop) -> None:
+def test_repair_does_not_overwrite_a_ledger_that_a_daemon_just_created(shop: Shop) -> None:
     shop.write(cut_off(busy(shop)))
     ledger = shop.connect().ledger
     document = ledger.read()
@@ -215,7 +215,7 @@ def test_repair_tries_again_after_a_conflict(shop: Shop) -> None:
     assert_kept(shop, before)
 
 
-def test_repair_reads_no_other_configmap_than_a_copy(shop: Shop) -> None:
+def test_repair_reads_no_config_map_other_than_a_copy(shop: Shop) -> None:
     shop.write(Ledger())
     with shop.cluster.edit("configmaps", "chaosd", "chaosd-ledger") as item:
         item["metadata"]["annotations"] = {"chaosd.io/set-aside": "chaosd-config"}

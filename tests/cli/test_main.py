@@ -100,7 +100,7 @@ def imported_by(*args: str) -> set[str]:
     [("--help",), ("check", str(EXAMPLES[0])), ("windows", str(EXAMPLES[0]))],
     ids=["help", "check", "windows"],
 )
-def test_what_needs_no_cluster_does_not_import_its_client(args: tuple[str, ...]) -> None:
+def test_offline_commands_do_not_import_the_kubernetes_client(args: tuple[str, ...]) -> None:
     """They answer at once, also on a slow machine."""
     result = imported_by(*args)
     assert "typer" in result

@@ -1,4 +1,4 @@
-"""Nodes in the commands that look and act: explain, attempt, forgive, plan, check."""
+"""Nodes in the commands explain, attempt, forgive, plan and check."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def test_a_node_is_explained_to_the_policies_for_nodes(nodes: Shop, named: str) 
     assert "policy web" not in out
 
 
-def test_all_that_speaks_against_a_node_is_one_list(nodes: Shop) -> None:
+def test_all_reasons_against_a_node_are_in_one_list(nodes: Shop) -> None:
     """What it says itself, and what runs on it."""
     scenarios.pod(nodes.cluster, "shop", "alone", node_name="node-a")
     answer = nodes.say("explain", "node/node-a", "-f", nodes.file, "-o", "json").json
@@ -119,7 +119,7 @@ def test_a_node_is_forgiven_once_it_is_back(nodes: Shop, name: str) -> None:
     assert nodes.say("forgive", name).code == 0
 
 
-def test_status_shows_what_is_held(nodes: Shop) -> None:
+def test_status_shows_held_nodes(nodes: Shop) -> None:
     """In text and in JSON."""
     nodes.write(nodes.holding(drain(nodes, left=2, seen="2 pods left")))
     text = nodes.say("status").out

@@ -18,7 +18,7 @@ from tests.support.lab import Lab
 FORGED = "release\nresumed everything\x1b[2J\x9b\N{RIGHT-TO-LEFT OVERRIDE}"
 
 
-def test_the_reason_of_a_halt_forges_no_line(shop: Shop) -> None:
+def test_a_halt_reason_cannot_forge_a_line(shop: Shop) -> None:
     shop.write(Ledger())
     for command in (("halt", "--reason", FORGED), ("status",), ("resume",)):
         output = shop.say(*command).out
@@ -36,7 +36,7 @@ def test_json_has_no_control_characters_and_the_same_value(shop: Shop) -> None:
     assert shop.say("ledger", "show", "-o", "json").json["ledger"]["halt"]["why"] == FORGED
 
 
-def test_an_error_forges_no_other(capsys: pytest.CaptureFixture[str]) -> None:
+def test_an_error_message_cannot_forge_a_second_one(capsys: pytest.CaptureFixture[str]) -> None:
     print_error("a\nchaosd: b")
     assert capsys.readouterr().err == "chaosd: a\n  chaosd: b\n"
 
@@ -61,6 +61,6 @@ def test_an_event_has_no_control_characters() -> None:
         ({"FORCE_COLOR": "1", "TTY_COMPATIBLE": "0"}, "chaosd: "),
     ],
 )
-def test_only_a_terminal_that_wants_colours_gets_them(environ: dict[str, str], start: str) -> None:
+def test_colours_go_only_to_a_terminal_that_wants_them(environ: dict[str, str], start: str) -> None:
     unset = dict.fromkeys(("FORCE_COLOR", "NO_COLOR", "TERM", "TTY_COMPATIBLE"), "")
     assert chaosd("status", **unset | environ).err.startswith(start)

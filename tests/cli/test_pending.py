@@ -45,7 +45,7 @@ def test_in_the_pod_it_says_what_the_config_map_will_change(
     assert f"on its way: ConfigMap chaosd-config in namespace chaosd {summary}" in text
 
 
-def test_nothing_is_said_once_the_change_has_arrived(shop: Shop) -> None:
+def test_nothing_is_reported_once_the_change_has_arrived(shop: Shop) -> None:
     """In the pod, and on a laptop."""
     install(shop, FILE)
     shop.file = Path(mount(shop, FILE))

@@ -27,7 +27,7 @@ MEAN = FILE.replace('{cron: "0 10 * * TUE"}', "{meanTimeBetweenKills: 2d, minGap
 FROM = "2026-11-23T00:00:00Z"
 
 
-def test_it_is_what_the_forecast_gives(tmp_path: Path) -> None:
+def test_the_plan_equals_the_forecast(tmp_path: Path) -> None:
     """The same function that the daemon plans with."""
     answer = chaosd("plan", config(tmp_path, FILE), "--from", FROM, "--days", 30, "-o", "json")
     loaded = load(tmp_path / "chaosd.yaml", {}).configuration
@@ -82,7 +82,9 @@ def test_text_is_a_table_with_a_sum(tmp_path: Path) -> None:
         (MEAN, "lacks workloads"),
     ],
 )
-def test_what_only_a_cluster_knows(tmp_path: Path, text: str, words: str) -> None:
+def test_the_plan_names_what_it_cannot_know_without_a_cluster(
+    tmp_path: Path, text: str, words: str
+) -> None:
     """It is said, with exit 2; an address where nobody listens is no cluster either."""
     kubeconfig = tmp_path / "kubeconfig"
     kubeconfig.write_text(
@@ -98,7 +100,7 @@ def test_what_only_a_cluster_knows(tmp_path: Path, text: str, words: str) -> Non
 
 
 @pytest.mark.parametrize("args", [("--days", "0"), ("--days", "x"), ("--from", "noon")])
-def test_days_and_times_that_are_none(tmp_path: Path, args: tuple[str, str]) -> None:
+def test_invalid_days_and_times(tmp_path: Path, args: tuple[str, str]) -> None:
     """Wrong input, exit 2."""
     assert chaosd("plan", config(tmp_path, FILE), *args).code == 2
 
@@ -110,7 +112,7 @@ def test_a_halted_file_plans_nothing_and_says_why(tmp_path: Path) -> None:
     assert "halted: true" in answer.err
 
 
-def test_without_a_cluster_it_plans_what_it_would_in_one(shop: Shop) -> None:
+def test_an_offline_plan_equals_the_plan_in_a_cluster(shop: Shop) -> None:
     """Given the seed and the names of the workloads."""
     file = config(shop.folder, MEAN.replace("seed: abc\n", ""))
     words = ("plan", file, "--from", FROM, "--days", 30, "-o", "json")

@@ -22,7 +22,7 @@ def recovered(shop: Shop, number: int, **changes: Any) -> Intent:
 
 
 def test_which_workloads_survive_failure(shop: Shop) -> None:
-    """By rights to read alone, in 80 columns; chaosd needn't be asked."""
+    """With read-only permissions, in 80 columns; chaosd needn't be asked."""
     drops = Weakness("dropsConnections", "it stopped too soon", "lifecycle:\n  preStop: {}")
     kept = ServiceCheck(Served.YES, "web", Method.CONNECTIONS, 140)
     down = ServiceCheck(Served.NO, "web", Method.PATH, 240, 90, 9.0)

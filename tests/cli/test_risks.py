@@ -23,7 +23,7 @@ API = "shop/Deployment/api"
 
 
 def test_a_cluster_without_chaosd(shop: Shop) -> None:
-    """One budget is too strict. What the answer says fits 80 columns, and mends it."""
+    """One budget is too strict. What the answer says fits 80 columns, and fixes it."""
     for name in ("risks", "blockers"):
         answer = shop.say(name, COLUMNS="80")
         assert answer.code == 1
@@ -37,7 +37,7 @@ def test_a_cluster_without_chaosd(shop: Shop) -> None:
     assert [shop.say(name).code for name in ("risks", "blockers")] == [0, 0]
 
 
-def test_what_may_not_be_read_is_named(shop: Shop) -> None:
+def test_denied_reads_are_listed(shop: Shop) -> None:
     """The rest is answered; without workloads there is no answer."""
     shop.server.api.access.deny(Denial("list", "", "nodes"))
     answer = shop.say("risks", "--output", "json")
@@ -52,14 +52,14 @@ def test_what_may_not_be_read_is_named(shop: Shop) -> None:
 
 
 def test_one_rule_and_one_namespace(shop: Shop) -> None:
-    """Each narrows the answer; a rule that nobody knows is a mistake."""
+    """Each narrows the answer; a rule that nobody knows is an error."""
     assert shop.say("risks", "--rule", "no-budget").code == 0
     assert shop.say("risks", "--namespace", "kube-system").code == 0
     assert shop.say("risks", "--rule", "oops").code == 2
     assert shop.say("blockers", "--namespace", "oops").code == 2
 
 
-def test_owners_by_what_is_no_label(shop: Shop) -> None:
+def test_an_invalid_owner_label(shop: Shop) -> None:
     """Refused, since nobody can have it."""
     answer = shop.say("risks", "--owner-label", "our team")
     assert (answer.code, "'our team' is not a valid label key" in answer.err) == (2, True)

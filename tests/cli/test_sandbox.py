@@ -35,7 +35,7 @@ def configuration(scenario: str) -> Configuration:
 
 @pytest.mark.usefixtures("_hears_the_terminal")
 @pytest.mark.parametrize("asked", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
-def test_it_cleans_up_when_it_is_asked_to_end(tmp_path: Path, asked: signal.Signals) -> None:
+def test_the_sandbox_cleans_up_on_a_signal(tmp_path: Path, asked: signal.Signals) -> None:
     """By Ctrl-C, by a service manager, by a terminal that is closed, which may say it twice: exit
     0, and nothing of it is left."""
     with started(tmp_path) as process:
@@ -63,7 +63,7 @@ def test_it_outlives_its_terminal_when_told_to(tmp_path: Path) -> None:
     assert "stopping" in output
 
 
-def test_a_demo_ends_when_it_is_asked_to(tmp_path: Path) -> None:
+def test_a_demo_ends_on_a_signal(tmp_path: Path) -> None:
     """Cut short it has shown nothing: exit 130, as an interrupted command, and nothing is left."""
     with started(tmp_path, "--demo") as process:
         process.send_signal(signal.SIGTERM)

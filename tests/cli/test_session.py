@@ -1,4 +1,4 @@
-"""What commands work with: the configuration, the cluster and its clock, and who gives them."""
+"""How commands find their configuration, cluster, clock and user name."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.cli.support import chaosd, config
 from tests.support.sandbox import Denial
 
 
-def test_from_a_laptop_it_is_what_chaosd_uses(shop: Shop) -> None:
+def test_a_laptop_uses_the_configuration_of_the_daemon(shop: Shop) -> None:
     """The ConfigMap that its Deployment mounts, under that one's variables; it is said which."""
     install(shop, CHAOSD_HALTED="true")
     shop.write(Ledger())
@@ -36,7 +36,7 @@ def test_a_policy_that_does_not_exist_is_named(shop: Shop) -> None:
     assert shop.ledger() == Ledger()
 
 
-def test_a_file_that_is_named_wins(shop: Shop) -> None:
+def test_an_explicit_file_wins(shop: Shop) -> None:
     """Over the image's, and that over the cluster's."""
     install(shop)
     shop.write(Ledger())
@@ -48,7 +48,7 @@ def test_a_file_that_is_named_wins(shop: Shop) -> None:
 
 
 @pytest.mark.parametrize("denied", [True, False])
-def test_without_a_configuration_it_halts_all_the_same(shop: Shop, denied: bool) -> None:
+def test_halt_works_without_a_configuration(shop: Shop, denied: bool) -> None:
     """Not being allowed to read it, or a broken one, keeps nobody from stopping chaosd."""
     install(shop, "{ broken")
     shop.write(Ledger())
@@ -82,7 +82,7 @@ def test_every_answer_says_which_configuration_it_is_about(shop: Shop, command: 
         "forgive shop/Deployment/web",
     ],
 )
-def test_what_changes_something_says_where(shop: Shop, command: str) -> None:
+def test_a_command_that_writes_names_the_cluster(shop: Shop, command: str) -> None:
     """Before it does: whoever has several clusters sees at once that it is the wrong one."""
     answer = chaosd(*command.split(), "--kubeconfig", shop.kubeconfig)
     place = f"{shop.server.url} (context chaosd-sandbox)"
@@ -99,7 +99,7 @@ def test_what_changes_something_says_where(shop: Shop, command: str) -> None:
         ),
     ],
 )
-def test_who(environ: dict[str, str], name: str) -> None:
+def test_the_user_name_that_is_recorded(environ: dict[str, str], name: str) -> None:
     """A person on a machine, or a pod."""
     assert identify_user(environ) == name
 
@@ -118,7 +118,7 @@ def test_a_wrong_clock_of_the_machine_does_not_matter(tmp_path: Path, ahead: tim
         assert abs((halt.at - shop.now).total_seconds()) < 10
 
 
-def test_explanations_are_of_the_servers_time(tmp_path: Path) -> None:
+def test_explain_uses_the_servers_clock(tmp_path: Path) -> None:
     """A cooldown that is over there is over, though this machine is two hours behind."""
     shop = Shop(tmp_path, timedelta(hours=2))
     with shop.server:

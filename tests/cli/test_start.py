@@ -44,7 +44,7 @@ def test_ten_halts_run_at_once_under_the_limit_of_the_chart() -> None:
         assert count_admitted(stack, uuid.uuid4().hex, "halt", limit) == 10
 
 
-def test_only_the_command_decides_not_its_arguments() -> None:
+def test_priority_depends_on_the_command_and_not_its_arguments() -> None:
     limit = 256 * MIB
     assert not choose_slots(["run", "chaosd.yaml"], limit)
     assert choose_slots(["attempt", "run"], limit) == choose_slots(["status"], limit)

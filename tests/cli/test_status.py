@@ -58,7 +58,7 @@ def test_the_image_says_where_the_file_is(shop: Shop) -> None:
     assert answer["canKill"] is True
 
 
-def test_what_the_last_attempt_said(shop: Shop) -> None:
+def test_status_shows_the_result_of_the_last_attempt(shop: Shop) -> None:
     """Also of one that was skipped, of which the ledger knows nothing."""
     with leading(shop):
         shop.say("halt", "--policy", "web", "--reason", "a drill")
@@ -69,15 +69,15 @@ def test_what_the_last_attempt_said(shop: Shop) -> None:
     assert "web: the policy was paused by ann@laptop: a drill [policyPaused]" in text
 
 
-def test_without_the_file_it_is_not_known(shop: Shop) -> None:
+def test_status_is_unknown_without_the_file(shop: Shop) -> None:
     """Windows and dry runs are in the configuration, so nothing is claimed."""
     with leading(shop):
         answer = shop.say("status")
     assert answer.out.startswith("Unknown whether anything can be killed now")
 
 
-def test_a_broken_file_says_what_is_wrong_and_the_rest(shop: Shop) -> None:
-    """The ledger is shown all the same."""
+def test_status_reports_a_broken_file_and_still_shows_the_rest(shop: Shop) -> None:
+    """The ledger is shown anyway."""
     shop.write(shop.unrecovered())
     shop.file.write_text("dryRun: maybe\n")
     answer = shop.say("status", "-f", shop.file)
@@ -86,14 +86,14 @@ def test_a_broken_file_says_what_is_wrong_and_the_rest(shop: Shop) -> None:
     assert f"chaosd forgive {WEB}" in answer.out
 
 
-def test_a_file_that_is_not_there_says_nothing_of_the_cluster(shop: Shop) -> None:
+def test_a_missing_file_says_nothing_about_the_cluster(shop: Shop) -> None:
     """A mistyped path is no reason why nothing can be killed."""
     answer = shop.say("status", "-f", "nowhere.yaml")
     assert (answer.code, answer.out) == (2, "")
     assert "nowhere.yaml" in answer.err
 
 
-def test_a_damaged_ledger_is_said(shop: Shop) -> None:
+def test_a_damaged_ledger_is_reported(shop: Shop) -> None:
     """And that nothing is killed meanwhile."""
     shop.write("{ broken")
     answer = shop.say("status", "-f", shop.file)

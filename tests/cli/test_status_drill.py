@@ -19,7 +19,7 @@ def find_gated(shop: Shop) -> list[str]:
     return [policy["name"] for policy in policies if "restoreDrill" in str(policy["against"])]
 
 
-def test_status_says_how_the_drill_stands(shop: Shop) -> None:
+def test_status_shows_the_restore_drill(shop: Shop) -> None:
     shop.write(shop.holding())
     shop.file.write_text(FILE)
     shop.cluster.add("configmaps", {"metadata": {"name": RECORD_NAME, "namespace": "chaosd"}})

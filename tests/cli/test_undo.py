@@ -13,7 +13,7 @@ from tests.cli.support import chaosd
 from tests.support.sandbox import Denial, Rule
 
 
-def test_without_names_it_lists_what_is_owed(shop: Shop) -> None:
+def test_without_names_it_lists_pending_undos(shop: Shop) -> None:
     """The node, since and until when, by which policy; nothing is changed."""
     holding(shop)
     answer = shop.say("undo")
@@ -26,7 +26,7 @@ def test_without_names_it_lists_what_is_owed(shop: Shop) -> None:
 
 
 @pytest.mark.parametrize("name", ["node-a", "Node/node-a", "node/node-a", ID])
-def test_a_node_is_put_back_by_its_name_or_its_intents(shop: Shop, name: str) -> None:
+def test_a_node_is_put_back_by_its_name_or_an_intent_id(shop: Shop, name: str) -> None:
     """Without a leader it is done from here; other taints stay; again it is nothing to do."""
     holding(shop)
     answer = shop.say("undo", name)
@@ -39,7 +39,7 @@ def test_a_node_is_put_back_by_its_name_or_its_intents(shop: Shop, name: str) ->
     assert (again.code, "no nodes to put back" in again.out) == (0, True)
 
 
-def test_all_of_it_in_json(shop: Shop) -> None:
+def test_undo_all_prints_json(shop: Shop) -> None:
     """Programs read what is back and what is not."""
     shop.write(shop.holding(drain(shop), drain(shop, "node-b", "b" * 20)))
     taint(shop)
@@ -51,7 +51,7 @@ def test_all_of_it_in_json(shop: Shop) -> None:
     assert (taints(shop), taints(shop, "node-b")) == (["team"], ["team"])
 
 
-def test_a_halt_first(shop: Shop) -> None:
+def test_undo_can_halt_first(shop: Shop) -> None:
     """What uninstalls chaosd: nothing new starts, and all is put back."""
     holding(shop)
     answer = shop.say("undo", "--all", "--halt", "--reason", "helm uninstall")
@@ -62,14 +62,14 @@ def test_a_halt_first(shop: Shop) -> None:
     assert "chaosd resume" in answer.err
 
 
-def test_where_chaosd_never_started_nothing_is_owed(shop: Shop) -> None:
+def test_nothing_is_pending_where_chaosd_never_started(shop: Shop) -> None:
     """An uninstall of what never ran must not fail."""
     answer = shop.say("undo", "--all", "--halt", "--reason", "helm uninstall")
     assert (answer.code, answer.out) == (0, "no nodes to put back\n")
     assert "has not started" in answer.err
 
 
-def test_what_can_not_be_put_back_is_said(shop: Shop) -> None:
+def test_a_failed_undo_is_reported(shop: Shop) -> None:
     """The API server refuses: exit 1, and why."""
     holding(shop)
     shop.server.api.access.deny(Denial("patch", "", "nodes"))
@@ -80,7 +80,7 @@ def test_what_can_not_be_put_back_is_said(shop: Shop) -> None:
     assert shop.ledger().intents[ID].owes_undo
 
 
-def test_a_name_that_is_nowhere_is_a_mistake(shop: Shop) -> None:
+def test_an_unknown_name_is_an_error(shop: Shop) -> None:
     """Exit 2, and what is owed; a node that exists and owes nothing is fine."""
     holding(shop)
     answer = shop.say("undo", "node-x", "node-a")
@@ -110,7 +110,7 @@ def test_options_that_do_not_go_together(args: tuple[str, ...], says: str) -> No
 
 
 def test_without_a_ledger_every_taint_is_a_stray(shop: Shop) -> None:
-    """The ledger was lost: its taints must not stay for ever."""
+    """The ledger was lost: its taints must not stay forever."""
     taint(shop)
     answer = shop.say("undo", "node-a", "-o", "json")
     assert answer.code == 0
@@ -121,7 +121,7 @@ def test_without_a_ledger_every_taint_is_a_stray(shop: Shop) -> None:
 
 @pytest.mark.parametrize("fresh", [True, False])
 def test_a_stray_is_put_back_by_name(shop: Shop, fresh: bool) -> None:
-    """The ledger was deleted during a drain, and chaosd has started anew since or not."""
+    """The ledger was deleted during a drain, and chaosd has started again since or not."""
     if fresh:
         shop.write(Ledger())
     taint(shop, "node-b", "lost")
@@ -149,7 +149,7 @@ def test_status_shows_strays(shop: Shop) -> None:
     assert "chaosd undo node-b" in shop.say("status").out
 
 
-def test_status_does_without_nodes(shop: Shop) -> None:
+def test_status_works_without_access_to_nodes(shop: Shop) -> None:
     """They are slow to read, or can't be read now: all the rest is said."""
     holding(shop)
     shop.server.api.faults.add(Rule(do="status", status=500, path="/api/v1/nodes$"))
@@ -158,7 +158,7 @@ def test_status_does_without_nodes(shop: Shop) -> None:
     assert "can't check for nodes that a lost ledger left tainted" in answer.err
 
 
-def test_a_stray_that_stays_is_said(shop: Shop) -> None:
+def test_a_stray_that_stays_is_reported(shop: Shop) -> None:
     """The API server refuses: exit 1, and why."""
     shop.write(Ledger())
     taint(shop, value="lost")
@@ -167,7 +167,7 @@ def test_a_stray_that_stays_is_said(shop: Shop) -> None:
     assert (answer.code, "node-a is not back" in answer.err) == (1, True)
 
 
-def test_a_stray_that_can_not_be_looked_up_is_not_called_back(shop: Shop) -> None:
+def test_an_unreadable_stray_is_not_reported_as_restored(shop: Shop) -> None:
     """Nodes can't be listed now: the one that is named is read by itself, and has the taint."""
     shop.write(Ledger())
     taint(shop, value="lost")

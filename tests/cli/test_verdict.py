@@ -91,7 +91,7 @@ def test_a_failure_as_junit(shop: Shop) -> None:
     ("arguments", "why"),
     [(("mean", "--target", WEB), "a dry run"), (("web", "--target", API), "nameNotSelected")],
 )
-def test_nothing_killed_is_no_pass(shop: Shop, arguments: tuple[str, ...], why: str) -> None:
+def test_a_skipped_attempt_does_not_pass(shop: Shop, arguments: tuple[str, ...], why: str) -> None:
     with leading(shop):
         answer = shop.say("attempt", *arguments, "--verdict")
     assert (answer.code, answer.out.startswith("Nothing was killed")) == (1, True)

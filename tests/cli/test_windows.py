@@ -50,7 +50,7 @@ def test_the_table(
     assert (answer.json["open"], answer.json["nextChange"]) == (is_open, change)
 
 
-def test_because_names_the_window_that_closes_it(tmp_path: Path) -> None:
+def test_the_reason_names_the_closing_window(tmp_path: Path) -> None:
     """A denial by its name, and the allow windows that do not hold the time."""
     answer = asked(tmp_path, "2026-12-19T12:00:00Z", "-o", "json", deny=FREEZE)
     denied, outside = answer.json["because"]
@@ -79,20 +79,20 @@ def test_text_says_it_in_local_time_and_in_utc(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "at", ["tomorrow", "2026-11-23T25:00:00Z", "2026-02-30T10:00:00Z", "0001-01-01T00:00Z", ""]
 )
-def test_a_time_that_is_none_says_what_to_write(tmp_path: Path, at: str) -> None:
+def test_an_invalid_time_gets_a_hint(tmp_path: Path, at: str) -> None:
     """Like all wrong input, in one sentence."""
     answer = asked(tmp_path, at, "-o", "json")
     assert (answer.code, answer.out) == (2, "")
     assert f"--at {at!r} is not a time: write one like 20" in answer.err
 
 
-def test_a_time_without_an_offset_is_the_configurations(tmp_path: Path) -> None:
+def test_a_time_without_an_offset_uses_the_configured_zone(tmp_path: Path) -> None:
     """As all times that people see: it can be copied from there."""
     answer = asked(tmp_path, "2026-11-23 09:00", "-o", "json", zone="Europe/Berlin")
     assert (answer.json["open"], answer.json["nextChange"]) == (True, "2026-11-23T16:00:00Z")
 
 
-def test_a_policy_that_there_is_not(tmp_path: Path) -> None:
+def test_an_unknown_policy_is_an_error(tmp_path: Path) -> None:
     """The known ones are named."""
     answer = asked(tmp_path, "2026-11-23T08:00:00Z", "--policy", "wbe")
     assert answer.code == 2
@@ -100,7 +100,7 @@ def test_a_policy_that_there_is_not(tmp_path: Path) -> None:
     assert "chaosd.yaml has web" in answer.err
 
 
-def test_now_is_meant_when_no_time_is_said(tmp_path: Path) -> None:
+def test_the_time_defaults_to_now(tmp_path: Path) -> None:
     """The next change of what is always half an hour away lies ahead of now."""
     allow = (
         "["

@@ -1,1 +1,1 @@
-"""What an API server answers, held against the sandbox and (with --real) against a real one."""
+"""API server behaviour, checked on the sandbox and (with --real) on a real one."""

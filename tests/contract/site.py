@@ -243,7 +243,7 @@ class Place:
         return self.admin.call("POST", self.path("pods", name, "eviction"), body, **query)
 
     def held(self, pod: Json) -> Json:
-        """The pod with a finalizer, so that it can't go while it is looked at."""
+        """The pod with a finalizer, so that it can't go while it is checked."""
         name = pod["metadata"]["name"]
         return self.patch("pods", name, {"metadata": {"finalizers": ["chaosd.io/look"]}})
 

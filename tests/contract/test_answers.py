@@ -1,4 +1,4 @@
-"""What every answer has, and what strangers and mistakes get."""
+"""Headers of every response, and responses to bad credentials and paths."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from tests.contract.site import Place, Site
         ("POST", "/api/v1/namespaces/default", 405),
     ],
 )
-def test_every_answer_is_dated(site: Site, method: str, path: str, status: int) -> None:
+def test_every_response_has_a_date_header(site: Site, method: str, path: str, status: int) -> None:
     """A Date header in GMT, right to a few seconds."""
     answer = site.admin.call(method, path.partition("?")[0])
     assert answer.status == status
@@ -55,7 +55,7 @@ def test_unknown_paths(site: Site) -> None:
 
 
 @pytest.mark.parametrize("timeout", ["5s", "1s", "30s", "1m"])
-def test_a_bound_that_is_kept_changes_nothing(place: Place, timeout: str) -> None:
+def test_a_timeout_that_is_not_reached_changes_nothing(place: Place, timeout: str) -> None:
     """``?timeout=`` on reads and writes."""
     path = place.path("configmaps")
     assert place.admin.call("POST", path, config_map("one"), timeout=timeout).status == 201

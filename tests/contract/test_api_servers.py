@@ -1,4 +1,4 @@
-"""The API servers that are ready, as they keep themselves in an EndpointSlice; and addresses."""
+"""The EndpointSlice of ready API servers, and node addresses."""
 
 from __future__ import annotations
 

@@ -45,7 +45,7 @@ def test_a_delete_without_options_takes_the_pods_own_grace(place: Place, name: s
     place.release(name)
 
 
-def test_a_delete_without_grace_is_done_at_once(place: Place, name: str) -> None:
+def test_a_delete_without_grace_is_immediate(place: Place, name: str) -> None:
     """200 with the Pod, and it is gone."""
     path = place.path("pods", name)
     answer = place.admin.call("DELETE", path, options(gracePeriodSeconds=0))
@@ -113,7 +113,7 @@ def test_other_kinds_answer_with_a_status(place: Place) -> None:
     }
 
 
-def test_nonsense_is_a_bad_request(place: Place, name: str) -> None:
+def test_a_malformed_body_is_a_bad_request(place: Place, name: str) -> None:
     """400, and the pod stays."""
     path = place.path("pods", name)
     assert place.admin.call("DELETE", path, b"nonsense").status == 400

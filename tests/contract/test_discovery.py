@@ -1,11 +1,11 @@
-"""What the API server says of itself: the kinds that it offers, and its version."""
+"""Discovery: the kinds that the API server offers, and its version."""
 
 from __future__ import annotations
 
 from tests.contract.site import Site
 
 
-def test_what_is_looked_for(site: Site) -> None:
+def test_discovery_finds_the_kinds_that_chaosd_needs(site: Site) -> None:
     """Budgets in their group, evictions among what core/v1 offers, and a version."""
     budgets = site.admin.ok("GET", "/apis/policy/v1")
     assert (budgets["kind"], budgets["groupVersion"]) == ("APIResourceList", "policy/v1")

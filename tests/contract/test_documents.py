@@ -53,7 +53,7 @@ def test_create_read_swap(place: Place, make: Make) -> None:
 
 
 @BOTH
-def test_what_changed_meanwhile_is_not_swapped(place: Place, make: Make) -> None:
+def test_a_swap_fails_after_a_concurrent_change(place: Place, make: Make) -> None:
     """409 for an old version, for another UID, and when it is gone."""
     document = make(place)
     made = document.create(text(1), {})
@@ -83,7 +83,7 @@ def newest_name(make: Make) -> str:
 
 
 @BOTH
-def test_a_touch_by_somebody_breaks_the_swap(place: Place, make: Make) -> None:
+def test_any_other_write_makes_the_swap_fail(place: Place, make: Make) -> None:
     """``kubectl annotate`` between read and swap is enough."""
     document = make(place)
     made = document.create(text(1), {})
@@ -118,7 +118,7 @@ def test_a_swap_drops_what_the_text_no_longer_says(place: Place) -> None:
     assert msgspec.json.decode(bare.text) == {"leaseTransitions": 1}
 
 
-def test_others_keys_stay(place: Place) -> None:
+def test_a_swap_keeps_foreign_keys(place: Place) -> None:
     """Labels and data that somebody put there survive a swap."""
     document = ledger(place)
     document.create(text(1), {})
@@ -132,7 +132,7 @@ def test_others_keys_stay(place: Place) -> None:
     assert item["data"] == {"note": "hello", "ledger.json": text(2)}
 
 
-def test_too_much_is_refused(place: Place) -> None:
+def test_an_oversized_document_is_refused(place: Place) -> None:
     """422 for more than 1 MiB in a ConfigMap, and 900 KiB pass."""
     document = ledger(place)
     made = document.create("x" * 900 * 1024, {})

@@ -72,7 +72,7 @@ def test_describe_finds_it(place: Place, field: str) -> None:
         assert [item["metadata"]["name"] for item in result] == names
 
 
-def test_of_what_is_in_no_namespace(site: Site) -> None:
+def test_an_event_on_a_cluster_scoped_object(site: Site) -> None:
     """A node's Events lie in the namespace default."""
     place = site.namespace()
     name = f"{place.name}.reserved"

@@ -23,7 +23,7 @@ def name_of(item: Json) -> str:
     return name
 
 
-def test_an_eviction_that_is_fine(place: Place) -> None:
+def test_an_allowed_eviction(place: Place) -> None:
     """201 and a Status Success; the pod is marked and terminating; the budget heals."""
     name = web(place)
     before = place.held(place.pods()[0])
@@ -72,7 +72,7 @@ def test_a_refusal_says_why(place: Place) -> None:
         ("resourceVersion", "the ResourceVersion in the precondition (1) does not match"),
     ],
 )
-def test_a_wrong_precondition_burns_the_budget(place: Place, field: str, words: str) -> None:
+def test_a_wrong_precondition_uses_up_the_budget(place: Place, field: str, words: str) -> None:
     """409, and the allowance is gone: the right eviction is refused afterwards."""
     name = web(place)
     answer = place.evict(name, {"preconditions": {field: "1"}})
@@ -106,7 +106,7 @@ def test_two_budgets_are_not_supported(place: Place) -> None:
     assert place.budget_when("web")["disruptionsAllowed"] == 1
 
 
-def test_without_a_budget_everything_goes(place: Place) -> None:
+def test_without_a_budget_every_eviction_is_allowed(place: Place) -> None:
     """With preconditions and a grace of its own, which is kept."""
     place.workload("deployments", deployment("web", 1))
     held = place.held(place.pod())
@@ -129,7 +129,7 @@ def test_a_wrong_precondition_without_a_budget(place: Place) -> None:
     assert "deletionTimestamp" not in (place.get("pods", name) or {})["metadata"]
 
 
-def test_what_is_not_scheduled_disrupts_nothing(place: Place) -> None:
+def test_an_unscheduled_pod_needs_no_budget(place: Place) -> None:
     """A Pending pod is evicted past every budget, and is gone at once."""
     place.make("pods", pod("web", nodeSelector={"pool": "nowhere"}))
     place.make("poddisruptionbudgets", budget("web", maxUnavailable=0))
@@ -139,7 +139,7 @@ def test_what_is_not_scheduled_disrupts_nothing(place: Place) -> None:
 
 
 @pytest.mark.parametrize("phase", ["Succeeded", "Failed"])
-def test_what_has_finished_disrupts_nothing(place: Place, phase: str) -> None:
+def test_a_finished_pod_needs_no_budget(place: Place, phase: str) -> None:
     """A finished pod is evicted past every budget."""
     place.make("pods", pod("web", restartPolicy="Never"))
     until(lambda: running(place, "web"))
@@ -154,7 +154,7 @@ def running(place: Place, name: str) -> bool:
     return bool(item.get("status", {}).get("phase") == "Running")
 
 
-def test_what_is_terminating_disrupts_nothing(place: Place) -> None:
+def test_a_terminating_pod_needs_no_budget(place: Place) -> None:
     """Another eviction of the same pod passes, and costs nothing more."""
     name = web(place, replicas=2, min_available=1)
     place.held(next(pod for pod in place.pods() if name_of(pod) == name))

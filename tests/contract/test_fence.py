@@ -70,7 +70,7 @@ def test_another_uid_is_refused(place: Place, web: Json) -> None:
     assert now["metadata"]["resourceVersion"] == web["metadata"]["resourceVersion"]
 
 
-def test_nobody_there(place: Place) -> None:
+def test_fencing_a_missing_pod(place: Place) -> None:
     """404."""
     assert touch(place, "nobody", "any").refusal[:2] == (404, "NotFound")
 
@@ -86,8 +86,8 @@ def test_a_terminating_pod_can_be_touched(place: Place, web: Json) -> None:
 
 
 @pytest.mark.parametrize("how", ["evict", "delete_pod"])
-def test_a_late_strike_lands_nowhere(place: Place, web: Json, how: str) -> None:
-    """The strike names the version from before the touch: 409, and the pod stays."""
+def test_a_late_delete_fails_after_a_fence(place: Place, web: Json, how: str) -> None:
+    """The kill names the version from before the touch: 409, and the pod stays."""
     seen = place.reads.fence_pod(victim(web), "intent a")
     assert (seen.uid, seen.deleting) == (web["metadata"]["uid"], False)
     with pytest.raises(Conflict):
@@ -98,7 +98,7 @@ def test_a_late_strike_lands_nowhere(place: Place, web: Json, how: str) -> None:
     assert result.resource_version == seen.resource_version
 
 
-def test_a_late_eviction_burns_the_budget(place: Place) -> None:
+def test_a_late_eviction_uses_up_the_budget(place: Place) -> None:
     """It lands nowhere, but what the budget allowed is spent."""
     place.workload("deployments", deployment("web", 2))
     place.budget(budget("web", minAvailable=1), 2)

@@ -1,4 +1,4 @@
-"""The helper pod as an API server takes it."""
+"""The API server accepts the helper pod."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def manifest(place: Place) -> Json:
     return helper_pod(*reserved(victim, now, StepAction.REBOOT, helper=helper))
 
 
-def test_the_manifest_is_one(place: Place) -> None:
+def test_the_manifest_is_accepted(place: Place) -> None:
     """Each of its fields is known, under strict validation, and says what it is meant to."""
     path, sent = place.path("pods"), manifest(place)
     made = place.admin.ok("POST", path, sent, fieldValidation="Strict", dryRun="All", timeout="10s")
@@ -43,7 +43,7 @@ def test_the_manifest_is_one(place: Place) -> None:
     assert place.get("pods", NAME) is None
 
 
-def test_a_trial_makes_nothing_and_a_second_is_refused(place: Place) -> None:
+def test_a_dry_run_creates_nothing_and_a_duplicate_is_refused(place: Place) -> None:
     """A dry run, the pod, a second of its name, and its end."""
     reads = place.reads
     reads.try_pod(place.name, manifest(place))

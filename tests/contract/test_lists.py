@@ -90,7 +90,7 @@ def test_field_selectors(five: Place) -> None:
     assert page(five, fieldSelector="nonsense").status == 400
 
 
-def test_a_list_where_nothing_is(site: Site) -> None:
+def test_an_empty_list(site: Site) -> None:
     """200 and empty, also for a namespace that is not there."""
     assert Place(site, "nowhere").admin.ok("GET", "/api/v1/namespaces/nowhere/pods")["items"] == []
 
@@ -103,12 +103,12 @@ def test_a_list_where_nothing_is(site: Site) -> None:
         ({"limit": "many"}, 400),
     ],
 )
-def test_bad_questions(five: Place, query: dict[str, str], status: int) -> None:
-    """Refused as the client's mistake."""
+def test_invalid_list_parameters(five: Place, query: dict[str, str], status: int) -> None:
+    """Refused as the client's error."""
     assert page(five, **query).status == status
 
 
-def test_an_expired_token_can_be_gone_on_with(five: Place) -> None:
+def test_a_list_can_continue_after_an_expired_token(five: Place) -> None:
     """410 Expired with another token, which goes on with what is there now."""
     token = old_token(five)
     answer = page(five, limit="2", token=token)

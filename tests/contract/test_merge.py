@@ -1,4 +1,4 @@
-"""Changing a workload by a merge patch that holds for exactly one state of it."""
+"""A merge patch that applies to exactly one version of a workload."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def same(manifest: Any, **changes: str) -> dict[str, str]:
     return {**known, **changes}
 
 
-def test_it_holds_for_what_was_read_alone(place: Place) -> None:
+def test_a_patch_applies_only_to_the_version_that_was_read(place: Place) -> None:
     """409 for an old version, an error for another of its name, and nothing changes."""
     place.workload("deployments", deployment("web", 1))
     key = WorkloadKey(place.name, "Deployment", "web")
@@ -36,7 +36,7 @@ def test_it_holds_for_what_was_read_alone(place: Place) -> None:
     assert (place.reads.manifest(key) or {})["spec"]["paused"] is True
 
 
-def test_nobody_there(place: Place) -> None:
+def test_patching_a_missing_workload(place: Place) -> None:
     """Neither to read nor to change."""
     key = WorkloadKey(place.name, "Deployment", "nobody")
     assert place.reads.manifest(key) is None

@@ -1,4 +1,4 @@
-"""Nodes with their taints, the pods on them, volumes, and pods that are bound by who makes them."""
+"""Nodes, their taints, pods and volumes, and pods that name their node."""
 
 from __future__ import annotations
 
@@ -113,7 +113,7 @@ def operate(place: Place, name: str, uid: str, version: str, *more: Json) -> Ans
 LABEL = {"op": "add", "path": "/metadata/labels/contract", "value": "yes"}
 
 
-def test_what_is_known_of_a_node(place: Place, name: str, reads: ClusterClient) -> None:
+def test_node_fields_are_decoded(place: Place, name: str, reads: ClusterClient) -> None:
     """Alone or in a list, by its labels too."""
     result = facts(place, name)
     assert result.allocatable == Resources(3920, 15 << 30, 58)
@@ -171,7 +171,7 @@ def test_a_fence_sent_again_changes_nothing(place: Place, name: str, reads: Clus
     until(same)
 
 
-def test_operations_on_what_is_named(place: Place, name: str) -> None:
+def test_patch_operations_on_a_named_node(place: Place, name: str) -> None:
     """200 for the very node as it is."""
 
     def once() -> bool:
@@ -210,7 +210,7 @@ def test_operations_on_another_uid(place: Place, name: str) -> None:
 
 
 def test_operations_that_do_not_fit(place: Place, name: str) -> None:
-    """422, whatever version they name: they are tried before it is looked at."""
+    """422, whatever version they name: they are tried before it is checked."""
     uid = raw(place, name)["metadata"]["uid"]
     remove = {"op": "remove", "path": "/spec/taints/7"}
     assert operate(place, name, uid, "1", remove).refusal[:2] == (422, "Invalid")

@@ -1,4 +1,4 @@
-"""Asking what one may do."""
+"""Access reviews."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ def need(resource: str, *verbs: str, namespace: str | None = None) -> Right:
     return Right(resource, verbs, "tests", namespace=namespace)
 
 
-def test_who_may_do_everything_misses_nothing(place: Place) -> None:
+def test_an_admin_misses_no_permission(place: Place) -> None:
     """In a namespace, in all of them, and for kinds in none."""
     wanted = [
         need("pods", "get", "list", "delete", namespace=place.name),
@@ -38,7 +38,7 @@ def test_what_is_missing_is_named(site: Site, verb: str, resource: str) -> None:
             ]
 
 
-def test_nobody_may_ask(site: Site) -> None:
+def test_an_access_review_needs_credentials(site: Site) -> None:
     """Without credentials even the question is forbidden."""
     body = {"spec": {"resourceAttributes": {"verb": "get", "resource": "pods"}}}
     path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"

@@ -87,7 +87,7 @@ def test_all_namespaces(shop: Place) -> None:
 @pytest.mark.parametrize(
     ("kind", "name", "replicas"), [("Deployment", "web", 2), ("StatefulSet", "db", 2)]
 )
-def test_what_a_whole_workload_looks_like(shop: Place, kind: str, name: str, replicas: int) -> None:
+def test_the_status_of_a_healthy_workload(shop: Place, kind: str, name: str, replicas: int) -> None:
     """Generation seen, and every number the same."""
     result = workload(shop, kind, name)
     assert astuple(result.counts) == (replicas,) * 5
@@ -111,7 +111,7 @@ def test_the_other_kinds(shop: Place) -> None:
     assert not db.counts.rolling_out
 
 
-def test_what_stands_between(shop: Place) -> None:
+def test_intermediate_owners(shop: Place) -> None:
     """ReplicaSets and Jobs, found by the UID of their owner."""
     web, nightly = workload(shop, "Deployment", "web"), workload(shop, "CronJob", "nightly")
     owner = some_pod(shop, "web").owner

@@ -27,7 +27,7 @@ def seen(events: list[Json]) -> list[tuple[str, str]]:
     return [(event["type"], event["object"]["metadata"]["name"]) for event in events]
 
 
-def test_from_a_version_on(place: Place) -> None:
+def test_a_watch_starts_at_a_version(place: Place) -> None:
     """Each later change, in order, with the object as it was then."""
     first = place.make("configmaps", config_map("one"))
     place.patch("configmaps", "one", {"data": {"a": "1"}})
@@ -41,7 +41,7 @@ def test_from_a_version_on(place: Place) -> None:
     assert versions == sorted(versions)
 
 
-def test_without_a_version_all_that_is_there_comes_first(place: Place) -> None:
+def test_a_watch_without_a_version_begins_with_existing_objects(place: Place) -> None:
     """As ADDED."""
     for name in ("one", "two"):
         place.make("configmaps", config_map(name))

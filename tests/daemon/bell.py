@@ -1,4 +1,4 @@
-"""Waiting for something to become true, woken by what may have changed it."""
+"""Waits for a condition, and checks it again whenever it may have changed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Threads that read things of a kind for the first time, all at once: run as a program.
+"""A program whose threads decode each kind for the first time, all at once.
 
 msgspec learns a type when it is first used, and a process in which two threads make it do so at
 once may crash, so this forks a new process for each try.

@@ -1,4 +1,4 @@
-"""A fault that holds one request of an attempt until it is let go."""
+"""A fault that blocks one request of an attempt until the test releases it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The promises of the design, asked of what the cluster itself saw and of the ledger."""
+"""Checks the promises against the cluster's journal and the ledger."""
 
 from __future__ import annotations
 

@@ -64,7 +64,7 @@ def test_the_docs_name_every_endpoint() -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_reading_only(shop: Served, name: str) -> None:
+def test_the_api_is_read_only(shop: Served, name: str) -> None:
     """HEAD answers as GET without the body; nothing can be changed, and the problem says so."""
     answer = shop.client.head(f"/api/v1/{name}", params=needed_query(shop))
     assert (answer.status_code, answer.content) == (200, b"")
@@ -83,7 +83,7 @@ def test_no_such_endpoint(shop: Served, path: str) -> None:
 
 
 @pytest.mark.parametrize("target", ["", "web", "../../secrets", "x" * 601])
-def test_a_target_that_is_none(shop: Served, target: str) -> None:
+def test_an_invalid_target(shop: Served, target: str) -> None:
     """422, and what to write."""
     answer = shop.get("/api/v1/explain", target=target)
     assert re.search("names nothing: write|expected namespace", problem(answer, 422)["detail"])
@@ -92,7 +92,7 @@ def test_a_target_that_is_none(shop: Served, target: str) -> None:
 # ---- the answers
 
 
-def test_the_status_is_that_of_the_command(shop: Served) -> None:
+def test_the_status_equals_that_of_the_command(shop: Served) -> None:
     """The same keys, and the same facts, as ``chaosd status --output json``."""
     answer = chaosd(
         "status", "--kubeconfig", shop.site.kubeconfig, "-f", shop.site.file, "-o", "json"
@@ -163,7 +163,7 @@ def test_an_explanation_is_that_of_the_command(shop: Served, target: str) -> Non
 
 
 @pytest.mark.parametrize("one", ["shop/web-", "shop/Deployment/", "node/", "Etcd/"])
-def test_what_is_not_there(shop: Served, one: str) -> None:
+def test_an_unknown_target(shop: Served, one: str) -> None:
     """404, and what is missing."""
     answer = shop.get("/api/v1/explain", target=f"{one}nobody")
     assert re.match("(there is )?no .*nobody", problem(answer, 404)["detail"])
@@ -189,14 +189,14 @@ def asked_for(crowd: Served, target: str) -> tuple[Any, list[str]]:
     return workload, [f"{request.path}?{request.query}" for request in journal.requests[before:]]
 
 
-def test_a_question_about_many_pods_looks_at_twenty_and_reads_nothing_twice(crowd: Served) -> None:
+def test_explaining_many_pods_checks_twenty_and_reads_nothing_twice(crowd: Served) -> None:
     """And says how many more there are: whoever asks can't keep the API server busy."""
     result, asked = asked_for(crowd, "shop/Deployment/web")
     assert (len(result["pods"]), result["more"], len(result["victims"])) == (20, 130, 20)
     assert 1 < len(asked) == len(set(asked)) <= 10
 
 
-def test_a_question_about_one_pod_looks_at_that_alone(crowd: Served) -> None:
+def test_explaining_one_pod_reads_only_that_pod(crowd: Served) -> None:
     """However many others its workload has."""
     name = next(name for _, name in crowd.site.cluster.keys("pods") if name.startswith("web"))
     result, asked = asked_for(crowd, f"shop/{name}")
@@ -204,7 +204,7 @@ def test_a_question_about_one_pod_looks_at_that_alone(crowd: Served) -> None:
     assert 1 < len(asked) == len(set(asked)) <= 10
 
 
-def test_questions_that_cost_requests_are_bounded(tmp_path: Path) -> None:
+def test_queries_that_cost_api_requests_are_limited(tmp_path: Path) -> None:
     """One at a time, with when to come again; nobody waits, and the API server is not asked."""
     with served(tmp_path, started=False) as result:
         before = result.daemon.total("chaosd_api_requests_total")

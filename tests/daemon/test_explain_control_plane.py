@@ -181,7 +181,7 @@ LOOK_ALIKES: dict[str, Change] = {
 
 
 @pytest.mark.parametrize("name", LOOK_ALIKES)
-def test_a_look_alike_is_no_other_instance(name: str) -> None:
+def test_a_look_alike_pod_does_not_count_as_an_instance(name: str) -> None:
     scene = plane()
     host = scene.cluster.get("nodes", "", "cp-1") or {}
     static_pod(scene.cluster, host, "kube-apiserver", "shop")

@@ -1,4 +1,4 @@
-"""Explaining what is a member of etcd by the policies that name its cluster."""
+"""``explain`` judges an etcd member by the policies that name its cluster."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def test_a_member_that_the_policy_does_not_draw_says_why() -> None:
     assert [reason.code for reason in cluster.pods[1].reasons] == [Code.ETCD_ROLE]
 
 
-def test_pod_policies_stand_beside() -> None:
+def test_pod_policies_are_listed_too() -> None:
     """In the order of the configuration; policies that name another cluster are left out."""
     lab = pods_lab()
     other = kill(lab, name="other", clusters=("other",))
@@ -66,13 +66,13 @@ def test_pod_policies_stand_beside() -> None:
     assert [pod.pod for pod in explanation[0].workloads[0].pods] == ["data/etcd-1"]
 
 
-def test_what_is_no_member_has_no_policy_of_etcd() -> None:
+def test_a_non_member_has_no_etcd_policy() -> None:
     """As before."""
     lab = pods_lab()
     assert explained(lab, (), kill(lab)) == []
 
 
-def test_what_holds_for_all_members_in_the_same_words_is_said_once() -> None:
+def test_a_reason_that_all_members_share_is_listed_once() -> None:
     """A budget that lets none go is the cluster's reason, and not once more each member's."""
     lab = pods_lab()
     scenarios.pdb(lab.cluster, "data", "etcd", min_available=3)
@@ -83,7 +83,7 @@ def test_what_holds_for_all_members_in_the_same_words_is_said_once() -> None:
     assert [pod.reasons for pod in cluster.pods] == [(), (), ()]
 
 
-def test_it_is_said_once_beside_what_speaks_against_the_cluster() -> None:
+def test_a_shared_reason_is_listed_once_beside_those_of_the_cluster() -> None:
     """The cluster rests and its budget lets none go: two reasons of the cluster, none of each."""
     lab = pods_lab()
     scenarios.pdb(lab.cluster, "data", "etcd", min_available=3)
@@ -98,7 +98,7 @@ def test_it_is_said_once_beside_what_speaks_against_the_cluster() -> None:
     assert [pod.reasons for pod in cluster.pods] == [(), (), ()]
 
 
-def test_what_differs_is_told_of_one_that_it_holds_for() -> None:
+def test_a_reason_that_differs_names_one_member() -> None:
     """And how many more there are; its name is said once."""
     lab = pods_lab(pod_spec={})
     (result,) = explained(lab, ("main",), kill(lab))

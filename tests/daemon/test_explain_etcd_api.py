@@ -1,4 +1,4 @@
-"""What ``/why``, the API and ``chaosd explain`` answer about what is part of an etcd cluster."""
+"""``/why``, the API and ``chaosd explain`` for members of an etcd cluster."""
 
 from __future__ import annotations
 
@@ -109,7 +109,7 @@ def test_a_node_that_hosts_a_member(asking: Asking) -> None:
 
 
 def test_policies_that_do_not_name_its_cluster_are_left_out(asking: Asking) -> None:
-    """The cluster is shown all the same."""
+    """The cluster is shown anyway."""
     text = (
         FILE[: FILE.index("  - {name: etcd")] + "  - {name: nodes" + FILE.split("- {name: nodes")[1]
     )
@@ -117,7 +117,7 @@ def test_policies_that_do_not_name_its_cluster_are_left_out(asking: Asking) -> N
     assert (asked.policies, [answer.cluster for answer in asked.etcd]) == ((), ["main"])
 
 
-def test_who_is_no_member_is_told_of_no_cluster(asking: Asking) -> None:
+def test_a_non_member_is_not_explained_by_etcd_policies(asking: Asking) -> None:
     """And no member is asked."""
     asked = asking.ask("shop/Deployment/web")
     assert (asked.part_of, list(asked.etcd), asking.etcd.asked) == ([], [], [])

@@ -1,4 +1,4 @@
-"""Explaining: every reason of every check, for all or for one."""
+"""``explain`` gives every reason of every check, for all workloads or for one."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ def test_a_budget_is_asked_although_it_costs_a_request() -> None:
     assert "needs 3 healthy pods and has 3" in reasons[0].detail
 
 
-def test_the_policys_own_reasons_are_all_said() -> None:
+def test_all_reasons_of_the_policy_are_listed() -> None:
     """A closed window, a halt and a leader that is missing come together."""
     lab = lab_with(shop)  # Monday 09:00
     ledger = Ledger(halt=Halt("ann", "release", lab.clock.now()))
@@ -98,7 +98,7 @@ def test_the_policys_own_reasons_are_all_said() -> None:
 
 
 def test_gap_and_cooldown_are_reasons_of_a_workload() -> None:
-    """What was struck and healed lately still rests, and says for how long."""
+    """What was killed and healed lately still rests, and says for how long."""
     lab = lab_with(shop)
     struck = int((lab.clock.now() - timedelta(minutes=30)).timestamp())
     ledger = Ledger(last_kills={workload_hash(WEB): LastKill(struck, 60)})
@@ -121,7 +121,7 @@ def test_every_pod_of_a_named_workload_is_looked_at() -> None:
     assert all(Code.NOT_ALL_READY in codes((*after.reasons, *pod.reasons)) for pod in after.pods)
 
 
-def test_what_differs_from_pod_to_pod_names_one() -> None:
+def test_a_reason_that_differs_between_pods_names_one_pod() -> None:
     """Who is how young; a reason that all share is said once, of the workload."""
     lab = lab_with(shop)
     text = LIVE.replace("{every: 1h}}", "{every: 1h}, select: {minAge: 20h}}")
@@ -160,7 +160,7 @@ def test_depth_bounds_the_requests_but_not_the_list() -> None:
     assert not any("/pods/" in line for line in lab.asked())
 
 
-def test_what_can_not_be_read_is_said_and_nothing_is_guessed() -> None:
+def test_a_failed_read_is_reported_and_nothing_is_guessed() -> None:
     """An API server that fails leaves the policy's own reasons, and why the rest is unknown."""
     lab = lab_with(shop)
     lab.fault(Rule(do="status", status=503, path="/deployments"))

@@ -1,4 +1,4 @@
-"""What the daemon's threads read first, they may read at the same time."""
+"""The daemon's threads can decode a kind for the first time concurrently."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 ROOT = Path(__file__).parents[2]
 
 
-def test_threads_read_things_of_a_kind_for_the_first_time_at_once() -> None:
+def test_threads_can_decode_a_kind_for_the_first_time_concurrently() -> None:
     """The ledger, the lease, pods and nodes: no thread fails, and no process crashes."""
     command = [sys.executable, "-m", "tests.daemon.first_use"]
     done = subprocess.run(

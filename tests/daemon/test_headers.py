@@ -1,4 +1,4 @@
-"""What a client's headers ask for, and who is answered."""
+"""The Accept and Host headers decide what is served."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from chaosd.serving import HttpServer
         ("application/json", False),
     ],
 )
-def test_who_gets_html(accept: str, html: bool) -> None:
+def test_html_depends_on_the_accept_header(accept: str, html: bool) -> None:
     """Whoever asks for it by name."""
     assert wants_html(accept) is html
 
@@ -65,7 +65,7 @@ def page() -> Iterator[str]:
         ("", 400),
     ],
 )
-def test_the_page_answers_to_known_names_alone(page: str, host: str, status: int) -> None:
+def test_the_page_is_served_only_for_known_host_names(page: str, host: str, status: int) -> None:
     """So no web site can read it through a browser, by a name of its own that leads here."""
     answer = httpx.get(page, headers={"Host": host})
     assert answer.status_code == status

@@ -98,7 +98,7 @@ def test_metrics_as_openmetrics(client: httpx.Client) -> None:
 
 
 @pytest.mark.parametrize("path", ["/healthz", "/readyz"])
-def test_all_is_well(client: httpx.Client, told: Told, path: str) -> None:
+def test_health_is_ok(client: httpx.Client, told: Told, path: str) -> None:
     """200 and a word."""
     answer = client.get(path)
     assert (answer.status_code, answer.text) == (200, "ok\n")
@@ -108,7 +108,9 @@ def test_all_is_well(client: httpx.Client, told: Told, path: str) -> None:
     ("path", "other", "field"),
     [("/healthz", "/readyz", "unhealthy"), ("/readyz", "/healthz", "unready")],
 )
-def test_complaints(client: httpx.Client, told: Told, path: str, other: str, field: str) -> None:
+def test_health_lists_problems(
+    client: httpx.Client, told: Told, path: str, other: str, field: str
+) -> None:
     """503, and every reason on a line of its own; the other answer is not touched by it."""
     setattr(told, field, ("loop lead is stuck", "the ledger is gone"))
     answer = client.get(path)
@@ -130,7 +132,7 @@ def test_security_headers(client: httpx.Client, path: str) -> None:
 
 @pytest.mark.parametrize("method", ["POST", "PUT", "PATCH", "DELETE", "OPTIONS"])
 @pytest.mark.parametrize("path", PATHS)
-def test_reading_only(client: httpx.Client, method: str, path: str) -> None:
+def test_the_server_is_read_only(client: httpx.Client, method: str, path: str) -> None:
     """Nothing can be changed over HTTP."""
     answer = client.request(method, path)
     assert answer.status_code == 405
@@ -153,7 +155,7 @@ def test_a_port_in_use() -> None:
 
 
 def test_the_port_is_free_again_after_the_end(told: Told) -> None:
-    """A daemon that is started anew can have it."""
+    """A daemon that is started again can have it."""
     with serving(told) as server:
         port = int(server.address.rpartition(":")[2])
         httpx.get(f"{server.address}/healthz")
@@ -161,7 +163,7 @@ def test_the_port_is_free_again_after_the_end(told: Told) -> None:
         assert httpx.get(f"{server.address}/healthz").status_code == 200
 
 
-def test_an_idle_client_does_not_hold_the_end(told: Told) -> None:
+def test_an_idle_client_does_not_delay_shutdown(told: Told) -> None:
     """Connections that are kept open, or never said anything, are closed."""
     with serving(told) as server, httpx.Client(base_url=server.address) as client:
         assert client.get("/healthz").status_code == 200
@@ -170,7 +172,7 @@ def test_an_idle_client_does_not_hold_the_end(told: Told) -> None:
 
 
 @pytest.mark.parametrize("said", [b"", b"GET /healthz HTTP/1.1\r\nHost: x\r\nX-Slow: "])
-def test_who_brings_no_request_is_sent_away(told: Told, said: bytes) -> None:
+def test_a_client_that_sends_no_request_is_disconnected(told: Told, said: bytes) -> None:
     """Whether nothing comes, or a header without an end."""
     with (
         serving(told, silent=0.2) as server,
@@ -180,7 +182,7 @@ def test_who_brings_no_request_is_sent_away(told: Told, said: bytes) -> None:
         assert client.recv(100) == b""
 
 
-def test_who_does_not_read_the_answer_is_sent_away(told: Told) -> None:
+def test_a_client_that_does_not_read_is_disconnected(told: Told) -> None:
     """Otherwise the server could not end, for one: it waits for its connections."""
     told.more = b"x" * 50_000_000
     with serving(told, seconds=0.5) as server:
@@ -190,7 +192,7 @@ def test_who_does_not_read_the_answer_is_sent_away(told: Told) -> None:
     client.close()
 
 
-def test_localhost_is_loopback_of_both_kinds(told: Told) -> None:
+def test_localhost_means_ipv4_and_ipv6_loopback(told: Told) -> None:
     """Whichever kubectl or a browser takes; and an address of IPv6 is a URL too."""
     try:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()

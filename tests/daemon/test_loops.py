@@ -96,7 +96,7 @@ def test_a_loop_that_has_ended_is_not_healthy() -> None:
     assert not loop.healthy()
 
 
-def test_it_is_called_again_when_it_wants_to() -> None:
+def test_a_step_runs_again_at_the_time_it_returns() -> None:
     """A step that names a time in the past is called again at once, over and over."""
     clock, steps = Hands(), threading.Semaphore(0)
 
@@ -109,7 +109,7 @@ def test_it_is_called_again_when_it_wants_to() -> None:
             assert steps.acquire(timeout=PATIENCE)
 
 
-def test_stopping_does_not_wait_for_the_next_step_but_for_the_one_under_way() -> None:
+def test_stopping_waits_only_for_the_running_step() -> None:
     """A step is never cut off in the middle, and no other begins after it."""
     clock, begun, go_on = Hands(), threading.Event(), threading.Event()
     ended = []

@@ -45,14 +45,14 @@ def look(shop: Served, path: str) -> Page:
 
 
 @pytest.mark.parametrize("path", PAGES)
-def test_each_page_is_sound(shop: Served, path: str) -> None:
+def test_each_page_is_valid_html(shop: Served, path: str) -> None:
     """Well-formed, with landmarks, one heading of the first level, captions, labels; nothing inside
     it that the security policy forbids, and only relative links."""
     assert look(shop, path).wrong == []
 
 
 @pytest.mark.parametrize("path", PAGES)
-def test_nothing_that_people_wrote_becomes_markup(shop: Served, path: str) -> None:
+def test_user_text_is_escaped(shop: Served, path: str) -> None:
     """Names, annotations, reasons and what was asked for are text."""
     text = shop.html(path)
     assert "<script>" not in text
@@ -124,7 +124,7 @@ def test_security_headers_on_everything(shop: Served, path: str) -> None:
 
 
 @pytest.mark.parametrize("path", PAGES)
-def test_head_and_nothing_but_reading(shop: Served, path: str) -> None:
+def test_only_get_and_head_are_allowed(shop: Served, path: str) -> None:
     """HEAD answers as GET without the body; other methods get 405, or 404 where nothing is."""
     got = shop.client.get(path, headers=HTML)
     head = shop.client.head(path, headers=HTML)
@@ -133,7 +133,7 @@ def test_head_and_nothing_but_reading(shop: Served, path: str) -> None:
     assert posted.status_code == (404 if path in ("/nothing", "/a/b/c") else 405)
 
 
-def test_links_lead_somewhere(shop: Served) -> None:
+def test_no_link_is_broken(shop: Served) -> None:
     """Every address on every page answers, below whatever prefix: all of them are relative."""
     seen: set[str] = set()
     for path in PAGES[:-2]:
@@ -149,7 +149,7 @@ def test_links_lead_somewhere(shop: Served) -> None:
         assert shop.client.get(url).status_code == wanted, url
 
 
-def test_what_pages_load_has_the_right_type(shop: Served) -> None:
+def test_assets_have_the_right_content_type(shop: Served) -> None:
     """And nothing else is served beside it."""
     page = look(shop, "/")
     (style, icon), (script,) = page.all("link"), page.all("script")
@@ -208,7 +208,7 @@ def test_only_the_headline_is_read_out(shop: Served) -> None:
         ("/why?target=Etcd/nobody", 404, "no etcd cluster nobody is declared"),
     ],
 )
-def test_what_is_not_there_is_said(shop: Served, path: str, status: int, words: str) -> None:
+def test_an_unknown_target_is_reported(shop: Served, path: str, status: int, words: str) -> None:
     """On a page of the same kind, with the status that it has."""
     answer = shop.client.get(path, headers=HTML)
     assert answer.status_code == status
@@ -216,7 +216,7 @@ def test_what_is_not_there_is_said(shop: Served, path: str, status: int, words: 
 
 
 @pytest.mark.parametrize("path", ["/why?target=", "/"])
-def test_what_is_far_too_long_is_not_echoed(shop: Served, path: str) -> None:
+def test_oversized_input_is_not_echoed(shop: Served, path: str) -> None:
     """A page stays small, whatever somebody asks."""
     answer = shop.client.get(path + "x" * 30_000, headers=HTML)
     assert answer.status_code in (404, 422)
@@ -247,7 +247,7 @@ def test_without_any_valid_configuration(tmp_path: Path) -> None:
 
 
 def test_a_configuration_that_became_invalid(tmp_path: Path) -> None:
-    """All its mistakes are listed, and that nothing new is killed meanwhile."""
+    """All its errors are listed, and that nothing new is killed meanwhile."""
     with served(tmp_path) as result:
         result.ready()
         result.site.write(

@@ -77,7 +77,7 @@ def test_a_ledger_of_a_newer_chaosd_is_a_reason_not_to_be_ready(tmp_path: Path) 
         assert daemon.process.unhealthy() == ()
 
 
-def test_what_it_serves(tmp_path: Path) -> None:
+def test_the_process_serves_its_endpoints(tmp_path: Path) -> None:
     """The answers come from this very process."""
     with site_and_daemon(tmp_path) as (site, daemon), daemon:
         pages = daemon.process.answers(daemon.metrics)
@@ -113,7 +113,7 @@ def test_stopping_waits_until_the_attempt_under_way_is_settled(tmp_path: Path) -
         assert site.broken() == []
 
 
-def test_stopping_does_not_wait_for_ever(tmp_path: Path) -> None:
+def test_stopping_does_not_wait_forever(tmp_path: Path) -> None:
     """What hangs in the API server is left behind when the grace period is over: the caller is
     told, and the intent stays open for whoever leads next."""
     hold = Hold([], EVICTION, "before")
@@ -130,7 +130,7 @@ def test_stopping_does_not_wait_for_ever(tmp_path: Path) -> None:
 
 
 def test_stopping_while_the_api_server_is_silent(tmp_path: Path) -> None:
-    """Loops and the return of the lease hang as well; the end comes all the same."""
+    """Loops and the return of the lease hang as well; the end comes anyway."""
     with site_and_daemon(tmp_path, RARELY, grace=0.5) as (site, daemon), daemon:
         site.until(lambda: daemon.context.leading, daemon.lines)
         site.api.faults.add(Rule(do="delay", seconds=3600))
@@ -141,7 +141,7 @@ def test_stopping_while_the_api_server_is_silent(tmp_path: Path) -> None:
         assert line["leftOpen"] == []
 
 
-def test_who_leads_is_shown_while_the_api_server_is_silent(tmp_path: Path) -> None:
+def test_the_leader_is_shown_while_the_api_server_is_silent(tmp_path: Path) -> None:
     """The gauge falls once the lease has run out by this machine's own clock."""
     with site_and_daemon(tmp_path, RARELY, grace=0.5) as (site, daemon), daemon:
         site.until(lambda: daemon.total("chaosd_leader") == 1, daemon.lines)

@@ -36,7 +36,7 @@ def ports(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, str]]:
         ("127.0.0.1", "127.0.0.1", {"l5d-client-id": "web.shop"}, 404),
     ],
 )
-def test_who_gets_the_page(
+def test_only_loopback_clients_get_the_page(
     ports: dict[str, str], source: str, destination: str, headers: dict[str, str], status: int
 ) -> None:
     """Not other pods, nor sidecars on their behalf. Everybody gets metrics and health."""

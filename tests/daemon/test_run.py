@@ -1,4 +1,4 @@
-"""``chaosd run``: what ends it at its start, and what a start says."""
+"""``chaosd run``: startup errors and startup logs."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from tests.support.sandbox import Denial, Rule
         ("[::]:8080", "::", 8080),
     ],
 )
-def test_an_address(listen: str, host: str, port: int) -> None:
+def test_valid_listen_addresses(listen: str, host: str, port: int) -> None:
     """HOST:PORT, with brackets for IPv6; without a host, all of IPv4."""
     assert split_address(listen) == (host, port)
 
@@ -37,14 +37,14 @@ def test_an_address(listen: str, host: str, port: int) -> None:
 @pytest.mark.parametrize(
     "listen", ["", "8080", "localhost", "localhost:", "localhost:http", "localhost:65536", "h:-1"]
 )
-def test_no_address(listen: str) -> None:
+def test_invalid_listen_addresses(listen: str) -> None:
     """Said with an example of what to write."""
     with pytest.raises(ValueError, match=r"is not HOST:PORT, like 0\.0\.0\.0:8080"):
         split_address(listen)
 
 
 @pytest.mark.parametrize("listen", ["8080", "localhost:http"])
-def test_a_bad_listen_is_wrong_input(tmp_path: Path, listen: str) -> None:
+def test_an_invalid_listen_address_is_a_usage_error(tmp_path: Path, listen: str) -> None:
     """Exit 2, before anything is asked of the cluster (there is none here)."""
     answer = chaosd("run", config(tmp_path, FILE), "--listen", listen)
     assert answer.code == 2
@@ -105,7 +105,7 @@ def test_a_flood_of_silent_connections_leaves_it_working(tmp_path: Path) -> None
 
 
 def test_an_invalid_file(tmp_path: Path) -> None:
-    """Exit 2 with all its mistakes at once, before anything is asked of the cluster."""
+    """Exit 2 with all its errors at once, before anything is asked of the cluster."""
     spoiled = FILE.replace("policies", "polices").replace("allow: always", "allow: sometimes")
     with Site(tmp_path, spoiled) as site, Child(site, launch=Executed) as child:
         assert child.wait() == 2
@@ -151,7 +151,7 @@ def test_a_namespace_without_its_binding(tmp_path: Path) -> None:
     assert "--serviceaccount=chaosd:chaosd" in why
 
 
-def test_a_start_says_what_this_configuration_can_do(tmp_path: Path) -> None:
+def test_startup_logs_what_the_configuration_can_do(tmp_path: Path) -> None:
     """In plain words; a permission that is only wished for is named and does without."""
     with Site(tmp_path) as site:
         site.api.access.deny(Denial("create", "", "events"))
@@ -174,7 +174,7 @@ def _events(child: Child) -> list[str]:
     return [line["event"] for line in child.lines]
 
 
-def test_an_api_server_that_does_not_answer_is_no_reason_not_to_start(tmp_path: Path) -> None:
+def test_the_daemon_starts_although_the_api_server_is_silent(tmp_path: Path) -> None:
     """It is alive and not ready, says why, and is ready once the server answers."""
     with Site(tmp_path) as site:
         site.api.faults.add(Rule(do="status", status=403))

@@ -1,4 +1,4 @@
-"""``chaosd run`` in a pod always starts: whatever is wrong, nodes are put back."""
+"""``chaosd run`` in a pod always starts, so that it can restore nodes."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def test_without_a_configuration_a_node_is_put_back(tmp_path: Path) -> None:
             assert child.wait() == 0
 
 
-def test_a_right_that_comes_back(tmp_path: Path) -> None:
+def test_a_permission_that_is_granted_again(tmp_path: Path) -> None:
     """Without it the node comes back too, and the rule that grants it is named."""
     with Site(tmp_path, DRAINS, fill=one_node) as site:
         held(site)
@@ -80,7 +80,7 @@ def test_a_right_that_comes_back(tmp_path: Path) -> None:
             assert rule in " ".join(child.get("/").text.split())
 
 
-def test_a_port_in_use_ends_no_pod(tmp_path: Path) -> None:
+def test_a_port_in_use_does_not_end_the_process_in_a_pod(tmp_path: Path) -> None:
     """The kubelet's probes fail, so it starts the container again; meanwhile the work is done."""
     with Site(tmp_path) as site, socket.create_server(("127.0.0.1", 0)) as taken:
         address = f"127.0.0.1:{taken.getsockname()[1]}"

@@ -1,4 +1,4 @@
-"""A running daemon is steered: its file changes, people halt it."""
+"""A running daemon follows changes of its file, and halts."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def something_new(site: Site, child: Child) -> None:
 
 def a_bad_configuration_stops_nothing_but_kills(folder: Path) -> None:
     """The volume is swapped as the kubelet does. While the file is bad nothing is killed, a metric
-    and an Event say so, what was struck is still observed; a good one puts it right, without a
+    and an Event say so, what was killed is still observed; a good one fixes it, without a
     restart."""
     with Site(folder) as site:
         volume = mounted(site)
@@ -68,6 +68,6 @@ def a_bad_configuration_stops_nothing_but_kills(folder: Path) -> None:
 SCENARIOS = (a_bad_configuration_stops_nothing_but_kills,)
 
 
-def test_steering(tmp_path: Path) -> None:
+def test_a_running_daemon_follows_reloads_and_halts(tmp_path: Path) -> None:
     """Each of the scenarios above, on a cluster of its own."""
     together(tmp_path, *SCENARIOS)

@@ -1,4 +1,4 @@
-"""``chaosd run`` from start to start: kills, restarts, deaths in the middle, two at once."""
+"""``chaosd run`` across restarts and crashes, and with two daemons at once."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ DEATHS = (
 
 
 def sigkill_during_an_attempt(folder: Path) -> None:
-    """The next process fences the victim before anything else: what was struck counts in limits,
+    """The next process fences the victim before anything else: what was killed counts in limits,
     what was not can't be any more, also when the dead one's request arrives late."""
     with ThreadPoolExecutor(len(DEATHS)) as pool:
         result = list(pool.map(lambda n: _die(folder / str(n), DEATHS[n]), range(len(DEATHS))))
@@ -161,6 +161,6 @@ SCENARIOS = (
 )
 
 
-def test_lives(tmp_path: Path) -> None:
+def test_kills_survive_restarts_crashes_and_a_second_daemon(tmp_path: Path) -> None:
     """Each of the scenarios above, on a cluster of its own."""
     together(tmp_path, *SCENARIOS)

@@ -15,7 +15,7 @@ LOOK, CHANGE = (
 
 
 def test_sigterm_while_the_api_server_hangs(tmp_path: Path) -> None:
-    """Nothing is answered any more: it ends with exit 0 all the same, says which intent it
+    """Nothing is answered any more: it ends with exit 0 anyway, says which intent it
     left open, and the next process settles that before anything else."""
     hold = Hold([], EVICTION, "after")
     with Site(tmp_path, fill=only_web, faults=hold, patient=True) as site:

@@ -1,4 +1,4 @@
-"""``chaosd run`` and an API server that is not there yet, or will not do."""
+"""``chaosd run`` when the API server is not up yet, or refuses it."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def test_an_unreachable_api_server_is_waited_for(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("status", [401, 429, 503])
-def test_answers_that_may_pass_are_waited_for(tmp_path: Path, status: int) -> None:
+def test_temporary_errors_are_retried(tmp_path: Path, status: int) -> None:
     """Also a token that is not accepted: the next one may be."""
     with Site(tmp_path) as site:
         site.api.faults.add(Rule(do="status", status=status))

@@ -82,7 +82,7 @@ def test_a_policy_that_is_due_all_the_time_does_not_crowd_out_a_rare_one() -> No
     assert set(rare) == {"dryRun"}
 
 
-def test_slow_surveys_of_many_policies_do_not_hold_back_what_is_planned_already() -> None:
+def test_slow_surveys_do_not_delay_planned_attempts() -> None:
     """Together they take longer than the time that each plans for."""
     mean = MeanTime(60 * SECOND, SECOND)
     policies = [policy(f"p{number}", schedule=mean, select=DEPLOYMENTS) for number in range(10)]

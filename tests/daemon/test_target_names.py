@@ -1,4 +1,4 @@
-"""What people call workloads, pods and nodes."""
+"""How names of workloads, pods and nodes are parsed."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ NODE = WorkloadKey("", "Node", "node-1.example.org")
         ("node/DaemonSet/agent", WorkloadKey("node", "DaemonSet", "agent")),
     ],
 )
-def test_names_that_need_nobody_to_be_asked(text: str, key: WorkloadKey) -> None:
+def test_valid_names_are_parsed_without_a_request(text: str, key: WorkloadKey) -> None:
     """The key alone, and no pod."""
     assert parse_target(text, None) == (key, "")  # type: ignore[arg-type]
     assert parse_workload(text) == key
@@ -52,7 +52,7 @@ def test_names_that_need_nobody_to_be_asked(text: str, key: WorkloadKey) -> None
         *("<script>/alert", "shop/Deployment/<b>", "shop/deployment/web"),
     ],
 )
-def test_what_names_nothing_is_said_and_asked_of_nobody(text: str) -> None:
+def test_invalid_names_are_refused_without_a_request(text: str) -> None:
     """No part of it gets into the path of a request to the API server."""
     with pytest.raises(InvalidTargetError, match=r"write|names nothing|is not"):
         parse_target(text, None)  # type: ignore[arg-type]

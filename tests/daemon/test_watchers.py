@@ -1,4 +1,4 @@
-"""Actors that only look run beside the others, and nothing waits for them."""
+"""Read-only actors run beside the others, and nothing waits for them."""
 
 from __future__ import annotations
 

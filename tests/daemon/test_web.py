@@ -1,4 +1,4 @@
-"""What this process knows counts at once."""
+"""The page shows this process's own writes at once."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from chaosd.ledger.rules import halt
 from tests.daemon.served import served
 
 
-def test_what_this_process_wrote_counts_at_once(tmp_path: Path) -> None:
+def test_the_page_shows_writes_of_this_process_at_once(tmp_path: Path) -> None:
     """Before the observer comes round again."""
     with served(tmp_path, started=False) as result:
         context = result.daemon.context

@@ -1,4 +1,4 @@
-"""Which adapter stands behind which port."""
+"""Which adapter is wired to which port."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def test_its_own_pod(kubeconfig: str | None, environ: dict[str, str], pod: str) 
     assert connection.in_cluster is (kubeconfig is None)
 
 
-def test_nothing_is_sent_or_read_before_it_is_asked_for() -> None:
+def test_wiring_sends_and_reads_nothing() -> None:
     """A kubeconfig that is not there matters at the first request."""
     connection = connect(NOWHERE, environ={})
     with pytest.raises(SignInFailed, match=NOWHERE):
@@ -62,7 +62,9 @@ def test_nothing_is_sent_or_read_before_it_is_asked_for() -> None:
     ("environ", "kind", "name"),
     [({}, "ConfigMap", "chaosd-ledger"), ({"POD_NAME": "chaosd-0"}, "Pod", "chaosd-0")],
 )
-def test_what_events_about_the_daemon_are_on(environ: dict[str, str], kind: str, name: str) -> None:
+def test_the_object_that_daemon_events_refer_to(
+    environ: dict[str, str], kind: str, name: str
+) -> None:
     """Its pod where there is one, else its ledger: both in its own namespace."""
     notice = daemon_event_template(connect(NOWHERE, namespace="tools", environ=environ))
     assert (notice.kind, notice.namespace, notice.object_name) == (kind, "tools", name)
@@ -93,7 +95,7 @@ def test_documents_lie_in_its_own_namespace_and_requests_are_counted(tmp_path: P
     assert seen == [("create", "configmaps", "201"), ("create", "leases", "201")] * 2
 
 
-def test_what_a_busy_server_asks_for_is_waited_for_by_the_given_clock(tmp_path: Path) -> None:
+def test_retry_after_is_waited_for_on_the_given_clock(tmp_path: Path) -> None:
     """On a clock that runs fast, ten minutes are over at once."""
     with Site(tmp_path) as site:
         site.api.faults.add(Rule(do="status", status=429, retry_after=600, count=2))

@@ -85,7 +85,7 @@ def test_owners_come_from_workloads_and_their_namespaces(viewer: Viewer) -> None
     assert viewer.owners("owner=sales&target=shop&show=untested&page=9") == {API: "sales"}
 
 
-def test_unreadable_namespaces_cost_only_their_owners(viewer: Viewer) -> None:
+def test_an_unreadable_namespace_only_loses_its_owner(viewer: Viewer) -> None:
     unread = viewer.matrix("target=misc").evidence.unread
     for verb in ("list", "get"):
         viewer.server.api.access.deny(Denial(verb, "", "namespaces"))

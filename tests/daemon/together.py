@@ -1,4 +1,4 @@
-"""Scenarios that mostly wait, told at the same time."""
+"""Runs scenarios that mostly wait concurrently."""
 
 from __future__ import annotations
 

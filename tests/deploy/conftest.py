@@ -15,7 +15,7 @@ HERE = Path(__file__).parent
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Nothing here is looked at unless the command line names this folder or a file in it."""
+    """Nothing here is checked unless the command line names this folder or a file in it."""
     named = [Path(arg.partition("::")[0]).resolve() for arg in config.args]
     return None if any(item.is_relative_to(HERE) for item in named) else True
 

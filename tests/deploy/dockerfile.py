@@ -1,4 +1,4 @@
-"""The Dockerfile read, and its steps performed in a clean folder where there are no containers.
+"""Parses the Dockerfile, and runs its steps in a clean folder without containers.
 
 Only what this Dockerfile uses is understood; anything else is an error, so that no step is left
 out silently. Absolute paths that the steps write to are moved below the folder.

@@ -1,4 +1,4 @@
-"""What rendered roles and bindings grant to chaosd, right by right."""
+"""The permissions that rendered roles and bindings grant to chaosd."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class Right(NamedTuple):
 
 
 def needed(needs: Iterable[Need]) -> set[Right]:
-    """The rights that the table of permissions asks for."""
+    """The permissions that the table of permissions asks for."""
     return {
         Right(need.namespace, group, resource, name, verb)
         for need in needs

@@ -152,7 +152,7 @@ def _succeeds(cluster: Cluster, *arguments: str) -> bool:
 
 
 @pytest.mark.parametrize("name", VARIANTS)
-def test_the_server_takes_what_is_rendered(
+def test_the_server_accepts_the_rendered_chart(
     cluster: Cluster, helm: Helm, request: pytest.FixtureRequest, name: str
 ) -> None:
     """Every field is known and valid, and the pod is restricted, with each switch on and off."""
@@ -162,7 +162,7 @@ def test_the_server_takes_what_is_rendered(
 
 
 @pytest.mark.parametrize("name", ["cluster.yaml", "namespaced.yaml", "halt.yaml"])
-def test_the_server_takes_the_manifests(cluster: Cluster, name: str) -> None:
+def test_the_server_accepts_the_manifests(cluster: Cluster, name: str) -> None:
     """`kubectl apply -f deploy/manifests/...` works as it is."""
     text = (ROOT / "deploy" / "manifests" / name).read_text()
     cluster.apply(text, "--dry-run=server")
@@ -436,7 +436,7 @@ def test_a_person_may_thaw_but_not_freeze(guarded: Cluster, order: str, answer: 
     assert answer in done.stdout + done.stderr
 
 
-def test_nobody_else_makes_helper_pods(guarded: Cluster) -> None:
+def test_no_other_account_can_create_helper_pods(guarded: Cluster) -> None:
     """Not even somebody who may make pods everywhere, nor by a command in one that is there."""
     done = guarded.run("create", "--dry-run=server", "-f", "-", given=yaml.safe_dump(changed()))
     assert "denied request: only chaosd may create helper pods" in done.stderr
@@ -530,7 +530,7 @@ def test_a_release_can_be_halted_after_somebody_edited_it(
     cluster: Cluster, releases: Releases
 ) -> None:
     """With the command that the documentation gives. A dry run of nodes that was live before keeps
-    the right to put them back, and where a namespace is missing Helm says so."""
+    the permission to put them back, and where a namespace is missing Helm says so."""
     live = CONFIGURATIONS["pods and nodes"]
     dry: Json = {**live, "dryRun": True}
     roles = "clusterrole/edited-chaosd.edited"

@@ -20,7 +20,7 @@ def written(helm: Helm, values: Json) -> str:
     return text
 
 
-def test_helm_has_nothing_to_complain_about(helm: Helm) -> None:
+def test_helm_lint_passes(helm: Helm) -> None:
     """`helm lint --strict` is clean."""
     assert "1 chart(s) linted, 0 chart(s) failed" in helm.run("lint", "--strict", str(CHART))
 
@@ -30,14 +30,14 @@ def test_helm_has_nothing_to_complain_about(helm: Helm) -> None:
 
 @pytest.mark.parametrize("path", EXAMPLES, ids=lambda path: path.stem)
 @pytest.mark.parametrize("whole", [True, False], ids=["file", "values"])
-def test_the_pod_reads_what_was_written(helm: Helm, path: Path, whole: bool) -> None:
+def test_the_pod_reads_the_configured_values(helm: Helm, path: Path, whole: bool) -> None:
     """An example means the same in a file, as `configFile`, and key by key as `config`."""
     text = path.read_text()
     values = {"configFile": text} if whole else {"config": yaml.safe_load(text)}
     assert load_text(written(helm, values), {}) == load_text(text, {})
 
 
-def test_large_numbers_stay_whole_numbers(helm: Helm) -> None:
+def test_large_numbers_stay_integers(helm: Helm) -> None:
     """YAML by way of JSON must not turn 10000000 into 1e+07."""
     config = {"policies": [], "limits": {"concurrent": 10_000_000}}
     assert yaml.safe_load(written(helm, {"config": config}))["limits"] == {"concurrent": 10_000_000}
@@ -58,7 +58,7 @@ def test_the_first_configuration_is_a_dry_run(helm: Helm) -> None:
         ("policies: [{name: a, select: {namespaces: shop}}]", "policy a: expected a list, such as"),
     ],
 )
-def test_a_file_whose_rights_can_not_be_told(helm: Helm, text: str, says: str) -> None:
+def test_a_file_whose_permissions_cannot_be_derived(helm: Helm, text: str, says: str) -> None:
     """It is refused before anything is installed, in words and not by an error of the template."""
     with pytest.raises(Refused) as refused:
         helm.text({"configFile": text})
@@ -78,7 +78,7 @@ policies: []
 
 @pytest.mark.parametrize("key", ["halted", "dryRun"])
 @pytest.mark.parametrize("text", [LIVE, LIVE.replace('"halted": false\n', ""), ""])
-def test_a_value_stops_it_however_it_is_configured(helm: Helm, key: str, text: str) -> None:
+def test_a_value_stops_chaosd_however_it_is_configured(helm: Helm, key: str, text: str) -> None:
     """`helm upgrade --set config.halted=true` also counts where a `configFile` says otherwise."""
     values: Json = {"config": {**yaml.safe_load(LIVE), key: True}}
     if text:
@@ -162,7 +162,7 @@ def test_a_value_that_is_missing_has_its_default(helm: Helm, key: str) -> None:
     assert helm.text({key: None}) == helm.text()
 
 
-def test_what_is_left_without_any_values(helm: Helm) -> None:
+def test_the_chart_renders_without_any_values(helm: Helm) -> None:
     """Only what may be empty is."""
     nothing = dict.fromkeys(KEYS - {"image"})
     expected = helm.objects(dict.fromkeys(EMPTY_IF_NULL))
@@ -201,7 +201,7 @@ def test_notes_of_a_live_installation(helm: Helm) -> None:
 
 
 @pytest.mark.parametrize("action", ["crash", "evict"])
-def test_notes_of_whatever_is_live(helm: Helm, action: str) -> None:
+def test_notes_list_every_live_policy(helm: Helm, action: str) -> None:
     """A policy that crashes is as live as one that evicts."""
     policy = {"name": "web", "target": "pod", "action": action, "schedule": {"every": "1h"}}
     config = {"dryRun": False, "windows": {"allow": "always"}, "policies": [policy]}

@@ -67,7 +67,7 @@ def test_a_deleted_configuration_keeps_no_pod_from_starting(helm: Helm) -> None:
     assert helm.pod()["volumes"][0]["configMap"]["optional"] is True
 
 
-def test_the_pod_is_told_who_it_is_and_nothing_of_services(helm: Helm) -> None:
+def test_the_pod_gets_its_identity_and_no_service_links(helm: Helm) -> None:
     """POD_NAME and POD_NAMESPACE come from Kubernetes; a Service `chaosd` adds no CHAOSD_PORT."""
     spec = helm.pod()
     (container,) = spec["containers"]
@@ -80,7 +80,7 @@ def test_the_pod_is_told_who_it_is_and_nothing_of_services(helm: Helm) -> None:
     assert spec["enableServiceLinks"] is False
 
 
-def test_probes_ask_what_is_served(helm: Helm) -> None:
+def test_probes_use_paths_that_are_served(helm: Helm) -> None:
     """Health decides about restarts, readiness about traffic, both on the port that is opened."""
     (container,) = helm.pod({"http": {"port": 9000}})["containers"]
     asked = {

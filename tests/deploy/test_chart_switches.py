@@ -34,7 +34,7 @@ def kinds(helm: Helm, values: Json | None = None) -> set[str]:
     return {item["kind"] for item in helm.objects(values)}
 
 
-def test_what_is_always_there(helm: Helm) -> None:
+def test_the_objects_that_are_always_installed(helm: Helm) -> None:
     """Nothing else is made by default; and never the ledger, which outlives the chart."""
     objects = helm.objects()
     assert {item["kind"] for item in objects} == ALWAYS_THERE
@@ -53,7 +53,9 @@ def test_what_is_always_there(helm: Helm) -> None:
     ],
     ids=lambda item: next(iter(item), "") if isinstance(item, dict) else "",
 )
-def test_a_switch(helm: Helm, values: Json, more: set[str], less: set[str]) -> None:
+def test_each_switch_adds_its_objects(
+    helm: Helm, values: Json, more: set[str], less: set[str]
+) -> None:
     """Each switch adds or removes its own object and touches no other."""
     assert kinds(helm, values) == (ALWAYS_THERE | more) - less
 
@@ -185,7 +187,7 @@ def test_the_page_is_open_to_the_cluster_only_by_name(helm: Helm) -> None:
     assert container["ports"][1] == {"name": "page", "containerPort": 9001, "protocol": "TCP"}
 
 
-def test_the_network_policy_lets_out_to_probes(helm: Helm) -> None:
+def test_the_network_policy_allows_egress_to_probes(helm: Helm) -> None:
     """To Prometheus and to each URL, at their own ports or the usual ones."""
     config: Json = {
         "policies": [],
@@ -214,7 +216,7 @@ def test_the_network_lets_chaosd_reach_the_pods_behind_a_service(helm: Helm) -> 
     assert rule["ports"] == [{"protocol": "TCP"}]
 
 
-def test_the_network_policy_lets_out_to_victims_that_are_probed(helm: Helm) -> None:
+def test_the_network_policy_allows_egress_to_probed_victims(helm: Helm) -> None:
     """Those of a live policy, in the namespaces that are read."""
     evicts: Json = {"name": "x", "target": "pod", "action": "evict", "schedule": {"every": "1h"}}
     live: Json = {"dryRun": False, "windows": {"allow": "always"}, "policies": [evicts]}
@@ -227,7 +229,7 @@ def test_the_network_policy_lets_out_to_victims_that_are_probed(helm: Helm) -> N
         assert ("shop" in str(egress)) is ("namespaces" in config)
 
 
-def test_the_network_policy_lets_out_to_etcd(helm: Helm) -> None:
+def test_the_network_policy_allows_egress_to_etcd(helm: Helm) -> None:
     """Each client port of a declared cluster is open once."""
     for values in ({"config": ETCD}, {"configFile": yaml.safe_dump(ETCD)}):
         spec = helm.one("NetworkPolicy", {"networkPolicy": {"enabled": True}, **values})["spec"]
@@ -260,7 +262,7 @@ def test_names(helm: Helm, release: str, values: Json, name: str) -> None:
     assert away == {f"{name}.ns"}
 
 
-def test_labels_of_ones_own(helm: Helm) -> None:
+def test_custom_labels(helm: Helm) -> None:
     """`commonLabels` are on every object and on the pods, and can't replace what selects them."""
     more = {"team": "platform", "app.kubernetes.io/name": "x"}
     config = {"policies": [], "helper": {"namespace": "helpers"}}

@@ -38,7 +38,7 @@ NOBODY = (
 """Runs a command as user 65532 without capabilities, in a mount namespace that is read-only."""
 
 
-def test_hadolint_has_nothing_to_complain_about() -> None:
+def test_hadolint_passes() -> None:
     """Every rule of hadolint, and none is switched off."""
     done = subprocess.run(
         [find("hadolint"), "--no-color", DOCKERFILE], capture_output=True, text=True, check=False
@@ -124,14 +124,14 @@ def test_no_text_template_has_to_be_compiled(built: Built) -> None:
     assert "status.txt" in inside(built, "python", "-c", code).split()
 
 
-def test_nothing_in_it_installs_more(built: Built) -> None:
+def test_the_image_has_no_installer(built: Built) -> None:
     """What the base image has of pip is gone."""
     assert [
         installer for installer in INSTALLERS if (built.root / "usr" / "local" / installer).exists()
     ] == []
 
 
-def test_what_builds_it_is_pinned_like_the_rest() -> None:
+def test_build_tools_are_pinned_too() -> None:
     """The build backend has the version and hashes of the development requirements."""
     assert locked("requirements-build.txt").items() <= locked("requirements-dev.txt").items()
 

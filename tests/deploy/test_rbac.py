@@ -30,15 +30,15 @@ def check(helm: Helm, values: Json, text: str) -> None:
 
 
 @pytest.mark.parametrize("name", CONFIGURATIONS)
-def test_rights_are_those_that_the_configuration_needs(helm: Helm, name: str) -> None:
-    """For each configuration the sets of rights are equal, place by place and verb by verb."""
+def test_permissions_are_those_that_the_configuration_needs(helm: Helm, name: str) -> None:
+    """For each configuration the sets of permissions are equal, place by place and verb by verb."""
     config = CONFIGURATIONS[name]
     check(helm, {"config": config}, yaml.safe_dump(config))
 
 
 @pytest.mark.parametrize("path", EXAMPLES, ids=lambda path: path.stem)
-def test_rights_for_a_file(helm: Helm, path: Path) -> None:
-    """A configuration that is passed as a file gets the same rights as one in values."""
+def test_permissions_for_a_file(helm: Helm, path: Path) -> None:
+    """A configuration that is passed as a file gets the same permissions as one in values."""
     check(helm, {"configFile": path.read_text()}, path.read_text())
 
 
@@ -76,7 +76,7 @@ def test_leases_are_listed_only_where_a_policy_looks_for_a_leader(
     assert {right.namespace for right in leases} == places
 
 
-def test_the_nightly_look_may_only_list(helm: Helm) -> None:
+def test_the_nightly_scan_may_only_list(helm: Helm) -> None:
     """`rbac.risks` grants what it reads, in the whole cluster or in the named namespaces."""
 
     def rights(name: str, **rbac: bool) -> set[Right]:
@@ -100,13 +100,13 @@ def test_namespaced_mode_has_no_cluster_role(helm: Helm) -> None:
         assert {item["metadata"]["namespace"] for item in objects} <= {"chaosd", "shop", "team"}
 
 
-def test_no_namespaces_is_no_right_to_the_cluster(helm: Helm) -> None:
+def test_an_empty_namespace_list_grants_no_cluster_permission(helm: Helm) -> None:
     """An empty list, which chaosd refuses, does not turn into a ClusterRole."""
     objects = helm.objects({"config": {"policies": [], "namespaces": [], "seed": "x"}})
     assert {item["kind"] for item in objects if "Role" in item["kind"]} == {"Role", "RoleBinding"}
 
 
-def test_somebody_else_may_grant(helm: Helm) -> None:
+def test_rbac_can_be_managed_outside_the_chart(helm: Helm) -> None:
     """Without `rbac.create` no role and no binding is made."""
     objects = helm.objects({"rbac": {"create": False}})
     assert not [item["kind"] for item in objects if "Role" in item["kind"]]

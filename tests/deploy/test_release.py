@@ -30,7 +30,7 @@ def test_workflows_are_valid_down_to_their_shell() -> None:
     assert (done.returncode, done.stdout) == (0, "")
 
 
-def test_workflows_give_nobody_more_than_they_need() -> None:
+def test_workflows_have_minimal_permissions() -> None:
     """Pinned actions, least permissions, no text of strangers in a shell: all that zizmor knows."""
     done = subprocess.run(
         [find("zizmor"), "--offline", "--no-progress", "--persona=pedantic", ROOT / ".github"],
@@ -41,7 +41,7 @@ def test_workflows_give_nobody_more_than_they_need() -> None:
     assert done.returncode == 0, done.stdout
 
 
-def test_shell_scripts_have_no_traps() -> None:
+def test_shellcheck_passes() -> None:
     """shellcheck reads every script of the repository."""
     scripts = [ROOT / ".ci" / "run", *ROOT.glob("tools/**/*.sh"), *ROOT.glob("deploy/*.sh")]
     done = subprocess.run(

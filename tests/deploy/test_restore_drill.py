@@ -39,7 +39,9 @@ def test_what_is_missing_is_named(helm: Helm, key: str) -> None:
         helm.text({"restoreDrill": values})
 
 
-def test_only_the_drill_sees_the_backups_and_nothing_takes_it_for_chaosd(helm: Helm) -> None:
+def test_only_the_drill_mounts_the_backups_and_no_selector_mistakes_it_for_chaosd(
+    helm: Helm,
+) -> None:
     objects = helm.objects({"restoreDrill": DRILL, "networkPolicy": {"enabled": True}})
     template = pod_template(objects)
     spec = template["spec"]

@@ -1,4 +1,4 @@
-"""What the chart runs before an uninstall, and the image that it tells helper pods."""
+"""The pre-delete hook, and the image of helper pods."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def template(helm: Helm, kind: str, **values: Any) -> Json:
 def test_there_is_a_hook_if_a_policy_leaves_something_to_undo(
     helm: Helm, values: Json, count: int
 ) -> None:
-    """Also in a dry run: nodes that were taken before are owed all the same."""
+    """Also in a dry run: nodes that were taken before are owed anyway."""
     assert len(jobs(helm, **values)) == count
 
 
@@ -63,7 +63,7 @@ def test_the_hook_runs_before_an_uninstall_and_leaves_nothing(helm: Helm) -> Non
     assert job["spec"]["template"]["spec"]["restartPolicy"] == "Never"
 
 
-def test_its_command_is_one_that_chaosd_has(helm: Helm) -> None:
+def test_the_hook_runs_an_existing_command(helm: Helm) -> None:
     """The arguments are read as chaosd reads them, and their waits fit into the Job's time."""
     (job,) = jobs(helm, configFile=NODES)
     (container,) = job["spec"]["template"]["spec"]["containers"]
@@ -101,7 +101,7 @@ def test_the_pod_of_the_hook_is_like_those_of_the_deployment(helm: Helm) -> None
         assert own[key] == yours[key]
 
 
-def test_no_service_leads_to_the_pod_of_the_hook(helm: Helm) -> None:
+def test_no_service_selects_the_hook_pod(helm: Helm) -> None:
     """It carries the application's labels, so that a NetworkPolicy lets it out, but no port."""
     made = template(helm, "Job", configFile=NODES)
     labels = template(helm, "Deployment", configFile=NODES)["metadata"]["labels"]

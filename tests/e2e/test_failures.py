@@ -1,4 +1,4 @@
-"""Freezes that must end, leaders, outages and cascades. The truth table has what callers meet."""
+"""Freezes, leaders, outages and cascades. The truth table covers what callers see."""
 
 from __future__ import annotations
 

@@ -23,7 +23,7 @@ _NEVER_ANSWER = (
 )
 
 
-def test_recovery_is_timed_by_the_pods_while_no_daemon_runs(
+def test_recovery_time_comes_from_the_pods_while_no_daemon_runs(
     cluster: Cluster, chaosd: Release
 ) -> None:
     late = Workload("late", python(refuse=45))
@@ -144,7 +144,7 @@ def test_a_helper_pod_that_the_kubelet_rejects_is_reported_with_its_reason(
     assert list(map(restarts, cluster.pods(chaosd.shop, "app=web"))) == [0, 0]
 
 
-def test_status_says_that_a_new_configuration_is_on_its_way(chaosd: Release) -> None:
+def test_status_reports_a_pending_configuration_change(chaosd: Release) -> None:
     policy = chaosd.policy("evict")
     chaosd.install(chaosd.live(policy, dryRun=True))
     assert not chaosd.ask("status").get("pendingChange")

@@ -89,9 +89,7 @@ def assert_that_every_output_answers(chaosd, victim):
 
 
 @pytest.mark.parametrize("release", os.environ.get("E2E_RELEASES", "").split())
-def test_everything_goes_on_after_an_upgrade(
-    release, cluster, chaosd, tenant, spare_node, tmp_path
-):
+def test_work_continues_after_an_upgrade(release, cluster, chaosd, tenant, spare_node, tmp_path):
     old_chart = check_out(release, tmp_path, "deploy/chart") / "deploy/chart"
     old_image = f"--set-string=image.tag={release}"
     chaosd.install(configuration_of(chaosd, tenant), old_image, chart=str(old_chart))

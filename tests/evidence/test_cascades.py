@@ -1,4 +1,4 @@
-"""When a workload's falls are a weakness, and when they are coincidences."""
+"""When a bystander's failures are a weakness, and when they are coincidences."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def kill(calm: int | None) -> Bystanders:
         ([0, 100 * DAY, None], False),
     ],
 )
-def test_only_what_repeats_beyond_its_own_flapping(
+def test_a_cascade_must_repeat_more_often_than_the_workload_flaps(
     calm: list[int | None], is_weakness: bool
 ) -> None:
     (falls,) = find_falls([kill(seconds) for seconds in calm])
@@ -50,7 +50,7 @@ def test_a_placebo_run_counts_when_its_own_fall_would_be_a_weakness() -> None:
     assert len(placebos.recent) == 10
 
 
-def test_nobody_is_cleared_without_a_read() -> None:
+def test_no_workload_is_cleared_without_a_read() -> None:
     for unmeasured in (None, Bystanders(), Bystanders(why="namespace shop could not be read")):
         assert describe_bystanders(unmeasured).startswith("Other workloads were not measured")
     assert describe_bystanders(kill(None)).startswith("No other workload that was calm before")

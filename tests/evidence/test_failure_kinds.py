@@ -1,4 +1,4 @@
-"""Freezes, and kills of the leader or of several pods: how each is stored, judged and told."""
+"""How freezes, leader kills and multi-pod kills are stored, judged and reported."""
 
 from __future__ import annotations
 
@@ -152,7 +152,7 @@ def test_the_history_has_the_figures() -> None:
         replace(over(START), result=Result.UNCLEAR, verdict=None),
     ],
 )
-def test_less_than_a_complete_and_clean_test_passes_no_pipeline(intent: Intent) -> None:
+def test_only_a_complete_and_clean_test_passes_a_pipeline(intent: Intent) -> None:
     conclusion = conclude(intent, LATER)
     assert (conclusion.ending, conclusion.is_final) == (INCONCLUSIVE, True)
 

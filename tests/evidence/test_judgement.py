@@ -1,4 +1,4 @@
-"""What kills have shown of workloads, by counting."""
+"""How the kills of a workload add up to its evidence."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def judged(*kills: Kill, revision: Revision = NEW, **more: Any) -> Judgement:
     return workload
 
 
-def test_it_is_counted() -> None:
+def test_kills_are_counted_by_outcome() -> None:
     """Survived 10 of 10, the last on Tuesday, 2 releases ago; back in 14 s, slowest 41 s."""
     item = judged(*(checked(days, KEPT) for days in range(2, 11)), checked(11, KEPT, seconds=41))
     last = NOW - timedelta(days=2)
@@ -111,7 +111,7 @@ def test_a_weaker_method_is_explained() -> None:
     ]
 
 
-def test_what_could_not_be_ruled_out_is_said_until_a_kill_decides() -> None:
+def test_an_open_doubt_is_reported_until_a_kill_settles_it() -> None:
     unsure = kill(3, shown=Shown(unknown={DROPS.code: "why"}, checks={WEB: KEPT}))
     assert judged(unsure).open_questions == ["dropsConnections not ruled out: why"]
     assert judged(unsure, checked(2, KEPT)).unknown == {DROPS.code: "why"}
@@ -124,12 +124,12 @@ def test_what_could_not_be_ruled_out_is_said_until_a_kill_decides() -> None:
     [{"verdict": "inconclusive", "seconds": None}, {"unclear": True}, {"verdict": "forgiven"}],
     ids=str,
 )
-def test_what_proves_nothing_counts_nowhere(more: dict[str, Any]) -> None:
+def test_a_kill_that_proves_nothing_is_not_counted(more: dict[str, Any]) -> None:
     """Neither for the workload nor against it."""
     assert judged(kill(1, **more)) == Judgement(WEB)
 
 
-def test_counting_begins_anew_with_what_matters() -> None:
+def test_counting_restarts_after_a_relevant_change() -> None:
     """New probes do, a new image doesn't. What isn't known is taken for the same."""
     changed, unknown = Revision("4", "bbbb"), Revision()
     kills = kill(1), kill(2, revision=unknown), kill(3, revision=changed), kill(4)
@@ -139,7 +139,7 @@ def test_counting_begins_anew_with_what_matters() -> None:
     assert judged(*kills, revision=unknown).kills == 2
 
 
-def test_what_a_kill_showed_is_known_until_another_one_shows_the_fix() -> None:
+def test_a_weakness_stays_until_a_later_kill_shows_the_fix() -> None:
     """Or until the workload is another one; a failure is a weakness, too."""
     shown, other = kill(3, shown=Shown((DROPS,))), Shown(passed={"readyTooEarly": "it wasn't"})
     assert judged(shown, kill(2)).weaknesses == (DROPS,)
@@ -155,7 +155,7 @@ def test_an_inconclusive_kill_shows_no_weakness() -> None:
     assert judged(kill(3, None, verdict="inconclusive", shown=Shown((DROPS,)))).weaknesses == ()
 
 
-def test_why_connections_could_not_be_measured_the_last_time() -> None:
+def test_the_report_says_why_connections_were_not_measured() -> None:
     """A kill that wasn't probed changes nothing about that."""
     blind = kill(3, shown=Shown(blind="a NetworkPolicy?"))
     assert judged(blind, kill(2), checked(1, KEPT)).blind == "a NetworkPolicy?"
@@ -242,7 +242,7 @@ def deployment(kind: str = "Deployment", replicas: int = 2, **spec: Any) -> Any:
     ],
     ids=str,
 )
-def test_what_matters_for_recovery(change: dict[str, Any], same: bool) -> None:
+def test_which_changes_matter_for_recovery(change: dict[str, Any], same: bool) -> None:
     """Each release may bring an image and ConfigMaps, and autoscalers change the replicas."""
     assert (revision_of(deployment(**change)) == revision_of(deployment())) is same
 

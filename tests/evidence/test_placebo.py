@@ -1,4 +1,4 @@
-"""What placebo runs say of chaosd's verdicts, and when they are."""
+"""When placebo runs happen, and what they say about chaosd's verdicts."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def test_the_bound_is_exact(accused: int, runs: int, bound: float) -> None:
     assert rate_upper_bound(accused, runs) == pytest.approx(bound, abs=5e-5)
 
 
-def test_it_is_said_in_one_sentence() -> None:
+def test_the_summary_is_one_sentence() -> None:
     """And not before there was a run."""
     assert describe_placebos(Placebos()) == ""
     assert describe_placebos(Placebos(runs=300, accused=1)) == (
@@ -36,7 +36,7 @@ def test_it_is_said_in_one_sentence() -> None:
     )
 
 
-def test_they_follow_one_in_so_many_evictions() -> None:
+def test_placebo_runs_follow_one_in_n_evictions() -> None:
     """Within the hour, by the seed; none follows dry runs, or what has no successor to play."""
     dry, crash = policy("dry", dry_run=True), policy("crash", action=Action.CRASH)
     configuration = configured(policy(), dry, crash, placebo_every=20)

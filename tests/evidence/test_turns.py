@@ -30,7 +30,7 @@ def release(cluster: Cluster, name: str, number: int) -> None:
 
 
 @pytest.mark.parametrize("dry_run", [False, True])
-def test_what_was_tested_least_comes_next(dry_run: bool) -> None:
+def test_the_least_tested_workload_comes_next(dry_run: bool) -> None:
     """Each once, then in the same order, but for one with a new release; also once the ledger has
     forgotten them, and only the history knows."""
     seldom = Every(timedelta(days=300))  # each attempt is begun by the test

@@ -48,7 +48,7 @@ def rfc3339(at: datetime) -> str:
 
 @dataclass
 class Machine:
-    """``now`` is asked in turn for each look at the clock, the last one for good. ``opened`` and
+    """``now`` is asked in turn for each reading of the clock, the last one for good. ``opened`` and
     ``killed`` are the processes that were held and ended, ``restarts`` counts restarts."""
 
     folder: Path

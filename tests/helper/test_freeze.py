@@ -188,7 +188,9 @@ def refusing(refused: int, pid: int) -> Callable[[int, int], None]:
 
 
 @pytest.mark.parametrize(("index", "code"), [(0, 3), (1, 5)])
-def test_a_process_that_cant_be_stopped_ends_the_freeze(node: Node, index: int, code: int) -> None:
+def test_a_process_that_cannot_be_stopped_ends_the_freeze(
+    node: Node, index: int, code: int
+) -> None:
     assert node.run(FREEZE, send=refusing(signal.SIGSTOP, node.pids[index]))[0] == code
     assert node.stopped() == []
 
@@ -253,7 +255,7 @@ def test_a_thaw_outlasts_a_freeze_that_lands_late(node: Node) -> None:
     assert "too late" in node.run(FREEZE)[1]
 
 
-def test_a_thaw_that_cant_wait_long_enough_proves_nothing(node: Node) -> None:
+def test_a_thaw_that_cannot_wait_long_enough_proves_nothing(node: Node) -> None:
     order = [*THAW, "--until", "9999-12-31T23:59:59Z"]
     assert node.run(order, monotonic=lambda: node.seconds * 100)[0] == 3
     node.while_held = lambda: True
@@ -293,7 +295,7 @@ def test_a_helper_process_that_gets_a_signal(node: Node, number: int) -> None:
     assert node.stopped() == []
 
 
-def test_a_cgroup_whose_path_is_too_long_to_read_hinders_no_thaw(node: Node) -> None:
+def test_an_overlong_cgroup_path_does_not_prevent_a_thaw(node: Node) -> None:
     """The kernel answers ENAMETOOLONG, as it does for this link."""
     cgroup = node.processes.proc / str(node.bystander) / "cgroup"
     cgroup.unlink()

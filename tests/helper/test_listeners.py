@@ -132,7 +132,7 @@ def test_only_etcd_and_a_real_port_can_be_ordered(machine: Machine, wrong: list[
 
 
 @pytest.mark.parametrize("file", ["cmdline", "net/tcp"])
-def test_a_pod_that_cant_be_read_does_not_protect_etcd(machine: Machine, file: str) -> None:
+def test_a_pod_that_cannot_be_read_does_not_protect_etcd(machine: Machine, file: str) -> None:
     serve(machine, 500)
     serve(machine, 502, network="net:[4026532600]")
     link(machine.proc / "502" / file, "x" * 300)

@@ -60,12 +60,12 @@ def test_a_cgroup_that_names_the_container(path: str) -> None:
         f"0::/{ID}0",
     ],
 )
-def test_a_cgroup_of_something_else(path: str) -> None:
+def test_an_unrelated_cgroup(path: str) -> None:
     """Neither another container nor the monitor that stands beside one."""
     assert not names_container(path + "\n", ID)
 
 
-def test_the_first_of_its_own_pid_namespace(machine: Machine) -> None:
+def test_pid_1_of_its_own_namespace_is_the_main_process(machine: Machine) -> None:
     """Not its children, and not what `kubectl exec` started beside it."""
     machine.container()
     machine.process(300, 200, inner=(40,), command="sh")
@@ -82,7 +82,7 @@ def test_a_container_inside_the_container_is_not_taken_for_it(machine: Machine) 
     assert main_process(machine.proc, ID).pid == 210
 
 
-def test_in_a_shared_pid_namespace_the_one_with_a_parent_outside(machine: Machine) -> None:
+def test_in_a_shared_pid_namespace_the_main_process_has_a_parent_outside(machine: Machine) -> None:
     """With shareProcessNamespace the pod's pause process is the first, of another cgroup."""
     machine.process(205, 200, cgroup=scope_of(PAUSE), inner=(1,), command="pause")
     machine.process(210, 200, inner=(7,))
@@ -108,7 +108,7 @@ def test_in_the_hosts_pid_namespace(machine: Machine) -> None:
         (1, ()),  # one that got out of the pod's namespace
     ],
 )
-def test_where_two_can_be_it_none_is(machine: Machine, parent: int, inner: tuple[int, ...]) -> None:
+def test_two_candidates_are_refused(machine: Machine, parent: int, inner: tuple[int, ...]) -> None:
     """In a shared pid namespace nothing tells the main process from another without a parent in
     the container."""
     machine.process(205, 200, cgroup=scope_of(PAUSE), inner=(1,), command="pause")
@@ -118,7 +118,7 @@ def test_where_two_can_be_it_none_is(machine: Machine, parent: int, inner: tuple
         main_process(machine.proc, ID)
 
 
-def test_two_firsts_are_one_too_many(machine: Machine) -> None:
+def test_two_processes_with_pid_1_are_refused(machine: Machine) -> None:
     """Two namespaces, and no way to say which is the container's."""
     machine.container()
     machine.process(310, 200, inner=(1,))
@@ -126,7 +126,7 @@ def test_two_firsts_are_one_too_many(machine: Machine) -> None:
         main_process(machine.proc, ID)
 
 
-def test_processes_without_a_top_are_refused(machine: Machine) -> None:
+def test_processes_without_a_common_root_are_refused(machine: Machine) -> None:
     """What is read while things change may make no sense."""
     machine.process(210, 211, inner=(5,))
     machine.process(211, 210, inner=(6,))
@@ -135,14 +135,14 @@ def test_processes_without_a_top_are_refused(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize("state", ["Z", "X"])
-def test_a_dead_process_is_not_there(machine: Machine, state: str) -> None:
+def test_a_dead_process_is_ignored(machine: Machine, state: str) -> None:
     """A zombie waits to be reaped, and nothing can be done to it."""
     machine.process(210, 200, inner=(1,), state=state)
     with pytest.raises(Gone, match=f"no process of container {ID} runs here"):
         main_process(machine.proc, ID)
 
 
-def test_a_process_that_ends_meanwhile_is_not_there(machine: Machine) -> None:
+def test_a_process_that_exits_meanwhile_is_ignored(machine: Machine) -> None:
     """Its folder may still be listed."""
     machine.container()
     (machine.proc / "999").mkdir()
@@ -163,7 +163,7 @@ def test_a_command_may_be_called_anything(machine: Machine, command: str) -> Non
     ("file", "text"),
     [("stat", "210 (web) S x"), ("stat", "210 (web) S 200 0"), ("status", "Name:\tweb\n")],
 )
-def test_what_can_not_be_read_is_no_proof(machine: Machine, file: str, text: str) -> None:
+def test_an_unreadable_process_proves_nothing(machine: Machine, file: str, text: str) -> None:
     """A kernel that writes something else, or no NSpid, gets nothing killed."""
     machine.container()
     (machine.proc / "210" / file).write_text(text)

@@ -1,4 +1,4 @@
-"""The order that the helper was given, and every reason to do nothing."""
+"""The helper's arguments, and every reason why it does nothing."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def raising(number: int) -> Callable[..., None]:
 
 
 @pytest.mark.parametrize("runtime", ["containerd", "cri-o", "docker"])
-def test_the_runtime_may_stand_in_front(machine: Machine, runtime: str) -> None:
+def test_a_container_id_may_have_a_runtime_prefix(machine: Machine, runtime: str) -> None:
     """A pod's status writes the container's ID so."""
     assert machine.run(crash_order(container=f"{runtime}://{CONTAINER}"))[0] == STRUCK
 
@@ -101,7 +101,7 @@ def test_a_crash_is_refused(
     assert output.count("\n") == 1
 
 
-def test_a_container_that_is_not_here_is_gone(machine: Machine) -> None:
+def test_a_missing_container_is_reported_as_gone(machine: Machine) -> None:
     """As after a restart, when it has another ID, or on another node."""
     code, output = machine.run(crash_order(container=OTHER))
     assert (code, output) == (GONE, f"no process of container {OTHER} runs here\n")
@@ -119,7 +119,7 @@ def test_a_second_run_finds_nothing_to_kill(machine: Machine) -> None:
 
 @pytest.mark.parametrize("order", [crash_order(), reboot_order()])
 @pytest.mark.parametrize("now", [ORDERED - 5 * SECOND, ORDERED, UNTIL - SECOND / 1000])
-def test_the_time_begins_early_and_ends_in_time(
+def test_the_time_window_allows_an_early_start_and_ends_on_time(
     machine: Machine, order: list[str], now: object
 ) -> None:
     """From five seconds before, since clocks differ, until right before its end."""

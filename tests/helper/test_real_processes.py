@@ -1,4 +1,4 @@
-"""The helper against real processes of the tests' own: their start times, descriptors and ends.
+"""The helper against real child processes: start times, descriptors and exits.
 
 What has no place here: a container's own cgroup, which is said in a folder instead of /proc, and
 the restart of a machine.
@@ -69,7 +69,7 @@ def test_it_works_with_a_python_that_has_no_pidfd(processes: Processes) -> None:
 
 
 def test_a_process_with_another_start_time_lives(processes: Processes) -> None:
-    """The number is the same, and what was looked at first is not what is there now."""
+    """The number is the same, and what was checked first is not what is there now."""
     process = processes.start()
     processes.contain(process.pid, CONTAINER)
     stat = processes.proc / str(process.pid) / "stat"
@@ -155,7 +155,7 @@ def test_it_loads_nothing_else_of_chaosd() -> None:
         ["freeze", "--container-id", CONTAINER, "--hold", "nan"],
     ],
 )
-def test_malformed_arguments_end_with_two(order: list[str]) -> None:
+def test_malformed_arguments_exit_2(order: list[str]) -> None:
     """Whatever else they say."""
     times = ["--not-before", "2026-05-04T09:00:00Z", "--not-after", "2026-05-04T09:00:40Z"]
     with pytest.raises(SystemExit) as ended:

@@ -1,4 +1,4 @@
-"""Kills of a long time, for tests and benchmarks."""
+"""A long series of kills, for tests and benchmarks."""
 
 from __future__ import annotations
 

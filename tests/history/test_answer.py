@@ -72,7 +72,7 @@ def test_a_clear_no_names_the_nearest_kill() -> None:
         ("node/n1", False),
     ],
 )
-def test_a_kill_is_found_by_all_that_it_took(place: str, hit: bool) -> None:
+def test_a_kill_is_found_by_each_pod_that_it_took(place: str, hit: bool) -> None:
     """Its namespace, workload and pod, and the pods that a drain took beside these."""
     others = {"shop/Deployment/cart": ("cart-7",)}
     assert asked(place, kill("14:00", others=others)).by_chaosd is hit
@@ -106,7 +106,7 @@ def test_before_the_history_began_nothing_is_known() -> None:
     assert asked("shop", sums=None).by_chaosd is None
 
 
-def test_a_no_about_all_times_says_when_the_history_begins() -> None:
+def test_an_unbounded_no_says_when_the_history_begins() -> None:
     """chaosd may have been installed again."""
     question = Question.read("shop", "", "", NOW, "UTC")
     assert list(describe_answer(answer(question, KnownKills({}, (), BEGAN), NOW), NOW, "UTC")) == [
@@ -166,7 +166,7 @@ def test_totals_give_no_clear_no_about_a_pod() -> None:
     assert asked("shop/web-1", sums=sums).by_chaosd is False
 
 
-def test_older_kills_are_told_as_sums() -> None:
+def test_older_kills_are_reported_as_totals() -> None:
     """Half a year ago: how many there were of the workload, and what became of them."""
     then = NOW - timedelta(days=200)
     item = Sum(4, 3, 1, 60, 30, int(then.timestamp()), int(then.timestamp()) + 86400)
@@ -194,7 +194,7 @@ def test_a_time_on_another_day_has_its_date(since: str, until: str, words: str) 
     assert words in " ".join(describe_answer(result, NOW, "UTC"))
 
 
-def test_of_many_kills_the_newest_are_told() -> None:
+def test_only_the_newest_of_many_kills_are_listed() -> None:
     """In memory for those, and each once: the ledger knows the last ones, too."""
     many = [kill("14:00", pod=f"web-{number:03}") for number in range(100)]
     question = Question(Place.parse("shop"), NOW - timedelta(hours=3), NOW)
@@ -209,7 +209,7 @@ def test_of_many_kills_the_newest_are_told() -> None:
 
 
 @pytest.mark.parametrize("text", ["shop/", "a/b/c/d", "shop/we b", "../x"])
-def test_what_names_nothing_is_refused(text: str) -> None:
+def test_an_invalid_name_is_refused(text: str) -> None:
     """With what to write instead."""
     with pytest.raises(ValueError, match="write a namespace like shop"):
         Place.parse(text)

@@ -1,4 +1,4 @@
-"""The kills of each day for a year: each counted once, and no gap taken for a quiet day."""
+"""Daily kill counts for a year: each kill counts once, and a gap is not a quiet day."""
 
 from __future__ import annotations
 
@@ -112,7 +112,7 @@ def test_days_before_the_history_and_of_a_lost_piece_are_incomplete() -> None:
     assert [day for day in range(-2, 61) if not is_complete(days, day)] == [-2, -1, 0, 20]
 
 
-def test_what_an_older_chaosd_summed_is_incomplete() -> None:
+def test_totals_of_an_older_chaosd_are_incomplete() -> None:
     """It counts no days, and drops those that it finds. That stays known when counting goes on."""
     history = History()
     history.kill_on(20, 125)

@@ -14,7 +14,7 @@ from tests.stored import stored
 EVICTED = {"shop/Deployment/web": ["web-1"]}
 
 
-def test_the_history_of_a_release_opens_whole() -> None:
+def test_the_history_of_a_release_opens_without_loss() -> None:
     piece = read_piece(stored("history-1-kills.txt"))
     written = [json.loads(line) for line in piece.lines]
     assert written
@@ -71,5 +71,7 @@ def test_an_old_record_is_a_reboot_only_if_it_shows_one(
         ("node n1 is Ready; shop/Deployment/web: 1 of 2 pods Ready", None),
     ],
 )
-def test_how_a_workload_healed_is_not_why_it_did_not_recover(why: str, read_as: str | None) -> None:
+def test_the_cause_of_healing_is_not_taken_for_the_cause_of_failure(
+    why: str, read_as: str | None
+) -> None:
     assert read(verdict="notRecovered", why=why).why == (read_as or why)

@@ -1,4 +1,4 @@
-"""The history in its ConfigMaps: each kill once, bounded, and never a reason to stop."""
+"""The history in its ConfigMaps: each kill once, bounded in size, never blocking kills."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def test_each_kill_is_written_once_whoever_leads(lab: Lab) -> None:
     assert lab.requests() == []
 
 
-def test_of_two_that_write_at_the_same_moment_one_writes_later(lab: Lab) -> None:
+def test_concurrent_writers_do_not_overwrite_each_other(lab: Lab) -> None:
     """It is told of a conflict, and adds what is missing at its next turn."""
     store = opened(lab)
     store.record([over(START)], START, _never)
@@ -84,7 +84,7 @@ def test_of_two_that_write_at_the_same_moment_one_writes_later(lab: Lab) -> None
         document.swap(seen, seen.text)
 
 
-def test_what_touched_nothing_is_no_history() -> None:
+def test_an_attempt_that_touched_nothing_is_not_recorded() -> None:
     """A dry run, a refused eviction; but for a node that was tainted for a while."""
     item = over(START)
     refused = msgspec.structs.replace(
@@ -98,7 +98,7 @@ def test_what_touched_nothing_is_no_history() -> None:
     assert Kill.of(msgspec.structs.replace(refused, steps=(tainted,))) is not None
 
 
-def test_an_unclear_eviction_whose_pod_stayed_is_no_history() -> None:
+def test_an_unclear_eviction_whose_pod_stayed_is_not_recorded() -> None:
     item = over(START)
     step = msgspec.structs.replace(item.steps[0], state=StepState.UNCLEAR)
     assert Kill.of(msgspec.structs.replace(item, result=Result.REFUSED, steps=(step,))) is None
@@ -142,7 +142,7 @@ def test_each_kill_is_known_for_90_days_and_then_counted(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("text", ["bm90IHpsaWI=", ""], ids=["damaged", "foreign"])
-def test_what_is_damaged_begins_anew_and_is_said(lab: Lab, text: str) -> None:
+def test_a_damaged_history_restarts_and_reports_it(lab: Lab, text: str) -> None:
     """The kills that the ledger still has are written again."""
     store, notes = opened(lab), list[str]()
     store.record([over(START)], START, notes.append)
@@ -164,7 +164,7 @@ def test_what_is_damaged_begins_anew_and_is_said(lab: Lab, text: str) -> None:
     assert read(store) == [item.reserved_at for item in again]
 
 
-def test_what_a_newer_chaosd_writes_is_left_alone(lab: Lab) -> None:
+def test_the_history_of_a_newer_chaosd_is_left_alone(lab: Lab) -> None:
     """After a rollback the older one writes nothing over it."""
     document = HistoryDocument(lab.api, "chaosd", NAMES[-1])
     document.create(encode_sums(Sums(START, version=2)), {})
@@ -193,7 +193,7 @@ def _filled_with(kills: Iterable[Kill]) -> int:
 
 def test_sizes() -> None:
     """500 workloads with 40 kills each, 10,000 with sums, and the most that the ledger allows:
-    1,000 kills a day. All fit, with room to spare."""
+    1,000 kills a day. All fit, with space to spare."""
     each = _filled_with(a_kill(number) for number in range(500 * 40 // 6))
     assert each < 160 * 1024
     full = Piece(1).plus(a_kill(number, 5000) for number in range(1000 * PERIOD.days))
@@ -203,7 +203,7 @@ def test_sizes() -> None:
     assert _bytes(encode_sums(Sums(START, workloads=sums))) < 300 * 1024
 
 
-def test_what_would_be_too_large_loses_its_oldest_part() -> None:
+def test_an_oversized_piece_loses_its_oldest_entries() -> None:
     """A drain that took thousands of pods: the ConfigMap stays one that Kubernetes takes."""
     pods = {f"shop/Deployment/{n}": (hash_of(str(n)) * 9,) for n in range(4000)}
     kills = [msgspec.structs.replace(a_kill(n), others=pods if n < 3 else {}) for n in range(30)]

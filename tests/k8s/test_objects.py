@@ -1,4 +1,4 @@
-"""What objects of the API answer, as it sends them."""
+"""Decoding API objects, and their derived properties."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def test_quantities(text: str, scale: int, expected: int) -> None:
 
 
 @pytest.mark.parametrize("text", ["lots", "Mi", "NaN", "1kI", "1 Mi", "1e"])
-def test_what_is_no_quantity(text: str) -> None:
+def test_invalid_quantities(text: str) -> None:
     """It is not taken for nothing."""
     with pytest.raises(ValueError, match="can't read the quantity"):
         amount(text)

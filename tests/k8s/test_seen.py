@@ -1,4 +1,4 @@
-"""The compact set that tells repeats in a list."""
+"""The compact set that detects repeats in a list."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.seen import Seen
 
 
-def test_each_key_is_new_once() -> None:
+def test_a_key_is_new_only_the_first_time() -> None:
     def key(number: int) -> WorkloadKey:
         return WorkloadKey(f"team-{number % 7}", "Deployment", f"web-{number}")
 

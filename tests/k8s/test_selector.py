@@ -90,7 +90,7 @@ def test_selectors_that_parse(text: str, canonical: str) -> None:
     ],
 )
 def test_selectors_that_do_not_parse(text: str, at: int, advice: str) -> None:
-    """A mistake is answered with its place and what was expected there."""
+    """An error is answered with its place and what was expected there."""
     with pytest.raises(ValueError, match=rf"character {at}: .*{re.escape(advice)}"):
         Selector.parse(text)
 
@@ -246,7 +246,7 @@ def test_values_that_are_legal(value: str) -> None:
         ({}, False, False),
     ],
 )
-def test_only_whole_numbers_are_compared(labels, above, below):
+def test_only_integers_are_compared(labels, above, below):
     """As in Kubernetes, a label that is missing or is no number is neither above nor below."""
     assert Selector.parse("tier > 2").matches(labels) is above
     assert Selector.parse("tier < 2").matches(labels) is below

@@ -1,4 +1,4 @@
-"""Scenes of drains: a node that opted in, with pods of workloads, and others with room for them."""
+"""Scenes for drains: a node that opted in, its pods, and other nodes with capacity."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def ends(**fields: Any) -> Configuration:
 
 
 def shop(cluster: Cluster) -> None:
-    """Node n1 opted in and runs two of the pods of web and one of db; n2 to n4 have room."""
+    """Node n1 opted in and runs two of the pods of web and one of db; n2 to n4 have capacity."""
     cordon(cluster)
     scenarios.node(cluster, "n1", zone="a", opt_in=True)
     scenarios.deployment(cluster, "shop", "web", 2)

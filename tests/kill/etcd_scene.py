@@ -90,7 +90,7 @@ def reload(scene: Scene, process: Process, **fields: Any) -> None:
 
 
 class Between:
-    """Has something done between the reservation of a step and its strike, when the guard is asked
+    """Has something done between the reservation of a step and its kill, when the guard is asked
     for the second time."""
 
     def __init__(self, process: Process, do: Any) -> None:

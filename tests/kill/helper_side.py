@@ -1,4 +1,4 @@
-"""Helper pods in a scene, what became of them, and of the pods of others."""
+"""Helper pods in a scene, and their effect on other pods."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One process of a scene: its clock, its actors, and what goes before its requests."""
+"""One process of a scene: its clock, its actors, and hooks on its requests."""
 
 from __future__ import annotations
 

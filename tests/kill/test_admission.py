@@ -1,4 +1,4 @@
-"""Admission: every answer that keeps an action from being taken now, each alone and all at once."""
+"""Admission: every reason that blocks an action, alone and all at once."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def asked(
 
 @pytest.mark.parametrize("seconds", [-1, 5, 6])
 @pytest.mark.parametrize("stamp", ["settled_at", "verdict_at", "closed_at"])
-def test_a_clock_well_before_the_newest_entry_is_wrong(stamp: str, seconds: int) -> None:
+def test_a_clock_far_behind_the_newest_entry_is_distrusted(stamp: str, seconds: int) -> None:
     """Each instant that the ledger holds of terms, intents and steps counts; API servers' clocks
     may differ by a few seconds."""
     at = NOW + seconds * SECOND
@@ -60,7 +60,7 @@ def test_a_clock_well_before_the_newest_entry_is_wrong(stamp: str, seconds: int)
         assert codes == ([Code.CLOCK_BACKWARDS] if seconds > 5 else [])
 
 
-def test_a_person_s_clock_does_not_count_where_it_only_says_when() -> None:
+def test_a_users_clock_in_a_timestamp_does_not_cause_distrust() -> None:
     """Halts and pauses may come from a laptop that goes wrong."""
     late = msgspec.structs.replace(STOP, at=NOW + 9 * HOUR)
     ledger = rules.halt(led(), late, "api")
@@ -79,17 +79,17 @@ def test_a_person_s_clock_does_not_count_where_it_only_says_when() -> None:
         ("09:00:00", 8 * 60, [Code.WINDOW_TOO_SHORT]),
     ],
 )
-def test_only_what_can_recover_in_its_window_is_struck(
+def test_a_kill_needs_time_to_recover_within_its_window(
     now: str, deadline: int, expected: list[Code]
 ) -> None:
-    """The last strikeable instant lies a deadline before the window closes."""
+    """The last instant open for kills lies a deadline before the window closes."""
     item = policy(windows=OFFICE, deadline=timedelta(minutes=deadline))
     at = datetime.fromisoformat(f"2026-03-04T{now}Z")
     assert [reason.code for reason in window_reasons(item, at)] == expected
     assert [reason.code for reason in asked(Ledger(), one=item, now=at, at=at)] == expected
 
 
-def test_windows_say_why() -> None:
+def test_a_closed_window_gives_its_reason() -> None:
     """Which rule keeps them closed, or when they close."""
     item = policy(windows=OFFICE)
     [closed] = window_reasons(item, NOW - 2 * HOUR)

@@ -110,7 +110,7 @@ def test_nothing_stops_it_when_all_is_well() -> None:
     assert len(scene.victims()) == 1
 
 
-def test_all_reasons_are_told_together() -> None:
+def test_all_reasons_are_reported_together() -> None:
     """A halt, a pause, a closed window and a late slot are all named at once."""
     scene = Scene(configured(policy(windows=from_to(11 * HOUR, 12 * HOUR))), on.shop)
     process = scene.leader()
@@ -126,7 +126,7 @@ def test_all_reasons_are_told_together() -> None:
 @pytest.mark.parametrize(
     ("configuration", "seconds"), [(limited(per_hour=1), 3600), (limited(per_day=1), 86_400)]
 )
-def test_a_limit_is_rolling(configuration: Configuration, seconds: int) -> None:
+def test_limits_use_a_rolling_period(configuration: Configuration, seconds: int) -> None:
     """The kill counts until its hour or day has passed, and not a second longer."""
     scene = Scene(configuration, on.shop)
     process = scene.leader()

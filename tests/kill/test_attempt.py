@@ -1,4 +1,4 @@
-"""Attempts: what changes while one is under way stops it, up to the very reservation."""
+"""A change during an attempt stops it, right up to the reservation."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ WORST_MOMENTS = [
 @pytest.mark.parametrize(
     ("trouble", "expected"), WORST_MOMENTS, ids=[do.__name__ for do, _ in WORST_MOMENTS]
 )
-def test_everything_is_asked_again_after_the_victim_was_read(
+def test_admission_is_checked_again_after_the_victim_was_read(
     trouble: Trouble, expected: set[Code]
 ) -> None:
     """What changes while the cluster is being read stops it too."""
@@ -69,8 +69,8 @@ def test_everything_is_asked_again_after_the_victim_was_read(
 
 
 @pytest.mark.parametrize("stop", [on.halted, on.annotated])
-def test_a_halt_breaks_a_swap_under_way(stop: Trouble) -> None:
-    """It came between the last look at the ledger and the reservation: nothing is reserved."""
+def test_a_halt_makes_a_concurrent_reservation_fail(stop: Trouble) -> None:
+    """It came between the recheck at the ledger and the reservation: nothing is reserved."""
     scene = Scene(fill=on.shop)
     hook = Hook(f"PATCH {LEDGER}", lambda: stop(scene, scene.processes[0]), on_request=2)
     ended = scene.leader(through=hook).attempt()
@@ -80,7 +80,7 @@ def test_a_halt_breaks_a_swap_under_way(stop: Trouble) -> None:
     assert scene.victims() == []
 
 
-def test_a_ledger_that_others_keep_changing_is_given_up() -> None:
+def test_an_attempt_gives_up_on_a_ledger_that_keeps_changing() -> None:
     """Three conflicts in a row end the attempt, and nothing is killed."""
     scene = Scene(fill=on.shop)
     names = iter("abcdefgh")
@@ -99,7 +99,7 @@ def test_a_ledger_that_others_keep_changing_is_given_up() -> None:
     assert scene.victims() == []
 
 
-def test_the_time_to_strike_is_not_begun_anew_after_a_conflict() -> None:
+def test_a_conflict_does_not_extend_the_time_to_kill() -> None:
     """It was set before the first swap: conflicts that take longer end the attempt."""
     scene = Scene(fill=on.shop)
     stops = iter("abcdefgh")
@@ -120,7 +120,7 @@ def test_the_time_to_strike_is_not_begun_anew_after_a_conflict() -> None:
     assert scene.victims() == []
 
 
-def test_what_another_process_left_open_is_settled_before_anything_is_reserved() -> None:
+def test_open_steps_of_another_process_are_settled_before_reserving() -> None:
     """Its holder is gone: the attempt itself fences it, and then goes on."""
     scene = Scene(fill=on.shop)
     with pytest.raises(ZeroDivisionError):
@@ -151,7 +151,7 @@ class Spares(Silent):
 
 @pytest.mark.parametrize("spared", [(on.WEB,), (on.CART,), (on.WEB, on.CART)])
 def test_every_guard_is_asked_about_the_whole_impact(spared: tuple[str, ...]) -> None:
-    """What one objects to is not struck; another workload is, if there is one."""
+    """What one objects to is not killed; another workload is, if there is one."""
     guard = Spares(*spared)
     scene = Scene(fill=on.shop)
     ended = scene.leader(guard=guard).attempt()
@@ -165,7 +165,7 @@ def test_every_guard_is_asked_about_the_whole_impact(spared: tuple[str, ...]) ->
     assert all(impact.pods and impact.locks == impact.workloads for impact in asked)
 
 
-def test_a_guard_that_can_not_tell_stops_the_attempt() -> None:
+def test_an_undecided_guard_stops_the_attempt() -> None:
     """Doubt is a no."""
 
     class Unsure(Spares):

@@ -1,4 +1,4 @@
-"""What an attempt reads: any read gone wrong stops it, and it reads no more than it needs."""
+"""Any failed read stops an attempt, and it reads no more than it needs."""
 
 from __future__ import annotations
 

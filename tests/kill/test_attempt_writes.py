@@ -1,4 +1,4 @@
-"""What an attempt writes, each write gone wrong: no kill twice, and the ledger tells the truth."""
+"""When any write of an attempt fails, no kill repeats and the ledger stays accurate."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ VERBS = {BudgetMode.RESPECT: ("create",), BudgetMode.BYPASS: ("delete",)}
 
 @dataclass
 class Strike:
-    """How the strike goes wrong, and what is true afterwards."""
+    """How the kill goes wrong, and what is true afterwards."""
 
     rule: dict[str, Any]
     result: str
@@ -61,7 +61,7 @@ STRIKES = {
 
 @pytest.mark.parametrize("pdb", list(STRIKE))
 @pytest.mark.parametrize("name", STRIKES)
-def test_the_outcome_of_every_strike_is_known_and_true(name: str, pdb: BudgetMode) -> None:
+def test_the_outcome_of_every_kill_is_known_and_true(name: str, pdb: BudgetMode) -> None:
     """What was answered is settled as answered; what was not is fenced, seen, and settled."""
     case = STRIKES[name]
     if pdb is BudgetMode.BYPASS and case.result == "killed":
@@ -172,7 +172,7 @@ def test_an_eviction_that_a_webhook_denies_counts_until_the_pod_has_stayed(
 
 
 def test_a_drain_that_a_webhook_denies_gives_its_limit_back_when_all_pods_have_stayed() -> None:
-    """The node is back long before; that its workloads are whole doesn't tell whether a pod was
+    """The node is back long before; that its workloads are healthy doesn't tell whether a pod was
     moved."""
     scene = Scene(configured(drains()), nodes)
     process = scene.leader(through=Webhook(403, lambda _: None))
@@ -203,7 +203,7 @@ def test_a_second_budget_that_came_meanwhile_is_a_refusal() -> None:
     assert scene.victims() == []
 
 
-def test_a_victim_that_was_replaced_meanwhile_is_not_struck() -> None:
+def test_a_victim_that_was_replaced_meanwhile_is_not_killed() -> None:
     """Its UID and resourceVersion are preconditions: the new pod of that name stays."""
     scene = Scene(fill=on.shop)
 
@@ -224,7 +224,7 @@ def test_a_victim_that_was_replaced_meanwhile_is_not_struck() -> None:
 
 
 @pytest.mark.parametrize("when", ["before", "after"])
-def test_a_reservation_without_an_answer_is_looked_for(when: str) -> None:
+def test_an_unanswered_reservation_is_looked_up(when: str) -> None:
     """If it is in the ledger the kill goes on, and else it is written again: one pod goes."""
     scene = Scene(fill=on.shop)
     process = scene.leader()
@@ -236,7 +236,7 @@ def test_a_reservation_without_an_answer_is_looked_for(when: str) -> None:
 # ------------------------------------------------------------------ the settlement
 
 
-def test_while_a_strikes_outcome_is_unknown_nothing_else_starts() -> None:
+def test_while_a_kills_outcome_is_unknown_nothing_else_starts() -> None:
     """Neither an answer nor a fence: the intent stays open, and every slot says why it waits."""
     scene = Scene(fill=on.shop)
     process = scene.leader()

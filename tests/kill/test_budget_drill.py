@@ -1,4 +1,4 @@
-"""A budget drill takes all the pods that the budget lets go, and never one more."""
+"""A budget drill evicts as many pods as the budget allows, and never more."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def scene_of(
     return scene, scene.leader(**options)
 
 
-def test_all_that_the_budget_lets_go_are_gone_together() -> None:
+def test_all_pods_that_the_budget_allows_are_evicted_together() -> None:
     """One action, a step for each pod. Its history knows them all, and the limits count them."""
     limits = Limits(per_hour=3, concurrent=1)
     scene, process = scene_of(config=configured(DRILL, limits=limits))
@@ -132,7 +132,7 @@ def test_a_limit_below_the_budget() -> None:
 # ------------------------------------------------------------------ it ends in the middle
 
 
-def test_the_others_do_not_hold() -> None:
+def test_the_drill_stops_when_the_remaining_pods_fail() -> None:
     """Once the first pod is gone two more break: the budget refuses the second eviction, and the
     workload has failed before its deadline."""
     hook = Hook(EVICTION, lambda: None, on_request=2)
@@ -177,7 +177,7 @@ def no_budget(scene: Scene, process: Process) -> None:
 @pytest.mark.parametrize(
     "change", [on.halted, on.annotated, vetoed, respects, selects_others, no_budget]
 )
-def test_people_change_their_mind(change: Callable[[Scene, Process], None]) -> None:
+def test_a_veto_or_halt_stops_the_drill(change: Callable[[Scene, Process], None]) -> None:
     """Everything is asked again before each pod."""
     scene, process = scene_of()
     process.attempt()

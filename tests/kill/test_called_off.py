@@ -372,14 +372,14 @@ def test_a_frozen_etcd_member_is_thawed_when_a_second_one_fails() -> None:
     assert not is_frozen(scene)
 
 
-def test_a_budget_that_is_bypassed_ends_no_freeze() -> None:
+def test_a_bypassed_budget_does_not_end_a_freeze() -> None:
     scene = shop(replace(FREEZE, pdb=BudgetMode.BYPASS))
     frozen(scene)
     another_pod_fails(scene)
     assert thaw_after_hold(scene) is Thaw.HELD
 
 
-def test_a_teams_window_that_was_long_enough_ends_no_freeze() -> None:
+def test_a_team_window_that_was_long_enough_does_not_end_a_freeze() -> None:
     scene = shop(replace(FREEZE, deadline=timedelta(seconds=290)))
     with scene.cluster.edit("namespaces", "", "shop") as item:
         item["metadata"]["annotations"] = {"chaosd.io/windows": "Wed 09:00-10:05"}
@@ -387,7 +387,7 @@ def test_a_teams_window_that_was_long_enough_ends_no_freeze() -> None:
     assert thaw_after_hold(scene) is Thaw.HELD
 
 
-def test_one_failed_read_ends_no_freeze() -> None:
+def test_one_failed_read_does_not_end_a_freeze() -> None:
     scene = shop(FREEZE)
     frozen(scene)
     workload_is_unreadable(scene)

@@ -1,4 +1,4 @@
-"""The one clock is the API server's: machines may have what time they like."""
+"""chaosd uses the API server's clock, so the clocks of machines don't matter."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def kills(scene: Scene) -> list[datetime]:
     return [removal.at for removal in scene.sandbox.removals()]
 
 
-def test_two_days_under_three_leaders_with_clocks_of_their_own() -> None:
+def test_two_days_under_three_leaders_with_skewed_clocks() -> None:
     """One machine is 26 hours ahead and one 40 seconds behind; each leads by turns, after an
     orderly end or a crash of the one before. At each attempt the cluster loses a pod if limits
     leave room by its own clock, and none otherwise."""
@@ -103,7 +103,7 @@ def test_a_node_is_put_back_while_the_time_is_in_doubt() -> None:
     assert taints(scene) == []
 
 
-def test_after_the_servers_clock_was_set_back_nothing_is_struck_until_it_has_caught_up() -> None:
+def test_after_the_servers_clock_was_set_back_nothing_is_killed_until_it_has_caught_up() -> None:
     """The ledger has entries from a time that has not come: one of the two is wrong."""
     scene = Scene(LIVE, on.shop)
     process = scene.process()
@@ -119,8 +119,8 @@ def test_after_the_servers_clock_was_set_back_nothing_is_struck_until_it_has_cau
     assert len(scene.victims()) > struck
 
 
-def test_after_a_server_was_a_day_ahead_for_a_while_a_new_ledger_is_enough() -> None:
-    """Slots of that time were planned already; the schedule begins anew where the time is now."""
+def test_the_schedule_restarts_after_a_server_clock_was_a_day_ahead() -> None:
+    """Slots of that time were planned already; the schedule begins again where the time is now."""
     scene = Scene(LIVE, on.shop)
     scene.process()
     for by in (24 * HOUR, -24 * HOUR):
@@ -134,7 +134,7 @@ def test_after_a_server_was_a_day_ahead_for_a_while_a_new_ledger_is_enough() -> 
     assert len(scene.victims()) > struck
 
 
-def test_a_window_is_asked_with_the_time_at_which_the_strike_is_reserved() -> None:
+def test_windows_are_checked_at_the_time_of_the_reservation() -> None:
     """It was open when the slot began, and closed when the cluster had been read."""
     until = 10 * 3600 + 62
     windows = Windows("UTC", ((Weekly(frozenset(range(7)), 9 * 3600, until),),))

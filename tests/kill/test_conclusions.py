@@ -76,7 +76,7 @@ def test_the_events_of_a_take_count_its_pods() -> None:
     assert sum("as one of 3 pods" in event["message"] for event in scene.events()) == 2
 
 
-def test_the_owner_of_a_workload_that_keeps_falling_hears_of_it() -> None:
+def test_the_owner_of_a_workload_that_keeps_falling_is_notified() -> None:
     scene = Scene(configured(policy()), on.web(3, opt_in=True))
     process = scene.leader()
     cascades = RecentCascades(process.context.history)

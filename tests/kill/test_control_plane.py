@@ -278,7 +278,7 @@ def test_everything_is_checked_again_right_before_the_kill(change: str, code: Co
 
 @pytest.mark.parametrize("other", ["pods", "nodes"])
 @pytest.mark.parametrize("is_first", [True, False])
-def test_it_runs_alone(other: str, is_first: bool) -> None:
+def test_a_control_plane_kill_runs_alone(other: str, is_first: bool) -> None:
     scene = plane(crashes(), EVICTS, DRAINS, more=lambda c: label(c, "nodes", "", "node-0", "true"))
     first, second = ("web", other) if is_first else (other, "web")
     process = scene.leader()

@@ -1,4 +1,4 @@
-"""The gap and the cooldown of a workload, and what holds it until it has recovered."""
+"""The gap and cooldown of a workload, and how an open intent holds it."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def test_the_gap_counts_from_the_kill_and_the_cooldown_from_the_recovery(
     assert rests(ledger, after, 2 * HOUR, 2 * HOUR, dry_run=True) == []
 
 
-def test_a_dry_run_is_whole_at_once() -> None:
+def test_a_dry_run_recovers_at_once() -> None:
     """Gap and cooldown both count from the reservation, and for dry runs only."""
     ledger = reserved(led(), dry())
     late = HOUR - MOMENT
@@ -121,7 +121,7 @@ def test_reasons_say_what_is_left_and_what_to_do() -> None:
     assert unrecovered.detail.endswith(f"did not recover: chaosd forgive {WEB}")
 
 
-def test_the_command_that_forgives_names_what_was_struck() -> None:
+def test_the_command_that_forgives_names_what_was_killed() -> None:
     """One workload may be held by an intent on another: a member's StatefulSet holds its cluster.
     The command must be the one that helps."""
     key = "Etcd/main"
@@ -133,7 +133,7 @@ def test_the_command_that_forgives_names_what_was_struck() -> None:
 
 
 @given(st.integers(0, 7200), st.integers(-1, 7200), st.integers(0, 7200), st.integers(0, 7200))
-def test_rests_are_those_of_the_last_kill(
+def test_gap_and_cooldown_come_from_the_last_kill(
     after: int, healed_in: int, gap: int, cooldown: int
 ) -> None:
     """For any kill, gap and cooldown: as long as they say, and not a second longer."""
@@ -146,7 +146,7 @@ def test_rests_are_those_of_the_last_kill(
 
 
 def test_a_kill_is_never_sooner_than_its_gap() -> None:
-    """Also where the last one was struck between two seconds."""
+    """Also where the last one was killed between two seconds."""
     late = changed(intent(), reserved_at=NOW + 999 * MOMENT)
     ledger = healed(led(), late)
     assert rests(ledger, HOUR, HOUR) == [Code.MIN_GAP]

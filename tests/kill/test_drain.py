@@ -19,7 +19,7 @@ from tests.support import scenarios
 N1 = "Node/n1"
 
 
-def test_a_drain_is_a_taint_evictions_a_hold_and_the_way_back() -> None:
+def test_a_drain_taints_evicts_holds_and_restores_the_node() -> None:
     """The DaemonSet's pod stays, the others go one by one, and after the hold the node is as it
     was."""
     scene, process = begun()
@@ -45,7 +45,7 @@ def test_a_drain_is_a_taint_evictions_a_hold_and_the_way_back() -> None:
     assert after["metadata"].get("annotations", {}) == before["metadata"].get("annotations", {})
 
 
-def test_limits_count_a_drain_once_and_its_workloads_rest() -> None:
+def test_a_drain_counts_once_and_starts_cooldowns_for_its_workloads() -> None:
     """One an hour is one drain; the workloads that lost pods have their cooldown."""
     cool = drains(cooldown=timedelta(hours=1))
     scene, process = begun(configuration=configured(cool, limits=Limits(per_hour=1, concurrent=1)))
@@ -143,7 +143,9 @@ def cordoned(cluster: Cluster) -> None:
         (cordoned, Code.NO_CANDIDATE),
     ],
 )
-def test_a_drain_that_may_not_end_is_not_begun(fill: Callable[[Cluster], None], code: Code) -> None:
+def test_a_drain_that_could_not_finish_does_not_start(
+    fill: Callable[[Cluster], None], code: Code
+) -> None:
     """Nothing is written, and the reason can be read."""
     scene, process = begun(fill)
     ended = process.attempt(policy="nodes")
@@ -154,7 +156,7 @@ def test_a_drain_that_may_not_end_is_not_begun(fill: Callable[[Cluster], None], 
 # ------------------------------------------------------------------ budgets on the way
 
 
-def test_budgets_that_refuse_are_asked_again_until_the_drain_is_over() -> None:
+def test_refused_evictions_are_retried_until_the_drain_ends() -> None:
     """Half of the deadline is for evictions; then the node is put back without a hold, since
     nothing is to be learned from one that still serves, and what was evicted counts."""
     scene, process = begun()

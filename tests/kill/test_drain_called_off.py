@@ -56,7 +56,7 @@ def ledger_after(outcome: Any) -> Any:
 @pytest.mark.parametrize(
     "stop", [on.halted, on.annotated, on.halted_by_file, paused, gone_policy, turned_dry, person]
 )
-def test_what_calls_it_off_ends_the_hold(stop: Callable[[Scene, Process], None]) -> None:
+def test_calling_off_a_drain_ends_the_hold(stop: Callable[[Scene, Process], None]) -> None:
     """The node takes pods again at once, though nothing else may be done."""
     scene, process = held()
     stop(scene, process)
@@ -68,7 +68,7 @@ def test_what_calls_it_off_ends_the_hold(stop: Callable[[Scene, Process], None])
 
 
 @pytest.mark.parametrize("seconds", [0, 20])
-def test_a_process_without_a_configuration_puts_it_back(seconds: float) -> None:
+def test_a_process_without_a_configuration_restores_the_node(seconds: float) -> None:
     """Its leader dies in the middle of the drain or of the hold, and the file is invalid when the
     next one starts: the ledger suffices, and nothing more is evicted."""
     scene, process = begun()
@@ -98,7 +98,7 @@ STOPS = [
 
 
 @pytest.mark.parametrize("stop", STOPS)
-def test_a_machine_that_ends_is_not_given_pods_again(
+def test_a_terminating_machine_gets_no_new_pods(
     stop: Callable[[Scene, Process], None],
 ) -> None:
     """Nothing is left to call off; a person can still have the node back."""

@@ -1,4 +1,4 @@
-"""What people do to a node and its pods in the middle of a drain."""
+"""Users change a node and its pods in the middle of a drain."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.support import scenarios
 
 
 def many(cluster: Cluster, replicas: int = 30, **options: Any) -> None:
-    """n1 opted in and runs many pods of web; n2 to n4 have room for all of them."""
+    """n1 opted in and runs many pods of web; n2 to n4 have capacity for all of them."""
     cordon(cluster)
     scenarios.node(cluster, "n1", zone="a", opt_in=True)
     scenarios.deployment(cluster, "shop", "web", replicas, **options)
@@ -28,7 +28,7 @@ def sixty(cluster: Cluster) -> None:
     many(cluster, 60)
 
 
-def test_a_node_that_is_deleted_meanwhile_is_nobodys() -> None:
+def test_drain_ignores_a_recreated_node() -> None:
     """What comes under its name is not touched."""
     scene, _ = held()
     scene.cluster.remove("nodes", "", "n1")
@@ -52,7 +52,7 @@ def test_a_taint_that_a_person_removed_ends_the_drain() -> None:
     assert only(scene).result is Result.REFUSED
 
 
-def test_a_taint_removed_amid_evictions_ends_them_at_once() -> None:
+def test_a_taint_removed_during_evictions_ends_them_at_once() -> None:
     """Pods that come back to the node are not evicted again."""
     scene, process = begun(sixty)
     process.attempt(policy="nodes")
@@ -70,7 +70,7 @@ def test_a_taint_removed_amid_evictions_ends_them_at_once() -> None:
     assert "removed the taint" in only(scene).detail
 
 
-def test_a_cordon_and_taints_of_others_are_theirs() -> None:
+def test_foreign_cordons_and_taints_are_left_alone() -> None:
     """Only our own taint goes."""
     scene, _ = held()
     with scene.cluster.edit("nodes", "", "n1") as item:
@@ -133,8 +133,8 @@ def opt_out(scene: Scene) -> None:
         (opt_out, "chaosd.io/enabled"),
     ],
 )
-def test_a_veto_amid_evictions_ends_them(veto: Any, said: str) -> None:
-    """Who says no in the middle of a drain is heard."""
+def test_a_veto_during_a_drain_stops_further_evictions(veto: Any, said: str) -> None:
+    """A veto during a drain stops further evictions."""
     scene, process = begun(sixty)
     process.attempt(policy="nodes")
     scene.at(scene.seconds() + 1.5, lambda: veto(scene))
@@ -169,7 +169,7 @@ def last_chance(job: dict[str, Any]) -> None:
 @pytest.mark.parametrize(
     ("happens", "said"), [(veto_job, "chaosd.io/enabled"), (last_chance, "jobWouldFail")]
 )
-def test_a_job_is_looked_at_until_its_pods_go(happens: Any, said: str) -> None:
+def test_a_job_is_checked_again_until_its_pods_are_evicted(happens: Any, said: str) -> None:
     """It may have been fine when the drain began."""
     scene, process = begun(with_nightly)
     process.attempt(policy="nodes")

@@ -1,4 +1,4 @@
-"""The last step of a reboot or an end: when it does not come, and when nobody knows of it."""
+"""The last step of a reboot or termination: when it is skipped, or its outcome unknown."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.support import scenarios
 
 
 @pytest.mark.parametrize("configuration", [reboots(), ends()])
-def test_what_is_not_drained_in_time_is_neither_rebooted_nor_ended(
+def test_a_node_that_is_not_drained_in_time_is_not_rebooted_or_terminated(
     configuration: Configuration,
 ) -> None:
     """A budget refuses to the end: the node is put back then, not at the deadline."""
@@ -43,7 +43,7 @@ def vetoed_daemon(scene: Scene) -> None:
 
 
 @pytest.mark.parametrize("happens", [fleet_shrinks, vetoed_daemon])
-def test_guards_are_asked_again_before_a_machine_is_ended(happens: Any) -> None:
+def test_guards_are_asked_again_before_a_machine_is_terminated(happens: Any) -> None:
     """A drain takes long; what spoke for the end at its beginning may not speak for it any more."""
     cloud = Machines()
     rules = NodeRules(min_nodes=2)
@@ -60,9 +60,9 @@ def test_guards_are_asked_again_before_a_machine_is_ended(happens: Any) -> None:
 # ------------------------------------------------------------------ nothing of ours stays
 
 
-def test_a_step_that_nobody_can_settle_keeps_no_node() -> None:
+def test_a_step_that_cannot_be_settled_does_not_hold_the_node() -> None:
     """The answer of an eviction is lost, and its pod can't be fenced: the taint goes at the
-    deadline all the same."""
+    deadline anyway."""
     scene, process = begun()
     process.attempt(policy="nodes")
     scene.fault(do="lost", when="before", verbs=("create",), path="/eviction$", count=1)
@@ -79,7 +79,7 @@ def test_a_step_that_nobody_can_settle_keeps_no_node() -> None:
     assert scene.ledger().intents == {}
 
 
-def test_a_cloud_that_tells_nothing_does_not_stop_everything_for_ever() -> None:
+def test_a_silent_cloud_does_not_block_kills_forever() -> None:
     """Its answer was lost and nobody may ask it: once no request can be heard any more, the
     machine is taken to be ended."""
     cloud = Machines(after=raising(Unanswered("no answer")))

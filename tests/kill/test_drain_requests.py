@@ -19,7 +19,7 @@ WAIT = 60
 
 
 def node(cluster: Cluster, pods: int, stop: float, budget: bool) -> None:
-    """Node n1 with the pods of web, which take their time to end; n2 has room for them."""
+    """Node n1 with the pods of web, which take their time to end; n2 has capacity for them."""
     cordon(cluster)
     scenarios.node(cluster, "n1", opt_in=True)
     spec = {"terminationGracePeriodSeconds": 600}
@@ -42,7 +42,7 @@ def asked(scene: Scene) -> list[str]:
 
 
 @pytest.mark.parametrize("pods", [1, 2, 6])
-def test_pods_on_their_way_out_are_looked_at_as_often_as_by_kubectl(pods: int) -> None:
+def test_terminating_pods_are_polled_no_more_often_than_by_kubectl(pods: int) -> None:
     """However few there are, and the end of the last one is seen."""
     scene = Scene(configured(drains()), partial(node, pods=pods, stop=90, budget=False))
     scene.leader().attempt(policy="nodes")
@@ -55,7 +55,7 @@ def test_pods_on_their_way_out_are_looked_at_as_often_as_by_kubectl(pods: int) -
     assert (only(scene).result, pods_on(scene)) == (Result.KILLED, [])
 
 
-def test_a_pod_that_its_budget_keeps_is_asked_for_as_often_as_by_kubectl() -> None:
+def test_a_refused_eviction_is_retried_no_more_often_than_by_kubectl() -> None:
     """The replacement of the first one finds no node, until it does."""
     scene = Scene(configured(drains()), partial(node, pods=2, stop=0, budget=True))
     process = scene.leader()

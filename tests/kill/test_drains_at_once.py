@@ -1,4 +1,4 @@
-"""Several drains at once, and what rests after one."""
+"""Concurrent drains, and the cooldowns after one."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def two_pools(cluster: Cluster, replicas: int = 20) -> None:
             scenarios.node(cluster, f"m{number}{more}", zone="a", labels={"pool": f"p{number}"})
 
 
-def test_two_drains_go_on_side_by_side() -> None:
+def test_two_drains_run_side_by_side() -> None:
     """What one writes into the ledger does not keep the other waiting."""
     rules = NodeRules(pool="pool", max_unavailable=2, min_nodes=1)
     scene, process = begun(two_pools, configured(drains(node=rules)))
@@ -56,7 +56,7 @@ def test_two_drains_go_on_side_by_side() -> None:
     assert struck.count("shop/web2") > 1
 
 
-def test_a_node_that_was_struck_counts_as_away_before_it_shows() -> None:
+def test_a_drained_node_counts_as_unavailable_before_its_status_shows_it() -> None:
     """A machine restarts at once, and its node is Ready for a while: one is away already."""
     rules = NodeRules(pool="pool", max_unavailable=1, min_nodes=1)
 
@@ -74,7 +74,7 @@ def test_a_node_that_was_struck_counts_as_away_before_it_shows() -> None:
 
 
 def settled_but_ready(ledger: Any) -> Any:
-    """The helper has struck; the node's own status does not know yet."""
+    """The helper has killed; the node's own status does not know yet."""
     (intent,) = ledger.intents.values()
     step = msgspec.structs.replace(
         intent.steps[0], state=StepState.KILLED, settled_at=intent.reserved_at
@@ -85,7 +85,7 @@ def settled_but_ready(ledger: Any) -> Any:
     return msgspec.structs.replace(ledger, intents={done.id: done})
 
 
-def test_a_pool_that_is_busy_does_not_keep_another_from_its_turn() -> None:
+def test_a_busy_pool_does_not_block_another() -> None:
     """The lock of the first node that is drawn speaks against that one alone."""
 
     def fill(cluster: Cluster) -> None:
@@ -111,7 +111,7 @@ def test_a_pool_that_is_busy_does_not_keep_another_from_its_turn() -> None:
 # ------------------------------------------------------------------ who lost pods rests
 
 
-def test_workloads_rest_after_a_reboot_without_a_drain() -> None:
+def test_workloads_cool_down_after_a_reboot_without_a_drain() -> None:
     """All that ran there went down with the machine."""
     cool = timedelta(hours=1)
     scene, process = begun(with_helpers, reboots(pdb=BudgetMode.BYPASS, cooldown=cool))
@@ -124,7 +124,7 @@ def test_workloads_rest_after_a_reboot_without_a_drain() -> None:
         assert kill.healed >= 0
 
 
-def test_a_cron_job_rests_after_its_pod_was_evicted() -> None:
+def test_a_cron_job_cools_down_after_its_pod_was_evicted() -> None:
     """Its Job is another every time: the CronJob is what has a cooldown."""
 
     def fill(cluster: Cluster) -> None:
@@ -156,7 +156,7 @@ def explained(scene: Scene, process: Process, node: str) -> set[Code]:
     return {reason.code for reason in workload.reasons}
 
 
-def test_explain_says_what_a_reservation_would() -> None:
+def test_explain_agrees_with_the_reservation() -> None:
     """A workload that rests and a pool that is busy speak against a node."""
     rules = NodeRules(pool="pool", max_unavailable=2, min_nodes=0)
     cool = timedelta(hours=1)

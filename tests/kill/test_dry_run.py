@@ -1,4 +1,4 @@
-"""Dry runs: everything is decided, nothing is touched, and they count by themselves."""
+"""Dry runs decide everything, change nothing, and have their own limits."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.kill.scene import LEASE, LEDGER, Scene, codes, configured, policy
 MINUTELY = Every(timedelta(minutes=1))
 
 
-def test_a_dry_run_writes_its_own_config_maps_its_lease_and_events_alone() -> None:
+def test_a_dry_run_writes_only_its_config_maps_lease_and_events() -> None:
     """From the start to SIGTERM, with a lost answer in between: no other object is written."""
     scene = Scene(configured(policy(schedule=MINUTELY, dry_run=True)), on.shop)
     scene.fault(do="lost", when="after", verbs=("patch",), path="configmaps", skip=3, count=1)
@@ -36,7 +36,7 @@ def test_a_dry_run_writes_its_own_config_maps_its_lease_and_events_alone() -> No
     assert [ended.result for ended in process.ended].count("dryRun") >= 4
 
 
-def test_a_dry_run_says_whom_it_would_have_struck() -> None:
+def test_a_dry_run_names_its_victim() -> None:
     """The outcome names the victim, is closed at once, and holds no lock."""
     scene = Scene(configured(policy(dry_run=True)), on.web(3, opt_in=True))
     ended = scene.leader().attempt()
@@ -84,7 +84,7 @@ def test_dry_runs_are_limited_by_the_same_rules() -> None:
 
 
 @pytest.mark.parametrize("dry", [True, False])
-def test_a_workload_rests_after_a_kill_of_its_own_sort(dry: bool) -> None:
+def test_dry_runs_and_kills_have_separate_cooldowns(dry: bool) -> None:
     """A dry run begins a cooldown for dry runs, a kill one for kills."""
     rest = timedelta(hours=1)
     scene = Scene(

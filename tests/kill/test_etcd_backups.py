@@ -163,7 +163,7 @@ def test_a_good_check_counts_for_two_intervals() -> None:
     gated.assert_spared(Code.ETCD_SNAPSHOT)
 
 
-def test_a_kill_is_not_held_against_the_snapshots() -> None:
+def test_a_kill_does_not_count_as_a_failed_snapshot_check() -> None:
     """A check that it broke off doesn't count, and none starts until the cluster has recovered."""
     gated = Gated(snapshot_check=timedelta(minutes=1))
     gated.refresh()

@@ -1,4 +1,4 @@
-"""Members of etcd at the worst moments: reloads in between, and members that don't look like it."""
+"""Reloads during the kill of an etcd member, and members that don't look like etcd."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_a_name_that_was_given_to_another_cluster(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["evict", "delete", "crash", "reboot", "etcd"])
-def test_a_cluster_that_is_undeclared_before_the_strike(name: str) -> None:
+def test_a_cluster_that_is_undeclared_before_the_kill(name: str) -> None:
     """Its member looks like etcd that nobody declares, and nobody can tell its quorum: not sent."""
     scene, process = scene_of(POLICIES[name])
 
@@ -75,7 +75,7 @@ def hidden(name: str) -> tuple[Scene, Process, EtcdOfPods]:
 @pytest.mark.parametrize("name", ["evict", "delete", "etcd"])
 def test_members_that_do_not_look_like_etcd(name: str) -> None:
     """They are members by the declaration: they hold it, and while it misses one, nobody is
-    struck."""
+    killed."""
     scene, process, _ = hidden(name)
     ended: Ended = process.attempt()
     assert ended.intent is not None, ended.reasons
@@ -88,7 +88,7 @@ def test_members_that_do_not_look_like_etcd(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["evict", "delete", "etcd"])
-def test_a_member_unlike_etcd_when_another_is_lost_before_the_strike(name: str) -> None:
+def test_a_member_unlike_etcd_when_another_is_lost_before_the_kill(name: str) -> None:
     """The guard is asked at the very moment, also about these."""
     scene, process, etcd = hidden(name)
 

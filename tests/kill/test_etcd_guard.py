@@ -1,4 +1,4 @@
-"""Whichever policy strikes a member of a declared cluster, it meets the guard of etcd."""
+"""The etcd guard applies to every policy that would kill a member of a declared cluster."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ from tests.support.etcd import EtcdOfPods
 
 
 @pytest.mark.parametrize("name", list(POLICIES))
-def test_a_whole_cluster_may_miss_a_member(name: str) -> None:
-    """The strike is made, and holds the cluster until all of its voters are healthy."""
+def test_a_healthy_cluster_may_lose_a_member(name: str) -> None:
+    """The kill is made, and holds the cluster until all of its voters are healthy."""
     scene, process = scene_of(POLICIES[name])
     ended = process.attempt()
     assert ended.intent is not None, ended.reasons
@@ -58,10 +58,10 @@ def alarm(scene: Scene) -> None:
 
 @pytest.mark.parametrize(("ill", "code"), [(down, Code.ETCD_UNHEALTHY), (alarm, Code.ETCD_ALARM)])
 @pytest.mark.parametrize("name", list(POLICIES))
-def test_a_cluster_that_is_not_whole_misses_none(
+def test_an_unhealthy_cluster_loses_no_member(
     name: str, ill: Callable[[Scene], None], code: Code
 ) -> None:
-    """Nothing is struck, and the reason says what is wrong with the cluster."""
+    """Nothing is killed, and the reason says what is wrong with the cluster."""
     scene, process = scene_of(POLICIES[name])
     ill(scene)
     ended = process.attempt()
@@ -76,7 +76,7 @@ def test_a_cluster_that_is_not_whole_misses_none(
 
 
 @pytest.mark.parametrize("name", ["evict", "delete", "crash", "drain", "reboot"])
-def test_what_is_not_declared_is_never_a_victim(name: str) -> None:
+def test_an_undeclared_member_is_never_a_victim(name: str) -> None:
     """It looks like etcd, and nobody says whose it is."""
     scene, process = scene_of(POLICIES[name], declared=False)
     ended = process.attempt()
@@ -86,7 +86,7 @@ def test_what_is_not_declared_is_never_a_victim(name: str) -> None:
 
 
 def test_one_intent_for_one_cluster() -> None:
-    """While a member is away, by a pod policy, the policy for etcd strikes none, and says why."""
+    """While a member is away, by a pod policy, the policy for etcd kills none, and says why."""
     item, other = policy("pods", select=SELECT), POLICIES["etcd"]
     configuration = configured(item, other, etcd=(MAIN,))
     scene = Scene(configuration, data)
@@ -114,7 +114,7 @@ def test_a_member_that_stays_down_blocks_all_kills_whichever_policy_killed_it() 
     assert "chaosd forgive shop/StatefulSet/etcd" in str(ended.reasons)
 
 
-def test_a_member_lost_between_reservation_and_strike() -> None:
+def test_a_member_lost_between_reservation_and_kill() -> None:
     """The guard is asked once more at the very moment: nothing is sent."""
     scene, process = scene_of(POLICIES["evict"])
     guard = process.context.guard
@@ -140,7 +140,7 @@ def test_a_member_lost_between_reservation_and_strike() -> None:
 
 
 @pytest.mark.parametrize("pdb", [BudgetMode.RESPECT, BudgetMode.BYPASS])
-def test_no_machine_ends_with_a_member_on_it(pdb: BudgetMode) -> None:
+def test_a_machine_with_a_member_is_never_terminated(pdb: BudgetMode) -> None:
     """Its data directory would be gone while it still counts; where none is, a machine may end."""
     item = node_policy(Action.TERMINATE, pdb=pdb)
     configuration = configured(item, etcd=(MAIN,))
@@ -158,7 +158,7 @@ def test_no_machine_ends_with_a_member_on_it(pdb: BudgetMode) -> None:
 
 
 def test_members_that_are_declared_elsewhere_by_now() -> None:
-    """The file changes right before the strike: what looks like etcd is no declared member then."""
+    """The file changes right before the kill: what looks like etcd is no declared member then."""
     scene = Scene(configured(POLICIES["delete"], etcd=(MAIN,)), data)
     scene.sandbox.etcd = EtcdOfPods(scene.cluster, "shop", "etcd", 3)
     moved = EtcdPods("elsewhere", Selector.parse("app=etcd"))

@@ -1,4 +1,4 @@
-"""The role that a policy asks for is looked at once more, right before the strike."""
+"""The role of an etcd member is checked again right before the kill."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ Meanwhile = Callable[[Scene], None]
 
 
 def victim(scene: Scene) -> str:
-    """The id of the member whose strike is reserved."""
+    """The id of the member whose kill is reserved."""
     (intent,) = scene.ledger().intents.values()
     return etcd(scene).members[intent.victim.name].id
 
@@ -39,7 +39,7 @@ def nothing(_scene: Scene) -> None:
 
 
 def attempt(meanwhile: Meanwhile, **fields: Any) -> tuple[Scene, Intent, Ended]:
-    """One attempt, with something that happens between the reservation and the strike."""
+    """One attempt, with something that happens between the reservation and the kill."""
     scene, process = scene_of(dataclasses.replace(POLICIES["etcd"], **fields))
     between = Between(process, lambda: meanwhile(scene))
     ended = process.attempt()
@@ -84,7 +84,7 @@ def test_a_role_that_no_longer_fits(
     ],
 )
 def test_a_role_that_still_fits(fields: dict[str, Any], meanwhile: Meanwhile) -> None:
-    """The strike is made, also when the lead moves and the policy does not mind."""
+    """The kill is made, also when the lead moves and the policy does not mind."""
     scene, intent, ended = attempt(meanwhile, **fields)
     assert ended.intent is not None
     assert intent.result is Result.KILLED, intent.steps[0].detail
@@ -107,7 +107,7 @@ ONLY_FOLLOWERS = dataclasses.replace(POLICIES["etcd"], member="follower")
     ],
 )
 def test_a_policy_that_changes(policies: tuple[Policy, ...], detail: str) -> None:
-    """What it asks for right before the strike counts; without it, nobody knows."""
+    """What it asks for right before the kill counts; without it, nobody knows."""
     scene = Scene(configured(ONLY_FOLLOWERS, etcd=(MAIN,)), data)
     scene.sandbox.etcd = EtcdOfPods(scene.cluster, "shop", "etcd", 3)
     hook = Hook(
@@ -123,7 +123,7 @@ def test_a_policy_that_changes(policies: tuple[Policy, ...], detail: str) -> Non
 
 
 def test_a_cluster_that_opted_out() -> None:
-    """A policy that names another cluster by the time of the strike takes no member of this one."""
+    """A policy that names another cluster by the time of the kill takes no member of this one."""
     other = EtcdCluster(name="other", endpoints=("http://192.0.2.9:2379",))
     policy = dataclasses.replace(POLICIES["etcd"], clusters=("main",))
     scene = Scene(configured(policy, etcd=(MAIN, other)), data)

@@ -40,7 +40,7 @@ def events(scene: Scene) -> Counter[str]:
     return Counter(item["metadata"]["name"] for item in about_pods)
 
 
-def test_a_kill_is_told_by_three_events_and_counted_once() -> None:
+def test_a_kill_creates_three_events_and_is_counted_once() -> None:
     """On the victim and its workload the result, on the workload the verdict."""
     scene, process = killed()
     scene.run(30)
@@ -59,7 +59,7 @@ def test_a_kill_is_told_by_three_events_and_counted_once() -> None:
     assert counted(scene) == (1, 1)
 
 
-def test_events_that_can_not_be_made_do_not_hold_up_the_count() -> None:
+def test_failing_events_do_not_delay_the_count() -> None:
     """Making them is forbidden: what is known is counted without them."""
     scene, process = killed()
     scene.fault(do="status", status=403, verbs=("create",), path="/events$")
@@ -70,7 +70,7 @@ def test_events_that_can_not_be_made_do_not_hold_up_the_count() -> None:
 
 
 @pytest.mark.parametrize("status", [404, 500])
-def test_events_that_can_not_be_made_are_seldom_tried_again(status: int) -> None:
+def test_failing_events_are_rarely_retried(status: int) -> None:
     """Their namespace is gone, or the server fails: following what is open must not wait for it."""
     scene, _ = killed()
     scene.fault(do="status", status=status, verbs=("create",), path="/events$")
@@ -104,7 +104,7 @@ def test_a_kill_is_counted_by_a_leader_that_lost_the_lease_for_a_moment() -> Non
     assert counted(scene) == (1, 1)
 
 
-def test_a_kill_is_counted_by_who_led_then() -> None:
+def test_a_kill_is_counted_by_the_leader_of_that_time() -> None:
     """It froze right after the kill. Who leads next makes the Events, and counts the recovery."""
     scene, process = killed()
     process.awake = False
@@ -116,7 +116,7 @@ def test_a_kill_is_counted_by_who_led_then() -> None:
     assert counted(scene) == (1, 1)
 
 
-def test_a_ledger_that_goes_away_while_telling_stops_nothing() -> None:
+def test_losing_the_ledger_while_reporting_stops_nothing() -> None:
     """The observer says why it can't go on, and does when the ledger is back."""
     scene = Scene(configured(policy()), on.web(3, opt_in=True), TIMINGS)
     process = scene.leader(through=Hook("/events", lambda: remove(scene), on_request=2))

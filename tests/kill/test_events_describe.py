@@ -46,7 +46,7 @@ def successor(scene: Scene) -> None:
     scene.run(60)
 
 
-def test_another_leader_tells_it_on_that_very_workload() -> None:
+def test_a_new_leader_puts_the_event_on_the_same_workload() -> None:
     """What was read at the decision lies in the ledger: the verdict of a process that has not
     decided anything is on the Deployment too."""
     scene, _ = killed()
@@ -55,8 +55,8 @@ def test_another_leader_tells_it_on_that_very_workload() -> None:
     assert sorted(described(scene, "Deployment", "web")) == ["ChaosKilled", "ChaosRecovered"]
 
 
-def test_a_workload_of_that_name_that_came_later_is_another() -> None:
-    """Made anew after the kill, it shows nothing of what was done to the one before."""
+def test_a_recreated_workload_does_not_get_the_event() -> None:
+    """Made again after the kill, it shows nothing of what was done to the one before."""
     scene, _ = killed()
     scene.cluster.remove("deployments.apps", "shop", "web")
     scenarios.deployment(scene.cluster, "shop", "web", 3)
@@ -65,7 +65,7 @@ def test_a_workload_of_that_name_that_came_later_is_another() -> None:
     assert described(scene, "Deployment", "web") == []
 
 
-def test_an_intent_of_an_older_version_is_told_all_the_same() -> None:
+def test_an_intent_of_an_older_version_still_gets_its_event() -> None:
     """Without the UID its Events are found by name only."""
     scene, key = killed()
     assert only(scene).uids
@@ -83,7 +83,7 @@ def test_an_intent_of_an_older_version_is_told_all_the_same() -> None:
 
 
 @pytest.mark.parametrize("dry_run", [False, True])
-def test_what_owns_an_etcd_member_is_told_too(dry_run: bool) -> None:
+def test_the_owner_of_an_etcd_member_gets_an_event_too(dry_run: bool) -> None:
     """Nobody can describe a declared cluster, but everybody the StatefulSet that runs it."""
     scene, process = scene_of(dataclasses.replace(POLICIES["etcd"], dry_run=dry_run))
     assert process.attempt().result == ("dryRun" if dry_run else "killed")

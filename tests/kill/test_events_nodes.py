@@ -53,14 +53,12 @@ def machine_struck(action: Action) -> dict[str, Any]:
         ),
     ],
 )
-def test_a_node_is_told_of_once_in_the_words_of_its_action(
-    changes: dict[str, Any], message: str
-) -> None:
+def test_a_node_gets_one_event_worded_for_its_action(changes: dict[str, Any], message: str) -> None:
     """It is its own workload, so there is one Event and not two."""
     assert told(**changes) == [message]
 
 
-def test_the_event_is_on_that_very_node() -> None:
+def test_the_event_names_the_nodes_uid() -> None:
     """kubectl describe node finds it by kind, name and UID; a node is in no namespace."""
     intent = drain(result=Result.KILLED, verdict=Verdict.RECOVERED, verdict_at=START)
     result = build_events(intent, verdict=False) + build_events(intent, verdict=True)
@@ -70,7 +68,7 @@ def test_the_event_is_on_that_very_node() -> None:
     assert [item.reason for item in result] == ["ChaosDrained", "ChaosRecovered"]
 
 
-def test_each_pod_that_a_drain_took_is_told_who_did_it() -> None:
+def test_each_drained_pod_gets_an_event() -> None:
     """Only what was killed is told, under a name that no other step has."""
     (event,) = build_step_events(draining())
 
@@ -81,8 +79,8 @@ def test_each_pod_that_a_drain_took_is_told_who_did_it() -> None:
     )
 
 
-def test_the_end_of_a_machine_is_no_event_on_a_pod() -> None:
-    """The step that strikes the node itself is told with the result."""
+def test_a_termination_creates_no_pod_event() -> None:
+    """The step that kills the node itself is reported with the result."""
     last = msgspec.structs.replace(eviction(9, StepState.KILLED), victim=drain().victim)
 
     assert build_step_events(drain(steps=(last,), action=Action.TERMINATE)) == []

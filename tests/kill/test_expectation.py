@@ -64,8 +64,8 @@ def rates(n: int, mean: timedelta, gap: timedelta) -> list[Rate]:
         (policy(Cron("* * * * *")), 5, 7 * 1440),
     ],
 )
-def test_what_a_policy_of_its_own_schedule_does(made: Policy, eligible: int, kills: float) -> None:
-    """Slots count where they are strikeable, and limits, cooldown and candidates bound them."""
+def test_expected_kills_of_a_scheduled_policy(made: Policy, eligible: int, kills: float) -> None:
+    """Slots count where they are open for kills, and limits, cooldown and candidates bound them."""
     result = expectation(made, eligible, [], NOW)
     assert result == pytest.approx(kills, rel=0.03, abs=0.02)
 
@@ -88,7 +88,7 @@ def test_mean_times_add_up_over_workloads() -> None:
         policy(Cron("30 8-18 * * *"), OFFICE),
     ],
 )
-def test_it_is_what_a_forecast_comes_to(made: Policy) -> None:
+def test_the_expectation_matches_the_forecast(made: Policy) -> None:
     """Over forty weeks a forecast makes about as many kills as were expected."""
     weeks = 40
     configuration = Configuration(
@@ -100,7 +100,7 @@ def test_it_is_what_a_forecast_comes_to(made: Policy) -> None:
     assert sum(1 for _ in kills) / weeks == pytest.approx(expectation(made, 6, some, NOW), rel=0.12)
 
 
-def test_a_freeze_makes_no_ordinary_week() -> None:
+def test_a_change_freeze_does_not_alter_the_typical_week() -> None:
     """Dates that are shut now leave the expectation as it is."""
     frozen = dataclasses.replace(
         policy(Cron("0 10 * * TUE")),
@@ -109,7 +109,7 @@ def test_a_freeze_makes_no_ordinary_week() -> None:
     assert expectation(frozen, 5, [], NOW) == pytest.approx(1, rel=0.03)
 
 
-def test_the_global_limits_bound_all_together() -> None:
+def test_global_limits_bound_the_sum_of_all_policies() -> None:
     """The sum of all policies is cut at what an hour or a day lets through."""
     asked = 150
     made = policy(Every(HOUR))

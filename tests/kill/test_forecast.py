@@ -117,7 +117,7 @@ def open_at(one: Policy, at: datetime) -> bool:
 
 
 def naive(case: Case) -> Iterator[PlannedKill]:
-    """A plain loop over everything that was struck before."""
+    """A plain loop over everything that was killed before."""
     struck: list[tuple[datetime, str, Policy]] = []
 
     def full(one: Policy, at: datetime) -> bool:
@@ -154,7 +154,7 @@ def naive(case: Case) -> Iterator[PlannedKill]:
 
 @settings(max_examples=40)
 @given(cases())
-def test_a_forecast_is_what_a_plain_loop_comes_to(case: Case) -> None:
+def test_a_forecast_equals_a_simple_reference_loop(case: Case) -> None:
     """Windows, deadlines, limits, gaps, cooldowns, counts and dry runs, each counted by hand."""
     assert case.forecast() == list(naive(case))
 
@@ -232,7 +232,7 @@ MEAN = policy("mean", schedule=MeanTime(timedelta(days=2), HOUR))
 RATES = {"mean": [Rate(name, timedelta(days=2), HOUR) for name in (WEB, API)]}
 
 
-def test_a_daemon_tells_the_same() -> None:
+def test_the_daemon_shows_the_same_forecast() -> None:
     """The first kills of the forecast, and whether there are others."""
     known = configuration(policy(), MEAN, limits=Limits(per_day=12))
     whole = forecast(known, SEED, RATES, NOW, NOW + MAX_FORECAST_DAYS * DAY)
@@ -241,14 +241,14 @@ def test_a_daemon_tells_the_same() -> None:
     assert (result.more, result.unknown) == (next(whole, None) is not None, {})
 
 
-def test_what_is_over_counts_and_what_is_open_does_not() -> None:
+def test_closed_intents_count_and_open_ones_do_not() -> None:
     """An open intent holds one attempt, not all attempts for days."""
     known = configuration(policy(limits=Limits(concurrent=1)))
     assert quick_forecast(known, "s", {}, killed(led(), intent()), NOW).kills
 
 
 def test_a_policy_whose_workloads_or_seed_are_not_known_is_named() -> None:
-    """The others are planned all the same, where they can be."""
+    """The others are planned anyway, where they can be."""
     known = configuration(policy(dry_run=True), MEAN)
     result = quick_forecast(known, "seed", {}, Ledger(), NOW)
     assert list(result.unknown) == ["mean"]
@@ -257,9 +257,9 @@ def test_a_policy_whose_workloads_or_seed_are_not_known_is_named() -> None:
     assert (nothing.kills, set(nothing.unknown)) == ((), {"web", "mean"})
 
 
-def test_no_more_is_judged_than_a_page_can_wait_for() -> None:
+def test_the_forecast_is_bounded_so_that_a_page_can_wait_for_it() -> None:
     """A policy that tries every second under a limit that is long used up, or very many workloads:
-    what was not looked at is not claimed."""
+    what was not checked is not claimed."""
     known = configuration(policy(schedule=Every(SECOND)), limits=Limits(per_day=3))
     result = quick_forecast(known, "seed", {}, Ledger(), NOW)
     assert len(result.kills) == 3

@@ -1,5 +1,4 @@
-"""Somebody writes to the ledger what they like: nothing happens in the cluster that the
-configuration does not allow."""
+"""A forged ledger causes nothing that the configuration does not allow."""
 
 from __future__ import annotations
 
@@ -223,7 +222,7 @@ def _run(scene: Scene, harm: Harm) -> None:
     assert len(n5["spec"]["taints"]) == 2
 
 
-def test_what_nobody_forged_is_done() -> None:
+def test_an_untouched_ledger_is_acted_on() -> None:
     """The town lets n1 be rebooted, so that its silence in the other tests means something."""
     scene, _, harm = begun()
     before = _boot(scene.cluster.get("nodes", "", "n1") or {})
@@ -233,7 +232,7 @@ def test_what_nobody_forged_is_done() -> None:
 
 
 @pytest.mark.parametrize("field", _fields(Intent))
-def test_a_field_of_an_action_under_way(field: str) -> None:
+def test_a_forged_field_of_a_running_action(field: str) -> None:
     """It can keep the reboot from going on, and do no more than that."""
     for number in range(len(evil(begun()[0])[field])):
         scene, _, harm = begun()
@@ -243,7 +242,7 @@ def test_a_field_of_an_action_under_way(field: str) -> None:
 
 
 @pytest.mark.parametrize("field", ["victim", "steps", "undo", "action", "workload"])
-def test_a_field_of_a_machine_that_is_to_end(field: str) -> None:
+def test_a_forged_field_of_a_termination(field: str) -> None:
     """The cloud is told of no other machine."""
     for number in range(len(evil(begun()[0])[field])):
         scene, _, harm = begun(Action.TERMINATE)
@@ -279,7 +278,7 @@ def forged(scene: Scene) -> Iterator[Intent]:
                     )
 
 
-def test_an_action_that_nobody_decided_on() -> None:
+def test_a_forged_action() -> None:
     """One after the other, in a cluster where nothing else is under way."""
     scene, _, harm = begun()
     scene.run(60)
@@ -290,7 +289,7 @@ def test_an_action_that_nobody_decided_on() -> None:
 
 
 @pytest.mark.parametrize("workload", ["kube-system/Deployment/keep", "shop/Deployment/alone"])
-def test_a_budget_drill_that_nobody_decided_on(workload: str) -> None:
+def test_a_forged_budget_drill(workload: str) -> None:
     """Both opted in and have a budget, and the policy spares them: by its namespace, and because
     it has one pod."""
 
@@ -314,7 +313,7 @@ def test_a_budget_drill_that_nobody_decided_on(workload: str) -> None:
     "workload", ["kube-system/Deployment/keep", "safe/Deployment/keep", "Node/n5", "../x/y", ""]
 )
 @pytest.mark.parametrize("name", ["web", "nodes", "none"])
-def test_a_request(workload: str, name: str) -> None:
+def test_a_forged_request(workload: str, name: str) -> None:
     """It asks for an attempt by a policy, with all that speaks against it."""
     scene, _, harm = begun()
     scene.run(60)
@@ -323,7 +322,7 @@ def test_a_request(workload: str, name: str) -> None:
     _run(scene, harm)
 
 
-def test_a_workload_that_has_no_name() -> None:
+def test_a_forged_workload_without_a_name() -> None:
     """The ledger counts as damaged, and the node that it holds is put back."""
     scene, _ = held()
     written = json.loads(store.encode(scene.ledger()))

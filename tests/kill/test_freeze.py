@@ -82,7 +82,7 @@ def halt_command(scene: Scene) -> Halting:
 
 
 @pytest.mark.parametrize("container", [{}, {"readinessProbe": HTTP}])
-def test_it_is_held_then_thawed_and_judged_afterwards(container: dict[str, Any]) -> None:
+def test_a_freeze_is_held_then_thawed_and_then_judged(container: dict[str, Any]) -> None:
     """Also a pod that stays Ready has not recovered while it is frozen."""
     scene, _ = frozen_scene(container=container)
     scene.run(30)
@@ -112,7 +112,7 @@ def policy_and_helper_gone(scene: Scene, process: Process) -> None:
 @pytest.mark.parametrize(
     "trouble", [on.halted, on.annotated, on.halted_by_file, on.paused, policy_and_helper_gone]
 )
-def test_it_is_called_off_at_once(trouble: Callable[[Scene, Process], None]) -> None:
+def test_a_freeze_is_called_off_at_once(trouble: Callable[[Scene, Process], None]) -> None:
     scene, process = frozen_scene()
     trouble(scene, process)
     scene.run(3)
@@ -244,7 +244,7 @@ def annotate_helper(scene: Scene, name: str, value: str) -> None:
         item["metadata"]["annotations"][f"sandbox.chaosd.io/{name}"] = value
 
 
-def test_a_helper_that_never_starts_gives_its_limits_back() -> None:
+def test_a_helper_that_never_starts_frees_its_limits() -> None:
     scene, process = scene_of()
     process.attempt()
     annotate_helper(scene, "image-missing", "true")

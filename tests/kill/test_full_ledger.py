@@ -90,7 +90,7 @@ def test_a_ledger_that_an_earlier_release_filled_heals() -> None:
     assert process.attempt().result == "killed"
 
 
-def test_a_drain_that_would_take_the_room_of_halts_does_not_begin() -> None:
+def test_a_drain_does_not_start_if_it_would_leave_no_space_for_a_halt() -> None:
     def fill(cluster: Cluster) -> None:
         drains.shop(cluster)
         scenarios.namespace(cluster, "n" * 63)

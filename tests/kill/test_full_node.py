@@ -1,4 +1,4 @@
-"""The whole way of a helper pod for which its node has no room."""
+"""A helper pod whose node has no capacity for it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Halting: nothing is acknowledged that is not certain."""
+"""A halt is acknowledged only when it is certain."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def test_a_halt_that_could_not_be_written_is_not_acknowledged() -> None:
     assert store.read().ledger.halt == stop
 
 
-def test_a_pause_is_of_one_policy() -> None:
+def test_a_pause_affects_only_one_policy() -> None:
     """The whole is not halted, and resuming another policy leaves it."""
     lab, _, store = bench(times=0)
     stop = Halt("ann", "noisy", lab.clock.now())

@@ -48,7 +48,7 @@ def annotate(scene: Scene, text: str | None) -> None:
 # ------------------------------------------------------------------ acknowledged
 
 
-def test_a_halt_with_an_end_is_over_by_itself() -> None:
+def test_a_timed_halt_ends_by_itself() -> None:
     """Also for a process that starts meanwhile; nothing is caught up."""
     scene = Scene(LIVE, on.shop)
     scene.process("a")
@@ -64,7 +64,7 @@ def test_a_halt_with_an_end_is_over_by_itself() -> None:
     assert struck < len(scene.victims()) <= struck + 3
 
 
-def test_a_strike_under_way_is_awaited() -> None:
+def test_a_halt_waits_for_a_running_kill() -> None:
     """Reserved and not yet sent: the halt is written, and acknowledged when it is settled."""
     scene = Scene(fill=on.shop)
     progress: list[Any] = []
@@ -85,7 +85,7 @@ def test_a_strike_under_way_is_awaited() -> None:
 # ------------------------------------------------------------------ what goes on
 
 
-def test_a_paused_policy_stands_still_and_the_others_go_on() -> None:
+def test_a_paused_policy_stops_and_the_others_continue() -> None:
     """Until it alone is resumed."""
     scene = Scene(TWO, on.shop)
     process = scene.process()
@@ -101,7 +101,7 @@ def test_a_paused_policy_stands_still_and_the_others_go_on() -> None:
     assert ("web", "killed") in {(a.partition("/")[0], r) for a, r, _ in process.tape.attempts}
 
 
-def test_the_first_halt_stays_and_one_resume_ends_all_but_the_files() -> None:
+def test_the_first_halt_stays_and_resume_ends_all_but_the_one_in_the_file() -> None:
     """Two people halt, one annotates, and the file says so too: only the file is left over."""
     scene = Scene(configured(policy(), halted=True), on.shop)
     process = scene.leader()

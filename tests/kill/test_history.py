@@ -51,7 +51,7 @@ def lose_a_node(scene: Scene) -> None:
     ],
     ids=["release", "scaling", "node"],
 )
-def test_what_else_happens_after_a_kill_is_not_blamed_on_it(
+def test_unrelated_trouble_after_a_kill_is_not_blamed_on_it(
     happens: Callable[[Scene], None], why: str
 ) -> None:
     """A bad release ships a second later: nobody can tell, and nothing stops for it."""
@@ -76,7 +76,7 @@ def told(process: Process, target: str, since: str = "") -> list[str]:
     return list(describe_answer(result, now, "UTC"))
 
 
-def test_months_later_it_is_known_what_chaosd_did() -> None:
+def test_kills_can_be_looked_up_months_later() -> None:
     """The ledger has long forgotten it; a process that has just begun answers as well."""
     scene = struck(on.shop, workload=on.WEB)
     del scene.processes[0].wakes["plan"]  # so that it stays the only kill
@@ -94,7 +94,7 @@ def test_months_later_it_is_known_what_chaosd_did() -> None:
 
 
 @pytest.mark.parametrize("trouble", ["forbidden", "lost", "deleted"])
-def test_the_history_is_no_reason_to_stop(trouble: str) -> None:
+def test_a_failing_history_does_not_stop_kills(trouble: str) -> None:
     """Kills go on, and what is missing is said."""
     scene = struck(on.shop, workload=on.WEB)
     path = f"/configmaps/{NAMES[0].removesuffix('0')}"

@@ -190,7 +190,7 @@ HARMS: dict[str, Callable[[Scene], object]] = {
 
 @pytest.mark.parametrize("harm", HARMS)
 @pytest.mark.parametrize("next_kill_after", [700, 105 * DAY], ids=["same period", "next turn"])
-def test_a_harmed_history_gives_no_clear_no(harm: str, next_kill_after: int) -> None:
+def test_a_damaged_history_gives_no_clear_no(harm: str, next_kill_after: int) -> None:
     """Neither before the next kill is written to the same ConfigMap, nor after it."""
     scene, process, at = after_one_kill()
     wait(scene, 2 * DAY)

@@ -83,7 +83,7 @@ def test_a_first_start_that_dies_half_way_is_finished_by_the_next(where: str) ->
     assert after.attempt().result == "killed"
 
 
-def test_a_ledger_from_before_is_adopted_with_all_that_it_knows() -> None:
+def test_an_existing_ledger_is_adopted_with_its_contents() -> None:
     """Where a lease is new and the ledger is not, its limits go on counting."""
     scene = Scene(configured(policy(), limits=on.one_an_hour()), on.shop)
     first = scene.leader()
@@ -116,7 +116,7 @@ def restored(scene: Scene) -> None:
 
 
 @pytest.mark.parametrize("lose", [gone, gone_with_the_lease, restored])
-def test_a_lost_ledger_is_begun_anew_and_halted(lose: Callable[[Scene], None]) -> None:
+def test_a_lost_ledger_is_recreated_and_halted(lose: Callable[[Scene], None]) -> None:
     """Limits, and perhaps a halt, are forgotten: nothing is killed until somebody resumes."""
     scene = Scene(MINUTELY, on.shop)
     process = scene.process()
@@ -147,7 +147,7 @@ def lost_while_no_daemon_ran() -> Scene:
 
 
 @pytest.mark.parametrize("left", ["all", "only the kills", "only damaged sums"])
-def test_a_history_without_ledger_and_lease_is_no_first_start(left: str) -> None:
+def test_a_history_without_ledger_and_lease_is_not_a_first_start(left: str) -> None:
     """A halt may have been lost with the ledger, so a person has to resume."""
     scene = lost_while_no_daemon_ran()
     if left == "only the kills":
@@ -181,7 +181,7 @@ def test_a_first_start_needs_no_permission_to_read_the_history() -> None:
     assert scene.leader().attempt().result == "killed"
 
 
-def test_a_lease_deleted_by_hand_is_made_anew_and_names_the_same_ledger() -> None:
+def test_a_deleted_lease_is_recreated_and_names_the_same_ledger() -> None:
     """Its holder takes it again, and goes on in the same term."""
     scene = Scene(MINUTELY, on.shop)
     process = scene.process()
@@ -225,7 +225,7 @@ def test_stopping_a_follower_leaves_the_lease_alone() -> None:
     assert first.context.leading
 
 
-def test_a_leader_that_was_overtaken_gives_back_nothing() -> None:
+def test_a_replaced_leader_does_not_release_the_lease() -> None:
     """It stood still, did not notice, and is told to stop: the lease is another's."""
     scene = Scene(MINUTELY, on.shop)
     first, second = scene.process("a"), scene.process("b")
@@ -238,7 +238,7 @@ def test_a_leader_that_was_overtaken_gives_back_nothing() -> None:
     assert second.context.leading
 
 
-def test_a_late_answer_makes_no_lease_longer() -> None:
+def test_a_late_response_does_not_extend_the_lease() -> None:
     """Others count from when the renewal arrived."""
     scene = Scene()
     process = scene.leader()
@@ -252,7 +252,7 @@ def test_a_late_answer_makes_no_lease_longer() -> None:
 # ------------------------------------------------------------------ clocks
 
 
-def test_a_lease_that_nobody_renews_is_judged_by_ones_own_time() -> None:
+def test_lease_expiry_is_measured_on_the_local_clock() -> None:
     """What it says about its renewal, an hour ahead or long ago, does not count."""
     scene = Scene(fill=on.shop)
     ports = connection(scene.sandbox, scene.clock)

@@ -1,4 +1,4 @@
-"""The lease: when it is taken, renewed and left, and that at most one believes it is its own."""
+"""Taking, renewing and releasing the lease. At most one process believes it holds it."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def asked(spec: LeaseSpec | None, unchanged: float = 0) -> LeaseSpec | None:
 # ------------------------------------------------------------------ single decisions
 
 
-def test_another_s_lease_is_taken_once_it_has_not_changed_for_its_duration() -> None:
+def test_a_foreign_lease_is_taken_after_it_is_unchanged_for_its_duration() -> None:
     """Counted by the local clock alone."""
     assert asked(THEIRS, DURATION) is None
     assert asked(THEIRS, DURATION + 0.001) == LeaseSpec("a", 15, STAMP, STAMP, 4)
@@ -52,7 +52,7 @@ def test_another_s_lease_is_taken_once_it_has_not_changed_for_its_duration() -> 
         (replace(THEIRS, holder_identity="a"), LeaseSpec("a", 15, OLD, STAMP, 3)),
     ],
 )
-def test_a_lease_that_is_new_free_or_ones_own_is_claimed_at_once(
+def test_a_new_free_or_own_lease_is_claimed_at_once(
     spec: LeaseSpec | None, claim: LeaseSpec
 ) -> None:
     """It counts how often it went to somebody else."""
@@ -60,7 +60,7 @@ def test_a_lease_that_is_new_free_or_ones_own_is_claimed_at_once(
 
 
 @pytest.mark.parametrize(("says", "waits"), [(None, 15), (1, 15), (60, 60)])
-def test_a_holder_has_at_least_as_long_as_one_of_us(says: int | None, waits: int) -> None:
+def test_another_holder_gets_at_least_our_lease_duration(says: int | None, waits: int) -> None:
     """Whatever its lease says."""
     spec = replace(THEIRS, lease_duration_seconds=says)
     assert asked(spec, waits) is None
@@ -68,7 +68,7 @@ def test_a_holder_has_at_least_as_long_as_one_of_us(says: int | None, waits: int
 
 
 @pytest.mark.parametrize("text", ["", "x", "[]", '{"holderIdentity": 7}', "[" * 10_000, "\ud800"])
-def test_a_lease_that_can_t_be_read_is_somebody_s(text: str) -> None:
+def test_an_unreadable_lease_counts_as_held(text: str) -> None:
     """It is not taken before its unknown holder has had the time that we would have."""
     spec = read_spec(text)
     assert asked(spec) is None
@@ -196,7 +196,7 @@ class World:
 
 @settings(max_examples=150)
 @given(st.integers(0, 2**32), st.integers(2, 3), st.sampled_from([0.0, 0.05, 0.3, 0.6]))
-def test_at_most_one_believes_that_the_lease_is_its_own(
+def test_at_most_one_process_believes_it_holds_the_lease(
     seed: int, processes: int, faults: float
 ) -> None:
     """Through late and lost messages, freezes, releases and clocks that tell any time."""
@@ -205,7 +205,7 @@ def test_at_most_one_believes_that_the_lease_is_its_own(
     assert world.overlaps() == []
 
 
-def test_the_simulation_finds_two_who_believe() -> None:
+def test_the_simulation_detects_two_holders() -> None:
     """Were it believed in for longer than it lasts, the same runs would show two at once."""
     result = 0
     for seed in range(30):

@@ -1,4 +1,4 @@
-"""The ledger behind its port: what is read is what is there now."""
+"""The ledger store always returns the current ledger."""
 
 from __future__ import annotations
 

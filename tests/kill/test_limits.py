@@ -1,4 +1,4 @@
-"""Limits: what counts for the hour, the day and at once, and apart from what."""
+"""Hourly, daily and concurrency limits: what counts against which."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def test_an_intent_counts_from_its_reservation(
         (settled(led(), intent(), StepState.FAILED), Used(0, 0, 0)),
     ],
 )
-def test_what_counts(ledger: Ledger, expected: Used) -> None:
+def test_which_intents_count_against_limits(ledger: Ledger, expected: Used) -> None:
     """Unknown outcomes count, and only what was refused or failed gives its limits back. What did
     not recover blocks its namespace instead."""
     assert used(ledger, NOW, dry_run=False) == expected
@@ -98,7 +98,7 @@ def broken(*workloads: str, target: TargetKind = TargetKind.POD) -> Ledger:
         (broken("Etcd/main", target=TargetKind.ETCD), "Etcd/main did not recover"),
     ],
 )
-def test_what_did_not_recover_blocks_everything(ledger: Ledger, blocked: str) -> None:
+def test_an_unrecovered_workload_blocks_everything(ledger: Ledger, blocked: str) -> None:
     """From the second workload on, and with the first node or etcd member; days later too, but
     no dry run."""
     limits = Limits(unrecovered=2)
@@ -143,7 +143,7 @@ def ledger_of(some: list[Intent]) -> Ledger:
     st.booleans(),
     st.none() | st.sampled_from(["web", "api"]),
 )
-def test_used_counts_what_is_there(
+def test_usage_counts_the_intents_in_the_ledger(
     some: list[Intent], now: datetime, dry_run: bool, whose: str | None
 ) -> None:
     """The counts are those of a plain loop."""
@@ -187,7 +187,7 @@ def test_no_60_minutes_and_no_24_hours_hold_more_than_their_limit(
         assert sum(timedelta(0) <= end - at < DAY for at in taken) <= day
 
 
-def test_every_limit_that_leaves_no_room_is_named() -> None:
+def test_every_exhausted_limit_is_named() -> None:
     """Global ones and the policy's own, with how much of each is used."""
     ledger = killed(killed(led(), intent()), intent("api", API))
     item = policy("web", limits=Limits(1, 1, 1))
@@ -217,7 +217,7 @@ def test_every_limit_that_leaves_no_room_is_named() -> None:
         (Limits(), Limits(min_gap=HOUR), "api", []),
     ],
 )
-def test_global_limits_bind_all_and_own_ones_their_policy(
+def test_global_limits_bind_all_policies_and_policy_limits_only_one(
     everyone: Limits, own: Limits, name: str, expected: list[Code]
 ) -> None:
     """After one kill of web: none sets no limit, and zero lets nothing through."""
@@ -238,7 +238,7 @@ def test_global_limits_bind_all_and_own_ones_their_policy(
         (Limits(min_gap=timedelta(minutes=30)), Limits(), NOW + timedelta(minutes=20)),
     ],
 )
-def test_when_a_limit_frees(limits: Limits, own: Limits, frees: datetime) -> None:
+def test_the_time_at_which_a_limit_frees_up(limits: Limits, own: Limits, frees: datetime) -> None:
     """At that instant the limits leave room, and not a moment before."""
     ledger = led()
     for ago in (40, 10):

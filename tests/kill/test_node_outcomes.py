@@ -46,7 +46,7 @@ def counted(scene: Scene, action: str) -> float | None:
         (volumes_are_unreadable, "reboot refused: whether its volumes are detached"),
     ],
 )
-def test_a_reboot_that_did_not_follow_is_a_drain(
+def test_a_reboot_that_did_not_happen_is_recorded_as_a_drain(
     trouble: Callable[[Scene], None], shortfall: str
 ) -> None:
     scene = after(trouble)
@@ -63,7 +63,7 @@ def test_a_reboot_that_did_not_follow_is_a_drain(
     assert (counted(scene, "drain"), counted(scene, "reboot")) == (1, None)
 
 
-def test_a_reboot_that_happened_is_one() -> None:
+def test_a_reboot_that_happened_is_recorded_as_a_reboot() -> None:
     scene = after(lambda _: None)
     kill = Kill.of(only(scene))
     assert kill is not None

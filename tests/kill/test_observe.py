@@ -1,4 +1,4 @@
-"""Observing: recovered when whole, unrecovered until healed, closed when nothing is awaited."""
+"""Observing a kill: when it is recovered, unrecovered or closed."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_ready_counts_for_min_ready_seconds() -> None:
 
 
 @pytest.mark.parametrize(("replicas", "seconds"), [(5, 10), (2, 0)], ids=["up", "down"])
-def test_as_many_pods_as_are_desired_now_are_awaited(replicas: int, seconds: int) -> None:
+def test_recovery_waits_for_the_current_desired_count(replicas: int, seconds: int) -> None:
     """Somebody scales the workload meanwhile: of more, those that were there before suffice."""
     scene = struck(on.web(3, opt_in=True), start=20)
     scene.run(10)
@@ -103,8 +103,8 @@ def test_a_rollout_meanwhile_counts_its_new_pods() -> None:
     assert only(scene).verdict is Verdict.RECOVERED
 
 
-def test_another_leader_goes_on_observing() -> None:
-    """The one who struck is gone; the deadline and the verdict are the intent's own."""
+def test_a_new_leader_continues_observing() -> None:
+    """The one who killed is gone; the deadline and the verdict are the intent's own."""
     scene = struck(on.web(3, opt_in=True), start=40)
     scene.processes[0].die()
     scene.process("b")
@@ -115,8 +115,8 @@ def test_another_leader_goes_on_observing() -> None:
     assert [p.tape.verdicts for p in scene.processes] == [[], [(only(scene).id, "recovered")]]
 
 
-def test_a_cluster_that_can_not_be_read_gives_no_verdict() -> None:
-    """Neither recovered nor closed nor past its deadline: it is looked at again."""
+def test_a_cluster_that_cannot_be_read_gives_no_verdict() -> None:
+    """Neither recovered nor closed nor past its deadline: it is checked again."""
     scene = struck(on.web(3, opt_in=True))
     scene.fault(do="status", status=500, path="/deployments/web$", count=70)
     scene.run(65)
@@ -126,8 +126,8 @@ def test_a_cluster_that_can_not_be_read_gives_no_verdict() -> None:
     assert only(scene).verdict is Verdict.RECOVERED
 
 
-def test_what_may_not_be_seen_any_more_gets_no_blame() -> None:
-    """Its namespace or the right to read it is gone: nobody can tell."""
+def test_a_workload_that_became_unreadable_is_not_blamed() -> None:
+    """Its namespace or the permission to read it is gone: nobody can tell."""
     scene = struck(on.web(3, opt_in=True))
     scene.fault(do="status", status=403, path="/deployments/web$", count=70)
     scene.run(65)
@@ -135,7 +135,7 @@ def test_what_may_not_be_seen_any_more_gets_no_blame() -> None:
     assert "403" in only(scene).seen
 
 
-def test_a_kill_that_may_not_be_looked_after_does_not_stop_everything_for_good() -> None:
+def test_a_kill_that_cannot_be_observed_does_not_block_forever() -> None:
     """Its answer was lost, and the right to fence it went with the policy's turn to a dry run. From
     its deadline on it counts as one that may have happened."""
     scene = Scene(configured(), on.web(3, opt_in=True))
@@ -154,7 +154,7 @@ def test_a_kill_that_may_not_be_looked_after_does_not_stop_everything_for_good()
 
 
 def stuck() -> Scene:
-    """A workload whose pod does not come back in time, and another one that is whole."""
+    """A workload whose pod does not come back in time, and another one that is healthy."""
 
     def fill(cluster: Cluster) -> None:
         on.web(3, opt_in=True)(cluster)
@@ -191,7 +191,7 @@ def kept(cluster: Cluster) -> None:
             item["metadata"]["finalizers"] = ["example.com/backup"]
 
 
-def test_one_team_does_not_stop_chaos_for_the_others_and_two_do() -> None:
+def test_one_unrecovered_namespace_does_not_stop_other_kills_but_two_do() -> None:
     """A victim that a finalizer keeps has not recovered, and the finalizer is named."""
     limits = Limits(per_hour=100, per_day=100, concurrent=1, unrecovered=2)
     scene = struck(kept, configuration=configured(policy(), limits=limits))
@@ -207,7 +207,7 @@ def test_one_team_does_not_stop_chaos_for_the_others_and_two_do() -> None:
     assert len(scene.victims()) == 2
 
 
-def test_it_is_given_its_verdict_once_and_not_too_early() -> None:
+def test_the_verdict_is_given_once_and_not_too_early() -> None:
     """At the deadline it may still heal; one second later it has not recovered."""
     scene = struck(on.web(3, opt_in=True), start=300)
     scene.run(DEADLINE)
@@ -235,7 +235,7 @@ def forgiven(scene: Scene) -> Ledger | Refusal:
 
 
 def test_a_person_may_forgive_it() -> None:
-    """Then it is closed, chaos goes on, and the workload is not struck while it is not whole."""
+    """Then it is closed, chaos goes on, and the workload is not killed while it is not healthy."""
     scene = stuck()
     assert not isinstance(forgiven(scene), Refusal)
     scene.run(2)
@@ -246,7 +246,7 @@ def test_a_person_may_forgive_it() -> None:
     assert ended.intent.workload == "shop/Deployment/api"
 
 
-def test_what_is_under_way_can_not_be_forgiven() -> None:
+def test_a_running_kill_cannot_be_forgiven() -> None:
     """Its deadline has not come: nobody knows yet that it will not recover."""
     scene = struck(on.web(3, opt_in=True), start=150)
     scene.run(10)
@@ -255,7 +255,7 @@ def test_what_is_under_way_can_not_be_forgiven() -> None:
 
 
 def test_it_is_no_candidate_of_any_policy_while_it_is_unrecovered() -> None:
-    """Also where the limits would have room."""
+    """Also where the limits would allow it."""
     scene = Scene(configured(policy(), policy("other")), on.web(3, opt_in=True), slow(150))
     scene.leader().attempt()
     scene.run(DEADLINE + 3)
@@ -280,7 +280,7 @@ def scaled_to_zero(scene: Scene) -> None:
 
 @pytest.mark.parametrize("late", [False, True], ids=["in time", "late"])
 @pytest.mark.parametrize("end", [deleted, scaled_to_zero])
-def test_a_workload_that_nobody_wants_any_more_closes_it(
+def test_a_workload_that_is_no_longer_wanted_closes_the_intent(
     end: Callable[[Scene], None], late: bool
 ) -> None:
     """Nothing will come back, so nothing is awaited, and chaos goes on."""
@@ -326,8 +326,8 @@ def test_a_job_that_finished_meanwhile_is_closed() -> None:
 # ------------------------------------------------------------------ what it costs
 
 
-def test_what_never_recovers_costs_little() -> None:
-    """A look at the workload once a minute, beside what leading costs. If it heals after all, that
+def test_a_workload_that_never_recovers_costs_few_requests() -> None:
+    """A check of the workload once a minute, beside what leading costs. If it heals after all, that
     is seen within a minute."""
     scene = struck(on.web(3, opt_in=True), start=10**6)
     scene.run(DEADLINE + 1800)
@@ -342,7 +342,7 @@ def test_what_never_recovers_costs_little() -> None:
     assert only(scene).closed_at is not None
 
 
-def test_many_at_once_are_looked_at_in_turn() -> None:
+def test_many_open_intents_are_checked_in_turn() -> None:
     """Forty that are slow to recover: five looks a second, not forty."""
     scene = struck(on.web(3, opt_in=True), start=10**6)
     first = only(scene)

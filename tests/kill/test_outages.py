@@ -1,4 +1,4 @@
-"""After an outage the cluster comes back first, and after a restored etcd no kill is forgotten."""
+"""Kills pause after an outage, and none is forgotten after etcd is restored."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ PAUSED = configured(
 
 
 def struck_after(scene: Scene, process: Process) -> float:
-    """Run until something more is struck; how many seconds that took."""
+    """Run until something more is killed; how many seconds that took."""
     struck, began = len(scene.victims()), scene.seconds()
     while len(scene.victims()) == struck:
         scene.run(10)
@@ -29,9 +29,7 @@ def struck_after(scene: Scene, process: Process) -> float:
 
 
 @pytest.mark.parametrize(("seconds", "pause"), [(10, False), (60, True)])
-def test_after_an_outage_longer_than_a_lease_the_cluster_comes_back_first(
-    seconds: int, pause: bool
-) -> None:
+def test_kills_pause_after_an_outage_longer_than_the_lease(seconds: int, pause: bool) -> None:
     """Five minutes pass before the next kill, and the reason says until when."""
     scene = Scene(PAUSED, on.shop)
     process = scene.process()
@@ -66,7 +64,7 @@ def test_a_takeover_pauses_after_a_crash_and_not_after_an_orderly_end(crash: boo
     assert (200 < waited < 350) if crash else waited < 100
 
 
-def test_a_ledger_that_goes_back_halts_for_good() -> None:
+def test_a_rolled_back_ledger_halts_until_resumed() -> None:
     """etcd was restored: the kills since then are missing in the ledger. Every replica stops, also
     one that starts later, until a person resumes; the ledger is trusted from then on."""
     scene = Scene(configured(policy(schedule=Every(timedelta(minutes=1)))), on.shop)
@@ -91,7 +89,7 @@ def test_a_ledger_that_goes_back_halts_for_good() -> None:
     assert scene.ledger().halt is None
 
 
-def test_who_starts_after_a_long_absence_takes_limits_as_used_up() -> None:
+def test_a_start_after_a_long_absence_treats_limits_as_used_up() -> None:
     """The lease was not renewed for hours: perhaps it is old, and the ledger too. After a day the
     daily limit is free again; a person may say that all is well."""
     limits = Limits(per_hour=9, per_day=99, concurrent=5)
@@ -124,7 +122,7 @@ def test_a_running_process_knows_its_limits_after_a_long_outage() -> None:
     assert process.attempt().result == "killed"
 
 
-def test_who_was_switched_off_for_the_night_knows_its_limits() -> None:
+def test_a_daemon_that_was_off_for_the_night_knows_its_limits() -> None:
     """It gave its lease back: no snapshot of etcd has brought back one that was in use."""
     scene = Scene(configured(), on.shop)
     scene.leader().stop()

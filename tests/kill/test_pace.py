@@ -1,4 +1,4 @@
-"""A schedule at the very pace of its limit loses no slot to milliseconds."""
+"""A schedule that runs exactly at its limit loses no slot to milliseconds."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def struck_once() -> Scene:
 
 
 def test_a_limit_that_frees_within_the_slot_is_waited_for() -> None:
-    """The attempt says when the limit frees; at that instant it strikes, and not before."""
+    """The attempt says when the limit frees; at that instant it kills, and not before."""
     scene = struck_once()
     scene.run(3600 - LATE)
     slot = scene.now()
@@ -65,7 +65,7 @@ def test_nothing_else_is_waited_for() -> None:
     assert ended.again_at is None
 
 
-def test_a_slot_that_is_tried_again_is_told_once() -> None:
+def test_a_slot_that_is_tried_again_is_reported_once() -> None:
     """Of two victims one fits under the hour's limit; the other is tried when that frees, the first
     is not, and each is told once."""
     limits = Limits(per_hour=2, concurrent=10)
@@ -87,7 +87,7 @@ def test_a_slot_that_is_tried_again_is_told_once() -> None:
     )
 
 
-def test_slots_that_wait_at_the_same_time_each_go_on_where_they_were() -> None:
+def test_slots_that_wait_at_the_same_time_each_resume_correctly() -> None:
     """Each has killed one of its two victims. Neither tries its first one again."""
     own = Limits(per_hour=2)
     names = ("web", "cart")

@@ -80,7 +80,7 @@ def test_a_daemon_makes_them_by_itself() -> None:
     assert {ended.result for ended in process.ended} == {"killed"}
 
 
-def test_a_new_ledger_does_not_take_one_for_a_kill() -> None:
+def test_a_new_ledger_does_not_count_a_placebo_run_as_a_kill() -> None:
     """What was under way is read from the damaged text, and a placebo run looks like that."""
     scene = Scene(configured(policy(schedule=SELDOM)), on.web(3, opt_in=True))
     assert begin(scene, scene.leader())
@@ -98,7 +98,7 @@ def test_a_new_ledger_does_not_take_one_for_a_kill() -> None:
         configured(replace(drains.drains(schedule=SELDOM), name="web")),
     ],
 )
-def test_one_that_was_planned_before_a_reload(now: Configuration) -> None:
+def test_a_placebo_run_that_was_planned_before_a_reload(now: Configuration) -> None:
     """It doesn't begin if its policy has none any more. One of a drain would wait for a taint to
     be removed, and hold its node's pool for good."""
 
@@ -218,7 +218,7 @@ def lived(runs: int, seed: int) -> Scene:
 
 
 @pytest.mark.parametrize("seed", [1, 2, 3])
-def test_it_hardly_ever_blames_itself_wrongly(seed: int) -> None:
+def test_placebo_runs_rarely_blame_the_kill_wrongly(seed: int) -> None:
     """In 300 runs together, with something else going wrong during half of them: at most 1%. What
     is left are pods that break by themselves in the seconds after a kill: nobody could tell these
     from pods that can't carry the load."""

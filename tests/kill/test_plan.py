@@ -1,4 +1,4 @@
-"""Planning: every slot once, of whoever leads, and the workloads as they are."""
+"""The leader plans every slot once, for the current workloads."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def test_every_slot_is_attempted_once_in_its_order() -> None:
     assert len(attempted(process)) > 18
 
 
-def test_slots_come_to_whoever_leads_from_that_moment_on() -> None:
+def test_a_new_leader_takes_slots_from_that_moment_on() -> None:
     """A new leader takes none of the past, none twice, and none that is not its own."""
     scene = Scene(configured(policy(schedule=Every(MINUTE))), on.shop)
     first, second = scene.process("a"), scene.process("b")
@@ -64,7 +64,7 @@ def test_slots_come_to_whoever_leads_from_that_moment_on() -> None:
     assert len(attempted(second)) >= 9
 
 
-def test_who_loses_the_lease_forgets_its_slots() -> None:
+def test_a_process_that_loses_the_lease_drops_its_slots() -> None:
     """What it had planned ahead is not attempted by a follower."""
     scene = Scene(configured(policy(schedule=Every(MINUTE))), on.shop)
     process = scene.process()
@@ -87,7 +87,7 @@ def test_a_stopping_process_plans_nothing_more() -> None:
     assert process.planned == []
 
 
-def test_what_could_not_be_planned_in_time_is_attempted_only_if_it_is_not_late() -> None:
+def test_a_slot_that_was_planned_late_runs_only_if_it_is_still_on_time() -> None:
     """The cluster could not be surveyed for a while: slots of then are counted, and not run."""
     scene = Scene(configured(policy(schedule=OFTEN), survey_every=MINUTE), on.shop)
     process = scene.process(without=IDLE).start()
@@ -200,7 +200,7 @@ def with_hours(cluster: Cluster) -> None:
         item["metadata"]["annotations"] = {"chaosd.io/windows": "Wed 09:00-14:00 UTC"}
 
 
-def test_the_hours_of_teams_are_planned_ahead() -> None:
+def test_team_windows_are_planned_ahead() -> None:
     """A plan made while they are closed has the kills of when they are open, and no others."""
     scene = Scene(configured(policy(schedule=OFTEN)), with_hours)
     process = scene.process(without=IDLE).start()

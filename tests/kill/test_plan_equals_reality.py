@@ -97,7 +97,7 @@ class Life:
         return cls(scene, scene.leader(), FROM)
 
     def until(self, end: datetime) -> None:
-        """Run every slot at its time, and observe what it struck."""
+        """Run every slot at its time, and observe what it killed."""
         scene, process = self.scene, self.process
         while scene.now() < end:
             due = process.next_slot or end
@@ -124,7 +124,7 @@ class Life:
             self.planned += self.scene.configuration.survey_every
 
     def kills(self) -> list[PlannedKill]:
-        """What was struck (or would have been), by the slots of it."""
+        """What was killed (or would have been), by the slots of it."""
         done = [ended.intent for process in self.scene.processes for ended in process.ended]
         result = []
         for intent in done:
@@ -162,14 +162,14 @@ def lived(seed: str) -> Life:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_the_forecast_is_the_reality(seed: str) -> None:
+def test_the_forecast_equals_what_the_daemon_does(seed: str) -> None:
     """Every kill of every policy at its very second, and none else, over days."""
     life = lived(seed)
     assert life.kills() == life.forecast(END)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_the_span_holds_all_that_can_bind(seed: str) -> None:
+def test_the_simulated_span_exercises_every_limit(seed: str) -> None:
     """Every policy kills, and limits and gaps each stop some slot: it is no empty test."""
     life = lived(seed)
     by_policy = Counter(kill.policy for kill in life.kills())
@@ -205,7 +205,7 @@ def test_a_restart_in_the_middle_changes_nothing() -> None:
 
 
 def test_a_forecast_from_now_on_knows_the_ledger() -> None:
-    """What was struck so far binds what comes."""
+    """What was killed so far binds what comes."""
     life = Life.begin(SEEDS[1])
     life.until(FROM + timedelta(hours=6))
     ahead = life.forecast(FROM + timedelta(hours=11), life.scene.ledger())

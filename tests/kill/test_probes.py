@@ -1,4 +1,4 @@
-"""Nothing is killed while something burns, and what a kill sets on fire is written down."""
+"""Nothing is killed while a probe fails, and a failure after a kill is recorded."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ PROMETHEUS = Prometheus(url="http://prometheus:9090")
         (probed(), State.FAILS, Code.PROBE_FAILING),
     ],
 )
-def test_nothing_is_killed_until_all_is_well(
+def test_nothing_is_killed_until_all_probes_pass(
     configuration: Configuration, state: State, code: Code
 ) -> None:
     """Then it is."""
@@ -78,7 +78,7 @@ def test_a_probe_that_hangs_keeps_no_other_from_being_asked() -> None:
 
 
 def test_an_alert_between_reservation_and_kill_still_counts() -> None:
-    """It is looked at once more, right before the kill."""
+    """It is checked once more, right before the kill."""
     scene = Scene(configured(prometheus=PROMETHEUS), on.web(3, opt_in=True))
 
     def burns() -> None:
@@ -94,7 +94,7 @@ def test_an_alert_between_reservation_and_kill_still_counts() -> None:
 
 
 @pytest.mark.parametrize("on_failure", ["record", "pause", "halt"])
-def test_a_failure_after_a_kill_does_what_it_is_to_do_once(on_failure: OnFailure) -> None:
+def test_a_probe_failure_after_a_kill_triggers_its_action_once(on_failure: OnFailure) -> None:
     """It outlives the process, and who resumes isn't stopped again by the same kill."""
     watched = Watched(Scene(probed(on_failure), on.web(3, opt_in=True), SLOW))
     assert watched.process.attempt().result == "killed"
@@ -117,7 +117,7 @@ def test_a_failure_after_a_kill_does_what_it_is_to_do_once(on_failure: OnFailure
 
 
 @pytest.mark.parametrize(("when", "seconds"), [("during", 20), ("after", 60)])
-def test_a_probe_is_asked_when_it_was_to(when: ProbeTime, seconds: float) -> None:
+def test_a_probe_runs_when_it_is_due(when: ProbeTime, seconds: float) -> None:
     """During: until the deadline, although the workload has recovered at once. After: from then
     on."""
     probe = Probe(name="errors", url="http://shop", when=("before", when))
@@ -130,7 +130,7 @@ def test_a_probe_is_asked_when_it_was_to(when: ProbeTime, seconds: float) -> Non
     assert seconds <= failed[0] <= seconds + EVERY
 
 
-def test_no_answer_after_a_kill_blames_nobody() -> None:
+def test_a_silent_probe_after_a_kill_is_not_blamed_on_the_kill() -> None:
     """Before the deadline or after it: Prometheus may have been on the node."""
     watched = Watched(Scene(probed("halt"), on.web(3, opt_in=True), SLOW))
     assert watched.process.attempt().result == "killed"

@@ -53,7 +53,7 @@ def ready_without_taint(scene: Scene) -> list[str]:
 # ------------------------------------------------------------------ as it shall be
 
 
-def test_a_reboot_is_a_drain_a_restart_and_the_way_back() -> None:
+def test_a_reboot_drains_restarts_and_restores_the_node() -> None:
     """The machine comes back once, under another boot ID, and nothing of ours is left."""
     scene, process = begun()
     seen = boots(scene)
@@ -84,7 +84,7 @@ def test_a_machine_is_not_given_pods_before_it_is_back(
     assert (taints(scene), set(ready)) == ([], {"True"})
 
 
-def test_without_a_drain_it_is_one_step_and_nothing_is_owed() -> None:
+def test_a_reboot_without_a_drain_is_one_step_and_needs_no_undo() -> None:
     """What runs there goes down with the machine and comes back on it."""
     scene, process = begun(reboots(pdb=BudgetMode.BYPASS))
     seen = boots(scene)
@@ -177,7 +177,7 @@ def test_an_undo_gives_no_pods_to_a_machine_that_is_about_to_restart() -> None:
 
 
 def test_an_undo_sees_a_restart_that_was_reserved_while_it_ran() -> None:
-    """Between its look at the ledger and its first change."""
+    """Between its check of the ledger and its first change."""
 
     def until_the_restart_is_reserved() -> None:
         with suppress(Died):
@@ -194,7 +194,7 @@ def test_an_undo_sees_a_restart_that_was_reserved_while_it_ran() -> None:
 # ------------------------------------------------------------------ what goes wrong outside
 
 
-def test_a_helper_that_may_not_be_made_leaves_a_drain() -> None:
+def test_a_denied_helper_leaves_only_a_drain() -> None:
     """Forbidden after the drain: nothing was restarted, and what was evicted is watched."""
     scene, process = begun()
     process.attempt(policy="nodes")

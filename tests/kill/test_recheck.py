@@ -1,5 +1,4 @@
-"""The last thing before a strike is a look at what may carry a veto: one that comes between the
-reservation and the strike still counts."""
+"""Vetoes are checked again between the reservation and the kill."""
 
 from __future__ import annotations
 
@@ -87,7 +86,7 @@ def test_a_veto_after_the_reservation(one: Policy, change: Change, why: str) -> 
     assert (scene.victims(), helpers(scene)) == ([], [])
 
 
-def test_the_label_of_one_pod_does_not_speak_for_another() -> None:
+def test_the_label_of_one_pod_does_not_opt_in_another() -> None:
     """The only pod that had opted in opts out again, and another one in."""
 
     def fill(cluster: Cluster) -> None:
@@ -118,7 +117,7 @@ def test_the_label_of_one_pod_does_not_speak_for_another() -> None:
     ],
     ids=["workload", "namespace", "node"],
 )
-def test_a_veto_amid_a_drain(change: Change) -> None:
+def test_a_veto_during_a_drain(change: Change) -> None:
     """The pod whose eviction was reserved stays where it is."""
     scene = Scene(configured(drains()), shop)
     hook = Hook(f"PATCH {LEDGER}", lambda: change(scene), on_request=None)
@@ -133,7 +132,7 @@ def test_a_veto_amid_a_drain(change: Change) -> None:
 
 
 @pytest.mark.parametrize("who", [ON_WORKLOAD, ON_NAMESPACE], ids=["workload", "namespace"])
-def test_a_veto_of_what_runs_on_a_node_that_is_about_to_restart(who: Callable[..., None]) -> None:
+def test_a_veto_on_a_pod_of_a_node_that_is_about_to_reboot(who: Callable[..., None]) -> None:
     """Without a drain nobody else would ask it."""
     item = drains(action=Action.REBOOT, pdb=BudgetMode.BYPASS)
     scene = Scene(configured(item, helper=HELPER), with_helpers)
@@ -146,7 +145,7 @@ def test_a_veto_of_what_runs_on_a_node_that_is_about_to_restart(who: Callable[..
 
 
 @pytest.mark.parametrize("moment", [f"PATCH {LEDGER}", "PATCH /api/v1/nodes/n1"])
-def test_a_node_whose_status_changes_meanwhile_is_drained_all_the_same(moment: str) -> None:
+def test_a_node_is_still_drained_if_its_status_changes_meanwhile(moment: str) -> None:
     """Kubelets report at any time: after the reservation, or right before the taint arrives. That
     is no other node, and nobody objects."""
     scene = Scene(configured(drains()), shop)
@@ -162,8 +161,8 @@ def test_a_node_whose_status_changes_meanwhile_is_drained_all_the_same(moment: s
     assert taints(scene) == [only(scene).id]
 
 
-def test_a_veto_that_comes_while_the_process_is_frozen_in_its_last_look() -> None:
-    """The look took long, so it is taken again."""
+def test_a_veto_that_arrives_while_the_process_is_frozen_in_its_recheck() -> None:
+    """The check took long, so it is repeated."""
     scene = Scene(configured(), web)
 
     def freeze() -> None:
@@ -178,7 +177,7 @@ def test_a_veto_that_comes_while_the_process_is_frozen_in_its_last_look() -> Non
     assert "not sent: the workload says" in only(scene).detail
 
 
-def test_an_api_server_that_is_too_slow_for_a_last_look() -> None:
+def test_an_api_server_that_is_too_slow_for_the_recheck() -> None:
     """After the second one it is let go, and says so."""
     scene = Scene(configured(), web)
 

@@ -1,4 +1,4 @@
-"""Reloading: a bad file strikes nothing new and stops nothing else; a good one puts it right."""
+"""An invalid file stops new kills and nothing else. A valid one resumes them."""
 
 from __future__ import annotations
 
@@ -29,8 +29,8 @@ def since(process: Process, seen: int) -> list[str]:
 # ------------------------------------------------------------------ a bad file
 
 
-def test_an_event_says_what_is_wrong_and_another_that_it_is_right_again() -> None:
-    """Once each, however often the file is looked at."""
+def test_one_event_reports_an_invalid_file_and_another_the_fix() -> None:
+    """Once each, however often the file is checked."""
     scene = Scene(LIVE, on.shop)
     scene.process()
     scene.run(10)
@@ -46,7 +46,7 @@ def test_an_event_says_what_is_wrong_and_another_that_it_is_right_again() -> Non
     assert len(asked) == 2
 
 
-def test_an_event_that_can_not_be_made_is_made_later() -> None:
+def test_a_failed_event_is_created_later() -> None:
     """The API server was away when the file went bad."""
     scene = Scene(LIVE, on.shop)
     scene.process()
@@ -59,8 +59,8 @@ def test_an_event_that_can_not_be_made_is_made_later() -> None:
     assert len(scene.events("ConfigurationInvalid")) == 1
 
 
-def test_other_mistakes_in_a_file_that_is_bad_already_are_told_too() -> None:
-    """Somebody repairs one mistake and makes another: people see the newest."""
+def test_new_errors_in_an_already_invalid_file_are_reported_too() -> None:
+    """Somebody repairs one error and makes another: people see the newest."""
     scene = Scene(LIVE, on.shop)
     process = scene.process()
     scene.run(5)
@@ -93,7 +93,7 @@ def planned(process: Process) -> list[Slot]:
 
 
 def test_the_slots_of_the_old_file_are_dropped_and_the_new_ones_planned_from_now() -> None:
-    """From the next look on only the new schedule runs, and it runs from its next slot."""
+    """From the next check on only the new schedule runs, and it runs from its next slot."""
     scene = Scene(LIVE, on.shop)
     process = scene.process()
     scene.run(100)
@@ -127,7 +127,7 @@ def dry() -> Configuration:
 
 
 @pytest.mark.parametrize("new", [no_policy, halted_file, closed_windows, dry])
-def test_what_was_struck_is_followed_whatever_the_new_file_says(new: object) -> None:
+def test_a_running_kill_is_observed_whatever_the_new_file_says(new: object) -> None:
     """Its policy gone, halted, closed or in dry run: the observation is the intent's own."""
     assert callable(new)
     scene = Scene(LIVE, on.shop, Timings(schedule=(0, 0), start=(20, 20), stop=(0, 0)))

@@ -1,5 +1,4 @@
-"""A configuration file that changes between a step's reservation and its strike, where no loop sees
-it: nothing is sent, and what was done before is watched and put back."""
+"""A file change between a step's reservation and its request cancels that step."""
 
 from __future__ import annotations
 
@@ -129,7 +128,7 @@ def test_a_reload_after_the_reservation(stop: str, pdb: BudgetMode) -> None:
         ({"action": Action.CRASH}, "says pod: crash now, not pod: evict"),
     ],
 )
-def test_a_policy_that_asks_for_something_else(fields: dict[str, Any], why: str) -> None:
+def test_a_policy_that_changes_after_the_reservation(fields: dict[str, Any], why: str) -> None:
     """What was reserved is not what it says any more."""
     live = configured(policy(pdb=BudgetMode.BYPASS))
     scene, process, hook = scene_of(live, on.shop, altered(**fields))
@@ -176,8 +175,8 @@ def test_the_file_on_the_disk_counts(
     assert len(scene.victims()) == (not why)
 
 
-def test_a_reload_that_changes_nothing_for_it() -> None:
-    """Its strike is made."""
+def test_an_unrelated_reload_does_not_stop_the_kill() -> None:
+    """Its kill is made."""
     scene, process, hook = scene_of(configured(), on.shop, renamed)
     hook.arm(on_request=1)
     assert process.attempt().result == str(Result.KILLED)
@@ -186,7 +185,7 @@ def test_a_reload_that_changes_nothing_for_it() -> None:
 
 
 @pytest.mark.parametrize("stop", ["invalid", "halted", "gone", "dry run"])
-def test_the_attempt_that_a_person_asked_for(stop: str) -> None:
+def test_a_reload_during_a_manual_attempt(stop: str) -> None:
     """It has every guard on: it is answered as refused, and the ledger says why."""
     reload, why = STOPS[stop]
     scene, _, hook = scene_of(configured(), on.shop, reload)
@@ -255,8 +254,8 @@ def test_an_invalid_file_after_a_later_reservation() -> None:
     assert (only(scene).result, pods_on(scene)) == (Result.KILLED, ["agent"])
 
 
-def test_a_file_that_stays_invalid_keeps_no_node() -> None:
-    """At the deadline what was taken is put back all the same."""
+def test_a_file_that_stays_invalid_does_not_hold_a_node() -> None:
+    """At the deadline what was taken is put back anyway."""
     scene, process, hook = scene_of(configured(drains()), nodes, spoiled)
     process.attempt(policy="nodes")
     hook.arm(on_request=1)
@@ -286,7 +285,7 @@ class Slow(Silent):
 
 @pytest.mark.parametrize("stop", list(STOPS))
 def test_a_reload_while_the_guards_are_asked(stop: str) -> None:
-    """Their answers take seconds: the last look is at the configuration, and no machine ends."""
+    """Their answers take seconds: the recheck is at the configuration, and no machine ends."""
     reload, why = STOPS[stop]
     cloud, guard = Machines(), Slow(lambda: reload(scene, process))
     scene = Scene(ends(), nodes)

@@ -1,4 +1,4 @@
-"""Requests of people: run once, by the leader, with every guard on, and answered with reasons."""
+"""Manual attempts run once, on the leader, with all guards, and get an answer."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.support import scenarios
 from tests.years.world import Died
 
 
-def test_it_is_attempted_and_answered_within_seconds() -> None:
+def test_a_request_is_attempted_and_answered_within_seconds() -> None:
     """One kill of any workload, and the person reads what became of it."""
     scene = Scene(fill=on.shop)
     process = scene.process()
@@ -35,7 +35,7 @@ def test_it_is_attempted_and_answered_within_seconds() -> None:
     assert len(process.ended) == len(scene.victims()) == 1
 
 
-def test_a_named_workload_is_the_one_that_is_struck() -> None:
+def test_a_named_workload_is_the_one_that_is_killed() -> None:
     """And no other, also where the draw would have it otherwise."""
     scene = Scene(fill=on.shop)
     scene.process()
@@ -67,7 +67,7 @@ def spoiled(scene: Scene) -> None:
         (spoiled, Code.CONFIGURATION_INVALID),
     ],
 )
-def test_every_guard_is_on_and_its_reason_is_the_answer(trouble: object, code: Code) -> None:
+def test_guards_apply_to_requests_and_give_their_reason(trouble: object, code: Code) -> None:
     """Nobody gets around a halt by asking."""
     assert callable(trouble)
     scene = Scene(fill=on.shop)
@@ -102,7 +102,7 @@ def test_limits_hold_for_requests_too() -> None:
         ("web", "shop/Deployment/nobody", Code.NO_CANDIDATE),
     ],
 )
-def test_what_is_not_there_is_answered(to: str, workload: str, code: Code) -> None:
+def test_a_request_for_something_unknown_is_answered(to: str, workload: str, code: Code) -> None:
     """A policy or a workload that nobody knows."""
     scene = Scene(fill=on.shop)
     scene.process()
@@ -113,7 +113,7 @@ def test_what_is_not_there_is_answered(to: str, workload: str, code: Code) -> No
     assert [reason.code for reason in answer(scene).reasons] == [code]
 
 
-def test_only_the_leader_takes_it() -> None:
+def test_only_the_leader_takes_a_request() -> None:
     """The follower sees it too."""
     scene = Scene(fill=on.shop)
     leader, follower = scene.process("a"), scene.process("b")
@@ -124,7 +124,7 @@ def test_only_the_leader_takes_it() -> None:
 
 
 @pytest.mark.parametrize(("waits", "answered"), [(50, "killed"), (61, "")])
-def test_it_is_good_for_its_minute_and_not_a_second_longer(waits: int, answered: str) -> None:
+def test_a_request_expires_after_exactly_one_minute(waits: int, answered: str) -> None:
     """Nobody led when it was asked: within its minute it is still attempted."""
     scene = Scene(fill=on.shop)
     first = scene.leader()
@@ -137,7 +137,7 @@ def test_it_is_good_for_its_minute_and_not_a_second_longer(waits: int, answered:
     assert len(scene.victims()) == bool(answered)
 
 
-def test_one_that_expired_before_it_could_begin_is_answered_as_late() -> None:
+def test_an_expired_request_is_answered_as_late() -> None:
     """It was taken in time, and another attempt was in the way."""
     scene = Scene(fill=on.shop)
     process = scene.leader()
@@ -173,7 +173,7 @@ def dies(scene: Scene, where: str, nth: int) -> Process:
     ],
     ids=["before the reservation", "before the strike", "before the answer"],
 )
-def test_a_crash_never_makes_it_two(where: str, nth: int, answered: str) -> None:
+def test_a_crash_never_runs_a_request_twice(where: str, nth: int, answered: str) -> None:
     """What was begun is not begun again by the next leader, whatever became of it; but the person
     is told."""
     scene = Scene(fill=on.shop)
@@ -203,7 +203,7 @@ def test_an_answer_that_could_not_be_written_is_written_later() -> None:
 
 @pytest.mark.parametrize("when", ["before", "after"])
 @pytest.mark.parametrize("skip", [0, 1, 2])
-def test_a_lost_answer_of_any_write_never_makes_it_two(skip: int, when: str) -> None:
+def test_a_lost_response_never_runs_a_request_twice(skip: int, when: str) -> None:
     """Reserving, settling, answering: at most one kill, and the person gets an answer."""
     scene = Scene(fill=on.shop)
     scene.process()

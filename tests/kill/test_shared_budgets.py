@@ -132,7 +132,7 @@ def test_a_drain_sees_a_freeze_that_began_after_it_had_planned_its_evictions() -
     assert (hook.left, len(lost(scene))) == (0, 1)
 
 
-def test_a_kill_holds_nothing_but_its_own_workload() -> None:
+def test_a_kill_holds_only_its_own_workload() -> None:
     """A budget can cover thousands of workloads, and their names would fill the ledger."""
     scene, _ = after(FREEZE, EVICT)
     assert only(scene).keys == ("shop/Deployment/web",)

@@ -34,7 +34,7 @@ def killed_once(check: ServiceCheck = FAILED, **keys: Any) -> tuple[Scene, Proce
     return scene, process
 
 
-def test_it_is_not_killed_again_and_explain_says_why() -> None:
+def test_a_failed_workload_is_not_killed_again_and_explain_says_why() -> None:
     scene, process = killed_once()
     assert process.attempt().reasons[0].detail == "notSurvived 1"
     connected = connection(scene.sandbox, scene.clock)
@@ -70,7 +70,7 @@ def test_another_kind_of_failure_is_still_tried() -> None:
         ({"lifecycle": {"preStop": {"sleep": {"seconds": 5}}}}, "killed"),
     ],
 )
-def test_it_is_tried_again_once_it_has_changed_in_what_matters(
+def test_a_workload_is_tried_again_after_a_relevant_change(
     change: dict[str, Any], result: str
 ) -> None:
     scene, process = killed_once()

@@ -1,4 +1,4 @@
-"""A daemon that leads before its permission check is done: not known yet is neither no nor yes."""
+"""A daemon that leads before its permission check is done waits for the result."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ def test_a_missing_permission_ends_a_drain() -> None:
     assert not taints(scene)
 
 
-def test_nothing_is_allowed_by_half_a_permission_check() -> None:
+def test_a_partial_permission_check_allows_nothing() -> None:
     """Its last request fails: what it has not stored yet must not count as granted."""
     scene, first = begun()
     scene.asked()

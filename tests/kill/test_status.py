@@ -1,4 +1,4 @@
-"""How things stand, and what is forgotten: the observer's other two duties."""
+"""The observer publishes the status and prunes the ledger."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def test_limits_left_go_down_with_kills_and_up_with_time() -> None:
     assert process.tape.last_status.ledger_bytes > 500
 
 
-def test_a_halt_is_as_old_as_it_was_first_seen() -> None:
+def test_a_halt_is_dated_from_when_it_was_first_seen() -> None:
     """Neither an annotation nor the configuration says when it began; another text is another."""
     scene = Scene(configured(halted=True), on.shop)
     process = scene.leader()
@@ -89,7 +89,7 @@ def test_without_a_ledger_it_says_why() -> None:
     assert "the ledger is gone" in process.tape.last_status.ledger_problem
 
 
-def test_everybody_knows_what_the_leader_does() -> None:
+def test_standbys_know_what_the_leader_does() -> None:
     """A follower, a process that was started again, and whoever reads the Lease: what the last
     attempt said, also of one that was skipped, and when the next one is."""
     night = policy("night", schedule=Every(timedelta(minutes=1)), windows=NIGHT)

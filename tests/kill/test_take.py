@@ -72,7 +72,7 @@ def scene_of(
         (EVERYTHING, shop(1, "true"), Group(6, is_all=True, is_outage=True)),
     ],
 )
-def test_the_pods_go_within_one_attempt(
+def test_all_pods_are_killed_within_one_attempt(
     taking: Policy, fill: Callable[[Cluster], None], group: Group
 ) -> None:
     scene, process = scene_of(taking, fill)
@@ -114,7 +114,7 @@ def one_vetoed(cluster: Cluster) -> None:
         ),
     ],
 )
-def test_none_goes_unless_all_may(
+def test_no_pod_is_killed_unless_all_may_be(
     taking: Policy, fill: Callable[[Cluster], None], limits: Limits | None, why: str
 ) -> None:
     scene, process = scene_of(taking, fill, limits)

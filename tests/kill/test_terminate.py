@@ -1,4 +1,4 @@
-"""A node is drained, its machine ended at its cloud, and its pool is whole again."""
+"""A node is drained, its machine is terminated, and its pool recovers."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def begun(
 # ------------------------------------------------------------------ as it shall be
 
 
-def test_an_end_is_a_drain_one_request_and_a_pool_that_is_whole() -> None:
+def test_a_termination_drains_sends_one_request_and_waits_for_the_pool() -> None:
     """The taint stays on a node that is ending; recovered is when another has taken its place."""
     scene, process, cloud = begun()
     process.attempt(policy="nodes")
@@ -80,7 +80,7 @@ def test_a_machine_keeps_no_volume_of_the_pods_that_left(detached: bool) -> None
 
 
 def test_without_a_drain_it_is_the_only_step() -> None:
-    """Nothing is owed, and what ran there rests like all that was struck."""
+    """Nothing is owed, and what ran there rests like all that was killed."""
     scene, process, cloud = begun(ends(pdb=BudgetMode.BYPASS))
     process.attempt(policy="nodes")
     assert (cloud.ended, taints(scene), scene.victims()) == ({MACHINE: 1}, [], [])
@@ -91,7 +91,7 @@ def test_without_a_drain_it_is_the_only_step() -> None:
     assert scene.ledger().last_kill("shop/Deployment/web", dry_run=False)
 
 
-def test_a_dry_run_ends_nothing() -> None:
+def test_a_dry_run_terminates_nothing() -> None:
     """The cloud is asked whether it would, at most."""
     scene, process, cloud = begun(ends(dry_run=True))
     assert process.attempt(policy="nodes").result == "dryRun"
@@ -155,7 +155,7 @@ REFUSALS = [
 
 @pytest.mark.parametrize("error", REFUSALS, ids=lambda error: type(error).__name__)
 @pytest.mark.parametrize("pdb", [BudgetMode.RESPECT, BudgetMode.BYPASS])
-def test_what_surely_did_not_happen_is_over_at_once(error: Any, pdb: BudgetMode) -> None:
+def test_a_refused_termination_closes_at_once(error: Any, pdb: BudgetMode) -> None:
     """The node is given back, and nothing is asked for again."""
     scene, process, cloud = begun(ends(pdb=pdb), cloud=Machines(before=raising(error)))
     process.attempt(policy="nodes")
@@ -169,7 +169,7 @@ LOST = [Unanswered("timed out"), ServerFault(500, "InternalError", "try later")]
 
 
 @pytest.mark.parametrize("error", LOST, ids=lambda error: type(error).__name__)
-def test_a_request_that_was_not_heard_is_unknown_until_it_can_not_be(error: Any) -> None:
+def test_an_unanswered_termination_is_unknown_until_it_can_no_longer_land(error: Any) -> None:
     """Nothing else begins meanwhile; then the node is given back."""
     scene, process, cloud = begun(cloud=Machines(before=raising(error)))
     process.attempt(policy="nodes")
@@ -189,7 +189,7 @@ def test_a_request_that_was_not_heard_is_unknown_until_it_can_not_be(error: Any)
 # ------------------------------------------------------------------ stopped
 
 
-def test_after_an_acknowledged_halt_no_machine_is_ended() -> None:
+def test_after_an_acknowledged_halt_no_machine_is_terminated() -> None:
     """Halted between the drain and the end, the node is put back."""
     scene, process, cloud = begun()
     process.attempt(policy="nodes")
@@ -203,7 +203,7 @@ def test_after_an_acknowledged_halt_no_machine_is_ended() -> None:
     assert only(scene).verdict is Verdict.RECOVERED
 
 
-def test_a_halt_is_not_acknowledged_while_a_request_may_be_heard() -> None:
+def test_a_halt_is_not_acknowledged_while_a_request_may_still_land() -> None:
     """It says what it waits for, and settles it from there when it is known."""
     scene, process, cloud = begun(cloud=Machines(before=raising(Unanswered("timed out"))))
     process.attempt(policy="nodes")

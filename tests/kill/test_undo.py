@@ -1,4 +1,4 @@
-"""Undoing at a person's word: with a leader, without one, and when its taint is still under way."""
+"""Manual undo: with a leader, without one, and while the taint is still in flight."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def undoing(scene: Scene, *intents: str) -> Callable[[], Mapping[str, str]]:
     )
 
 
-def test_whoever_leads_puts_it_back() -> None:
+def test_any_leader_restores_the_node() -> None:
     """For a person who may write to the ledger alone."""
     scene, _ = held()
     undo = undoing(scene)
@@ -130,7 +130,7 @@ def test_a_stray_that_is_gone_meanwhile_is_fine() -> None:
 
 
 def test_a_node_that_changes_meanwhile_is_read_again() -> None:
-    """Somebody labels it between the look and the removal."""
+    """Somebody labels it between the check and the removal."""
     scene, _ = begun()
     stray(scene, "n2", "lost")
 

@@ -1,4 +1,4 @@
-"""The slots to come, as they are shown: at every moment those that the schedules say."""
+"""The upcoming slots in the status always match the schedules."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def test_another_configuration_shows_its_own_slots() -> None:
     assert process.context.plan.next_slots == next_slots(other, {}, scene.now())
 
 
-def test_how_often_to_expect_a_kill_is_shown_by_the_leader_alone() -> None:
+def test_only_the_leader_shows_the_expected_kill_rate() -> None:
     """By the schedules and the workloads that were surveyed; nothing once it leads no more."""
     scene = Scene(configured(*POLICIES), on.shop)
     process = scene.leader()

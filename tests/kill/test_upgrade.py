@@ -139,7 +139,7 @@ def test_a_halt_ends_a_freeze_that_a_release_began() -> None:
     assert lost(scene) == []
 
 
-def test_the_history_of_a_release_opens_whole_and_is_added_to() -> None:
+def test_the_history_of_a_release_opens_without_loss_and_is_added_to() -> None:
     kills, sums = (stored(f"history-1-657edd85-{name}.txt") for name in ("kills", "sums"))
     piece = read_piece(kills)
     assert [msgspec.json.encode(kill).decode() for kill in piece.kills()] == list(piece.lines)
@@ -231,7 +231,7 @@ def test_after_a_rollback_to_format_2_nothing_is_killed_and_nodes_return(tmp_pat
     assert seen == {"attempt": "skipped", "victims": [], "taints": [], "unchanged": True}
 
 
-def test_the_release_of_format_3_knows_the_ledger_for_a_newer_one(tmp_path: Path) -> None:
+def test_the_release_of_format_3_recognizes_a_newer_ledger(tmp_path: Path) -> None:
     """So it neither uses nor repairs it."""
     refusal = run_release(3, READER_OF_FORMAT_3, ledger_with_a_held_node(), tmp_path)
     assert "made by a newer chaosd" in refusal

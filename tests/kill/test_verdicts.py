@@ -89,7 +89,7 @@ def test_min_ready_seconds_count_in_that_time() -> None:
     assert unwatched(scene, 120).recovery_seconds == 13
 
 
-def test_a_missed_deadline_is_one_although_nobody_saw_it() -> None:
+def test_a_missed_deadline_counts_although_no_daemon_saw_it() -> None:
     """The workload has healed since, so it blocks nothing."""
     scene = struck(on.web(3, opt_in=True), start=2 * DEADLINE)
     intent = unwatched(scene, 300)
@@ -137,7 +137,7 @@ def test_later_trouble_is_not_blamed_on_the_kill(
 
 
 @pytest.mark.parametrize("ready_at", [None, "2020-01-01T00:00:00Z"], ids=["none", "wrong clock"])
-def test_without_a_ready_time_nobody_can_tell(ready_at: str | None) -> None:
+def test_without_a_ready_time_the_verdict_is_inconclusive(ready_at: str | None) -> None:
     def spoil_times() -> None:
         with scene.cluster.edit("pods", "shop", pod_names(scene)[-1]) as pod:
             for condition in pod["status"]["conditions"]:
@@ -167,7 +167,7 @@ def test_a_reboot_is_timed_by_the_node() -> None:
 
 
 @pytest.mark.parametrize(("gap", "verdict"), [(2, "recovered"), (30, "inconclusive")])
-def test_what_has_no_times_needs_to_be_watched(gap: int, verdict: str) -> None:
+def test_a_recovery_without_timestamps_must_be_observed(gap: int, verdict: str) -> None:
     """As etcd, and the victims of plug-ins."""
     (intent,) = ledgers.killed(ledgers.led(), ledgers.intent()).intents.values()
     down_at = ledgers.NOW + timedelta(seconds=100)

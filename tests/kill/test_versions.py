@@ -57,7 +57,7 @@ def test_an_older_chaosd_steps_aside_and_puts_nodes_back_when_their_time_is_up()
     assert process.context.lease.read() == lease
 
 
-def test_an_older_chaosd_says_why_it_can_not_put_a_node_back() -> None:
+def test_an_older_chaosd_says_why_it_cannot_put_a_node_back() -> None:
     """Nobody else looks after the node, and the ledger can't tell of it."""
     scene, process = held()
     scene.rewrite(lambda ledger: msgspec.structs.replace(ledger, version=VERSION + 1))

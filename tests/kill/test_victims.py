@@ -1,4 +1,4 @@
-"""Whom attempts strike: what opted in, one workload after the other, by the way the policy says."""
+"""Which pods attempts kill, and how: opt-in, draw order, and the policy's method."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def test_the_hash_draws_the_workload() -> None:
 
 
 def test_a_drawn_workload_whose_budget_blocks_gives_way_to_the_next() -> None:
-    """Its budget is read before anything is asked of it, so the second in the draw is struck."""
+    """Its budget is read before anything is asked of it, so the second in the draw is killed."""
     blocked = in_order()[0].rpartition("/")[2]
 
     def fill(cluster: Cluster) -> None:
@@ -69,8 +69,8 @@ def test_a_drawn_workload_whose_budget_blocks_gives_way_to_the_next() -> None:
     assert len([request for request in scene.asked() if request.path.endswith("/eviction")]) == 1
 
 
-def test_when_every_budget_blocks_the_reason_is_theirs() -> None:
-    """Nothing is struck, and what the budgets need is told."""
+def test_when_every_budget_blocks_the_budgets_are_the_reason() -> None:
+    """Nothing is killed, and what the budgets need is told."""
 
     def fill(cluster: Cluster) -> None:
         three(cluster)
@@ -87,8 +87,8 @@ def test_when_every_budget_blocks_the_reason_is_theirs() -> None:
 
 @pytest.mark.parametrize("dry", [False, True])
 @pytest.mark.parametrize("workloads", [3, 1])
-def test_a_count_strikes_that_many_distinct_workloads(workloads: int, dry: bool) -> None:
-    """Two ordinals of a slot never hit one workload; where there is but one, it is struck once."""
+def test_a_count_kills_that_many_distinct_workloads(workloads: int, dry: bool) -> None:
+    """Two ordinals of a slot never hit one workload; where there is but one, it is killed once."""
 
     def fill(cluster: Cluster) -> None:
         for number in range(workloads):
@@ -103,7 +103,7 @@ def test_a_count_strikes_that_many_distinct_workloads(workloads: int, dry: bool)
     assert ids == [WEB_SLOT, WEB_SLOT.replace("#0", "#1")]
 
 
-def test_a_workload_that_is_not_whole_is_left_alone_until_it_is() -> None:
+def test_an_unhealthy_workload_is_spared_until_it_is_healthy() -> None:
     """Right after a kill its workload is no candidate, whichever policy asks."""
     both = configured(policy(), policy("other"))
     scene = Scene(both, on.web(3, opt_in=True))
@@ -169,7 +169,7 @@ OPTED_IN: dict[str, dict[str, Any]] = {
 
 @pytest.mark.parametrize("named", [False, True], ids=["drawn", "named"])
 @pytest.mark.parametrize("who", OPTED_IN)
-def test_who_opted_in_is_struck_unless_somebody_vetoes(who: str, named: bool) -> None:
+def test_a_workload_that_opted_in_is_killed_unless_vetoed(who: str, named: bool) -> None:
     """Any of workload, pods and namespace opts in; any of them vetoes; silence is a no."""
     options = dict(OPTED_IN[who])
     namespace = options.pop("namespace", None)
@@ -196,7 +196,7 @@ def test_one_pods_own_label_makes_that_pod_the_victim() -> None:
 
 
 def test_one_pods_own_veto_spares_that_pod() -> None:
-    """All of its siblings may be struck, it is not, however often."""
+    """All of its siblings may be killed, it is not, however often."""
     scene = Scene(fill=on.web(3, opt_in=True))
     spared = scene.cluster.all("pods", "shop")[1]["metadata"]["name"]
     with scene.cluster.edit("pods", "shop", spared) as pod:
@@ -208,7 +208,7 @@ def test_one_pods_own_veto_spares_that_pod() -> None:
     assert f"shop/{spared}" not in scene.victims()
 
 
-def test_a_label_of_ones_own_choice_opts_in() -> None:
+def test_a_custom_label_opts_in() -> None:
     """As a team that comes from elsewhere has it."""
 
     def fill(cluster: Cluster) -> None:
@@ -276,7 +276,7 @@ KINDS: dict[str, Callable[[Cluster], None]] = {
 
 @pytest.mark.parametrize("named", [False, True], ids=["drawn", "named"])
 @pytest.mark.parametrize("kind", KINDS)
-def test_every_kind_of_workload_is_struck_when_it_is_named(kind: str, named: bool) -> None:
+def test_every_kind_of_workload_is_killed_when_it_is_named(kind: str, named: bool) -> None:
     """One of its pods goes, under the workload's own key."""
     scene = Scene(selecting(kinds=(kind,), min_replicas=1), KINDS[kind])
     key = f"shop/{kind}/it"
@@ -289,7 +289,7 @@ def test_every_kind_of_workload_is_struck_when_it_is_named(kind: str, named: boo
 
 @pytest.mark.parametrize("kind", [kind for kind in KINDS if kind not in Select().kinds])
 def test_other_kinds_than_the_usual_two_have_to_be_named(kind: str) -> None:
-    """By default only Deployments and StatefulSets are struck."""
+    """By default only Deployments and StatefulSets are killed."""
     scene = Scene(selecting(min_replicas=1), KINDS[kind])
     _, ended = tried(scene)
     assert codes(ended) == {Code.NO_CANDIDATE}
@@ -300,7 +300,7 @@ def test_other_kinds_than_the_usual_two_have_to_be_named(kind: str) -> None:
 
 
 @pytest.mark.parametrize("named", [False, True], ids=["drawn", "named"])
-def test_chaosd_never_strikes_its_own_pods(named: bool) -> None:
+def test_chaosd_never_kills_its_own_pods(named: bool) -> None:
     """Neither the pod it runs in nor the other replica, though the namespace has opted in."""
 
     def fill(cluster: Cluster) -> None:

@@ -1,4 +1,4 @@
-"""What people, faults and other processes do to a scene."""
+"""Faults and interference for a scene."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A server on loopback that notes who asks it, and how they got there."""
+"""A server on loopback that records each client's identity and route."""
 
 from __future__ import annotations
 

@@ -67,7 +67,7 @@ def test_a_list_comes_in_pages(lab: Lab) -> None:
     assert len(lab.requests()) == 3
 
 
-def test_one_question_asks_for_each_thing_once_and_not_for_ever() -> None:
+def test_a_query_reads_each_object_once_and_has_a_time_limit() -> None:
     """What is there and what is not; after its time is up, only what is known is answered."""
     clock = VirtualClock()
     transport = ScriptedTransport([reply(200, POD), reply(404)])
@@ -83,7 +83,7 @@ def test_one_question_asks_for_each_thing_once_and_not_for_ever() -> None:
     assert len(transport.sent) == 2
 
 
-def test_an_error_that_is_known_keeps_nothing_of_who_asked() -> None:
+def test_a_cached_error_keeps_no_reference_to_its_caller() -> None:
     """Its traceback would: with many workloads each page of the status page took 12 MiB more."""
     api = scripted(reply(404))[0].for_one_question()
 
@@ -133,7 +133,7 @@ def test_a_list_that_expires_starts_again(lab: Lab) -> None:
 
 
 def test_a_list_that_always_expires_ends(lab: Lab) -> None:
-    """A list can't go round for ever."""
+    """A list can't go round forever."""
     lab.fault(Rule(do="expired"))
     with pytest.raises(Expired):
         list(lab.api.pages(NAMESPACES, None, Object, limit=3))
@@ -162,7 +162,7 @@ PASSING: list[Answer] = [
 
 
 @pytest.mark.parametrize("failure", PASSING)
-def test_reads_are_asked_again_after_what_may_pass(failure: Answer) -> None:
+def test_reads_are_retried_after_temporary_errors(failure: Answer) -> None:
     """A read survives two failures of any passing kind."""
     api, transport = scripted(failure, failure, reply(200, POD))
     assert api.get(PODS, "shop", "web", Pod).metadata.name == "web"
@@ -179,7 +179,7 @@ def test_reads_give_up_in_the_end(failure: Answer) -> None:
 
 
 @pytest.mark.parametrize("status", [400, 401, 403, 404, 409, 410, 422])
-def test_reads_that_were_answered_are_not_asked_again(status: int) -> None:
+def test_answered_reads_are_not_retried(status: int) -> None:
     """An answer that will stay the same is taken as it is."""
     api, transport = scripted(reply(status))
     with pytest.raises(Answered):
@@ -238,7 +238,7 @@ def test_writes_are_sent_once(write: str, failure: Answer) -> None:
 
 
 @pytest.mark.parametrize("body", [b"", b"not json", b'{"kind": "Status"}'])
-def test_a_write_whose_answer_makes_no_sense_may_have_happened(body: bytes) -> None:
+def test_a_write_with_an_unreadable_response_may_have_happened(body: bytes) -> None:
     """Only an answer that can be read counts as one."""
     api, _ = scripted(reply(200, body))
     with pytest.raises(Unanswered):
@@ -264,7 +264,7 @@ def test_writes_are_bounded_on_the_server_too(timeout: float | None, bound: str)
     assert sent.timeout == float(bound.removesuffix("s")) + 1.0
 
 
-def test_the_seed_is_the_clusters_own(lab: Lab) -> None:
+def test_the_seed_comes_from_the_cluster(lab: Lab) -> None:
     """Every process of one cluster has the same seed without configuring one."""
     cluster = lab.api
     uid = lab.cluster.all("namespaces")[0]["metadata"]["uid"]

@@ -357,7 +357,9 @@ def world(
 
 
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES.keys())
-def test_as_kubectl(case: Case, world: Any, kubectl: str, tmp_path: Path) -> None:
+def test_chaosd_connects_as_kubectl_does(
+    case: Case, world: Any, kubectl: str, tmp_path: Path
+) -> None:
     """The same server, user and headers, or no way for both."""
     if "socks5:" in str(case.files):
         pytest.importorskip("socks")

@@ -1,4 +1,4 @@
-"""The one clock of a process: what answers tell it, and when it can't be relied on."""
+"""The process's clock: how responses set it, and when it can't be trusted."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def test_a_machines_right_clock_is_left_alone() -> None:
         assert server.wrong_by() == 0
 
 
-def test_a_machine_whose_clock_is_set_later_goes_on_as_before() -> None:
+def test_a_later_change_of_the_machines_clock_has_no_effect() -> None:
     """Only the boot clock carries the time forward."""
     wrong = [timedelta(0)]
     time = VirtualClock()
@@ -102,14 +102,14 @@ def test_the_time_is_in_doubt_until_an_answer_and_again_after_a_minute_without()
         reply(200, b"{}", date="Mon, 05 Jan 2026 09:00:00 -0000"),
     ],
 )
-def test_an_answer_without_a_readable_date_says_nothing(useless: Reply) -> None:
+def test_a_response_without_a_readable_date_is_ignored(useless: Reply) -> None:
     """No time is better than a wrong one."""
     server = Server()
     server.hears(useless)
     assert server.clock.doubt()
 
 
-def test_slow_answers_and_those_of_a_gateway_say_nothing() -> None:
+def test_slow_responses_and_gateway_responses_are_ignored() -> None:
     """They neither correct the time nor cast doubt on it."""
     server = Server()
     server.answer()
@@ -126,7 +126,7 @@ def test_a_slow_first_answer_corrects_a_wrong_machine_and_leaves_the_doubt() -> 
     assert server.clock.doubt()
 
 
-def test_api_servers_that_disagree_cast_doubt_for_as_long_as_they_do() -> None:
+def test_the_time_is_in_doubt_while_api_servers_disagree() -> None:
     """Behind a load balancer, one of three has a clock of its own. The time stays as it was."""
     server = Server()
     for _ in range(30):

@@ -86,7 +86,7 @@ def test_a_config_map_without_the_key_is_an_empty_document(
     assert item["data"] == {**(fields.get("data") or {}), LEDGER_KEY: "{}"}
 
 
-def test_the_made_objects_say_whose_they_are(lab: Lab) -> None:
+def test_created_objects_carry_chaosds_labels(lab: Lab) -> None:
     """People find chaosd's objects by the usual labels."""
     LedgerDocument(lab.api, "chaosd").create("{}", {})
     item = lab.cluster.get("configmaps", "chaosd", "chaosd-ledger") or {}

@@ -55,7 +55,7 @@ def test_the_status_decides_the_exception(code: int, kind: type[Answered]) -> No
 
 @pytest.mark.parametrize("code", [404, 409, 410])
 @pytest.mark.parametrize("body", [b"404 page not found\n", b"", b'{"no": "status"}', b"<html>"])
-def test_a_gateway_says_nothing_about_objects(code: int, body: bytes) -> None:
+def test_a_gateway_error_says_nothing_about_the_object(code: int, body: bytes) -> None:
     """Only a Kubernetes Status can mean that a pod is gone or another: a proxy in between that
     knows no such path must not settle a kill."""
     assert type(error_of(reply(code, body))) is Answered
@@ -81,7 +81,7 @@ def test_a_wrong_field_is_named() -> None:
     ("header", "seconds"),
     [("7", 7.0), ("Wed, 21 Oct 2026 07:28:00 GMT", None), ("-1", None), ("²", None)],
 )
-def test_when_to_come_again(header: str, seconds: float | None) -> None:
+def test_retry_after_is_parsed(header: str, seconds: float | None) -> None:
     """Retry-After counts when it is a number of seconds."""
     assert error_of(reply(503, retry_after=header)).retry_after == seconds
 

@@ -1,4 +1,4 @@
-"""The ways to touch a node, on a simulated cluster."""
+"""Tainting and untainting nodes of a simulated cluster."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def test_another_node_is_not_tainted(
         reads.taint(victim(node(reads), name="nobody"), "intent-a", 5.0)
 
 
-def test_untainting_removes_what_is_ours(lab: Lab, reads: ClusterClient) -> None:
+def test_untainting_removes_only_chaosds_taint(lab: Lab, reads: ClusterClient) -> None:
     """The taint of this intent and the mark of a fence; no other intent's, nobody else's."""
     reads.taint(victim(node(reads, "node-c")), "intent-a", 5.0)
     reads.untaint(reads.fence_node(victim(node(reads, "node-c")), "intent-b"), "intent-b")
@@ -114,7 +114,7 @@ def test_untainting_an_old_view_is_a_conflict(lab: Lab, reads: ClusterClient, ho
 
 
 def test_a_refusal_is_no_conflict(lab: Lab, reads: ClusterClient) -> None:
-    """Without the right to it, asking again would be of no use."""
+    """Without the permission, asking again would be of no use."""
     chosen = victim(node(reads))
     lab.sandbox.access.deny(Denial("patch", "", "nodes"))
     with pytest.raises(Forbidden):

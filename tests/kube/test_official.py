@@ -1,4 +1,4 @@
-"""The official client's transport over real HTTP, against the sandbox's server and worse ones."""
+"""The official client's transport over real HTTP, against the sandbox and faulty servers."""
 
 from __future__ import annotations
 
@@ -119,7 +119,7 @@ def test_a_cut_connection_may_have_been_an_eviction(
 
 
 @pytest.mark.parametrize("status", [429, 503])
-def test_retry_after_makes_no_write_go_twice(api: Api, sandbox: SandboxApi, status: int) -> None:
+def test_retry_after_never_repeats_a_write(api: Api, sandbox: SandboxApi, status: int) -> None:
     """The official client alone would have sent it four times."""
     victim = pods(api)[0]
     sandbox.journal.clear()
@@ -131,14 +131,14 @@ def test_retry_after_makes_no_write_go_twice(api: Api, sandbox: SandboxApi, stat
     assert [request.method for request in sandbox.journal.requests] == ["DELETE", "POST"]
 
 
-def test_reads_come_through_a_bad_moment(api: Api, sandbox: SandboxApi) -> None:
+def test_reads_survive_temporary_errors(api: Api, sandbox: SandboxApi) -> None:
     """Two cut connections do not fail a read."""
     sandbox.faults.add(Rule(do="reset", verbs=("get",), count=2))
     assert api.get(NAMESPACES, None, "shop", Object).metadata.name == "shop"
     assert [request.status for request in sandbox.journal.requests] == [None, None, 200]
 
 
-def test_a_server_that_gives_up_in_time_says_so(api: Api, sandbox: SandboxApi) -> None:
+def test_a_server_side_timeout_is_reported(api: Api, sandbox: SandboxApi) -> None:
     """``?timeout=`` bounds a write on the server, which answers 504 before we hang up."""
     victim = pods(api)[0]
     sandbox.journal.clear()
@@ -185,7 +185,7 @@ def test_an_unknown_host_was_not_sent(tmp_path: Path) -> None:
         transport(path).send("DELETE", "/x", (), {}, None, 5.0)
 
 
-def test_no_sign_in_was_not_sent(tmp_path: Path) -> None:
+def test_a_failed_sign_in_means_not_sent(tmp_path: Path) -> None:
     """A missing kubeconfig is a sentence."""
     with pytest.raises(NotSent, match="no cluster to talk to"):
         transport(tmp_path / "nothing").send("GET", "/x", (), {}, None, 2.0)
@@ -236,7 +236,7 @@ HEAD = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
         [b"HTTP/1.1 twohundred OK\r\n\r\n"],
     ],
 )
-def test_half_an_answer_is_none(tmp_path: Path, chunks: list[bytes]) -> None:
+def test_a_truncated_response_counts_as_unanswered(tmp_path: Path, chunks: list[bytes]) -> None:
     """An answer that breaks off or is no HTTP leaves open what happened."""
     with answering(*chunks) as url:
         item = transport(write_kubeconfig(tmp_path / "config", url))
@@ -248,7 +248,7 @@ def test_half_an_answer_is_none(tmp_path: Path, chunks: list[bytes]) -> None:
 @pytest.mark.parametrize(
     "chunks", [[], [HEAD], [HEAD + b"Content-Length: 1000\r\n\r\n", *[b"x"] * 900]]
 )
-def test_no_answer_holds_us_past_the_timeout(tmp_path: Path, chunks: list[bytes]) -> None:
+def test_a_silent_server_cannot_exceed_the_timeout(tmp_path: Path, chunks: list[bytes]) -> None:
     """Neither silence nor a trickle: the timeout is for the whole answer."""
     with answering(*chunks, pause=0.05) as url:
         item = transport(write_kubeconfig(tmp_path / "config", url))

@@ -29,7 +29,7 @@ def test_a_certificate_without_key_identifiers_is_trusted(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("wrong", ["authority", "name", "date"])
-def test_a_server_that_is_not_who_it_should_be_is_sent_nothing(tmp_path: Path, wrong: str) -> None:
+def test_nothing_is_sent_to_a_server_with_the_wrong_certificate(tmp_path: Path, wrong: str) -> None:
     """Signed by somebody else, for another name, or expired: no request, no token."""
     authority = Authority(tmp_path)
     trusted = Authority(tmp_path, "other").ca if wrong == "authority" else authority.ca

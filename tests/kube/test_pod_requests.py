@@ -1,4 +1,4 @@
-"""Strikes at pods of a simulated cluster."""
+"""Reading, deleting and evicting pods of a simulated cluster."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def victim(pod: Pod, **changes: Any) -> Victim:
     return msgspec.structs.replace(result, **changes)
 
 
-def test_what_is_owned_is_not_found_by_its_own_name(lab: Lab) -> None:
+def test_an_owned_object_is_not_found_as_a_workload(lab: Lab) -> None:
     """Asked for by name, a CronJob's Job is no workload either."""
     assert lab.reads.workload(WorkloadKey("shop", "Job", "nightly-1")) is None
 
@@ -66,7 +66,7 @@ def test_a_custom_kind_that_is_not_served_may_say_no(kind: str, plural: str) -> 
     )
 
 
-def test_a_deletion_names_the_very_pod(lab: Lab) -> None:
+def test_a_deletion_names_the_pods_uid_and_version(lab: Lab) -> None:
     """UID and resourceVersion are preconditions, and the grace period is the one asked for."""
     pod = some_pod(lab)
     for wrong in (victim(pod, uid="another"), victim(pod, resource_version="1")):

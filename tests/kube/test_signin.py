@@ -1,4 +1,4 @@
-"""Signing in: what is said when it fails, without secrets, and how long credentials are kept.
+"""Signing in: error messages without secrets, and how long credentials are cached.
 
 Which kubeconfig means what is in test_as_kubectl.py.
 """
@@ -119,7 +119,7 @@ def test_another_context_that_is_selected_meanwhile_changes_nothing(tmp_path: Pa
     assert item.where().server == "https://127.0.0.1:1001"
 
 
-def test_embedded_certificates_are_on_no_disk() -> None:
+def test_embedded_certificates_are_never_written_to_disk() -> None:
     """The root file system of chaosd's pod is read-only."""
     with as_file(b"x") as name:
         assert Path(name).read_bytes() == b"x"
@@ -172,7 +172,7 @@ def test_a_plugin_runs_again_when_its_token_has_expired_or_was_refused(tmp_path:
         ({"args": ["-c", "echo '{}'"]}, "answered without a token, or a certificate"),
     ],
 )
-def test_a_plugin_that_fails_is_told(tmp_path: Path, user: dict[str, Any], words: str) -> None:
+def test_a_plugin_that_fails_is_reported(tmp_path: Path, user: dict[str, Any], words: str) -> None:
     """In one sentence, with the kubeconfig that names it."""
     path = plugin(tmp_path, "", **user)
     with pytest.raises(SignInFailed, match="can't sign in with the kubeconfig") as failed:
@@ -190,7 +190,7 @@ def test_a_plugin_that_hangs_is_ended(tmp_path: Path) -> None:
         item.login()
 
 
-def test_who_has_signed_in_waits_for_nobody_else(tmp_path: Path) -> None:
+def test_a_signed_in_thread_does_not_wait_for_others(tmp_path: Path) -> None:
     """The plugin of another thread may take a minute, and no kill may be sent so late."""
     with ThreadPoolExecutor(1) as another:
 
@@ -221,7 +221,7 @@ BROKEN: dict[str, Any] = {
 
 
 @pytest.mark.parametrize("content", BROKEN.values(), ids=BROKEN.keys())
-def test_a_broken_kubeconfig_is_told_without_its_secrets(tmp_path: Path, content: Any) -> None:
+def test_a_broken_kubeconfig_is_reported_without_its_secrets(tmp_path: Path, content: Any) -> None:
     """The message names the file, and quotes nothing of it."""
     path = tmp_path / "config"
     if isinstance(content, dict):
@@ -244,7 +244,9 @@ def test_a_broken_kubeconfig_is_told_without_its_secrets(tmp_path: Path, content
         ({"clusters": []}, "context first names the cluster one, which is not in it"),
     ],
 )
-def test_what_is_missing_is_named(tmp_path: Path, changes: dict[str, Any], words: str) -> None:
+def test_a_missing_kubeconfig_entry_is_named(
+    tmp_path: Path, changes: dict[str, Any], words: str
+) -> None:
     """With what there is: a typo is seen at once."""
     with pytest.raises(SignInFailed, match=words):
         ApiServer(edited(tmp_path / "config", **changes), environ={}).where()

@@ -1,4 +1,4 @@
-"""Any ledger at all, and its text with other sections."""
+"""Hypothesis strategies for ledgers, and their text with replaced sections."""
 
 from __future__ import annotations
 

@@ -111,7 +111,7 @@ def dry(policy: str = "web", workload: str = WEB, at: datetime = NOW) -> Intent:
 
 
 def policy(name: str = "web", /, **changes: object) -> Policy:
-    """A live policy that may strike at any time, every hour."""
+    """A live policy that may kill at any time, every hour."""
     schedule: Schedule = Every(HOUR)
     facts: dict[str, object] = {
         "name": name,

@@ -101,13 +101,13 @@ def test_a_text_is_clipped_by_its_bytes_and_only_once(letter: str) -> None:
     assert clip(clipped) == clipped
 
 
-def test_the_names_of_an_open_intent_stay_whole() -> None:
+def test_the_names_of_an_open_intent_are_never_clipped() -> None:
     victim = Victim("shop", "web-1", "uid-1", "7", container="main", identity=HUGE)
     ledger = killed(led(), intent(victim=victim))
     assert decode(encode(ledger)) == ledger
 
 
-def test_a_fix_is_whole_or_absent() -> None:
+def test_a_fix_is_complete_or_absent() -> None:
     shown = Shown((Weakness("frozenPodStaysInService", "it stayed", f"grpc:\n  service: {HUGE}"),))
     (stored,) = decode(encode(killed(led(), intent(shown=shown)))).intents.values()
     assert stored.shown.weaknesses[0].remedy == "The suggested fix was too long to store."
@@ -231,7 +231,7 @@ def test_refused_kills_never_fill_the_ledger() -> None:
     assert len(text) <= MAX_BYTES
 
 
-def test_outcomes_are_not_abridged_in_vain() -> None:
+def test_outcomes_are_abridged_only_if_that_helps() -> None:
     last_kills = {f"{number:012x}": LastKill(1_700_000_000, 60) for number in range(30_000)}
     ledger = replace(healed(led(), intent()), last_kills=last_kills)
     assert len(encode(ledger)) > MAX_BYTES

@@ -41,7 +41,7 @@ def test_of_two_halts_the_longer_one_stays(
     assert resume(ledger, policy) == led()
 
 
-def test_it_ends_to_the_second_and_is_forgotten() -> None:
+def test_a_halt_ends_on_time_and_is_removed() -> None:
     """Until then it is in force; afterwards pruning drops it."""
     ledger = halt(halt(led(), stop("ann", 2)), stop("ann", 1), "web")
     end = NOW + 2 * HOUR

@@ -1,4 +1,4 @@
-"""The promises of the ledger, whatever commands come in whatever order, from whomever."""
+"""The ledger's invariants hold for any commands, in any order, from any process."""
 
 from __future__ import annotations
 

@@ -19,7 +19,7 @@ from tests.ledger.ledgers import NOW, led
 
 
 @given(ledgers())
-def test_what_was_written_is_read(ledger: Ledger) -> None:
+def test_a_ledger_survives_a_round_trip(ledger: Ledger) -> None:
     """Every ledger comes back as it was, and what is under way can be read without the rest."""
     text = encode(ledger)
     assert decode(text) == ledger
@@ -37,7 +37,7 @@ def test_small_ledgers_are_readable_and_large_ones_short() -> None:
     assert decode(text) == large
 
 
-def test_half_characters_do_not_stop_a_halt() -> None:
+def test_lone_surrogates_do_not_stop_a_halt() -> None:
     """Bytes that are no UTF-8, as a terminal lets them in, become question marks."""
     why = "gr\udcfcn"
     text = encode(msgspec.structs.replace(led(), halt=Halt("ann", why, NOW)))
@@ -66,13 +66,13 @@ def test_half_characters_do_not_stop_a_halt() -> None:
         (sections(lastKills={"0" * 12: [10**12, 0]}), "Expected `int` <= 30000000000"),
     ],
 )
-def test_what_is_no_ledger_says_why(text: str, why: str) -> None:
+def test_invalid_text_is_refused_with_a_reason(text: str, why: str) -> None:
     """Whatever is not exactly a ledger of this version is refused, and the reason can be read."""
     with pytest.raises(ValueError, match=re.escape(why)):
         decode(text)
 
 
-def test_a_ledger_of_an_older_chaosd_is_whole() -> None:
+def test_a_ledger_of_an_older_chaosd_is_valid() -> None:
     """These sections were there from the start. A new one must not be asked for, or each upgrade
     would forget limits and halt everything."""
     first = "version revision halt paused leader intents outcomes lastKills lastDryKills requests"
@@ -80,7 +80,7 @@ def test_a_ledger_of_an_older_chaosd_is_whole() -> None:
     assert decode(json.dumps({name: whole[name] for name in (*first.split(), "resumed")})) == led()
 
 
-def test_a_reason_that_only_another_version_has_is_no_damage() -> None:
+def test_a_reason_code_of_another_version_is_accepted() -> None:
     """A person was told it within the last hour; a new ledger would be halted."""
     reported = (Reason(Code.HALTED, "by ann"),)
     text = encode(Ledger(requests={"a": Request("a", "web", "ann", NOW, NOW, reasons=reported)}))
@@ -111,7 +111,7 @@ TOP = st.fixed_dictionaries(
 @example(f'{{"lastKills": {{"{"0" * 12}": [{"1" * 5000}, 0]}}}}')
 @example(f'{{"revision": {"1" * 5000}}}')
 @example('{"a":' * 3000)
-def test_no_text_is_a_reason_to_crash(text: str) -> None:
+def test_no_text_crashes_the_decoder(text: str) -> None:
     """Any text is a ledger or damaged."""
     open_intents(text)
     with suppress(ValueError):

@@ -1,4 +1,4 @@
-"""Ledgers that releases really wrote open whole."""
+"""Ledgers that releases really wrote open without loss."""
 
 from __future__ import annotations
 
@@ -101,7 +101,7 @@ def test_a_format_that_never_existed_is_damage(version: int) -> None:
         decode(sections(version=version))
 
 
-def test_who_was_forgiven_is_remembered_for_90_days() -> None:
+def test_forgiveness_is_remembered_for_90_days() -> None:
     at = NOW + 2 * HOUR
     ledger = decode(encode(did(forgive(stuck(), WEB, "ann", at))))
     end = at + timedelta(days=90)

@@ -66,19 +66,19 @@ FULL = Ledger(
 
 
 @pytest.mark.parametrize("sort_keys", [False, True])
-def test_a_missing_bracket_costs_no_entry(sort_keys: bool) -> None:
+def test_a_missing_bracket_loses_no_entry(sort_keys: bool) -> None:
     text = json.dumps(json.loads(encode(FULL)), sort_keys=sort_keys)
     kept = salvage(text[1:])
     assert (kept.ledger, kept.lost) == (FULL, ())
 
 
-def test_a_broken_entry_costs_only_itself() -> None:
+def test_a_broken_entry_loses_only_itself() -> None:
     kept = salvage(encode(FULL).replace('"uid-2"', "uid-2"))
     assert kept.ledger == replace(FULL, outcomes=by_id(kill(3)))
     assert kept.lost == (f"intent {2:020x}",)
 
 
-def test_wherever_it_is_cut_off_nothing_is_invented_and_the_result_can_be_stored() -> None:
+def test_a_truncated_ledger_is_salvaged_without_inventing_entries() -> None:
     text = to_json(FULL).decode()
     counts = []
     for length in range(0, len(text), 3):

@@ -61,7 +61,7 @@ def step(number: int) -> Step:
         None,
     ],
 )
-def test_only_the_leader_of_this_term_commands(writer: Leader | None) -> None:
+def test_only_the_leader_of_this_term_may_write(writer: Leader | None) -> None:
     """Whoever is not exactly the leader is refused, however things stand."""
     change = rules.by_leader(writer, lambda ledger: ledger)
     for ledger in (led(), reserved(led(), intent()), killed(led(), intent()), stuck(), Ledger()):
@@ -186,14 +186,14 @@ def test_results_follow_from_steps(states: list[StepState], result: Result, is_o
     assert (count.hour, count.day, count.concurrent) == (is_open,) * 3
 
 
-def test_strikes_are_not_finished_while_one_is_open() -> None:
+def test_a_kill_cannot_finish_while_a_step_is_open() -> None:
     """An unknown outcome keeps an intent open; so does having no step at all."""
     for item in (intent(), intent(steps=())):
         ledger = reserved(led(), item)
         assert rules.finish_steps(ledger, item.id, NOW) == ledger
 
 
-def test_a_workload_rests_from_the_full_second_after_its_kill() -> None:
+def test_a_cooldown_starts_at_the_full_second_after_the_kill() -> None:
     """Last kills are kept in whole seconds, rounded so that a gap is never too short."""
     ledger = killed(led(), intent(), NOW + MOMENT)
     assert ledger.last_kill(WEB, dry_run=False) == LastKill(int(NOW.timestamp()) + 1)

@@ -1,4 +1,4 @@
-"""What the ledger forgets, and what somebody still needs."""
+"""What the ledger prunes, and what it must keep."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ def test_open_intents_halts_and_pauses_are_never_forgotten() -> None:
 @pytest.mark.parametrize("keep", [timedelta(0), KEEP, timedelta(days=12)])
 @pytest.mark.parametrize("is_dry", [False, True])
 def test_last_kills_are_kept_as_long_as_they_may_matter(keep: timedelta, is_dry: bool) -> None:
-    """From when the workload was whole again: for the longest gap or cooldown, at least 25 h."""
+    """From when the workload was healthy again: for the longest gap or cooldown, at least 25 h."""
     whole = NOW + timedelta(minutes=3)
     kills = {workload_hash(WEB): LastKill(int(NOW.timestamp()), 180)}
     name = "last_dry_kills" if is_dry else "last_kills"
@@ -115,14 +115,14 @@ def histories(draw: st.DrawFn) -> tuple[Ledger, datetime]:
 
 @settings(max_examples=150)
 @given(histories(), SPANS, SPANS, SPANS, SPANS)
-def test_no_answer_changes_by_forgetting(
+def test_pruning_changes_no_decision(
     history: tuple[Ledger, datetime],
     later: timedelta,
     gap: timedelta,
     cooldown: timedelta,
     more: timedelta,
 ) -> None:
-    """Limits, gaps and cooldowns are the same with what was forgotten, from then on for ever."""
+    """Limits, gaps and cooldowns are the same with what was forgotten, from then on forever."""
     before, now = history
     after = pruned(before, now, max(gap, cooldown) + more)
     assert after.intents == before.intents
@@ -141,8 +141,8 @@ def test_no_answer_changes_by_forgetting(
 
 @settings(max_examples=40)
 @given(histories())
-def test_all_that_is_over_is_forgotten_in_the_end(history: tuple[Ledger, datetime]) -> None:
-    """A ledger does not grow for ever: after days without a kill only what is open is left."""
+def test_every_closed_entry_is_pruned_eventually(history: tuple[Ledger, datetime]) -> None:
+    """A ledger does not grow forever: after days without a kill only what is open is left."""
     ledger, now = history
     after = pruned(ledger, now + timedelta(days=30), 2 * KEEP)
     open_ = {workload_hash(intent.workload) for intent in ledger.intents.values()}

@@ -1,4 +1,4 @@
-"""What a drain owes and holds, by the rules of the ledger alone."""
+"""The ledger's rules for a drain's pending undo and the workloads that it holds."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def evict(workload: str) -> Step:
 
 
 @pytest.mark.parametrize("verdict", [Verdict.RECOVERED, Verdict.INCONCLUSIVE])
-def test_no_verdict_closes_what_is_owed(verdict: Verdict) -> None:
+def test_a_verdict_does_not_close_a_pending_undo(verdict: Verdict) -> None:
     """Else nobody would put the node back."""
     over = did(rules.finish_steps(drained(), DRAIN.id, NOW))
     later = did(rules.record_verdict(over, DRAIN.id, verdict, NOW + timedelta(minutes=5)))
@@ -45,7 +45,7 @@ def test_no_two_actions_touch_one_workload() -> None:
     assert refused(rules.add_step(both, DRAIN.id, evict("shop/Deployment/api"))) == [Code.LOCKED]
 
 
-def test_what_was_called_off_takes_no_further_step() -> None:
+def test_a_called_off_action_takes_no_further_step() -> None:
     """Whoever has not read that yet is refused."""
     off = did(rules.call_off(drained(), DRAIN.id, "ann"))
     step = evict("shop/Deployment/cart")

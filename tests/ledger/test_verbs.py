@@ -1,4 +1,4 @@
-"""What actions are called."""
+"""The verbs that describe actions."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def test_every_action_has_a_verb(action: Action) -> None:
     assert result.did.startswith({"freeze": "frozen"}.get(action, result.do[:4]))
 
 
-def test_a_pod_is_told_with_its_workload_and_a_node_alone() -> None:
+def test_a_pod_is_named_with_its_workload_and_a_node_alone() -> None:
     """A node is its own workload."""
     assert describe_victim(open_intent()).endswith(" of shop/Deployment/web")
     assert describe_victim(drain()) == "node n1"

@@ -1,4 +1,4 @@
-"""A witness of what happens to a ledger: it forgets nothing, and says which promise was broken."""
+"""Records every change of a ledger, and reports which promise was broken."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class Witness:
         self.reserved[intent.id] = intent
 
     def _kills_of(self, intent: Intent) -> Iterator[tuple[datetime, datetime | None]]:
-        """When the workload was struck before, as real or as dry, and when it was whole again."""
+        """When the workload was killed before, as real or as dry, and when it was healthy again."""
         for item in self.reserved.values():
             if item.workload != intent.workload or item.dry_run != intent.dry_run:
                 continue

@@ -55,7 +55,7 @@ def test_always_denies_nothing():
 
 
 @pytest.mark.parametrize("text", ["123", "true", "1.5", "[prod]", "a: b", "*prod", "@home"])
-def test_variables_of_texts_need_no_quotes(text):
+def test_string_variables_need_no_quotes(text):
     configuration = loaded(SMALL, CHAOSD_CLUSTER=text, CHAOSD_SEED=text).configuration
     assert (configuration.cluster, configuration.seed) == (text, text)
 

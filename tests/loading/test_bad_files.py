@@ -1,6 +1,6 @@
-"""Every file in bad/ has mistakes, marked where they are made; all of them are told at once.
+"""Every file in bad/ has marked errors, and all of them are reported at once.
 
-What keys mean together is looked at once every value is right, so a file has mistakes of one sort.
+What keys mean together is checked once every value is right, so a file has errors of one sort.
 
 A comment ``# ! PATH | TEXT`` expects a problem on its own line whose message holds TEXT;
 ``# ? PATH | TEXT`` expects one that has no line.
@@ -37,8 +37,8 @@ def meets(problem: Problem, one: Expected) -> bool:
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
-def test_each_mistake_is_reported_at_its_place(path: Path) -> None:
-    """Every marked mistake is a problem at that path and line, and there is no other problem."""
+def test_each_error_is_reported_at_its_place(path: Path) -> None:
+    """Every marked error is a problem at that path and line, and there is no other problem."""
     result = load(path, {}, NOW)
 
     assert result.configuration is None
@@ -53,8 +53,8 @@ def test_each_mistake_is_reported_at_its_place(path: Path) -> None:
     assert (missing, surprising) == ([], [])
 
 
-def test_ten_mistakes_are_ten_problems() -> None:
-    """A file with ten mistakes of different sorts gets all ten of them told, by line."""
+def test_ten_errors_are_ten_problems() -> None:
+    """A file with ten errors of different sorts gets all ten of them told, by line."""
     result = load(Path(__file__).parent / "bad" / "ten-mistakes.yaml", {}, NOW)
 
     assert len(result.problems) == 10

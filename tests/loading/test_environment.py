@@ -102,7 +102,7 @@ def test_an_empty_variable_counts_as_not_set() -> None:
         "OTHER_DRY_RUN",
     ],
 )
-def test_variables_that_are_no_overrides(name: str) -> None:
+def test_unrelated_variables_are_ignored(name: str) -> None:
     """Links to Services called chaosd, chaosd-metrics and so on, and the name of the file."""
     assert loaded(**{name: "tcp://10.0.0.1:9090"}) == loaded()
 
@@ -133,7 +133,7 @@ def test_no_setting_looks_like_a_service_link() -> None:
         ("CHAOSD_SEED", "a\udcff", "YAML forbids"),
     ],
 )
-def test_a_mistake_in_a_variable(name: str, value: str, message: str) -> None:
+def test_an_error_in_a_variable(name: str, value: str, message: str) -> None:
     """The problem names the variable, has no line, and says what to write."""
     (problem,) = problems(**{name: value})
 
@@ -141,7 +141,7 @@ def test_a_mistake_in_a_variable(name: str, value: str, message: str) -> None:
     assert message in problem.message
 
 
-def test_a_mistake_inside_the_value_of_a_variable() -> None:
+def test_an_error_inside_the_value_of_a_variable() -> None:
     """The path goes on behind the variable's name."""
     result = problems(
         CHAOSD_NAMESPACES="[shop, Shop]",
@@ -155,7 +155,7 @@ def test_a_mistake_inside_the_value_of_a_variable() -> None:
     ]
 
 
-def test_a_mistake_of_file_and_environment_together() -> None:
+def test_an_error_of_file_and_environment_together() -> None:
     """What a variable makes of a valid file is a problem in the file, at its line."""
     (problem,) = problems(CHAOSD_DRY_RUN="false")
 

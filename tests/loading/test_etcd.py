@@ -1,4 +1,4 @@
-"""What declared etcd clusters, and policies about them, become."""
+"""Loading etcd clusters and their policies."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def test_every_key_of_a_policy_is_mapped() -> None:
     )
 
 
-def test_what_is_not_written_has_the_defaults_of_the_core() -> None:
+def test_omitted_keys_get_their_defaults() -> None:
     """The defaults of the models are those of the core."""
     (cluster,) = loaded(
         "{etcd: [{name: a, pods: {namespace: b, labels: c=d}, tls: {}}], policies: []}"
@@ -106,7 +106,7 @@ def test_a_declared_cluster_is_no_target() -> None:
 
 
 def test_clusters_from_the_environment() -> None:
-    """The list can be set by a variable, as a whole; its mistakes are said there."""
+    """The list can be set by a variable, as a whole; its errors are said there."""
     item = json.dumps([{"name": "main", "endpoints": ["http://127.0.0.1:2379"]}])
     result = loaded("policies: []", CHAOSD_ETCD=item)
     assert result.etcd == (EtcdCluster("main", ("http://127.0.0.1:2379",)),)
@@ -123,7 +123,7 @@ def test_clusters_from_the_environment() -> None:
         ("https://[FD00:0::1]:02379", "https://[fd00::1]:2379"),
     ],
 )
-def test_endpoints_are_written_in_one_way(text: str, expected: str) -> None:
+def test_endpoints_are_normalized(text: str, expected: str) -> None:
     """The same place is the same text, so that two of them can be told apart."""
     (cluster,) = loaded(f"{{etcd: [{{name: a, endpoints: ['{text}']}}], policies: []}}").etcd
 
@@ -143,7 +143,7 @@ def test_endpoints_are_written_in_one_way(text: str, expected: str) -> None:
         {"name": "a", "endpoints": ["https://a:1"], "tls": {"ca": "a"}},
     ],
 )
-def test_the_schema_refuses_what_is_refused(cluster: dict[str, Any]) -> None:
+def test_the_schema_refuses_what_the_loader_refuses(cluster: dict[str, Any]) -> None:
     """An editor shows what loading would refuse."""
     whole = {"etcd": [cluster], "policies": []}
 

@@ -1,4 +1,4 @@
-"""Files that are no configuration at all, and what a whole valid one becomes."""
+"""Loading a complete valid file, and files that are not a configuration."""
 
 from __future__ import annotations
 
@@ -148,7 +148,7 @@ def test_a_policy_without_windows_of_its_own_has_the_global_ones() -> None:
     assert (policy.count, policy.dry_run) == (2, False)
 
 
-def test_what_is_not_written_has_the_defaults_of_the_core() -> None:
+def test_omitted_keys_get_their_defaults() -> None:
     """A configuration without policies is the dry run that the core's own defaults describe."""
     expected = Configuration(windows=Windows("UTC"), policies=())
 
@@ -185,7 +185,7 @@ def test_the_word_always(allow: str) -> None:
 
 
 def test_a_dry_run_policy_needs_no_allow_in_a_live_configuration() -> None:
-    """Only what is live must say when it may strike."""
+    """Only what is live must say when it may kill."""
     text = """
 dryRun: false
 policies: [{name: web, target: pod, action: evict, dryRun: true, schedule: {every: 1h}}]
@@ -193,7 +193,7 @@ policies: [{name: web, target: pod, action: evict, dryRun: true, schedule: {ever
     assert load_text(text, {}, NOW).problems == ()
 
 
-def test_a_dry_run_of_all_is_a_dry_run_of_each() -> None:
+def test_a_global_dry_run_applies_to_each_policy() -> None:
     """A policy can't be live under a global dry run."""
     text = """
 policies: [{name: web, target: pod, action: evict, dryRun: false, schedule: {every: 1h}}]
@@ -222,7 +222,7 @@ policies:
     assert result.namespaces == ("shop", "team-a")
 
 
-def test_a_leap_day_cron_is_no_mistake_in_a_year_without_one() -> None:
+def test_a_leap_day_cron_is_not_an_error_in_a_year_without_one() -> None:
     """What has no time at all in the year ahead is not said to miss the windows."""
     text = """
 windows: {allow: [{weekly: {days: Mon-Fri, from: "09:00", to: "17:00"}}]}
@@ -280,7 +280,7 @@ def test_a_path_without_a_file(tmp_path: Path) -> None:
         (b"policies: [" + b"x, " * 20_000 + b"]", None, "more than 20000 keys and values"),
     ],
 )
-def test_a_file_that_is_no_configuration(
+def test_a_file_that_is_not_a_configuration(
     tmp_path: Path, content: bytes, line: int | None, message: str
 ) -> None:
     """What can't be read as a whole is one problem, with the line where there is one."""
@@ -302,7 +302,7 @@ def test_a_file_of_50_mb(tmp_path: Path) -> None:
     assert problem.message.startswith("larger than 1024 KiB (the limit of a ConfigMap)")
 
 
-def test_a_byte_order_mark_is_no_mistake(tmp_path: Path) -> None:
+def test_a_byte_order_mark_is_not_an_error(tmp_path: Path) -> None:
     """Some editors of Windows begin UTF-8 files with a mark."""
     path = tmp_path / "chaosd.yaml"
     path.write_bytes(b"\xef\xbb\xbfpolicies: []\r\n")

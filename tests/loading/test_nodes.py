@@ -1,4 +1,4 @@
-"""What a policy for nodes, and one that needs helper pods, becomes."""
+"""Loading node policies, and policies that need helper pods."""
 
 from __future__ import annotations
 
@@ -45,14 +45,14 @@ def test_every_key_of_a_node_policy_is_mapped() -> None:
         ("target: node, action: terminate", 900, 0),
     ],
 )
-def test_deadline_and_hold_that_are_not_written(text: str, deadline: int, hold: int) -> None:
+def test_deadline_and_hold_have_defaults(text: str, deadline: int, hold: int) -> None:
     """Nodes get longer than pods, and are held at most for a third of that."""
     result = only_policy(text)
 
     assert (result.deadline.total_seconds(), result.hold.total_seconds()) == (deadline, hold)
 
 
-def test_node_rules_that_are_not_written_are_those_of_the_core() -> None:
+def test_omitted_node_rules_get_their_defaults() -> None:
     """The defaults are in one place."""
     assert only_policy("target: node, action: drain").node == NodeRules()
 

@@ -1,4 +1,4 @@
-"""Whatever is in a file: a configuration or problems, never anything else."""
+"""Any file gives a configuration or a list of problems, never an exception."""
 
 from __future__ import annotations
 
@@ -110,11 +110,11 @@ def test_any_variable(environ: dict[str, str]) -> None:
 
 @pytest.mark.parametrize("content", BAD)
 def test_problems_do_not_depend_on_each_other(content: bytes) -> None:
-    """A second look at the same file tells the same."""
+    """A second check of the same file tells the same."""
     assert load_text(content, {}, NOW) == load_text(content, {}, NOW)
 
 
-def test_the_present_is_the_default(tmp_path: Path) -> None:
+def test_the_time_defaults_to_now(tmp_path: Path) -> None:
     """Without a time, windows are looked at from now on."""
     path = tmp_path / "chaosd.yaml"
     path.write_text(

@@ -109,7 +109,9 @@ def test_files_from_windows(encoding: str) -> None:
         ("9:00", "5 pm", None),
     ],
 )
-def test_a_twelve_hour_clock_opens_no_night(start: str, end: str, advice: str | None) -> None:
+def test_a_twelve_hour_time_is_not_misread_as_night(
+    start: str, end: str, advice: str | None
+) -> None:
     """In the file and in the annotation."""
     problems = load(FILE.replace("09:00", start).replace("17:00", end)).problems
     assert [problem.message.partition(": ")[2] for problem in problems] == [advice] * bool(advice)
@@ -139,7 +141,7 @@ def test_the_hint_for_an_offset_has_that_offset(form: str) -> None:
 @seed(32)
 @settings(max_examples=150)
 @given(st.data(), st.sampled_from(ZONES))
-def test_a_mistyped_zone_leads_to_itself_or_to_none(data: st.DataObject, zone: str) -> None:
+def test_a_mistyped_zone_suggests_the_right_zone_or_none(data: st.DataObject, zone: str) -> None:
     assert parse_zone(zone.swapcase()) == zone
     assert advice_of(parse_zone, data.draw(typos(zone))) in (
         None,
@@ -151,7 +153,7 @@ def test_a_mistyped_zone_leads_to_itself_or_to_none(data: st.DataObject, zone: s
 @seed(32)
 @settings(max_examples=150)
 @given(st.data(), st.frozensets(st.integers(0, 6), min_size=1))
-def test_mistyped_days_lead_to_the_same_days_or_to_none(
+def test_mistyped_days_suggest_the_same_days_or_none(
     data: st.DataObject, days: frozenset[int]
 ) -> None:
     typed = data.draw(typos(render_days(days)))
@@ -180,7 +182,7 @@ def vocabularies() -> list[list[str]]:
     return [[*keys(node)] for node in nodes] + enums
 
 
-def test_an_opposite_is_no_typo() -> None:
+def test_an_opposite_word_is_not_suggested() -> None:
     """For every key and every word."""
     for words in vocabularies():
         for word in words:
@@ -194,7 +196,9 @@ def test_an_opposite_is_no_typo() -> None:
 @seed(32)
 @settings(max_examples=200)
 @given(st.data(), st.sampled_from(vocabularies()))
-def test_a_mistyped_word_leads_to_itself_or_to_none(data: st.DataObject, words: list[str]) -> None:
+def test_a_mistyped_word_suggests_the_right_word_or_none(
+    data: st.DataObject, words: list[str]
+) -> None:
     word = data.draw(st.sampled_from(words))
     typed = data.draw(typos(word))
     assert typed in words or closest_match(typed, words) in (word, None)
@@ -282,7 +286,7 @@ def test_any_value_is_read_or_refused(value: str, text: str) -> None:
 @seed(32)
 @settings(max_examples=200)
 @given(st.sampled_from(ANNOTATIONS), SOUP)
-def test_any_annotation_is_read_or_a_short_reason(name: str, text: str) -> None:
+def test_any_annotation_is_parsed_or_gives_a_short_reason(name: str, text: str) -> None:
     stored = text.encode(errors="replace").decode()  # the API server stores only UTF-8
     rules = sift(schedule=MeanTime(timedelta(days=5), timedelta(hours=12)))
     for reason in rules.reasons(workload(annotations={f"chaosd.io/{name}": stored}), UNMARKED):

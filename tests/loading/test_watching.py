@@ -41,7 +41,7 @@ def test_a_swap_of_the_volume_is_seen(volume: Volume) -> None:
     assert first.problems == second.problems == ()
 
 
-def test_what_did_not_change_is_not_parsed_again(volume: Volume) -> None:
+def test_an_unchanged_file_is_not_parsed_again(volume: Volume) -> None:
     """The same content gives the very same answer, also out of another folder."""
     watched = settings(volume)
     volume.publish("policies: []")
@@ -67,7 +67,7 @@ def test_a_file_that_becomes_invalid(volume: Volume) -> None:
     )
 
 
-def test_a_valid_file_puts_it_right(volume: Volume) -> None:
+def test_a_valid_file_clears_the_error(volume: Volume) -> None:
     """Problems end with the next valid file, and the fingerprint is again that of its content."""
     watched = settings(volume)
     volume.publish("{cluster: one, policies: []}")
@@ -123,7 +123,7 @@ def test_a_file_written_in_place(tmp_path: Path) -> None:
     assert cluster(watched.load()) == "two"
 
 
-def test_overrides_bind_every_load_and_are_taken_once(volume: Volume) -> None:
+def test_overrides_apply_to_every_load_and_are_read_once(volume: Volume) -> None:
     """The environment is read at the start: what it becomes later changes nothing."""
     environ = {"CHAOSD_CLUSTER": "mine", "PATH": "/bin"}
     watched = FileSettings(volume.path, environ, lambda: NOW)

@@ -1,4 +1,4 @@
-"""Who else was hurt by a kill, and how often placebo runs would blame a workload that flaps."""
+"""Which other workloads a kill hurt, and how often flapping is mistaken for that."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def test_a_dependent_is_named_and_its_quiet_neighbour_is_not(probe: str) -> None
     assert (bystanders.watched, bystanders.why) == (2, None)
 
 
-def test_a_pod_that_was_not_calm_before_is_left_out() -> None:
+def test_a_pod_that_was_unstable_before_is_left_out() -> None:
     scene = shop()
     flap(scene, 1)
     flap(scene, 25)
@@ -169,7 +169,7 @@ def test_a_result_that_could_not_be_written_is_written_later() -> None:
     assert [hurt.workload for hurt in kill(scene).hurt] == [API]
 
 
-def test_what_ran_on_a_rebooted_node_is_no_bystander() -> None:
+def test_a_pod_on_the_rebooted_node_is_not_a_bystander() -> None:
     """Its DaemonSet pod restarts. A workload on another node is watched, in the same namespace."""
 
     def fill(cluster: Cluster) -> None:

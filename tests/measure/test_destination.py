@@ -174,7 +174,7 @@ def test_a_recheck_finds_what_the_endpoints_do_not_show(
     assert not any(destination.may_connect(uid) for uid in destination.pods)
 
 
-def test_a_successor_is_no_change_and_the_address_of_a_pod_that_is_gone_is_left_alone(
+def test_a_successor_is_no_change_and_a_deleted_pods_address_is_not_used(
     scene: Scene,
 ) -> None:
     destination = begin(scene)

@@ -1,4 +1,4 @@
-"""Single tries, and their pace, against servers on loopback."""
+"""Single connections and requests, and their rate, against servers on loopback."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ def test_a_frozen_server_accepts_connections_and_answers_no_request() -> None:
         assert dial(0, HERE, port, STRICT, 0.2) == Sample(0, "no answer within 0.2 s")
 
 
-def test_a_proxy_that_resets_has_refused() -> None:
+def test_a_reset_by_a_proxy_counts_as_refused() -> None:
     def reset(connection: socket.socket) -> None:
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
 
@@ -108,7 +108,7 @@ def test_a_proxy_that_resets_has_refused() -> None:
 
 
 @pytest.mark.parametrize(("method", "one_in"), [(Method.PATH, 1), (Method.PROBE_PATH, 5)])
-def test_tries_that_hang_hold_up_no_others_and_a_probe_is_asked_rarely(
+def test_hanging_tries_block_no_others_and_a_probe_path_is_requested_rarely(
     method: Method, one_in: int
 ) -> None:
     """The server answers nothing. One try after the other would take 40 s for as many."""

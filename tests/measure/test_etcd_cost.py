@@ -29,7 +29,7 @@ def test_times_without_a_leader_are_added_up() -> None:
     assert sum_up(READ, leaders, 9) == EtcdCost(leaderless=1.5, reads=1, leader_changes=1)
 
 
-def test_what_still_lasts_counts_until_the_verdict() -> None:
+def test_an_ongoing_outage_counts_until_the_verdict() -> None:
     cost = sum_up(READ.add_failure(), LED.add_no_leader(1), 10.1)
     assert cost == EtcdCost(leaderless=9.1, read_gap=10, reads=2, failed=1)
 

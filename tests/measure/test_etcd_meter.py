@@ -1,4 +1,4 @@
-"""A kill that holds an etcd cluster is measured, from threads beside the simulation."""
+"""The cost of an etcd kill is measured, from threads beside the simulation."""
 
 from __future__ import annotations
 

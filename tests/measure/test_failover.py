@@ -197,7 +197,7 @@ def test_the_label_that_a_crashed_primary_kept_is_no_failover() -> None:
     assert failover(scene).seconds == pytest.approx(19, abs=2)
 
 
-def test_a_crashed_primary_whose_label_stays_led_again_since_it_was_ready() -> None:
+def test_a_crashed_primary_that_keeps_its_label_leads_again_once_ready() -> None:
     scene = electing(LABEL | {elections.FAILOVER: "5000"}, leader=PRIMARY, action=Action.CRASH)
     measuring(scene).attempt()
     scene.run(45)
@@ -213,7 +213,7 @@ def test_a_new_pod_of_the_same_name_leads_once_it_renews() -> None:
     assert (failover(scene).seconds, failover(scene).is_victim) == (pytest.approx(12, abs=1), True)
 
 
-def test_the_time_for_which_an_evicted_leader_still_leads_is_not_held_against_it() -> None:
+def test_time_in_which_an_evicted_leader_still_leads_is_not_failover_time() -> None:
     scene = by_hand()
     with scene.cluster.edit("pods", "shop", "db-0") as item:
         item["metadata"]["annotations"]["sandbox.chaosd.io/stop-seconds"] = "60"
@@ -236,7 +236,7 @@ def test_the_time_for_which_an_evicted_leader_still_leads_is_not_held_against_it
         ({"holderIdentity": "stranger"}, "went to stranger"),
     ],
 )
-def test_what_happened_without_a_daemon_blames_nobody(spec: dict[str, Any], why: str) -> None:
+def test_a_failover_without_a_daemon_is_inconclusive(spec: dict[str, Any], why: str) -> None:
     scene = by_hand()
     scene.at(50, lambda: write_lease(scene, acquires=True, **spec))
     process = measuring(scene)

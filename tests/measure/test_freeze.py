@@ -80,7 +80,7 @@ def test_the_figures_count_from_the_first_hanging_request_if_the_ledger_is_late(
     assert shown.freeze == FrozenPod(60, 30, callers_failed=24, left_service=24, promised=31)
 
 
-def test_the_promise_of_a_probe_explains_and_does_not_excuse() -> None:
+def test_the_probe_settings_explain_a_failure_but_do_not_excuse_it() -> None:
     slow = container(readinessProbe=HTTP | {"periodSeconds": 15})
     check, shown = judge(observe(44), container=slow)
     assert check.served is NO
@@ -106,7 +106,7 @@ def test_the_only_pod_fails_its_callers_also_without_requests() -> None:
     assert (check.served, check.method, check.seconds) == (NO, Method.ENDPOINTS, 56)
 
 
-def test_what_spoils_the_measurement_blames_nobody_and_clears_nobody() -> None:
+def test_a_spoiled_measurement_is_inconclusive() -> None:
     hung = observe(NEVER)
     controls = [Sample(at, "no answer") for at in range(64)]
     early = [Sample(-5, "no answer"), *hung.tries[20:]]
@@ -121,7 +121,7 @@ def test_what_spoils_the_measurement_blames_nobody_and_clears_nobody() -> None:
         assert why in check.why
 
 
-def test_few_requests_to_one_of_many_pods_are_no_survival() -> None:
+def test_few_requests_to_one_of_many_pods_do_not_prove_survival() -> None:
     check, shown = judge(observe(NEVER, replicas=150), replicas=150)
     assert check.served is NOT_MEASURED
     assert shown.weaknesses
@@ -161,7 +161,7 @@ ASKED = {"httpGet": {"path": "/", "port": 8080}}
         ({"readinessProbe": HTTP | {"timeoutSeconds": 20}}, ROOT, None),
     ],
 )
-def test_a_suggested_probe_asks_only_what_is_known_to_be_answered(
+def test_a_suggested_probe_uses_only_a_path_that_is_known_to_work(
     fields: dict[str, Any], request_: Request | None, handler: dict[str, Any] | None
 ) -> None:
     before = container(**fields)
@@ -187,7 +187,7 @@ def test_a_path_that_a_probe_would_reject_is_not_suggested() -> None:
         assert ("httpGet: {" in shown.weaknesses[0].remedy) is is_suggested
 
 
-def test_a_command_that_did_not_notice_is_not_replaced() -> None:
+def test_an_exec_probe_that_missed_the_freeze_is_not_replaced() -> None:
     probe = {"exec": {"command": ["cat", "/ready"]}}
     _, shown = judge(observe(NEVER), container=container(readinessProbe=probe))
     assert "should have noticed within 31 s" in shown.weaknesses[0].said

@@ -31,13 +31,13 @@ def listing(*states: tuple[float, bool]) -> Moments:
     return with_listing(Moments(), Observed(KILL, snapshots=snapshots), BEGAN)
 
 
-def test_only_a_pod_that_was_in_its_service_leaves_it() -> None:
+def test_only_a_pod_that_was_in_its_service_can_leave_it() -> None:
     crashed = listing((99, True), (100.5, True), (101, False), (102, False), (104, True))
     assert crashed == Moments(left=1, rejoined=4)
     assert listing((99, False), (101, False)) == Moments()
 
 
-def test_blind_connections_give_no_moment() -> None:
+def test_uninformative_connections_give_no_moment() -> None:
     victim = [Sample(100.3), Sample(100.4, "refused"), Sample(100.5, "refused")]
     timeline = Timeline(victim, [Sample(107.0)], [EndpointSnapshot(106.0, successor=True)])
     seen = with_pods(Moments(), timeline, BEGAN, is_blind=False)

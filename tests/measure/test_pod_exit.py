@@ -1,4 +1,4 @@
-"""What the end of an evicted pod shows."""
+"""What the exit of an evicted pod shows."""
 
 from __future__ import annotations
 

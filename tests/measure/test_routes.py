@@ -134,7 +134,7 @@ def test_a_sidecar_answers_in_the_place_of_its_pod() -> None:
         ({"readinessProbe": {"exec": {"command": ["check"]}}}, None),
     ],
 )
-def test_ready_means_serving_only_with_a_probe_that_asks(
+def test_ready_means_serving_only_with_a_probe_that_calls_the_server(
     probes: dict[str, Any], why: str | None
 ) -> None:
     unprobed = serving(pod(ports=[PORT], **probes), [behind(name="http")]).unprobed
@@ -230,7 +230,9 @@ def test_requests_are_sent_only_when_asked_for() -> None:
         ({"requests": True, "container": {}}, "has no HTTP probe at port 8080"),
     ],
 )
-def test_what_cannot_be_requested_is_connected_to(asked: dict[str, Any], why: str) -> None:
+def test_a_port_that_cannot_take_requests_is_only_connected_to(
+    asked: dict[str, Any], why: str
+) -> None:
     chosen = route(**asked)
     assert (chosen.method, chosen.request) == (Method.CONNECTIONS, None)
     assert why in chosen.why
@@ -257,7 +259,7 @@ def test_nothing_is_sent_that_would_reach_others_or_miss_the_victim(
     assert why in chosen.why
 
 
-def test_in_a_mesh_only_the_owners_path_tells_anything() -> None:
+def test_in_a_mesh_only_the_owners_path_is_informative() -> None:
     """The sidecar accepts each connection, and answers 503 for a container that is down."""
     meshed = {**PROBED, "name": "istio-proxy"}
     assert route(meshed, requests=True).method is Method.ENDPOINTS

@@ -1,4 +1,4 @@
-"""Samples of a kill in the sandbox, whose pods are real servers, or answer nobody."""
+"""Sampling a kill in the sandbox, whose pods are real servers or unreachable."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whole kills in the sandbox, whose pods are real servers behind a cluster IP."""
+"""Complete kills in the sandbox, whose pods are real servers behind a cluster IP."""
 
 from __future__ import annotations
 
@@ -250,7 +250,7 @@ def veto_the_workload(cluster: Cluster) -> None:
     ],
     ids=["selector", "veto", "selector in a freeze"],
 )
-def test_a_check_stops_and_blames_nobody_when_its_service_or_the_consent_changes(
+def test_a_check_stops_without_a_verdict_when_its_service_or_the_consent_changes(
     tmp_path: Path, keys: str, change: Callable[[Cluster], None], why: str
 ) -> None:
     def fill(cluster: Cluster) -> None:

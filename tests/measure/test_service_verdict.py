@@ -56,7 +56,7 @@ def every_third(start: float, end: float) -> Callable[[float], bool]:
         (every_third(4, 12), NO),
     ],
 )
-def test_an_eviction_may_cost_single_requests_and_not_a_second(
+def test_an_eviction_may_fail_single_requests_but_not_for_a_second(
     fails: Callable[[float], bool], served: Served
 ) -> None:
     assert check(tries=tries(fails)).served is served
@@ -78,7 +78,7 @@ def test_the_figures_are_those_since_the_kill() -> None:
         (every_third(9, 12), NO),
     ],
 )
-def test_a_crash_may_cost_three_seconds_from_when_its_helper_struck(
+def test_a_crash_may_cost_three_seconds_from_the_helpers_signal(
     fails: Callable[[float], bool], served: Served
 ) -> None:
     assert check(tries=tries(fails), kills=[KillTimes(0, 4)], crash=True).served is served
@@ -110,7 +110,7 @@ FAILING = tries(every_third(2, 9))
     ],
     ids=["dirty baseline", "no baseline", "busy node", "no API server", "slow chaosd"],
 )
-def test_failures_without_a_control_blame_nobody(seen: dict[str, Any], why: str) -> None:
+def test_failures_without_a_control_are_inconclusive(seen: dict[str, Any], why: str) -> None:
     measured = check(**seen)
     assert measured.served is NOT_MEASURED
     assert why in measured.why
@@ -139,7 +139,7 @@ def test_failures_without_a_control_blame_nobody(seen: dict[str, Any], why: str)
         ),
     ],
 )
-def test_nobody_is_cleared_of_what_chaosd_would_not_have_seen(
+def test_no_workload_passes_a_check_that_could_not_have_failed(
     seen: dict[str, Any], why: str
 ) -> None:
     measured = check(**seen)
@@ -176,13 +176,13 @@ def test_without_traffic_a_service_that_kept_an_endpoint_served() -> None:
 # ---- together with the shutdown probe
 
 
-def test_a_policy_that_cuts_the_grace_period_short_blames_nobody() -> None:
+def test_a_shortened_grace_period_is_not_blamed_on_the_workload() -> None:
     failed = check(tries=FAILING)
     assert with_grace(failed, WEB, 1).served is NOT_MEASURED
     assert with_grace(failed, WEB, 30) == with_grace(failed, WEB, None) == failed
 
 
-def test_a_pod_that_was_ready_too_early_did_not_serve_for_sure() -> None:
+def test_a_pod_that_was_ready_too_early_is_not_counted_as_serving() -> None:
     shown = with_check(Shown((Weakness("readyTooEarly", ""),)), "web", check())
     assert shown.checks["web"].served is NOT_MEASURED
 

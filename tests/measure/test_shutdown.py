@@ -40,7 +40,7 @@ def shown(found: Sequence[Weakness]) -> dict[str, str]:
 @pytest.mark.parametrize(
     ("stopped", "weak"), [(0.2, True), (1.9, True), (2.1, False), (10.3, False)]
 )
-def test_who_stops_serving_before_everybody_knows_drops_connections(
+def test_a_pod_that_stops_before_its_endpoints_are_removed_drops_connections(
     stopped: float, *, weak: bool
 ) -> None:
     """Nodes learn up to two seconds after its Service that a pod takes no more requests."""
@@ -56,7 +56,7 @@ def test_who_stops_serving_before_everybody_knows_drops_connections(
         assert f"for {stopped - 0.1:.1f} s after" in result.passed["dropsConnections"]
 
 
-def test_who_accepts_connections_until_it_is_gone_drops_none() -> None:
+def test_a_pod_that_accepts_connections_until_it_is_gone_drops_none() -> None:
     """The samples end with the pod, so there may be no refusal among them."""
     result = evaluate_shutdown(WEB, Timeline(connections(50, end=10)), 2)
     assert result.passed == {
@@ -72,7 +72,9 @@ def test_a_short_grace_period_is_made_longer_by_the_sleep() -> None:
 
 
 @pytest.mark.parametrize(("accepts", "said"), [(10.0, "Ready 6 s before"), (4.3, "")])
-def test_who_is_ready_before_it_serves_is_told_by_how_much(accepts: float, said: str) -> None:
+def test_a_pod_that_is_ready_before_it_serves_is_reported_with_the_gap(
+    accepts: float, said: str
+) -> None:
     """Requests are sent there from then on."""
     successor, snapshots = begun(4, accepts)
     weaknesses = evaluate_shutdown(
@@ -82,7 +84,7 @@ def test_who_is_ready_before_it_serves_is_told_by_how_much(accepts: float, said:
     assert len(weaknesses) == bool(said)
 
 
-def test_time_without_samples_accuses_nobody() -> None:
+def test_time_without_samples_shows_no_weakness() -> None:
     """Here nobody looked for three seconds, as on a busy machine."""
     _, snapshots = begun(4, 0)
     tries = [refusal(3.9), Sample(7.0)]
@@ -90,7 +92,7 @@ def test_time_without_samples_accuses_nobody() -> None:
     assert evaluate_shutdown(WEB, Timeline(connections(2.1), tries, late), 2).weaknesses == ()
 
 
-def test_time_without_samples_clears_nobody() -> None:
+def test_time_without_samples_clears_no_weakness() -> None:
     """Here it may have stopped at once."""
     tries = [connection for connection in connections(0.2) if not 0 < connection.at < 3]
     assert evaluate_shutdown(WEB, Timeline(tries), 2) == Shown()
@@ -105,7 +107,7 @@ def test_a_kill_whose_answer_comes_late_is_timed_from_its_request(
     assert bool(evaluate_shutdown(WEB, seen, 2).weaknesses) is weak
 
 
-def test_who_never_accepted_a_connection_did_not_stop_accepting_them() -> None:
+def test_a_pod_that_never_accepted_connections_did_not_stop_accepting_them() -> None:
     """The first try of a short baseline may time out only after the kill."""
     dropped = Timeline([Sample(at + 0.5, "no answer within 1 s") for at in range(5)])
     result = evaluate_shutdown(WEB, dropped.since(0.1), 2)
@@ -113,7 +115,7 @@ def test_who_never_accepted_a_connection_did_not_stop_accepting_them() -> None:
     assert "no answer within 1 s" in result.blind
 
 
-def test_a_fix_shows_also_where_connections_tell_nothing() -> None:
+def test_a_fix_is_detected_even_where_connections_are_uninformative() -> None:
     """Else a workload in a mesh would keep its weaknesses for good."""
     meshed = Serving("web", 8080, blind="istio-proxy accepts them in its place")
     assert evaluate_shutdown(meshed, Timeline(snapshots=begun(4, 4)[1]), 2).passed == {
@@ -123,7 +125,7 @@ def test_a_fix_shows_also_where_connections_tell_nothing() -> None:
 
 @pytest.mark.parametrize(("replicas", "remedy"), [(1, "spec:\n  replicas: 2\n"), (2, "")])
 def test_the_time_without_any_ready_pod_is_measured(replicas: int, remedy: str) -> None:
-    """The longest in one piece; a single look that finds none may be a moment."""
+    """The longest in one piece; a single check that finds none may be a moment."""
     snapshots = [
         EndpointSnapshot(at / 2, ready=int(at / 2 < 1 or at / 2 >= 22 or at == 20))
         for at in range(60)
@@ -141,7 +143,7 @@ def test_the_time_without_any_ready_pod_is_measured(replicas: int, remedy: str) 
     )
 
 
-def test_connections_that_fail_before_the_kill_blame_nobody() -> None:
+def test_connections_that_fail_before_the_kill_are_not_blamed_on_the_workload() -> None:
     """A NetworkPolicy may keep chaosd out; and one lost packet afterwards is no end."""
     closed = [Sample(5.1 + at / 10, "no answer within 1 s" if at else "") for at in range(50)]
     blind = evaluate_shutdown(WEB, Timeline(closed, sent=9).since(10), 2)
@@ -154,7 +156,7 @@ def test_connections_that_fail_before_the_kill_blame_nobody() -> None:
     assert evaluate_shutdown(WEB, Timeline(lost), 2).weaknesses == ()
 
 
-def test_a_policy_that_cuts_the_grace_period_short_blames_nobody() -> None:
+def test_a_shortened_grace_period_is_not_blamed_on_the_workload() -> None:
     """This pod would sleep for 10 s, and end by itself."""
     snapshots = [
         EndpointSnapshot(at / 2, has_victim=at / 2 < 7, is_victim_ready=False) for at in range(40)
@@ -164,13 +166,13 @@ def test_a_policy_that_cuts_the_grace_period_short_blames_nobody() -> None:
     )
 
 
-def test_a_slow_answer_tells_how_things_were_when_it_was_asked_for() -> None:
+def test_a_slow_response_is_dated_at_its_request() -> None:
     """So the victim wasn't listed for 4 s, and its sleep of 5 s is enough."""
     snapshots = [EndpointSnapshot(4.0, took=4.5), EndpointSnapshot(4.5, is_victim_ready=False)]
     assert evaluate_shutdown(WEB, Timeline(connections(5), snapshots=snapshots), 2).weaknesses == ()
 
 
-def test_a_time_without_looks_clears_nobody() -> None:
+def test_time_without_reads_clears_no_weakness() -> None:
     """Meanwhile the Service may have had no pod, and a new one may have refused connections."""
     tries, snapshots = begun(8, 15)
     seen = Timeline(
@@ -188,7 +190,7 @@ def test_a_new_pod_that_is_not_reached_at_first_is_neither_blamed_nor_cleared() 
 
 
 @pytest.mark.parametrize("unprobed", ["it has no readiness probe", None])
-def test_accepted_connections_clear_only_a_pod_whose_probe_asks_it(unprobed: str | None) -> None:
+def test_accepted_connections_clear_only_a_pod_whose_probe_calls_it(unprobed: str | None) -> None:
     """A server may accept connections, and answer 503 while it warms up."""
     served = msgspec.structs.replace(WEB, unprobed=unprobed)
     successor, snapshots = begun(4, 3.9)

@@ -1,4 +1,4 @@
-"""What users met after a kill, told by a real Prometheus from what gateways and meshes count."""
+"""The errors that users saw after a kill, from gateway and mesh metrics in Prometheus."""
 
 from __future__ import annotations
 
@@ -96,7 +96,7 @@ def test_errors_that_begin_with_the_kill(server: Server, number: int) -> None:
     assert "got no more errors than before" in fine.passed[FAILS]
 
 
-def test_a_late_question_is_about_the_minutes_after_the_kill(server: Server) -> None:
+def test_a_late_query_covers_the_minutes_after_the_kill(server: Server) -> None:
     """Here about a kill that came 5 minutes before the errors."""
     with closing(Client()) as client:
         assert FAILS in ask(client, server, "shop", "web-0", late=300).passed
@@ -108,7 +108,7 @@ def served(cluster: Cluster) -> None:
     scenarios.endpoints(cluster, "shop", "web-0")
 
 
-def test_a_kill_is_told_what_its_users_met(server: Server, tmp_path: Path) -> None:
+def test_a_kill_records_the_errors_that_users_saw(server: Server, tmp_path: Path) -> None:
     """Beside what the pods themselves showed."""
     text = FILE.replace("every: 1s", "every: 10s").replace("perDay: 100", "perDay: 1")
     text = f"prometheus: {{url: '{server.url}', alerts: none}}\n{text}"
@@ -143,7 +143,7 @@ def test_only_clearly_more_errors_blame_a_kill(counts: Counts, blames: bool) -> 
 
 
 @pytest.mark.parametrize("counts", [Counts(20, 0, 5000, 0), Counts(1000, 4, 5000, 0)])
-def test_few_requests_or_a_few_new_errors_clear_nobody(counts: Counts) -> None:
+def test_few_requests_or_a_few_new_errors_clear_no_workload(counts: Counts) -> None:
     """Or a kill at a quiet hour would tell a team that its fix works."""
     assert evaluate_counts(SOURCES[0], counts) == Shown()
 

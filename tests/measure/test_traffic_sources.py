@@ -132,7 +132,7 @@ def test_every_error_is_counted(server: Server, service: str) -> None:
 
 
 @pytest.mark.parametrize("service", ["not-found", "web", "away"])
-def test_what_is_no_error_of_this_kill(server: Server, service: str) -> None:
+def test_unrelated_errors_are_not_counted(server: Server, service: str) -> None:
     """The caller's own fault, another Service's errors, old errors of a target that was away."""
     assert FAILS in shown(server, service).passed
 
@@ -173,7 +173,7 @@ def test_a_store_of_one_cluster_needs_no_configuration(server: Server) -> None:
     assert FAILS in shown(server, "empty").passed
 
 
-def test_a_partial_response_clears_nobody() -> None:
+def test_a_partial_response_clears_no_workload() -> None:
     data = {"resultType": "vector", "result": [{"metric": {}, "value": [1, "5000"]}]}
     with Stub(http({"status": "success", "data": data, "warnings": ["a store is down"]})) as stub:
         result = shown(Server(url=stub.url), "web")

@@ -1,4 +1,4 @@
-"""A daemon that writes to people."""
+"""A running daemon sends notifications."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def messenger(found: Served) -> Messenger:
     return Messenger(found.daemon.context, connection.api, connection.namespace, tuple)
 
 
-def test_the_owner_is_told_once_whoever_leads(tmp_path: Path) -> None:
+def test_the_owner_is_notified_once_whoever_leads(tmp_path: Path) -> None:
     """An address that fails keeps nobody else from hearing of it, and is in no log line."""
     posts: list[dict[str, Any]] = []
     folder = tmp_path / "addresses"

@@ -1,4 +1,4 @@
-"""Who is told what, and how often."""
+"""Who is notified of what, and how often."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def test_the_sent_log_keeps_its_stored_keys() -> None:
     assert unpack(log.encode()) == stored
 
 
-def test_kills_that_went_well_are_only_told_if_somebody_asks() -> None:
+def test_successful_kills_are_notified_only_on_request() -> None:
     """And not long afterwards."""
     ledger = remembered(kill())
     assert tell(Situation(NOW + HOUR / 2, ledger))[0] == []
@@ -91,7 +91,7 @@ def test_kills_that_went_well_are_only_told_if_somebody_asks() -> None:
     assert tell(Situation(NOW + 2 * HOUR, ledger, kills=True))[0] == []
 
 
-def test_a_recovery_is_told_with_its_service_check() -> None:
+def test_a_recovery_is_reported_with_its_service_check() -> None:
     """The check is written up to a minute after the verdict, so the message waits for it."""
     soon = NOW + timedelta(seconds=30)
     assert tell(Situation(soon, remembered(kill()), kills=True))[0] == []
@@ -110,7 +110,7 @@ def test_a_message_links_to_its_kill() -> None:
     assert message.text.endswith(f"Timeline: https://example.com/chaosd/kills/{kill().id}")
 
 
-def test_an_owner_hears_once_for_each_kind_of_failure_that_it_was_not_survived() -> None:
+def test_an_owner_is_notified_once_for_each_kind_of_failure_not_survived() -> None:
     evict, crash = Action.EVICT, Action.CRASH
     story = [(evict, DOWN), (evict, DOWN), (crash, KEPT), (crash, DOWN), (evict, Shown())]
     reported, heard = SentLog(), list[str]()
@@ -125,13 +125,13 @@ def test_an_owner_hears_once_for_each_kind_of_failure_that_it_was_not_survived()
     ]
 
 
-def test_the_owner_of_a_workload_that_a_drain_took_down_hears_of_it() -> None:
+def test_the_owner_of_a_workload_that_a_drain_took_down_is_notified() -> None:
     drain = kill(workload="Node/n1", action=Action.DRAIN, took={WEB: ("web-1",)}, shown=DOWN)
     ((message,), _) = tell(Situation(NOW + HOUR, remembered(drain)))
     assert (message.to, message.title) == ("shop", "shop/web didn't survive the last drain")
 
 
-def test_what_happens_soon_after_a_message_comes_in_the_next_one() -> None:
+def test_events_soon_after_a_message_go_into_the_next_one() -> None:
     """Nothing is lost by that."""
     first = kill(shown=Shown((DROPS,)))
     sent, reported = tell(Situation(NOW + HOUR, remembered(first)))
@@ -147,7 +147,7 @@ def test_what_happens_soon_after_a_message_comes_in_the_next_one() -> None:
     assert "weakness of shop/b" in message.text
 
 
-def test_a_fix_that_works() -> None:
+def test_a_working_fix_is_notified() -> None:
     """Is told once, if a later kill measured it, and so is the weakness if it comes back."""
     reported, heard = SentLog(), list[str]()
     drops, fine = Shown((DROPS,)), Shown(passed={DROPS.code: "it accepted them for 11 s"})
@@ -161,7 +161,7 @@ def test_a_fix_that_works() -> None:
 
 
 @pytest.mark.parametrize("verdict", [None, Verdict.INCONCLUSIVE])
-def test_no_weakness_is_told_without_a_clear_verdict(verdict: Verdict | None) -> None:
+def test_no_weakness_is_reported_without_a_clear_verdict(verdict: Verdict | None) -> None:
     """Something else may have caused what was measured."""
     item = intent("web", WEB, NOW, result=Result.KILLED, verdict=verdict, shown=Shown((DROPS,)))
     assert tell(Situation(NOW + HOUR, remembered(item)))[0] == []
@@ -182,7 +182,7 @@ def test_a_halt_that_nobody_lifts(policy: str, resume: str) -> None:
     assert tell(Situation(NOW + 3 * DAY, Ledger(), ends))[0] == []
 
 
-def test_what_blocks_the_next_upgrade() -> None:
+def test_upgrade_blockers_are_notified() -> None:
     """On Mondays: its own to each owner, everything to those who run the cluster."""
     result = (
         blocker(WEB, "shop"),
@@ -219,7 +219,7 @@ def quarter(dice: random.Random) -> Iterator[tuple[datetime, Intent]]:
             yield at, kill(at, workload, verdict, shown=Shown(drops), closed_at=at + HOUR)
 
 
-def test_a_healthy_team_is_seldom_written_to() -> None:
+def test_a_healthy_team_rarely_gets_a_message() -> None:
     """Under two messages a month, in a quarter in which its neighbour has all kinds of trouble."""
     reported, sent, recent = SentLog(), Counter[str](), list[Intent]()
     teams = [f"team-{number}" for number in range(10)]

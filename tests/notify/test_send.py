@@ -31,13 +31,13 @@ def test_a_webhook_and_a_mailbox() -> None:
 
 
 @pytest.mark.parametrize("status", [403, 500])
-def test_a_refusal_says_its_status_alone(status: int) -> None:
+def test_a_refusal_reports_only_its_status(status: int) -> None:
     """Not the address."""
     with webhook([], status) as hook:
         assert send(hook, "x", "y") == f"the service answered {status}"
 
 
-def test_a_service_that_hangs_is_given_up() -> None:
+def test_a_hanging_service_times_out() -> None:
     """It accepts the connection, and never answers."""
     began = time.monotonic()
     with socket.create_server(("127.0.0.1", 0)) as silent:
@@ -46,7 +46,7 @@ def test_a_service_that_hangs_is_given_up() -> None:
     assert time.monotonic() - began < 10
 
 
-def test_addresses_are_read_as_a_secret_is_mounted(tmp_path: Path) -> None:
+def test_addresses_are_read_from_a_mounted_secret(tmp_path: Path) -> None:
     """Each is a link into a hidden folder. What is wrong is said without the address."""
     (tmp_path / "..data").mkdir()
     (tmp_path / "..data" / "shop").write_text("# us\n\njson://127.0.0.1\nslack://hidden\nhidden\n")

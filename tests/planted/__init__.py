@@ -1,1 +1,1 @@
-"""Deliberate mistakes, and ``python -m tests.planted``, which sees that tests notice each one."""
+"""Deliberate bugs, and ``python -m tests.planted``, which checks that tests catch them."""

@@ -68,7 +68,7 @@ def test_a_prometheus_without_alerting_rules_gives_no_all_clear(no_rules: Promet
     assert "alertmanager.url" in detail
 
 
-def test_rules_that_are_quiet_give_one(tmp_path: Path) -> None:
+def test_quiet_rules_give_an_all_clear(tmp_path: Path) -> None:
     """There is no ALERTS series either."""
     rule = {"alert": "Down", "expr": "up == 0", "labels": {"severity": "critical"}}
     rules = {"groups": [{"name": "x", "rules": [rule]}]}
@@ -97,7 +97,7 @@ def test_a_store_without_a_ruler_that_works(rules: Pieces) -> None:
     assert detail.startswith("chaosd can't see alerts")
 
 
-def test_the_probes_of_the_page_hold_where_all_is_well(no_rules: Prometheus) -> None:
+def test_the_documented_probes_pass_when_all_is_well(no_rules: Prometheus) -> None:
     """Also before the first error ever."""
     states: dict[str, State] = {}
     with closing(ProbeChecker()) as asker:
@@ -109,7 +109,7 @@ def test_the_probes_of_the_page_hold_where_all_is_well(no_rules: Prometheus) -> 
     assert states == dict.fromkeys(names, State.HOLDS)
 
 
-def test_the_alertmanager_of_the_page(no_rules: Prometheus, tmp_path: Path) -> None:
+def test_the_documented_alertmanager_probe(no_rules: Prometheus, tmp_path: Path) -> None:
     """Empty, then quiet, then with an alert, then gone."""
     settings = "{route: {receiver: nobody}, receivers: [{name: nobody}]}"
     (tmp_path / "alertmanager.yaml").write_text(settings)
@@ -141,7 +141,7 @@ def test_the_alertmanager_of_the_page(no_rules: Prometheus, tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize("answer", [http(b"<html>"), http(b"", 401), http(b"[{}]"), b""])
-def test_what_is_no_alertmanager_gives_no_all_clear(answer: Pieces) -> None:
+def test_a_server_that_is_not_alertmanager_gives_no_all_clear(answer: Pieces) -> None:
     with Stub(answer) as stub:
         configuration = configured(alertmanager=model.Alertmanager(url=stub.url))
         assert ask_for_alerts(configuration)[0] is State.UNKNOWN

@@ -36,7 +36,9 @@ def ask_prometheus(asker: ProbeChecker, url: str, **server: Any) -> tuple[State,
 
 
 @pytest.mark.parametrize(("warning", "state"), [(HINT, State.HOLDS), (PARTIAL, State.UNKNOWN)])
-def test_a_hint_is_no_missing_data(asker: ProbeChecker, warning: str, state: State) -> None:
+def test_a_prometheus_hint_does_not_count_as_missing_data(
+    asker: ProbeChecker, warning: str, state: State
+) -> None:
     """Thanos sends both as warnings."""
     empty = Probe(name="errors", query="errors", expect="empty")
     with Stub(http(vector() | {"warnings": [warning]})) as stub:
@@ -69,7 +71,7 @@ def ask_url(asker: ProbeChecker, url: str, **more: Any) -> tuple[State, str]:
         (http(vector("0") | {"warnings": None, "infos": [HINT]}), State.HOLDS, "0, expected < 1"),
     ],
 )
-def test_only_one_number_of_prometheus_tells_anything(
+def test_a_query_must_return_exactly_one_number(
     asker: ProbeChecker, answer: Pieces, state: State, words: str
 ) -> None:
     """Whatever else it answers is no data, never a good or a bad sign."""
@@ -91,24 +93,24 @@ def test_only_one_number_of_prometheus_tells_anything(
         (b"", State.FAILS),
     ],
 )
-def test_a_url_must_answer_well(asker: ProbeChecker, answer: Pieces, state: State) -> None:
+def test_a_url_must_return_a_good_status(asker: ProbeChecker, answer: Pieces, state: State) -> None:
     """A redirect is never followed: it may lead anywhere."""
     with Stub(answer) as stub:
         assert ask_url(asker, f"{stub.url}/healthz")[0] is state
     assert len(stub.requests) == 1
 
 
-def test_a_server_that_is_down_has_failed_and_one_without_a_name_has_not(
+def test_a_server_that_is_down_fails_and_an_unknown_host_is_inconclusive(
     asker: ProbeChecker,
 ) -> None:
-    """A wrong name is a mistake in the configuration, and nobody's fault."""
+    """A wrong name is an error in the configuration, and nobody's fault."""
     [port] = steady_ports(1)
     assert ask_url(asker, f"http://127.0.0.1:{port}")[0] is State.FAILS
     assert ask_url(asker, "http://nowhere.invalid")[0] is State.UNKNOWN
     assert ask_prometheus(asker, f"http://127.0.0.1:{port}")[0] is State.UNKNOWN
 
 
-def test_one_that_hangs_is_given_up(asker: ProbeChecker) -> None:
+def test_a_hanging_server_times_out(asker: ProbeChecker) -> None:
     """After 5 seconds, although it goes on sending."""
     with Stub(lambda _: iter(lambda: (stub.stopping.wait(0.1) and b"") or b" ", b"")) as stub:
         state, words = ask_prometheus(asker, stub.url)
@@ -116,7 +118,7 @@ def test_one_that_hangs_is_given_up(asker: ProbeChecker) -> None:
     assert "in time" in words
 
 
-def test_an_expired_certificate_tells_nothing(asker: ProbeChecker, tmp_path: Path) -> None:
+def test_an_expired_certificate_is_inconclusive(asker: ProbeChecker, tmp_path: Path) -> None:
     """Neither of Prometheus nor of a server; and it is shown no token."""
     authority = Authority(tmp_path)
     token = tmp_path / "token"
@@ -130,7 +132,7 @@ def test_an_expired_certificate_tells_nothing(asker: ProbeChecker, tmp_path: Pat
     assert stub.requests == []
 
 
-def test_a_token_is_shown_and_never_told(asker: ProbeChecker, tmp_path: Path) -> None:
+def test_a_token_is_sent_and_never_reported(asker: ProbeChecker, tmp_path: Path) -> None:
     """Also when the server repeats it."""
     token = tmp_path / "token"
     token.write_text(f"{TOKEN}\n")

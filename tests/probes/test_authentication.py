@@ -1,4 +1,4 @@
-"""Prometheus that is asked with a token and a CA of its own, over TLS."""
+"""Querying Prometheus over TLS, with a token and a custom CA."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def asked(
 
 
 @pytest.mark.parametrize("end", ["", "\n", "\r\n"])
-def test_a_token_is_shown_over_tls(
+def test_a_token_is_sent_over_tls(
     client: Client, authority: Authority, tmp_path: Path, end: str
 ) -> None:
     """Files of Secrets may end with a line break."""
@@ -84,7 +84,7 @@ def test_the_token_is_read_again_for_each_query(client: Client, tmp_path: Path) 
     assert len(stub.requests) == 3
 
 
-def test_who_signed_its_certificate_is_checked(
+def test_the_servers_certificate_is_verified(
     client: Client, authority: Authority, tmp_path: Path
 ) -> None:
     """By the system's CAs, or by another one, it is nobody; no token is sent to nobody."""
@@ -142,9 +142,7 @@ def test_without_a_good_file_nothing_is_sent(
 
 
 @pytest.mark.parametrize("status", [200, 400, 500])
-def test_a_token_that_is_given_back_is_not_shown(
-    client: Client, tmp_path: Path, status: int
-) -> None:
+def test_an_echoed_token_is_redacted(client: Client, tmp_path: Path, status: int) -> None:
     """As an error of Prometheus, or as no answer of it."""
     error = {"status": "error", "errorType": TOKEN, "error": f"bad token {TOKEN}"}
     for body in (http(error, status), http(f'"{TOKEN}"'.encode(), status)):
@@ -154,7 +152,7 @@ def test_a_token_that_is_given_back_is_not_shown(
 
 
 @pytest.mark.parametrize("written", WAYS.values(), ids=WAYS.keys())
-def test_a_token_is_not_shown_however_it_is_written(
+def test_a_token_is_redacted_in_any_encoding(
     client: Client, tmp_path: Path, written: Callable[[str], str]
 ) -> None:
     """Each server has its own way of writing JSON."""

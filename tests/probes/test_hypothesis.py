@@ -17,7 +17,7 @@ def http(tolerance: Any = 200, **provider: Any) -> dict[str, Any]:
     return {"name": "The shop answers!", "provider": provider, "tolerance": tolerance}
 
 
-def test_what_is_printed_is_a_configuration(tmp_path: Path) -> None:
+def test_the_output_is_a_valid_configuration(tmp_path: Path) -> None:
     """With names that are valid and unique."""
     answer, made = translated(
         tmp_path,
@@ -58,8 +58,10 @@ def test_what_is_printed_is_a_configuration(tmp_path: Path) -> None:
         ("a word", "only knows the providers"),
     ],
 )
-def test_what_has_no_equal_is_named_and_left_out(tmp_path: Path, probe: object, why: str) -> None:
-    """Nobody is to believe that it is checked; the others are printed all the same."""
+def test_probes_without_an_equivalent_are_named_and_left_out(
+    tmp_path: Path, probe: object, why: str
+) -> None:
+    """Nobody is to believe that it is checked; the others are printed anyway."""
     answer, made = translated(tmp_path, probe, http())
     assert (answer.code, len(made.probes)) == (2, 1)
     assert "experiment.json:11: steady-state-hypothesis.probes[0]: " in answer.err
@@ -68,6 +70,6 @@ def test_what_has_no_equal_is_named_and_left_out(tmp_path: Path, probe: object, 
 
 
 @pytest.mark.parametrize(("text", "why"), [("{", "not YAML"), ("title: x", "has probes")])
-def test_a_file_that_is_no_experiment(tmp_path: Path, text: str, why: str) -> None:
+def test_a_file_that_is_not_an_experiment(tmp_path: Path, text: str, why: str) -> None:
     answer = chaosd("probes", config(tmp_path, text))
     assert (answer.code, answer.out, why in answer.err) == (2, "", True)

@@ -1,4 +1,4 @@
-"""What answers of probes mean for kills."""
+"""What probe results mean for kills."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def test_a_result_is_compared_with_what_is_expected(
     assert evaluate_probe(Probe(name="x", query="x", expect=expect), result, (), "UTC")[0] is state
 
 
-def test_nothing_with_a_warning_is_no_good_news() -> None:
+def test_an_empty_result_with_a_warning_does_not_pass() -> None:
     """As when one of several stores could not be read."""
     probe = Probe(name="x", query="x", expect="empty")
     assert evaluate_probe(probe, (), ("store is away",), "UTC")[0] is State.UNKNOWN
@@ -111,7 +111,7 @@ def test_critical_alerts_stop_every_policy() -> None:
     "unsure",
     [answer(State.FAILS, since=0), answer(State.UNKNOWN), answer(State.FAILS, ago=31), None],
 )
-def test_nobody_is_blamed_without_two_bad_answers(unsure: Answer | None) -> None:
+def test_a_kill_is_blamed_only_after_two_failed_checks(unsure: Answer | None) -> None:
     """One request may meet the pod that is just stopping; no answer says nothing at all."""
     answers = {"errors": unsure} if unsure else {}
     whole = configured(probes=(ERRORS,))
@@ -119,7 +119,7 @@ def test_nobody_is_blamed_without_two_bad_answers(unsure: Answer | None) -> None
     assert not list(failures(whole, "web", answers, START))
 
 
-def test_an_answer_remembers_since_when_it_is_so() -> None:
+def test_a_result_remembers_since_when_it_holds() -> None:
     """Through equal ones."""
     first = next_answer(None, State.FAILS, "a", START)
     second = next_answer(first, State.FAILS, "b", START + SECOND)

@@ -58,7 +58,7 @@ def test_no_other_alert_counts(firing: Prometheus, severity: str) -> None:
     assert answer == (State.HOLDS, "no critical alert is firing")
 
 
-def test_one_that_has_just_started_tells_nothing(tmp_path: Path) -> None:
+def test_a_prometheus_that_has_just_started_is_inconclusive(tmp_path: Path) -> None:
     """Its rules may not have been evaluated yet. One that is gone tells nothing either."""
     with Prometheus(tmp_path, samples(tmp_path, 60)) as server:
         state, words = ask(server)

@@ -44,7 +44,7 @@ def loaded(text: str) -> Configuration:
     return result.configuration
 
 
-def test_every_request_has_them(checker: ProbeChecker, file: Path) -> None:
+def test_every_request_has_the_extra_headers(checker: ProbeChecker, file: Path) -> None:
     """Queries, alerts in both places, URLs and the age of backups."""
     with Stub(http(vector("0"))) as stub, closing(Client()) as client:
         url = f'"{stub.url}", {headers(file)}'
@@ -65,7 +65,7 @@ def test_every_request_has_them(checker: ProbeChecker, file: Path) -> None:
         assert (sent["x-scope-orgid"], sent["authorization"]) == ("a|b", f"Basic {SECRET}")
 
 
-def test_a_secret_is_in_no_error(checker: ProbeChecker, file: Path) -> None:
+def test_no_error_contains_a_secret(checker: ProbeChecker, file: Path) -> None:
     """Neither if the server echoes it, nor if its file is unusable."""
     with Stub(http({"status": "error", "error": f"who is {SECRET}?"}, 400)) as stub:
         configuration = loaded(f"prometheus: {{url: '{stub.url}', {headers(file)}}}")

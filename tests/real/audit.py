@@ -11,7 +11,7 @@ OF_EVERYBODY = {("create", "selfsubjectaccessreviews")}
 
 
 def narrowest(audited: Json, rights: set[Right]) -> Right | None:
-    """The narrowest of the rights that allow a request; None when none of them does."""
+    """The narrowest of the permissions that allow a request; None when none of them does."""
     ref = audited.get("objectRef")
     if ref is None:
         return None

@@ -106,7 +106,7 @@ class ControlPlane:
         self._start_clients()
 
     def recover(self) -> None:
-        """After the API server was away: wait for it, and start anew all that looks at it.
+        """After the API server was away: wait for it, and start again all that looks at it.
 
         Their watches come back by themselves, but after up to a minute each: they wait ever longer
         between two tries, while a test waits for its pods.

@@ -28,7 +28,7 @@ _FIELDS = ("name", "namespace")
 
 
 def policy(*namespaces: str, name: str = "web", **more: Any) -> Json:
-    """A policy that strikes each second in these namespaces, what has just come up too."""
+    """A policy that kills each second in these namespaces, what has just come up too."""
     select = {"namespaces": [*namespaces], "minAge": "0s", **more.pop("select", {})}
     return {
         "name": name,
@@ -272,7 +272,7 @@ class Deployed:
         return [intent for intent in self.intents(workload) if intent.result is Result.KILLED]
 
     def recovered(self, workload: str = "") -> list[Intent]:
-        """Those whose victim's workload is whole again."""
+        """Those whose victim's workload is healthy again."""
         return [intent for intent in self.intents(workload) if intent.verdict is Verdict.RECOVERED]
 
     def listen_anew(self) -> None:

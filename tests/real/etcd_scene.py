@@ -1,6 +1,6 @@
 """Real members of etcd with TLS, each in a pod of a simulated cluster, under chaosd's own engine.
 
-The pods are objects whose processes are the members of :mod:`tests.support.etcd_members`: to strike
+The pods are objects whose processes are the members of :mod:`tests.support.etcd_members`: to kill
 a pod ends its member for real, and the pod that comes back starts it again on its data. All members
 listen on 127.0.0.1; their pods have addresses of their own, which the adapter translates.
 """
@@ -200,7 +200,7 @@ class EtcdScene:
         return {victim.key: victim.reasons for victim in self.target.victims(scope, cluster)}
 
     def attempt(self, name: str = "kill") -> Ended:
-        """One whole attempt of a policy, now."""
+        """One complete attempt of a policy, now."""
         return self.process.attempt(policy=name)
 
     def intent(self, ended: Ended) -> Intent:
@@ -219,7 +219,7 @@ class EtcdScene:
 
     def refuses(self, code: Code, *words: str, asked: Sequence[Member] = ()) -> str:
         """The guard says no with ``code`` to taking any of these (all) members down, and each of
-        ``words`` is in the detail, which is returned; an attempt ends without a strike, and no
+        ``words`` is in the detail, which is returned; an attempt ends without a kill, and no
         member's process is another one than before."""
         before = pids(self.etcd)
         detail = ""

@@ -195,7 +195,7 @@ class Fleet:
         self.chaosd.ask_for_attempt(policy, "--target", f"Node/{self.first}")
 
     def over(self) -> list[Intent]:
-        """The intents whose strikes have ended, one way or another."""
+        """The intents whose kills have ended, one way or another."""
         return [intent for intent in self.chaosd.intents() if intent.result is not None]
 
     def intent(self) -> Intent:

@@ -1,4 +1,4 @@
-"""Ends what tests have started when they can't do it any more: killed, crashed, out of time.
+"""Ends the processes that tests started if the tests are killed, crash or time out.
 
 A process of its own. Each line of its input is ``+ PID`` (a process group that it has to end),
 ``- PID`` (which has ended) or ``rm FOLDER``. The input ends however the tests end, because the

@@ -1,4 +1,4 @@
-"""The promises, asked of what the API server's audit log saw and of the ledger."""
+"""Checks the promises against the API server's audit log and the ledger."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class Story:
     """What happened in one namespace.
 
     ``evictions`` are in the order of their answers. ``quiet`` are the spans from a halt's
-    acknowledgement to its end, ``opted_in`` the workloads that may be struck. ``late`` is how much
+    acknowledgement to its end, ``opted_in`` the workloads that may be killed. ``late`` is how much
     later than it was sent an eviction may have arrived, at worst.
     """
 
@@ -166,7 +166,7 @@ def _in_limits(story: Story) -> Iterator[str]:
 
 
 def _not_at_once(story: Story) -> Iterator[str]:
-    """A workload is not struck again before it is over with the last time."""
+    """A workload is not killed again before it is over with the last time."""
     for intent in story.intents:
         same = (item for item in story.intents if item.workload == intent.workload)
         n = sum(_open_at(item, intent.reserved_at) for item in same)

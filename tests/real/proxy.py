@@ -1,4 +1,4 @@
-"""A proxy between one daemon and the real API server, which goes wrong when it is told to.
+"""A proxy between one daemon and the real API server that injects faults.
 
 It speaks HTTPS with the certificate of the API server (both are on 127.0.0.1) and passes on
 all that it is sent, the token too. A request that nothing is to happen to arrives as it was, and so

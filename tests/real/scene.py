@@ -1,4 +1,4 @@
-"""A daemon in a shop with a proxy before its API server, and several such stories at once."""
+"""A daemon behind a fault proxy in a shop, and a way to run several scenarios at once."""
 
 from __future__ import annotations
 

@@ -115,7 +115,7 @@ class Shop:
         return store.decode(item["data"]["ledger.json"]) if item else Ledger()
 
     def recovered(self) -> list[Intent]:
-        """The intents whose victim's workload is whole again."""
+        """The intents whose victim's workload is healthy again."""
         intents = self.ledger().all_intents()
         return [intent for intent in intents if intent.verdict is Verdict.RECOVERED]
 

@@ -78,7 +78,7 @@ EVERY = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob
 @dataclass(frozen=True)
 class Mode:
     """A configuration that differs in these keys, of its only policy and at the top; ``shapes`` is
-    what there is to strike in each of its namespaces."""
+    what there is to kill in each of its namespaces."""
 
     policy: Mapping[str, Any]
     top: Mapping[str, Any] | None = None
@@ -132,11 +132,11 @@ class Run:
         return not self.config["dryRun"]
 
     def used(self) -> set[Right]:
-        """The rights that its requests needed: of several the narrowest."""
+        """The permissions that its requests needed: of several the narrowest."""
         return {right for item in self.chaosd.audited() if (right := narrowest(item, self.rights))}
 
     def unused(self) -> set[Right]:
-        """The rights that nothing has needed yet."""
+        """The permissions that nothing has needed yet."""
         return {right for right in self.rights - self.used() if not seldom(right)}
 
     def beyond(self) -> set[tuple[str, str]]:
@@ -148,7 +148,7 @@ class Run:
         }
 
     def leave_behind(self) -> bool:
-        """A leader that died in the middle of strikes, one in each namespace, leaves intents that
+        """A leader that died in the middle of kills, one in each namespace, leaves intents that
         have to be fenced; False: another wrote the ledger meanwhile."""
         item = self.chaosd.home.get("configmaps", "chaosd-ledger")
         assert item is not None
@@ -167,7 +167,7 @@ class Run:
 
 
 def abandoned(number: int, pod: Json) -> Intent:
-    """An intent against this pod whose leader is gone, and nobody knows whether it struck."""
+    """An intent against this pod whose leader is gone, and nobody knows whether it killed."""
     meta, node = pod["metadata"], pod["spec"].get("nodeName", "")
     place = meta["namespace"]
     victim = Victim(place, meta["name"], meta["uid"], meta["resourceVersion"], node)
@@ -226,8 +226,8 @@ def runs(
 
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("mode", MODES)
-def test_nothing_is_denied_and_nothing_granted_in_vain(runs: Runs, mode: str) -> None:
-    """Right by right: each is used, each request was allowed, and none needed more."""
+def test_no_request_is_denied_and_no_permission_is_unused(runs: Runs, mode: str) -> None:
+    """For each permission: it is used, each request was allowed, and none needed more."""
     run, daemon = runs.take(mode)
     if run.kills:
         until(run.chaosd.killed, daemon, PATIENCE)

@@ -64,12 +64,12 @@ def rights(chaosd: Deployed) -> set[Right]:
 
 
 def used(chaosd: Deployed, found: set[Right]) -> set[Right]:
-    """The rights that its requests needed: of several the narrowest."""
+    """The permissions that its requests needed: of several the narrowest."""
     return {right for item in chaosd.audited() if (right := narrowest(item, found))}
 
 
 def unused(chaosd: Deployed) -> set[Right]:
-    """The rights that nothing has needed yet."""
+    """The permissions that nothing has needed yet."""
     result = rights(chaosd)
     return {right for right in result - used(chaosd, result) if not seldom(right)}
 
@@ -93,7 +93,7 @@ def each_used(chaosd: Deployed, daemon: Daemon) -> None:
 
 
 def drained(real: Site, plane: ControlPlane, folder: Path, *, pdb: str) -> None:
-    """Live, within budgets or past them, with a strike whose answer is lost."""
+    """Live, within budgets or past them, with a kill whose answer is lost."""
     with Fleet(real, plane, folder) as fleet, fleet.proxy as proxy:
         crowd(fleet)
         fleet.grow(1)
@@ -140,7 +140,7 @@ def dry(real: Site, plane: ControlPlane, folder: Path) -> None:
 
 
 def rebooted(real: Site, plane: ControlPlane, folder: Path) -> None:
-    """With a helper pod; a strike before it has no answer."""
+    """With a helper pod; a kill before it has no answer."""
     with Fleet(real, plane, folder) as fleet, fleet.proxy as proxy:
         crowd(fleet)
         fleet.grow(1)
@@ -157,7 +157,7 @@ def rebooted(real: Site, plane: ControlPlane, folder: Path) -> None:
 
 
 def crashed(real: Site, plane: ControlPlane, folder: Path) -> None:
-    """A pod action with a helper pod, and no other right to strike."""
+    """A pod action with a helper pod, and no other permission to kill."""
     folder.mkdir()
     with Fleet(real, plane, folder / "fleet") as fleet:
         place, home = fleet.place, real.namespace(**PRIVILEGED)
@@ -207,7 +207,7 @@ def ended(real: Site, plane: ControlPlane, folder: Path, machines: Machines) -> 
 
 
 @pytest.mark.timeout(600)
-def test_nothing_is_denied_and_nothing_granted_in_vain(
+def test_no_request_is_denied_and_no_permission_is_unused(
     real: Site, control_plane: ControlPlane, tmp_path: Path
 ) -> None:
     """Right by right, for drains live and dry, within budgets and past them, reboots, crashes and

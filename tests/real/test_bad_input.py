@@ -1,4 +1,4 @@
-"""A cluster that can't be had, for real: said clearly, waited for where that may help."""
+"""An unreachable real cluster is reported clearly, and waited for where that may help."""
 
 from __future__ import annotations
 
@@ -104,11 +104,11 @@ def test_an_expired_token(real: Site, control_plane: ControlPlane, tmp_path: Pat
 
 
 @pytest.mark.parametrize("token", ["nonsense", f"a.{NOBODY}.b", ""])
-def test_a_token_of_nobody(
+def test_an_unknown_token(
     control_plane: ControlPlane, tmp_path: Path, file: Path, token: str
 ) -> None:
     """What is no token, or has no valid signature, is refused as credentials; no token at all is
-    somebody without rights."""
+    somebody without permissions."""
     kubeconfig = write_kubeconfig(
         tmp_path / "kubeconfig", control_plane.url, token=token, ca=control_plane.ca
     )

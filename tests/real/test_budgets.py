@@ -19,7 +19,7 @@ GIVEN_UP_AFTER = 120
 
 
 @pytest.mark.timeout(300)
-def test_a_burnt_budget_comes_back(real: Site) -> None:
+def test_a_used_up_budget_recovers(real: Site) -> None:
     """Two minutes after an eviction that only spent it, the controller takes the allowance back."""
     place = real.namespace()
     place.workload("deployments", deployment("web", 3))

@@ -1,4 +1,4 @@
-"""The control plane itself: it is what it says it is, and nothing of it survives the tests."""
+"""The test control plane leaves no process behind."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ with running_control_plane() as plane:
 """
 
 
-def test_nothing_survives_tests_that_are_killed() -> None:
+def test_no_process_survives_killed_tests() -> None:
     """SIGKILL leaves no process and no folder behind."""
     victim = subprocess.Popen([sys.executable, "-c", LEFT_ALONE], stdout=subprocess.PIPE, text=True)
     assert victim.stdout is not None

@@ -1,4 +1,4 @@
-"""chaosd as it is deployed: its ConfigMap is changed under it, its ledger is taken away."""
+"""Deployed chaosd when its ConfigMap changes or its ledger is deleted."""
 
 from __future__ import annotations
 
@@ -35,10 +35,10 @@ class Gate:
         self._place.admin.ok("PATCH", "/api/v1/nodes/node-a", body, kind=kind)
 
 
-def test_configurations_come_and_go(
+def test_configuration_changes_are_followed(
     real: Site, control_plane: ControlPlane, tmp_path: Path
 ) -> None:
-    """A bad one strikes nothing and stops nothing else, and says its mistakes; with a good one, a
+    """A bad one kills nothing and stops nothing else, and says its errors; with a good one, a
     dry run first, it goes on, all without a restart."""
     place = real.namespace()
     gate = Gate(place)

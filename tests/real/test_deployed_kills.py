@@ -1,5 +1,4 @@
-"""chaosd as it is deployed, with the rights of its own ServiceAccount and no others: kills,
-recoveries, disruption budgets."""
+"""Deployed chaosd with only its own permissions: kills, recoveries and budgets."""
 
 from __future__ import annotations
 
@@ -115,7 +114,7 @@ def test_a_budget_that_allows_none_is_respected(
 def test_a_budget_that_allows_none_is_bypassed(
     real: Site, control_plane: ControlPlane, tmp_path: Path
 ) -> None:
-    """With `pdb: bypass`, which the start says, pods are deleted all the same."""
+    """With `pdb: bypass`, which the start says, pods are deleted anyway."""
     place = real.namespace()
     place.workload("deployments", deployment("kept", 2, labels=OPT_IN))
     place.budget(budget("all", "kept", minAvailable=2), 2)

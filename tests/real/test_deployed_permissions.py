@@ -1,4 +1,4 @@
-"""chaosd as it is deployed: its token, its rights and namespaces are taken away under it."""
+"""Deployed chaosd when its token, permissions or namespaces are taken away."""
 
 from __future__ import annotations
 
@@ -50,11 +50,11 @@ def test_a_token_that_rotates(real: Site, control_plane: ControlPlane, tmp_path:
 
 
 @pytest.mark.parametrize("binding", ["clusterrolebinding", "rolebinding"])
-def test_rights_come_and_go(
+def test_permissions_are_revoked_and_restored(
     real: Site, control_plane: ControlPlane, tmp_path: Path, binding: str
 ) -> None:
     """Without what it needs to look, or to write down, it lives and says what is forbidden, and
-    strikes nothing; with the right it goes on."""
+    kills nothing; with the permission it goes on."""
     place = real.namespace()
     place.workload("deployments", deployment("web", 2, labels=OPT_IN))
     config = live(policy(place.name))

@@ -1,4 +1,4 @@
-"""What can go wrong with real members of etcd: chaosd says no, and why, until it is well again."""
+"""chaosd refuses to kill real etcd members during a fault, and says why."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def shared() -> Iterator[EtcdCluster]:
 
 @pytest.fixture
 def three(shared: EtcdCluster) -> Iterator[EtcdScene]:
-    """Three healthy members in pods, of which any one may be struck."""
+    """Three healthy members in pods, of which any one may be killed."""
     shared.wait_healthy()
     with scene_of(shared) as scene:
         scene.allows()
@@ -34,19 +34,19 @@ def three(shared: EtcdCluster) -> Iterator[EtcdScene]:
 
 
 def codes(scene: EtcdScene, *members: Member) -> dict[Code, str]:
-    """What the guard says of striking these together."""
+    """What the guard says of killing these together."""
     return {reason.code: reason.detail for reason in scene.against(*members).reasons}
 
 
 def healed(scene: EtcdScene) -> None:
-    """Once the members are well again, any one may be struck."""
+    """Once the members are well again, any one may be killed."""
     scene.etcd.wait_healthy()
     scene.allows()
 
 
 @pytest.mark.parametrize("leads", [True, False])
 def test_a_member_that_is_cut_off_from_the_others(three: EtcdScene, leads: bool) -> None:
-    """It answers chaosd still, and knows no leader: 2 of 3 are healthy, from the first look on."""
+    """It answers chaosd still, and knows no leader: 2 of 3 are healthy, from the first check on."""
     cut = three.etcd.leader() if leads else three.etcd.followers()[0]
     others = [member for member in three.etcd.members if member is not cut]
     cut.partition()
@@ -64,7 +64,7 @@ def test_a_member_that_is_cut_off_from_the_others(three: EtcdScene, leads: bool)
 
 
 def test_a_member_that_is_stopped_and_lags(three: EtcdScene) -> None:
-    """SIGSTOP: its connections stay, it answers nothing, and each look at it ends in time."""
+    """SIGSTOP: its connections stay, it answers nothing, and each check of it ends in time."""
     paused = three.etcd.followers()[0]
     paused.pause()
     write(three.etcd, MAX_LAG + 200)
@@ -103,7 +103,7 @@ def test_a_member_that_lags_by_more_than_is_allowed(shared: EtcdCluster) -> None
         healed(scene)
 
 
-def test_a_certificate_that_has_expired_and_one_that_comes_after_it(three: EtcdScene) -> None:
+def test_an_expired_certificate_and_its_replacement(three: EtcdScene) -> None:
     """The files are read again: an expired one is refused, the next one is not."""
     three.etcd.rotate_client_cert(expired=True)
     three.refuses(Code.ETCD_UNREADABLE, "it refuses our certificate: ")
@@ -113,7 +113,9 @@ def test_a_certificate_that_has_expired_and_one_that_comes_after_it(three: EtcdS
     healed(three)
 
 
-def test_members_of_an_authority_that_nobody_trusts(shared: EtcdCluster, tmp_path: Path) -> None:
+def test_members_with_an_untrusted_certificate_authority(
+    shared: EtcdCluster, tmp_path: Path
+) -> None:
     """Whoever answers with such a certificate is not asked."""
     files = shared.tls
     assert files is not None

@@ -1,4 +1,4 @@
-"""``chaosd run`` strikes real members in the pods of a sandbox, and tells what that cost."""
+"""``chaosd run`` kills real members in the pods of a sandbox, and reports the cost."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Strikes on real members of etcd: whole attempts, and what others do between guard and strike."""
+"""Kills of real etcd members, and changes between the guard's check and the kill."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ def test_a_leader_hands_over(etcd: EtcdCluster) -> None:
         assert (scene.strikes(), pids(etcd)) == ([], before)
 
 
-def test_another_leader_at_the_moment_of_the_handing_over(etcd: EtcdCluster) -> None:
+def test_the_leader_changes_during_a_handover(etcd: EtcdCluster) -> None:
     """etcd itself refuses it, "not leader", and nothing else is sent: that leader stays. Nobody can
     tell whether a gateway had sent it twice."""
     moves: list[str] = []

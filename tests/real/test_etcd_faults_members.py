@@ -14,11 +14,11 @@ SMALL = 2_000_000
 
 
 def codes(scene: EtcdScene, *members: Member) -> dict[Code, str]:
-    """What the guard says of striking these together."""
+    """What the guard says of killing these together."""
     return {reason.code: reason.detail for reason in scene.against(*members).reasons}
 
 
-def test_a_learner_does_not_count_and_a_removed_member_does_not_answer_for_anybody() -> None:
+def test_a_learner_does_not_count_and_a_removed_member_is_not_trusted() -> None:
     """A learner is never drawn and may be missed; promoted, it counts; removed, and cut off so that
     it doesn't hear of it, its process answers on, which is a no while it is declared."""
     with EtcdCluster(count=3) as cluster:
@@ -93,7 +93,7 @@ def test_a_full_database_and_its_alarm() -> None:
         scene.allows()
 
 
-def test_five_members_can_miss_two_and_nobody_goes_while_one_is_down() -> None:
+def test_five_members_can_lose_two_but_none_is_killed_while_one_is_down() -> None:
     """Two at once are within the quorum of healthy five; with one or two down, nobody goes."""
     with EtcdCluster(count=5) as cluster, scene_of(cluster) as scene:
         scene.allows()

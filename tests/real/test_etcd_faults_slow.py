@@ -1,4 +1,4 @@
-"""Real members of etcd whose answers come slowly: each look is bounded, and ends with a no."""
+"""Slow real etcd members: each check times out and refuses the kill."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ def etcd() -> Iterator[EtcdCluster]:
 
 
 @pytest.mark.parametrize(("pace", "connected"), [(DRIP, True), (DRIP, False), (None, True)])
-def test_answers_that_drip_or_do_not_come(
+def test_responses_that_trickle_or_never_come(
     etcd: EtcdCluster, pace: float | None, connected: bool
 ) -> None:
     """On a connection that is there, and while one is made: it is said of that endpoint, and all is
-    well again with the next look."""
+    well again with the next check."""
     with SlowProxy(etcd.members[0].port) as proxy:
         if not connected:
             proxy.pace = pace

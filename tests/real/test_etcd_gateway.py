@@ -52,7 +52,7 @@ def look(gateway: HttpGateway, cluster: EtcdCluster, member: Member) -> MemberRe
     return gateway.read_member(declared(cluster), member.client_url, PATIENT)
 
 
-def test_each_member_tells_what_etcdctl_tells(gateway: HttpGateway, three: EtcdCluster) -> None:
+def test_each_member_reports_what_etcdctl_reports(gateway: HttpGateway, three: EtcdCluster) -> None:
     """Ids, names, URLs, leader, indexes, sizes: by the two ways the same."""
     listed = json.loads(three.etcdctl("member", "list", "-w", "json"))["members"]
     ids = sorted(item["ID"] for item in listed)
@@ -128,7 +128,7 @@ def test_a_frozen_member_is_given_up_in_time(gateway: HttpGateway, three: EtcdCl
     assert look(gateway, three, frozen).error == ""
 
 
-def test_a_member_that_is_down_is_told_and_found_again(
+def test_a_member_that_is_down_is_reported_and_found_again(
     gateway: HttpGateway, three: EtcdCluster
 ) -> None:
     """Nothing is sent to a closed port; a restarted member is asked on a new connection."""
@@ -142,7 +142,7 @@ def test_a_member_that_is_down_is_told_and_found_again(
     assert look(gateway, three, down).error == ""
 
 
-def test_other_certificates_are_told(gateway: HttpGateway, three: EtcdCluster) -> None:
+def test_other_certificates_are_reported(gateway: HttpGateway, three: EtcdCluster) -> None:
     """Expired, foreign, or none: by the member. Its own, or its name: by us."""
     url = three.members[0].client_url
     expired, foreign = three.other_client_cert(expired=True), three.other_client_cert(foreign=True)
@@ -178,7 +178,7 @@ def test_a_rotated_certificate_is_used_from_then_on(
 
 
 @pytest.mark.parametrize("flags", [[], ["--client-cert-auth=false"]], ids=["named", "nameless"])
-def test_authentication_that_is_on_is_told(gateway: HttpGateway, flags: list[str]) -> None:
+def test_authentication_that_is_on_is_reported(gateway: HttpGateway, flags: list[str]) -> None:
     """By a member that takes the certificate for a user, and by one that doesn't."""
     with EtcdCluster(count=1, name="auth", flags=flags) as cluster:
         cluster.etcdctl("user", "add", "root:a password")
@@ -188,7 +188,7 @@ def test_authentication_that_is_on_is_told(gateway: HttpGateway, flags: list[str
             look(gateway, cluster, cluster.members[0])
 
 
-def test_a_learner_is_told_as_one() -> None:
+def test_a_learner_is_reported_as_one() -> None:
     """It refuses to list members; the others list it, and it can't be made leader."""
     with EtcdCluster(count=3, name="grows") as cluster, closing(HttpGateway()) as gateway:
         learner = cluster.add_learner()
@@ -204,7 +204,7 @@ def test_a_learner_is_told_as_one() -> None:
             gateway.move_leader(declared(cluster), leader.client_url, learner.id, PATIENT)
 
 
-def test_a_full_database_is_an_alarm_and_no_illness() -> None:
+def test_a_full_database_is_an_alarm_and_the_member_stays_healthy() -> None:
     """NOSPACE, raised for real: on the member that raised it; reads go on meanwhile."""
     with (
         EtcdCluster(count=3, quota_bytes=SMALL, name="small") as cluster,

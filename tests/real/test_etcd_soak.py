@@ -30,7 +30,7 @@ def test_fifty_kills_lose_neither_quorum_nor_a_write() -> None:
 def test_members_that_others_break_too_keep_their_quorum() -> None:
     """Five members, two of which may be down or frozen by somebody else at any moment.
 
-    A member may end by itself right before chaosd kills it: that kill strikes no process.
+    A member may end by itself right before chaosd kills it: that kill ends no process.
     """
     require_etcd()
     etcd = binary("etcd")

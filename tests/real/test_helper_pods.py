@@ -34,8 +34,8 @@ def configuration(namespace: str) -> Configuration:
 
 
 @pytest.mark.parametrize("level", ["baseline", "restricted"])
-def test_a_namespace_that_allows_no_privileged_pods_is_found_out(real: Site, level: str) -> None:
-    """Before anything is struck, with the command that allows them; then one could be made."""
+def test_a_namespace_that_forbids_privileged_pods_is_detected(real: Site, level: str) -> None:
+    """Before anything is killed, with the command that allows them; then one could be made."""
     place = real.namespace(**{ENFORCE: level})
     _, words = describe_helper_readiness(place.reads, configuration(place.name))
     assert f'violates PodSecurity "{level}:latest"' in words
@@ -49,7 +49,7 @@ def test_a_namespace_that_allows_no_privileged_pods_is_found_out(real: Site, lev
     assert place.admin.ok("GET", place.path("pods"))["items"] == []
 
 
-def test_a_namespace_that_is_not_there_is_found_out(real: Site) -> None:
+def test_a_missing_namespace_is_detected(real: Site) -> None:
     """With the command that makes it."""
     place = real.namespace()
     _, words = describe_helper_readiness(place.reads, configuration("nowhere"))

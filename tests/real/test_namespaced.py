@@ -14,10 +14,10 @@ from tests.support.waiting import until
 LABEL = "chaosd.io/enabled"
 
 
-def test_what_a_namespace_says_counts(
+def test_the_labels_of_a_namespace_count(
     real: Site, control_plane: ControlPlane, tmp_path: Path
 ) -> None:
-    """chaosd reads the labels of its namespaces with no right outside of them: what is in the
+    """chaosd reads the labels of its namespaces with no permission outside of them: what is in the
     vetoed one is spared until the veto goes, and all of one that opted in may be killed."""
     shop, team = real.namespace(**{LABEL: "false"}), real.namespace(**OPT_IN)
     for place in (shop, team):
@@ -39,7 +39,7 @@ def test_what_a_namespace_says_counts(
     assert chaosd.denied() == []
 
 
-def test_without_the_right_to_look_nothing_is_a_victim(
+def test_without_read_permission_nothing_is_a_victim(
     real: Site, control_plane: ControlPlane, tmp_path: Path
 ) -> None:
     """The daemon names the rule; a command says why nothing is a victim."""

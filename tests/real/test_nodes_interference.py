@@ -1,4 +1,4 @@
-"""What people do to a node that chaosd drains, and how they have it back."""
+"""Users interfere with a node that chaosd drains, and get it back."""
 
 from __future__ import annotations
 
@@ -195,7 +195,9 @@ def made_anew(real: Site, plane: ControlPlane, folder: Path) -> None:
 
 
 @pytest.mark.timeout(400)
-def test_people_have_their_nodes(real: Site, control_plane: ControlPlane, tmp_path: Path) -> None:
+def test_users_can_interrupt_a_drain_and_get_their_node_back(
+    real: Site, control_plane: ControlPlane, tmp_path: Path
+) -> None:
     """They have them back by a halt, by undo without a daemon, and at an uninstall; cordons, taints
     and deletions during a drain stay as they were made."""
     stories = (halted, undone, uninstalled, theirs, taken_off, made_anew)
@@ -205,7 +207,7 @@ def test_people_have_their_nodes(real: Site, control_plane: ControlPlane, tmp_pa
 def test_a_taint_that_outlives_its_ledger_is_taken_off(
     real: Site, control_plane: ControlPlane, tmp_path: Path
 ) -> None:
-    """The ledger is deleted while a node is held: `chaosd undo NODE` puts it back all the same."""
+    """The ledger is deleted while a node is held: `chaosd undo NODE` puts it back anyway."""
     with Fleet(real, control_plane, tmp_path) as fleet:
         chaosd, begun = left_held(fleet)
         others = {"key": "team.example/mine", "value": "yes", "effect": "NoSchedule"}

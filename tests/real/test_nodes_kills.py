@@ -73,7 +73,7 @@ HOLDS: tuple[Callable[[Proxy], Held | None], ...] = (
 def killed(
     real: Site, plane: ControlPlane, folder: Path, arrange: Callable[[Proxy], Held | None]
 ) -> None:
-    """SIGKILL at one step; a new process goes on, or puts back, and strikes nothing twice."""
+    """SIGKILL at one step; a new process goes on, or puts back, and kills nothing twice."""
     with Fleet(real, plane, folder) as fleet, fleet.proxy as proxy:
         fleet.fill(web=2, api=1)
         fleet.place.budget(budget("web", "web", minAvailable=1), 2)
@@ -141,10 +141,10 @@ def frozen(real: Site, plane: ControlPlane, folder: Path) -> None:
 
 
 @pytest.mark.timeout(400)
-def test_a_leader_goes_at_each_step_of_a_drain(
+def test_the_leader_dies_at_each_step_of_a_drain(
     real: Site, control_plane: ControlPlane, tmp_path: Path
 ) -> None:
-    """Whoever leads next leaves no taint and strikes nothing twice; what is late does nothing."""
+    """Whoever leads next leaves no taint and kills nothing twice; what is late does nothing."""
     stories: list[Callable[[Site, ControlPlane, Path], None]] = [frozen]
     stories += [partial(killed, arrange=arrange) for arrange in HOLDS]
     at_once(*(partial(t, real, control_plane, tmp_path / str(n)) for n, t in enumerate(stories)))

@@ -1,5 +1,4 @@
-"""Machines that are restarted or ended, and containers that crash: what the helper pod or the
-cloud would do, the test does, as kwok runs no containers and moto no machines."""
+"""Reboots, terminations and crashes. The test plays the helper pod and the cloud."""
 
 from __future__ import annotations
 
@@ -167,7 +166,7 @@ def ended(
     real: Site, plane: ControlPlane, folder: Path, machines: Machines, *, losing: bool
 ) -> None:
     """The drained node's machine is ended once, whether its answer comes or not; with a new node in
-    its place the pool is whole."""
+    its place the pool is healthy."""
     ids = machines.start(3)
     providers = [f"aws:///{REGION}a/{item}" for item in ids]
     with (
@@ -203,7 +202,9 @@ def ended(
 
 
 @pytest.mark.timeout(400)
-def test_machines(real: Site, control_plane: ControlPlane, tmp_path: Path) -> None:
+def test_reboots_terminations_and_crashes(
+    real: Site, control_plane: ControlPlane, tmp_path: Path
+) -> None:
     """Reboots and crashes are seen or come to nothing, and a machine is ended exactly once."""
     server = ThreadedMotoServer(ip_address="127.0.0.1", port=0, verbose=False)
     server.start()

@@ -1,4 +1,4 @@
-"""A cluster with one planted weakness for each rule, and what mends them."""
+"""A cluster with one planted weakness for each rule, and their fixes."""
 
 from __future__ import annotations
 
@@ -164,7 +164,7 @@ def gate(place: Place, certificate: Path) -> Json:
 
 
 @pytest.mark.timeout(600)
-def test_each_planted_weakness_is_named_and_mended_by_its_advice(
+def test_each_planted_weakness_is_found_and_fixed_by_its_advice(
     plane: ControlPlane, site: Site, tmp_path: Path
 ) -> None:
     """All of them, nothing else, and nothing is left once the advice was followed."""

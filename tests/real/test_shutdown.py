@@ -68,7 +68,7 @@ def kill_a_hasty_pod(chaosd: Deployed, place: Place, listening: socket.socket) -
             return until(lambda: shown_by(chaosd), lambda: daemon)
 
 
-def test_a_workload_drops_connections_until_it_gets_the_lines_to_add(
+def test_a_workload_drops_connections_until_the_suggested_fix_is_applied(
     real: Site, control_plane: ControlPlane, tmp_path: Path
 ) -> None:
     """Kubernetes takes them as they are, and lists a pod that sleeps as one that is terminating."""

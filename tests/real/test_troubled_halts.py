@@ -24,7 +24,7 @@ ROUNDS = 2
 
 
 def slots_pass(daemon: Daemon) -> None:
-    """Wait until chaosd would have struck some more."""
+    """Wait until chaosd would have killed some more."""
     before = daemon.metric("chaosd_attempts_total")
     until(lambda: daemon.metric("chaosd_attempts_total") >= before + 6, daemon)
 
@@ -77,7 +77,7 @@ def by_command_over_a_lost_strike(scene: Scene) -> None:
 
 
 def by_annotation(scene: Scene) -> None:
-    """Nothing is written down once kubectl has ended, and nothing struck once chaosd shows it and
+    """Nothing is written down once kubectl has ended, and nothing killed once chaosd shows it and
     what was written down before is settled."""
     shop, proxy = scene.shop, scene.proxy
     ledger = ("configmap", "chaosd-ledger", "--namespace", shop.home.name)

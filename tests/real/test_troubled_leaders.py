@@ -1,4 +1,4 @@
-"""A leader that is killed or frozen in the middle of a strike, and the one that follows it."""
+"""A leader that is killed or frozen in the middle of a kill, and the one that follows it."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def struck_down(
 
 
 @pytest.mark.timeout(400)
-def test_a_leader_goes_in_the_middle_of_a_strike(
+def test_the_leader_dies_in_the_middle_of_a_kill(
     real: Site, control_plane: ControlPlane, tmp_path: Path
 ) -> None:
     """The other one takes over and settles it rightly; what arrives after its fence kills nothing,

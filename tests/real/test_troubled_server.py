@@ -1,4 +1,4 @@
-"""A whole minute without the API server, and a strike that it was in the middle of."""
+"""A whole minute without the API server, and a kill that it was in the middle of."""
 
 from __future__ import annotations
 

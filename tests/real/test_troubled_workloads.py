@@ -1,4 +1,4 @@
-"""People roll out, scale, delete and make anew, while chaosd strikes the same workloads."""
+"""Users roll out, scale, delete and recreate workloads while chaosd kills them."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class People:
         self._kubectl = partial(shop.kubectl, "--namespace", shop.place.name)
 
     def roll_out(self) -> None:
-        """New images and restarts of web, each as soon as a pod of it was struck."""
+        """New images and restarts of web, each as soon as a pod of it was killed."""
         for n in self._rounds():
             if n % 2:
                 self._kubectl("rollout", "restart", "deployment/web")
@@ -112,7 +112,7 @@ class People:
 
 
 def _rolled_out(item: Json) -> bool:
-    """As the Deployment controller says it, whatever is struck afterwards."""
+    """As the Deployment controller says it, whatever is killed afterwards."""
     status = item["status"]
     fresh = status.get("observedGeneration") == item["metadata"]["generation"]
     output = {condition["type"]: condition["reason"] for condition in status.get("conditions", ())}
@@ -135,10 +135,10 @@ def struck_in_rollouts(shop: Shop, rollouts: list[Rollout]) -> Iterator[str]:
 
 
 @pytest.mark.timeout(400)
-def test_people_change_what_is_struck(
+def test_workloads_change_while_they_are_killed(
     real: Site, control_plane: ControlPlane, tmp_path: Path
 ) -> None:
-    """Promises hold, nothing is killed during its rollout, and all that was struck recovers, or is
+    """Promises hold, nothing is killed during its rollout, and all that was killed recovers, or is
     closed where it was scaled to zero or deleted."""
     scene = Scene(real, control_plane, tmp_path, BUSY, budgets=False)
     shop = scene.shop
@@ -163,10 +163,10 @@ def test_people_change_what_is_struck(
 
 
 @pytest.mark.timeout(400)
-def test_workloads_that_go_and_a_rollout_that_hangs(
+def test_deleted_workloads_and_a_stuck_rollout(
     real: Site, control_plane: ControlPlane, tmp_path: Path
 ) -> None:
-    """One that is struck and then deleted or scaled to zero is closed, which is no failure to
+    """One that is killed and then deleted or scaled to zero is closed, which is no failure to
     recover; one that stands still in the middle of its rollout is left alone."""
 
     def tell(story: Callable[[Shop], None]) -> None:
@@ -176,12 +176,12 @@ def test_workloads_that_go_and_a_rollout_that_hangs(
 
 
 def is_deleted(shop: Shop) -> None:
-    """A Deployment that goes, with its pods, before what was struck is back."""
+    """A Deployment that goes, with its pods, before what was killed is back."""
     _goes(shop, "delete", "deployment/fleeting")
 
 
 def is_scaled_to_zero(shop: Shop) -> None:
-    """A Deployment of which nothing is wanted any more before what was struck is back."""
+    """A Deployment of which nothing is wanted any more before what was killed is back."""
     _goes(shop, "scale", "deployment/fleeting", "--replicas=0")
 
 

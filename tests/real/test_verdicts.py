@@ -1,4 +1,4 @@
-"""What happens beside a kill on a real control plane, so that chaosd blames nobody."""
+"""Unrelated trouble during a kill on a real control plane is not blamed on the kill."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def test_a_bad_release_right_after_a_kill(
 def test_a_quota_that_keeps_the_replacement_out(
     real: Site, control_plane: ControlPlane, tmp_path: Path
 ) -> None:
-    """Of a StatefulSet only Events say so, and chaosd has the right to read them."""
+    """Of a StatefulSet only Events say so, and chaosd has the permission to read them."""
     place = real.namespace()
     place.workload("statefulsets", stateful_set("db", 2, labels=OPT_IN))
     place.make("resourcequotas", {"metadata": {"name": "small"}, "spec": {"hard": {"pods": "1"}}})

@@ -1,4 +1,4 @@
-"""A declared etcd cluster and how it stands, for the reports."""
+"""A declared etcd cluster and its health, for the reports."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def backed_up(at: datetime = START, **changes: Any) -> BackupState:
 
 
 def saw(scene: Scene, *clusters: ClusterHealth, leading: bool = True) -> None:
-    """These are declared, and have just been looked at."""
+    """These are declared, and have just been checked."""
     scene.context.etcd.clusters = {cluster.cluster: cluster for cluster in clusters}
     scene.context.leader.entry = scene.context.leader.entry if leading else None
     scene.reporter.observed(scene.context)

@@ -125,7 +125,7 @@ class Memory:
 
 class Pods(Target):
     """A target with one workload that fits and one that is rolling out; ``struck`` is what comes
-    of a strike."""
+    of a kill."""
 
     kind = TargetKind.POD
 
@@ -216,7 +216,7 @@ class Scene:
         Attempts(self.context).run_slot(Slot(name, "*", at))
 
     def watch(self, seconds: int, *, whole: bool = True) -> None:
-        """Observe every second; the workload is whole at the end, or not even then."""
+        """Observe every second; the workload is healthy at the end, or not even then."""
         for second in range(1, seconds + 1):
             self.time.passes(1)
             self.lead.step()

@@ -37,7 +37,7 @@ def _besides(labels: dict[str, str]) -> list[str]:
     return [value for label, value in labels.items() if label != "etcd"]
 
 
-def test_a_cluster_that_is_well() -> None:
+def test_a_healthy_cluster() -> None:
     """All of it is shown."""
     scene = Scene()
     saw(scene, standing())
@@ -48,7 +48,7 @@ def test_a_cluster_that_is_well() -> None:
     assert result["seen_timestamp_seconds main"] == START.timestamp()
 
 
-def test_what_ails_a_cluster() -> None:
+def test_the_problems_of_an_unhealthy_cluster() -> None:
     """A member down, and alarms."""
     scene = Scene()
     alarms = {"a": "NOSPACE", "b": "ODD"}
@@ -58,7 +58,7 @@ def test_what_ails_a_cluster() -> None:
     assert result["quorum_margin main"] == 0
 
 
-def test_of_a_cluster_of_which_nobody_answers_nothing_is_claimed() -> None:
+def test_nothing_is_claimed_about_a_silent_cluster() -> None:
     """No margin and no members are shown, and when it was last seen stays."""
     scene = Scene()
     saw(scene, standing())

@@ -1,4 +1,4 @@
-"""What people are told about how things stand."""
+"""The status: what can be killed, and what blocks kills."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from tests.report.scene import START, VICTIM, configuration, nights, policy
 from tests.report.statuses import AROUND, HALT, ago, intent, ledger, open_intent, seen
 
 
-def test_nothing_speaks_against_a_quiet_live_configuration() -> None:
+def test_a_live_configuration_without_trouble_has_no_obstacle() -> None:
     """Without halt, window, limit or trouble a live policy can kill, and no reason is given."""
     result = seen()
     assert (result.can_kill, result.because) == (True, ())
@@ -85,7 +85,7 @@ def test_an_unusable_ledger_comes_first() -> None:
     assert state.ledger_problem == "the ledger is gone"
 
 
-def test_without_a_configuration_only_a_no_is_sure() -> None:
+def test_without_a_configuration_only_a_no_is_certain() -> None:
     """A command that has no configuration does not claim that anything could be killed."""
     state = status(ledger(), None, AROUND)
     assert (state.can_kill, state.why_not) == (None, "unknown")
@@ -93,7 +93,7 @@ def test_without_a_configuration_only_a_no_is_sure() -> None:
     assert (halted.can_kill, halted.because) == (False, ("halted: by alice: deploy freeze",))
 
 
-def test_what_binds_all_policies_is_said_once() -> None:
+def test_a_reason_that_all_policies_share_is_listed_once() -> None:
     """Shared reasons come first and once; a policy's own reasons carry its name."""
     settings = configuration(policy(), policy("night", windows=nights()), halted=True)
     assert seen(settings=settings).because == (
@@ -237,7 +237,7 @@ def test_a_leader_whose_lease_ran_out_cannot_kill() -> None:
     assert result.policies[0].against[0].code is Code.NOT_LEADING
 
 
-def test_a_standby_speaks_for_the_leader() -> None:
+def test_a_standby_reports_the_leaders_state() -> None:
     """A process that does not lead does not count its own lease, clock or end against chaosd."""
     result = seen(
         known=StatusInputs(holder="chaosd-1.bbbb"), leading=False, stopping=True, doubt="?"
@@ -247,7 +247,7 @@ def test_a_standby_speaks_for_the_leader() -> None:
     assert result.leader.here is False
 
 
-def test_a_standby_with_another_configuration_does_not() -> None:
+def test_a_standby_with_another_configuration_does_not_report_the_leaders_state() -> None:
     """What its own policies could do says nothing about the leader's."""
     known = StatusInputs(holder="chaosd-1.bbbb", other_configuration="chaosd-0.aaaa has another")
     result = seen(known=known, leading=False)
@@ -255,7 +255,7 @@ def test_a_standby_with_another_configuration_does_not() -> None:
     assert result.because == ("notLeading: chaosd-0.aaaa has another",)
 
 
-def test_what_a_process_remembers_wins_over_the_ledger() -> None:
+def test_in_memory_state_wins_over_the_ledger() -> None:
     """The ledger knows no skipped attempts; without a memory its newest intent is the last."""
     book = ledger(intent(1), intent(2))
     (web,) = seen(book).policies
@@ -270,7 +270,7 @@ def test_what_a_process_remembers_wins_over_the_ledger() -> None:
     assert seen(book, known=past).policies[0].next_slot is None
 
 
-def test_what_the_leader_did_fits_an_annotation() -> None:
+def test_the_leaders_activity_fits_an_annotation() -> None:
     """However many policies there are: the newest attempts, with the first words of their reasons;
     and what somebody else writes there is no error."""
     long = (Reason(Code.NO_CANDIDATE, "x" * 5000),) * 9
@@ -306,7 +306,7 @@ def test_windows_say_when_they_change() -> None:
     assert night.window.open
 
 
-def test_it_goes_into_json_and_back() -> None:
+def test_the_status_survives_a_json_round_trip() -> None:
     """Programs get camelCase keys and RFC 3339 instants, and nothing is lost."""
     result = seen(ledger(open_intent(), intent(1), halt=HALT), known=StatusInputs(holder="x"))
     text = msgspec.json.encode(result)

@@ -22,7 +22,7 @@ def test_each_cluster_is_in_the_table() -> None:
         assert any(line[0].endswith(f"[{code}]") for line in why)
 
 
-def test_what_is_not_known_is_no_figure() -> None:
+def test_an_unknown_value_is_not_shown_as_a_number() -> None:
     """Nobody answers: neither how many there are nor who leads is known."""
     scene = Scene(configuration(policy()))
     saw(scene, standing("no way there"))
@@ -32,7 +32,7 @@ def test_what_is_not_known_is_no_figure() -> None:
     assert told(scene).etcd[0].known is False
 
 
-def test_the_first_line_does_not_claim_what_the_table_denies() -> None:
+def test_the_first_line_agrees_with_the_table() -> None:
     """A cluster that can miss none is no victim."""
     scene = Scene(configuration(policy("etcd", **ETCD)))
     saw(scene, standing())
@@ -41,7 +41,7 @@ def test_the_first_line_does_not_claim_what_the_table_denies() -> None:
     assert text_of(scene).startswith("Nothing can be killed now: etcd main: ")
 
 
-def test_others_that_can_kill_are_named_alone() -> None:
+def test_only_the_policies_that_can_kill_are_named() -> None:
     """What speaks against a policy is said below."""
     scene = Scene(configuration(policy(), policy("etcd", **ETCD)))
     saw(scene, ONE_DOWN)

@@ -1,4 +1,4 @@
-"""Nodes that are owed back, as people are told of them."""
+"""Held nodes in the status."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def test_why_a_node_is_away_and_until_when(
     assert (held.node, held.since, held.left) == ("n1", TAINTED, 1)
 
 
-def test_what_is_back_or_was_never_taken_is_not_held() -> None:
+def test_a_restored_or_untouched_node_is_not_held() -> None:
     """Pods, dry runs and nodes that are back owe nothing."""
     back = Undo("n1", "u-1", "a" * 20, START)
 
@@ -63,7 +63,7 @@ def test_the_longest_held_comes_first() -> None:
     assert [node.node for node in nodes_held([late, drain()], START)] == ["n1", "n2"]
 
 
-def test_the_status_has_them() -> None:
+def test_the_status_lists_held_nodes() -> None:
     """A held node stands in the status, with the command that puts it back."""
     (held,) = seen(ledger(drain())).nodes_held
 

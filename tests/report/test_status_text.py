@@ -78,7 +78,7 @@ HALTED by the configuration, seen since 10:01:30 (now): halted: true
     assert "To stop everything" not in text
 
 
-def test_a_pause_of_no_policy_is_told() -> None:
+def test_a_pause_of_an_unknown_policy_is_reported() -> None:
     """Somebody has mistyped the name: the policy that was meant goes on."""
     store = ledger(paused={"nope": Halt("alice", "x", START), "web": Halt("alice", "y", START)})
     text = status_text(status(store, configuration(), Conditions(now=START)), "chaosd")
@@ -86,7 +86,7 @@ def test_a_pause_of_no_policy_is_told() -> None:
     assert "PAUSED: policy web by alice" in text
 
 
-def test_whoever_found_nobody_in_the_last_survey_is_told() -> None:
+def test_a_policy_whose_last_survey_found_no_victim_is_reported() -> None:
     """A policy that may kill and has no candidate is no promise of a kill."""
     scene = Scene(configuration(policy(), policy("other")))
     scene.context.surveyed("web", {"rollout": 2})
@@ -97,7 +97,7 @@ def test_whoever_found_nobody_in_the_last_survey_is_told() -> None:
     assert "but the last survey found no candidate" in " ".join(text_of(scene).split())
 
 
-def test_what_the_last_attempt_said_is_told() -> None:
+def test_the_result_of_the_last_attempt_is_shown() -> None:
     """A policy may kill, and its budget refuses every time."""
     scene = Scene()
     refused = "The disruption budget web needs 2 healthy pods and has 2 currently"
@@ -129,7 +129,7 @@ def test_an_unrecovered_workload_comes_first() -> None:
     assert section(text, "UNDER WAY")[1][2] == "unrecovered"
 
 
-def test_the_tables_tell_policies_limits_and_kills() -> None:
+def test_tables_show_policies_limits_and_kills() -> None:
     """After a kill and its recovery everything stands in its column."""
     scene = Scene(configuration(policy(), policy("dry", dry_run=True, windows=nights())))
     scene.attempt()
@@ -150,7 +150,7 @@ def test_the_tables_tell_policies_limits_and_kills() -> None:
     )
 
 
-def test_an_unusable_ledger_and_a_bad_file_are_told() -> None:
+def test_an_unusable_ledger_and_a_bad_file_are_reported() -> None:
     """Both kinds of trouble stand near the top, with what is wrong."""
     conditions = Conditions(now=START, problems=("line 3: 25:00 is no time",))
     state = status(None, configuration(), conditions, ledger_problem="the ledger is gone")
@@ -171,7 +171,7 @@ def test_an_unusable_ledger_and_a_bad_file_are_told() -> None:
         ("ü 日本", "ü 日本"),
     ],
 )
-def test_what_people_type_cannot_disturb_the_text(why: str, shown: str) -> None:
+def test_user_input_cannot_break_the_layout(why: str, shown: str) -> None:
     """Reasons are shown as they are, on one line, and no terminal obeys them."""
     scene = Scene()
     stop(scene, why)

@@ -1,4 +1,4 @@
-"""Holds ``blockers`` and the advice of ``risks`` against the real ``kubectl drain``.
+"""Compares ``blockers`` and the advice of ``risks`` with the real ``kubectl drain``.
 
 It runs on any cluster with three nodes that it may cordon: on kwok, and on real kubelets.
 """

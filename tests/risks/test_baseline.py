@@ -41,7 +41,7 @@ def test_json_has_all_findings_and_says_which_are_new(baseline: Path) -> None:
     assert [new["about"] for new in answer.json["baseline"]["new"]] == ["Deployment/api"]
 
 
-def test_what_was_not_checked_is_not_fixed(baseline: Path) -> None:
+def test_an_unchecked_finding_is_not_reported_as_fixed(baseline: Path) -> None:
     folder = write(baseline.parent, {"other/api.yaml": app(1, "api")})
     for options in ((folder, "--rule", "one-replica"), (folder / "other",)):
         comparison = scan(*options, "--baseline", baseline).json["baseline"]
@@ -49,7 +49,7 @@ def test_what_was_not_checked_is_not_fixed(baseline: Path) -> None:
 
 
 @pytest.mark.parametrize("text", [None, "", "1 finding", "{}", '{"findings": [{"rule": 1}]}'])
-def test_another_file_is_no_baseline(tmp_path: Path, text: str | None) -> None:
+def test_a_file_that_is_not_a_baseline_is_refused(tmp_path: Path, text: str | None) -> None:
     file = tmp_path / "baseline.json"
     if text is not None:
         file.write_text(text)

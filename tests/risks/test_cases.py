@@ -51,7 +51,7 @@ def judged(manifests: list[Json]) -> list[Finding]:
 
 
 @pytest.mark.parametrize("case", RULES_BY_CASE)
-def test_it_finds_this_and_its_fixes_leave_nothing(case: str) -> None:
+def test_each_case_has_its_findings_and_none_after_its_fixes(case: str) -> None:
     manifests = load(case)
     findings = judged(manifests)
     assert [finding.rule for finding in findings] == RULES_BY_CASE[case]

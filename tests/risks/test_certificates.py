@@ -30,12 +30,12 @@ def test_the_last_certificate_of_a_bundle_counts(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("bundle", ["", "?", base64.b64encode(b"no PEM").decode()])
-def test_what_is_no_certificate_tells_nothing(bundle: str) -> None:
+def test_an_invalid_certificate_has_no_expiry(bundle: str) -> None:
     assert last_expiry(bundle) is None
 
 
 @pytest.mark.parametrize(("days", "said"), [(-5, ""), (0, "expires in 9 days"), (20, "expired 10")])
-def test_it_is_said_two_weeks_before(tmp_path: Path, days: int, said: str) -> None:
+def test_expiry_is_reported_two_weeks_ahead(tmp_path: Path, days: int, said: str) -> None:
     """A certificate of ten days, seen on several days."""
     bundle = encoded(Authority(tmp_path).issue("api").cert)
     meta = ObjectMeta("v1.metrics.example.com", LONG_AGO)
@@ -65,7 +65,7 @@ def test_text_before_a_certificate_hides_nothing(tmp_path: Path, before: str) ->
     [("Cg==", "", False), ("bm8gUEVN", "", True), ("é", "", True), ("bm8gUEVN", "all", False)],
 )
 def test_an_unreadable_bundle_is_named(bundle: str, ignored: str, is_gap: bool) -> None:
-    """A line break is a placeholder, and an ignored object is not looked at."""
+    """A line break is a placeholder, and an ignored object is not checked."""
     meta = ObjectMeta("v1.example.com", LONG_AGO, annotations={IGNORE_ANNOTATION: ignored})
     cluster = Cluster(live=True, apis=[ApiService(meta, ClientConfig(ca_bundle=bundle))])
     assert list(judge_certificates(cluster, LONG_AGO)) == []

@@ -101,7 +101,7 @@ def test_an_image_that_is_never_pulled_keeps_its_name() -> None:
 
 
 @pytest.mark.parametrize(("replicas", "price"), [(1, "may be down"), (2, "quorum"), (3, None)])
-def test_loosening_the_budget_of_a_small_store_has_a_price(
+def test_loosening_the_budget_of_a_small_store_comes_with_a_warning(
     replicas: int, price: str | None
 ) -> None:
     (finding,) = judged(CONTAINER | {"image": "etcd:3"}, replicas=replicas, limit=0)
@@ -109,7 +109,7 @@ def test_loosening_the_budget_of_a_small_store_has_a_price(
     assert price in finding.check if price else not finding.check
 
 
-def test_pods_without_the_named_port_dont_serve() -> None:
+def test_pods_without_the_named_port_do_not_serve() -> None:
     manifests = shop({"Deployment": {"spec": {"replicas": 1}}})
     worker = deepcopy(manifests["Deployment"])
     worker["metadata"]["name"] = "worker"
@@ -134,7 +134,7 @@ def test_a_budget_without_a_selector_keeps_its_name(tmp_path: Path) -> None:
         (budget(limit="minAvailable: 1\n  maxUnavailable: 1"), "both minAvailable"),
     ],
 )
-def test_what_was_not_judged_is_a_gap(tmp_path: Path, text: str, gap: str | None) -> None:
+def test_an_object_that_was_not_judged_is_a_gap(tmp_path: Path, text: str, gap: str | None) -> None:
     folder = write(tmp_path, {"app.yaml": documents(deployment(), text)})
     unjudged = scan(folder).json["coverage"]["unjudged"]
     assert [gap in sentence for sentence in unjudged] == ([True] if gap else [])

@@ -1,4 +1,4 @@
-"""The nightly look for risks, in a daemon that may kill."""
+"""The nightly risk scan, in a daemon that may kill."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def strict(cluster: Cluster) -> None:
 
 
 @pytest.mark.parametrize("zone", ["UTC", "Asia/Tokyo", "America/New_York"])
-def test_it_looks_at_night(zone: str) -> None:
+def test_the_scan_runs_at_night(zone: str) -> None:
     """Once between 1 and 5 of each day there, the last time less than a day ago."""
     now = datetime(2026, 12, 3, tzinfo=UTC)
     hours = [now + timedelta(hours=hour) for hour in range(48)]
@@ -46,7 +46,7 @@ def test_it_looks_at_night(zone: str) -> None:
 
 
 @pytest.mark.parametrize("keys", ["", "namespaces: [shop]\n"])
-def test_the_findings_of_the_night(tmp_path: Path, keys: str) -> None:
+def test_the_findings_of_the_nightly_scan(tmp_path: Path, keys: str) -> None:
     """On the page, with the lines to add, and as a gauge; also after a restart."""
     text = f"seed: x\nownerLabel: squad\n{keys}{FILE}"
     with served(tmp_path, text, fill=strict, at=DUE + timedelta(minutes=1)) as found:
@@ -105,8 +105,8 @@ def test_it_says_which_rules_it_skipped(tmp_path: Path) -> None:
         assert (counts["budget-never-allows"], "one-replica" in counts) == (1, False)
 
 
-def test_a_look_that_fails_is_repeated_and_one_that_kills_is_not(tmp_path: Path) -> None:
-    """By the same process some minutes later; the next one takes it that the look has ended it."""
+def test_a_failed_scan_is_repeated_and_one_that_crashed_the_process_is_not(tmp_path: Path) -> None:
+    """By the same process some minutes later; the next one takes it that the check has ended it."""
     with served(tmp_path, f"seed: x\n{FILE}", at=DUE + timedelta(minutes=1)) as found:
         found.ready()
         context = found.daemon.context
@@ -136,7 +136,7 @@ def test_findings_that_are_too_large_are_not_kept() -> None:
     assert Night.read("damaged") == Night()
 
 
-def test_it_doesnt_look_by_day(tmp_path: Path) -> None:
+def test_the_scan_does_not_run_by_day(tmp_path: Path) -> None:
     """A daemon that starts then waits for the night."""
     with served(tmp_path, f"seed: x\n{FILE}", at=DUE + timedelta(hours=6)) as found:
         found.ready()

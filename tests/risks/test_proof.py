@@ -81,7 +81,9 @@ def proof(*kills: Kill, zone: str = "UTC", now: datetime = NOW, **more: str) -> 
         ),
     ],
 )
-def test_a_workload_is_known_by_its_kills(kills: tuple[Kill, ...], expected: str) -> None:
+def test_findings_are_linked_to_the_kills_of_their_workload(
+    kills: tuple[Kill, ...], expected: str
+) -> None:
     assert proof(*kills) == expected
 
 

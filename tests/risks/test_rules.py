@@ -228,7 +228,7 @@ def test_a_weakness_is_found_and_its_advice_fixes_it(
         {VALIDATING: HOOK},
     ],
 )
-def test_nothing_is_said_where_there_is_no_risk_or_no_remedy(
+def test_nothing_is_reported_without_a_risk_or_a_remedy(
     changes: dict[str, Json | None],
 ) -> None:
     """Work without requests, data that can't be shared, what others look after, narrow webhooks."""
@@ -410,7 +410,7 @@ def rules_of(census: Census) -> list[str]:
     return [finding.rule for finding in findings(census)]
 
 
-def test_since_when_a_budget_has_let_nobody_go_is_said() -> None:
+def test_a_blocking_budget_is_reported_with_its_start_time() -> None:
     """2 of 2 pods must stay, and its status says since when."""
     closed = Condition("DisruptionAllowed", "False", NOW - timedelta(days=43))
     status = {"expected_pods": 2, "desired_healthy": 2, "conditions": (closed,)}
@@ -484,7 +484,7 @@ def test_pods_on_one_node_are_spread_over_zones_too() -> None:
     assert "&" not in "".join(format_remedy(finding.change, (), ""))
 
 
-def test_pods_that_were_spread_by_a_rollout_only_need_one() -> None:
+def test_pods_that_a_rollout_would_spread_only_need_a_rollout() -> None:
     """The lines are there already, and don't move pods that run."""
     spread = [{"topologyKey": HOST, "maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway"}]
     (found,) = findings(live(pods(topologySpreadConstraints=spread), **TOGETHER))
@@ -554,7 +554,7 @@ def test_pods_that_share_a_disk_are_not_spread() -> None:
     assert (finding.rule, finding.change) == ("one-node", ())
 
 
-def test_what_an_operator_makes_is_changed_there() -> None:
+def test_the_fix_for_an_operators_object_points_to_the_operator() -> None:
     """It would undo a change of the object itself."""
     meta = {"metadata": {"ownerReferences": [OWNER]}}
     manifests = shop({"Deployment": {**ONE["Deployment"], **meta}})

@@ -61,7 +61,7 @@ def test_a_webhook_on_a_daemon_set_runs_on_every_node() -> None:
     assert (findings, coverage.other_objects, coverage.has_gaps) == ([], 1, False)
 
 
-def test_budgets_that_cant_be_read_are_not_missing() -> None:
+def test_budgets_that_cannot_be_read_are_not_missing() -> None:
     lab = recorded("unread-budgets")
     assert rules(lab) == ["budget-never-allows"]
     deny(lab, "PodDisruptionBudget")
@@ -113,7 +113,7 @@ def test_kinds_that_are_not_installed_are_no_gap() -> None:
 
 
 @pytest.mark.parametrize("namespaces", [None, ["shop"]])
-def test_rollouts_that_have_pods_but_cant_be_read_are_a_gap(namespaces: list[str] | None) -> None:
+def test_rollouts_that_have_pods_but_cannot_be_read_are_a_gap(namespaces: list[str] | None) -> None:
     lab = lab_with(SHOP.values())
     deny(lab, "Rollout")
     hashed = {"rollouts-pod-template-hash": "5f"}
@@ -149,7 +149,7 @@ def test_labels_that_only_a_running_pod_has_count() -> None:
     assert rules(lab) == ["budget-never-allows"]
 
 
-def test_a_replica_set_of_its_own_is_a_workload() -> None:
+def test_a_standalone_replica_set_is_a_workload() -> None:
     manifests = shop({"Deployment": {"kind": "ReplicaSet", "spec": {"replicas": 1}}})
     (finding,) = scan(lab_with(manifests.values()))[0]
     assert (finding.rule, finding.about) == ("one-replica", "shop/ReplicaSet/web")

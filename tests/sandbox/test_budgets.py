@@ -98,7 +98,7 @@ def test_a_budget_that_was_not_computed_yet() -> None:
 
 
 def test_an_evicted_pod_that_never_goes() -> None:
-    """A pod on a dead node stays terminating, and counts as unavailable all the same."""
+    """A pod on a dead node stays terminating, and counts as unavailable anyway."""
     world = shop()
     pod = world.pod()
     assert world.evict(pod["metadata"]["name"]).status == 201

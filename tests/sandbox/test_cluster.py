@@ -32,7 +32,7 @@ def test_every_write_has_its_own_revision() -> None:
     assert made["data"] == {"x": "1"}  # stored objects are never changed in place
 
 
-def test_nobody_changes_a_stored_object() -> None:
+def test_stored_objects_are_immutable() -> None:
     """Neither the API nor a controller: history and open pages would change with it."""
     world = shop()
     written: list[tuple[Json, bytes]] = []

@@ -21,7 +21,7 @@ REQUESTS = "/sandbox/requests"
 REMOVALS = "/sandbox/removals"
 
 
-def test_the_curl_lines_of_the_page_work() -> None:
+def test_the_documented_curl_commands_work() -> None:
     """An eviction takes effect and loses its answer, once; then evictions are denied."""
     bodies = {route: body for body, route in re.findall(r"curl -d '(.*)' \$api(\S+)", PAGE)}
     world = shop(min_available=1)

@@ -45,7 +45,9 @@ def test_a_freeze_is_ready_while_it_holds_and_reports_its_times() -> None:
         ({"exec": {"command": ["pg_isready"]}}, 21, 31),
     ],
 )
-def test_a_probe_that_asks_the_program_notices(probe: Json, earliest: int, latest: int) -> None:
+def test_a_probe_that_calls_the_program_notices_a_freeze(
+    probe: Json, earliest: int, latest: int
+) -> None:
     world = web(readinessProbe=probe)
     freeze(world)
     world.pass_time(earliest - 0.01)

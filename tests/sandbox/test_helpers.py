@@ -64,7 +64,7 @@ def end(world: World) -> tuple[str, int, str]:
 
 
 def test_a_reboot(world: World) -> None:
-    """The node goes away and comes back with another boot ID; its containers start anew."""
+    """The node goes away and comes back with another boot ID; its containers start again."""
     before, own, other = boot_id(world), victim(world), victim(world, "node-1")
     helper(world, "reboot", order(world, "reboot", "--boot-id", before))
     world.pass_time(6)
@@ -106,7 +106,7 @@ def test_a_node_returns_without_its_helper_pod(world: World) -> None:
     assert boot_id(world) != before
 
 
-def test_how_long_a_reboot_takes_can_be_said(world: World) -> None:
+def test_the_duration_of_a_reboot_can_be_set(world: World) -> None:
     """By an annotation on the node, as for pods."""
     with world.cluster.edit("nodes", "", "node-0") as item:
         item["metadata"]["annotations"] = {"sandbox.chaosd.io/reboot-seconds": "100"}
@@ -190,7 +190,7 @@ def test_a_crash_of_what_never_restarts(world: World) -> None:
         (["crash", "--container-id", "a" * 64], 4, "no process of container"),
     ],
 )
-def test_what_does_not_match_is_left_alone(
+def test_a_target_that_does_not_match_is_left_alone(
     world: World, arguments: list[str], code: int, said: str
 ) -> None:
     """The helper fails and says why; nothing has changed."""
@@ -207,7 +207,9 @@ def test_what_does_not_match_is_left_alone(
     [(0, 1, "too late"), (600, 700, "too early"), (-100, -50, "too late")],
 )
 @pytest.mark.parametrize("action", ["reboot", "crash"])
-def test_out_of_time(world: World, action: str, start: float, until: float, said: str) -> None:
+def test_a_helper_does_nothing_outside_its_time_window(
+    world: World, action: str, start: float, until: float, said: str
+) -> None:
     """Neither before its time nor after it."""
     own = victim(world)
     what = {

@@ -62,7 +62,7 @@ def test_a_pod_with_a_readiness_probe_runs_before_it_is_ready() -> None:
     assert (ready["status"], ready["lastTransitionTime"]) == ("True", stamp(passed))
 
 
-def test_the_step_says_when_to_come_back() -> None:
+def test_a_step_returns_its_next_due_time() -> None:
     """The returned time is when something happens, and never lies in the past."""
     world = make_world(nodes=1)
     scenarios.pod(world.cluster, "shop", "p", pod_annotations={START: "10"})
@@ -240,7 +240,7 @@ def test_a_full_node_rejects_a_pod_that_names_it(
     assert "containerStatuses" not in status
 
 
-def test_the_scheduler_waits_for_room() -> None:
+def test_the_scheduler_waits_for_capacity() -> None:
     """A pod that terminates keeps its share until it has exited."""
     world = make_world(nodes=1)
     scenarios.pod(world.cluster, "shop", "big", container=requesting(cpu="8"))

@@ -79,7 +79,7 @@ def test_the_cluster_with_two_pools() -> None:
     assert not any(item["spec"].get("unschedulable") for item in cluster.all("nodes"))
 
 
-def test_a_large_cluster_is_whole() -> None:
+def test_a_large_cluster_is_healthy() -> None:
     """Bulk objects are what the controllers would have made: they find no pod to make or take."""
     cluster = Cluster(VirtualClock().now)
     bulk(cluster, deployments=40, pods_each=3, namespaces=4, nodes=5, opted_in=0.25)

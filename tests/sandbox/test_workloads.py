@@ -144,7 +144,7 @@ def test_a_job_keeps_its_pods_running() -> None:
 
 
 def test_a_custom_owner_brings_nothing_back_and_takes_its_pods_along() -> None:
-    """No controller here makes them anew, but the garbage collector knows custom kinds too."""
+    """No controller here makes them again, but the garbage collector knows custom kinds too."""
     world = make_world()
     foo = scenarios.custom_kind(world.cluster)
     owner = scenarios.custom(world.cluster, foo, "shop", "one")
@@ -173,7 +173,7 @@ def test_a_workload_that_is_deleted_and_made_again_gets_its_pods(kind: str) -> N
     assert [is_ready(pod) for pod in world.cluster.all("pods")] == [True] * 3
 
 
-def test_a_namespace_takes_everything_along() -> None:
+def test_deleting_a_namespace_deletes_its_objects() -> None:
     """At once."""
     world = shop()
     world.ok("DELETE", "/api/v1/namespaces/shop")

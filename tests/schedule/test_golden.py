@@ -1,7 +1,7 @@
 """Slots for fixed seeds, written down: another Python or library that draws differently fails here.
 
 They may change only together with a line in the changelog, as they move every schedule in use.
-`python -m tests.schedule.test_golden` writes them anew.
+`python -m tests.schedule.test_golden` writes them again.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ def written(name: str) -> list[list[str]]:
 
 
 @pytest.mark.parametrize("name", SCHEDULES)
-def test_slots_are_those_written_down(name: str) -> None:
+def test_slots_match_the_golden_files(name: str) -> None:
     """The same seed, schedule and windows give the same slots, to the second."""
     expected = json.loads((GOLDEN / f"{name}.json").read_text(encoding="utf-8"))
     assert len(expected) > 25

@@ -1,4 +1,4 @@
-"""Mean-time schedules: they keep the mean that is asked for, evenly over strikeable time."""
+"""Mean-time schedules keep the configured mean, evenly over the time open for kills."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ def kills(name: str, mean: int, gap: int) -> tuple[int, tuple[datetime, ...]]:
 
 
 @pytest.mark.parametrize(("name", "mean", "gap"), CASES)
-def test_the_mean_is_the_one_asked_for(name: str, mean: int, gap: int) -> None:
+def test_the_mean_matches_the_configured_one(name: str, mean: int, gap: int) -> None:
     """Over simulated years, the calendar time per kill is within 2% of the mean."""
     asked = MeanTime(mean * HOUR, gap * HOUR)
     assert check_meantime(asked, WINDOWS[name], DEADLINE, HOUR) == ()
@@ -98,7 +98,7 @@ def test_the_mean_is_the_one_asked_for(name: str, mean: int, gap: int) -> None:
 
 
 @pytest.mark.parametrize(("name", "mean", "gap"), CASES)
-def test_kills_are_even_over_strikeable_time(name: str, mean: int, gap: int) -> None:
+def test_kills_are_spread_evenly_over_open_time(name: str, mean: int, gap: int) -> None:
     """Each local hour of each weekday gets its share (chi-square, p = 0.001)."""
     windows = WINDOWS[name]
     zone = ZoneInfo(windows.zone)
@@ -153,7 +153,7 @@ RULES: dict[str, tuple[tuple[tuple[Rule, ...], ...], tuple[Rule, ...]]] = {
 
 
 @pytest.mark.parametrize("rules", RULES.values(), ids=RULES)
-def test_slots_lie_where_something_may_start(
+def test_slots_fall_only_where_a_kill_may_start(
     rules: tuple[tuple[tuple[Rule, ...], ...], tuple[Rule, ...]],
 ) -> None:
     """No slot falls outside of what is strikeable with dates and holidays, and some fall inside."""
@@ -174,7 +174,7 @@ def test_freezes_are_not_caught_up() -> None:
     assert len(frozen) < len(free)
 
 
-def test_a_workload_has_its_slots_whoever_else_there_is() -> None:
+def test_a_workloads_slots_do_not_depend_on_other_workloads() -> None:
     """Slots of one workload depend on nothing but itself, and so survive others' comings."""
     span = z("2026-11-16T00:00"), z("2026-11-23T00:00")
     windows = WINDOWS["office"]
@@ -196,15 +196,15 @@ def test_a_workload_may_be_slower_than_others() -> None:
     assert 8 < counts["fast"] / counts["slow"] < 16  # the gap lets the fast ones come more often
 
 
-def test_seeds_draw_apart() -> None:
-    """Another seed strikes at other times, as often."""
+def test_different_seeds_give_different_slots() -> None:
+    """Another seed kills at other times, as often."""
     span = z("2026-01-05T00:00"), z("2026-02-02T00:00")
     first, two = (plan(WINDOWS["office"], RATES, *span, seed) for seed in ("one", "two"))
     assert not {(slot.at, slot.workload) for slot in first} & {(s.at, s.workload) for s in two}
     assert 0.8 < len(first) / len(two) < 1.25
 
 
-def test_the_night_with_an_hour_more_breaks_nothing() -> None:
+def test_the_end_of_daylight_saving_time_breaks_nothing() -> None:
     """Where a gap holds more than in the weeks that were checked, the intensity stays bounded."""
     windows = Windows("Europe/Berlin", ((weekly("Mon-Sun", "00:00", "06:00"),),))
     mean, gap = _advised(windows, 20 * HOUR), 20 * HOUR
@@ -249,7 +249,7 @@ def _advised(windows: Windows, gap: timedelta) -> timedelta:
 
 @pytest.mark.parametrize("name", WINDOWS)
 @pytest.mark.parametrize("gap", [2, 20, 100, 400])
-def test_the_mean_that_is_advised_does(name: str, gap: int) -> None:
+def test_the_suggested_mean_is_valid(name: str, gap: int) -> None:
     """Whoever follows the advice is done, and it asks for no more than an hour too much."""
     windows = WINDOWS[name]
     advised = _advised(windows, gap * HOUR)
@@ -257,7 +257,7 @@ def test_the_mean_that_is_advised_does(name: str, gap: int) -> None:
     assert check_meantime(MeanTime(advised - HOUR, gap * HOUR), windows, DEADLINE, HOUR) != ()
 
 
-def test_windows_without_strikeable_time_give_no_slots() -> None:
+def test_windows_without_time_for_a_kill_give_no_slots() -> None:
     """They are open for no longer than the deadline."""
     windows = Windows("UTC", ((weekly("Mon", "09:00", "09:10"),),))
     assert plan(windows, RATES, z("2026-11-16T00:00"), z("2026-11-23T00:00")) == []

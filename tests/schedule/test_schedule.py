@@ -56,7 +56,7 @@ def test_every_keeps_its_pace(every: timedelta, jitter: timedelta) -> None:
 
 
 def test_every_differs_by_policy_and_seed() -> None:
-    """Policies of the same pace don't strike together."""
+    """Policies of the same pace don't kill together."""
     offsets = {
         plan(Every(HOUR), EPOCH, EPOCH + HOUR, seed=seed, policy=policy)[0].at
         for seed in ("one", "two")
@@ -98,7 +98,7 @@ def test_a_weekly_attempt_comes_in_office_hours(seed: int) -> None:
     ),
     st.sampled_from([OFFICE, nights("America/New_York")]),
 )
-def test_a_time_that_is_closed_moves_at_most_to_before_the_next(
+def test_a_closed_slot_moves_no_further_than_the_next_slot(
     schedule: Every, windows: Windows
 ) -> None:
     """It moves into the first strikeable interval that ends before the next time, or is skipped;
@@ -168,6 +168,6 @@ def test_seed_and_policy_decide(schedule: Schedule) -> None:
 
 
 def test_times_without_a_zone_are_refused() -> None:
-    """A naive time is a mistake of the caller."""
+    """A naive time is an error of the caller."""
     with pytest.raises(ValueError, match="has no time zone"):
         plan(Every(HOUR), datetime(2026, 1, 1), z("2026-01-02T00:00"))  # noqa: DTZ001

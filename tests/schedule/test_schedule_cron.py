@@ -172,7 +172,7 @@ def test_any_text_is_an_expression_or_refused(text: str) -> None:
 
 
 @given(CRONS, st.sampled_from(["UTC", "Europe/Berlin", "America/New_York"]), STARTS)
-def test_cron_is_what_cronsim_gives_in_one_go(schedule: Cron, zone: str, after: datetime) -> None:
+def test_cron_matches_cronsim(schedule: Cron, zone: str, after: datetime) -> None:
     """Looking day by day changes nothing; what comes at the same instant comes once."""
     until = after + 4 * DAY
     expected: list[datetime] = []

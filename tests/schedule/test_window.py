@@ -1,4 +1,4 @@
-"""Windows over ordinary days: reasons, changes, edges, zones, what is strikeable."""
+"""Windows on ordinary days: reasons, changes, edges, zones, and when a kill may start."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ def test_windows_that_never_change(
     assert (result.open, result.because, result.next_change) == (is_open, because, None)
 
 
-def test_every_layer_must_hold_and_any_rule_of_it_does() -> None:
+def test_every_layer_must_allow_and_one_rule_per_layer_is_enough() -> None:
     """Layers narrow each other; the rules inside a layer add up."""
     mornings, evenings = weekly("Mon-Sun", "08:00", "12:00"), weekly("Mon-Sun", "16:00", "20:00")
     windows = Windows("UTC", ((OFFICE,), (mornings, evenings)))
@@ -192,8 +192,8 @@ def test_a_leap_day_alone() -> None:
     assert opening(windows, z("2028-02-29T12:00")).next_change == z("2028-03-01T00:00")
 
 
-def test_what_is_strikeable_ends_a_deadline_before_the_window() -> None:
-    """An interval shorter than the deadline is not strikeable at all."""
+def test_kills_stop_one_deadline_before_the_window_closes() -> None:
+    """An interval shorter than the deadline is not open for kills at all."""
     windows = Windows("UTC", ((weekly("Fri", "09:00", "17:00"), weekly("Fri", "20:00", "20:30")),))
     hour = timedelta(hours=1)
     whole = (z("2026-11-20T00:00"), z("2026-11-21T00:00"))
@@ -209,7 +209,7 @@ def test_what_is_strikeable_ends_a_deadline_before_the_window() -> None:
         assert strikeable_until(windows, hour, z(closed)) is None
 
 
-def test_what_is_always_strikeable_is_cut_at_the_horizon() -> None:
+def test_an_always_open_window_is_cut_at_the_horizon() -> None:
     """An answer exists also where nothing ever closes."""
     now = z("2026-11-20T12:00")
     assert strikeable_until(Windows("UTC"), timedelta(hours=1), now) == now + HORIZON
@@ -222,6 +222,6 @@ def test_the_end_of_the_calendar_is_no_crash() -> None:
 
 
 def test_times_without_a_zone_are_refused() -> None:
-    """A naive time is a mistake of the caller, not a guess of ours."""
+    """A naive time is an error of the caller, not a guess of ours."""
     with pytest.raises(ValueError, match="has no time zone"):
         opening(BERLIN, datetime(2026, 11, 20, 12))  # noqa: DTZ001

@@ -1,4 +1,4 @@
-"""Openings, open and strikeable intervals agree with each other and with the clock on the wall."""
+"""Openings, open intervals and start intervals agree with each other and the wall clock."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ def test_openings_agree_with_intervals(windows: Windows, after: datetime, minute
 
 
 @given(WINDOWS, TIMES, st.integers(1, 6 * 1_440 - 1))
-def test_intervals_do_not_depend_on_where_one_looks_from(
+def test_intervals_do_not_depend_on_the_start_of_the_query(
     windows: Windows, after: datetime, minutes: int
 ) -> None:
     """Looking twice gives what looking once gives, cut at the same place; nothing is empty."""
@@ -112,10 +112,10 @@ def test_intervals_do_not_depend_on_where_one_looks_from(
 
 
 @given(WINDOWS, TIMES, st.integers(0, 6 * 1_440), st.sampled_from([0, 10, 60, 480, 2_000]))
-def test_strikeable_means_open_until_the_deadline(
+def test_a_kill_may_start_only_if_the_window_is_open_until_the_deadline(
     windows: Windows, after: datetime, minutes: int, deadline_minutes: int
 ) -> None:
-    """A time is strikeable exactly when it and its whole deadline lie in one open interval."""
+    """A time is open for kills exactly when it and its whole deadline lie in one open interval."""
     at, deadline = after + minutes * MINUTE, deadline_minutes * MINUTE
     lasting = next(open_intervals(windows, at, at + deadline + SECOND), None)
     expected = lasting == (at, at + deadline + SECOND)
@@ -125,7 +125,7 @@ def test_strikeable_means_open_until_the_deadline(
 
 
 @given(WEEKLIES, st.sampled_from(ZONES), TIMES)
-def test_the_clock_on_the_wall_decides(rule: Weekly, zone: str, at: datetime) -> None:
+def test_wall_clock_time_decides(rule: Weekly, zone: str, at: datetime) -> None:
     """Away from hours that come twice, a rule holds when the wall clock lies between its times."""
     local = at.astimezone(ZoneInfo(zone))
     if local.utcoffset() != local.replace(fold=1 - local.fold).utcoffset():

@@ -123,7 +123,7 @@ def test_denials_when_the_clock_changes(day: str, rule: Weekly, expected: str) -
         (Always(),),
     ],
 )
-def test_what_covers_every_hour_has_no_seam(day: str, layer: tuple[Rule, ...]) -> None:
+def test_rules_that_cover_every_hour_leave_no_gap(day: str, layer: tuple[Rule, ...]) -> None:
     """Days that follow on each other leave no gap, even where midnight comes twice."""
     zone, after, until = DAYS[day]
     whole = [(z(after), z(until))]
@@ -176,7 +176,7 @@ def test_the_deadline_is_elapsed_time() -> None:
         ("Africa/Casablanca", "2026-12-17T16:00"),
     ],
 )
-def test_windows_know_what_governments_decided_lately(zone: str, closes: str) -> None:
+def test_windows_follow_recent_time_zone_changes(zone: str, closes: str) -> None:
     """The pinned time zones count, also on a machine whose own files are older than them."""
     office = Windows(zone, ((hours("09:00", "16:00"),),))
     day = open_intervals(office, z("2026-12-17T10:00"), z("2026-12-18T05:00"))

@@ -1,7 +1,7 @@
 """One soak: the daemon kills members of a real etcd cluster until so many kills have been made.
 
 The cluster's pods are simulated, and its members are real processes. The pods live twice as fast,
-so that they come back sooner; all figures are real seconds. Two policies strike them: one for etcd,
+so that they come back sooner; all figures are real seconds. Two policies kill them: one for etcd,
 and one for pods that evicts whatever has opted in, members among it. Nothing is asserted here but
 what is promised.
 """
@@ -100,7 +100,7 @@ class Tally(Reporter):
     def attempted(
         self, policy: str, target: str, action_id: str, result: str, reasons: Reasons
     ) -> None:
-        """Every attempt that struck nothing must say why."""
+        """Every attempt that killed nothing must say why."""
         super().attempted(policy, target, action_id, result, reasons)
         if result == "skipped":
             self._told.refusals.update({str(reason.code) for reason in reasons})
@@ -134,7 +134,7 @@ class Outcome(Struct, frozen=True):
 
     @property
     def fewest(self) -> int:
-        """How many other members were running when chaosd struck one, at least."""
+        """How many other members were running when chaosd killed one, at least."""
         return min((strike.others for strike in self.strikes), default=self.members)
 
 

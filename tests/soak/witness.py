@@ -1,4 +1,4 @@
-"""Members whose ends are witnessed, and troubles that come from outside of chaosd."""
+"""Members whose exits are recorded, and faults that don't come from chaosd."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Witnessed(Members):
         self.strikes: list[Strike] = []
 
     def kill(self, pod: Json) -> None:
-        """As the sandbox does it; a process that runs no more was not struck by this."""
+        """As the sandbox does it; a process that runs no more was not killed by this."""
         running = {uid: item.process.pid for uid, item in self.running.items()}
         own = running.pop(pod["metadata"]["uid"], None)
         if own is not None and runs(own, frozen=True):
@@ -54,7 +54,7 @@ def runs(pid: int, *, frozen: bool = False) -> bool:
 class Troubles:
     """Kills and freezes members from outside, at random, at most ``at_once`` at a time.
 
-    Two never begin within half a second, so that between a look at the cluster and the strike that
+    Two never begin within half a second, so that between a check of the cluster and the kill that
     follows it at most one does.
     """
 

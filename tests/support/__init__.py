@@ -1,1 +1,1 @@
-"""What tests of several rooms share."""
+"""Helpers that the tests of several packages share."""

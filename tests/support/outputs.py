@@ -1,4 +1,4 @@
-"""What a daemon tells, as tests read it: log lines, and metrics as text."""
+"""Reads a daemon's log lines and metrics."""
 
 from __future__ import annotations
 

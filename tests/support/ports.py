@@ -1,4 +1,4 @@
-"""Ports for those who have to be told theirs before they listen."""
+"""Free ports for programs that need theirs before they listen."""
 
 from __future__ import annotations
 

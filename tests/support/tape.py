@@ -1,4 +1,4 @@
-"""A report that remembers what it was told."""
+"""A reporter that records every call."""
 
 from __future__ import annotations
 

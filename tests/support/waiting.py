@@ -1,4 +1,4 @@
-"""Waiting for what others do in their own time."""
+"""Waits for asynchronous changes."""
 
 from __future__ import annotations
 

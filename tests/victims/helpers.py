@@ -1,4 +1,4 @@
-"""A cluster for helper pods: what a kubelet would write of them, and of what they struck."""
+"""A cluster for helper pods, with the status that a kubelet would write."""
 
 from __future__ import annotations
 

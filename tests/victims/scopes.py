@@ -1,4 +1,4 @@
-"""Questions for targets: a policy, what it selects, and how the cluster is read."""
+"""Scopes for targets: a policy, what it selects, and how the cluster is read."""
 
 from __future__ import annotations
 

@@ -59,7 +59,7 @@ SECURITY = 'pods "web-x2k4p" is forbidden: violates PodSecurity "restricted:late
         ({}, (pod(2), pod(3, ready=False, node="n2")), "web-3 is on node n2, which is not Ready"),
     ],
 )
-def test_what_else_happened_leaves_the_kill_without_a_verdict(
+def test_an_unrelated_change_leaves_the_kill_without_a_verdict(
     changes: dict[str, Any], pods: tuple[Pod, ...], why: str
 ) -> None:
     """Each of these could be the reason, so nobody can tell."""
@@ -85,7 +85,7 @@ def test_a_kill_alone_is_to_blame(changes: dict[str, Any], pods: tuple[Pod, ...]
     assert find_disturbance(KILLED, of, pods, {"n2"}, find_pod_rejection(of, (), NOW)) is None
 
 
-def test_what_was_not_known_at_the_kill_is_no_change() -> None:
+def test_a_value_unknown_at_the_kill_is_not_a_change() -> None:
     """An intent of an older chaosd has no generation."""
     older = msgspec.structs.replace(KILLED, generation=0, uids={})
     assert find_disturbance(older, workload(generation=9, uid="w-2"), TWO) is None
@@ -152,7 +152,7 @@ def test_a_pod_says_what_is_wrong(status: dict[str, Any], said: str) -> None:
     assert bool(result) is bool(said)
 
 
-def test_what_fits_nowhere_or_is_forbidden_is_said() -> None:
+def test_unschedulable_and_forbidden_pods_are_reported() -> None:
     """By the scheduler, or by what would make the pod."""
     full = "0/3 nodes are available: 3 Insufficient cpu."
     condition = Condition("PodScheduled", "False", None, "Unschedulable", full)

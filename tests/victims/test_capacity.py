@@ -1,4 +1,4 @@
-"""Whether what a node loses is estimated to fit on the others."""
+"""Whether the pods of a node are estimated to fit on the other nodes."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def fits(pods: Iterable[Pod], *nodes: Node, used: Iterable[Pod] = ()) -> Reasons
     return capacity_reasons(pods, nodes, lambda name: [item for item in there if item.node == name])
 
 
-def test_nothing_fits_everywhere() -> None:
+def test_no_pods_always_fit() -> None:
     """A node without pods to move needs no other."""
     assert fits([]) == ()
 
@@ -75,14 +75,14 @@ def test_nothing_fits_everywhere() -> None:
         ({"cpu": 4000}, [placed(cpu=4000, phase=Phase.SUCCEEDED)], True),
     ],
 )
-def test_requests_against_what_is_left(
+def test_requests_are_compared_with_free_capacity(
     changes: dict[str, int], used: list[Pod], enough: bool
 ) -> None:
     """Of CPU, memory and pods; who requests nothing fits even where too much is used."""
     assert (not fits([pod(**changes)], node(), used=used)) is enough
 
 
-def test_the_largest_go_first() -> None:
+def test_the_largest_pods_are_placed_first() -> None:
     """Small ones fill the gaps that they leave, whatever the order in which they were read."""
     two = [node("n1", allocatable=gives(3000)), node("n2", allocatable=gives(3000))]
     pods = [pod(number, cpu=cpu) for number, cpu in enumerate([1000, 1000, 2000, 2000])]
@@ -90,8 +90,8 @@ def test_the_largest_go_first() -> None:
         assert fits(some, *two) == ()
 
 
-def test_what_does_not_fit_is_told() -> None:
-    """An example with its requests, and whether it lacks room or a node at all."""
+def test_pods_that_do_not_fit_are_reported() -> None:
+    """An example with its requests, and whether it lacks capacity or a node at all."""
     full, used = node("n1", allocatable=gives(2500, 3)), [placed(cpu=500)]
     pods = [pod(number, cpu=750) for number in (1, 2, 3)]
     assert texts(fits(pods, full, used=used)) == [
@@ -233,7 +233,9 @@ def left_on(target: Node, used: list[Pod]) -> tuple[int, int, int]:
 
 
 @given(NODES, USED, PODS)
-def test_what_fits_could_be_placed(nodes: list[Node], used: list[Pod], pods: list[Pod]) -> None:
+def test_pods_estimated_to_fit_can_really_be_placed(
+    nodes: list[Node], used: list[Pod], pods: list[Pod]
+) -> None:
     """The estimate never says yes where no placing exists; a lone pod is judged exactly."""
     enough = not fits(pods, *nodes, used=used)
     if enough or len(pods) == 1:

@@ -53,7 +53,7 @@ def test_its_pods_are_those_of_its_replica_set() -> None:
     assert examined.impact.workloads == (PAY,)
 
 
-def test_by_default_it_is_told_that_its_kind_is_not_selected() -> None:
+def test_by_default_its_kind_is_reported_as_not_selected() -> None:
     """Also where ReplicaSets are selected: this one is no workload of its own."""
     lab = lab_of(new=2)
     for kinds in (("Deployment",), ("Deployment", "ReplicaSet")):
@@ -84,7 +84,7 @@ def test_an_object_that_may_not_be_read_names_the_rule() -> None:
 
 
 @pytest.mark.parametrize("said", ["true", "false"])
-def test_the_last_look_before_a_strike_sees_its_veto(said: str) -> None:
+def test_the_recheck_before_a_kill_sees_its_veto(said: str) -> None:
     """One that came after the examination still counts."""
     lab = lab_of(new=2)
     pod = lab.reads.pod("shop", pods_of(lab, "shop", "new")[0])

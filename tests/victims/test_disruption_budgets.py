@@ -97,7 +97,7 @@ def test_which_budgets_cover_a_pod(changes: dict[str, object], covers: bool) -> 
         ({"unhealthy_pod_eviction_policy": "AlwaysAllow", "generation": 2}, True),
     ],
 )
-def test_a_pod_that_is_not_ready_may_go_free(changes: dict[str, object], free: bool) -> None:
+def test_a_pod_that_is_not_ready_may_need_no_budget(changes: dict[str, object], free: bool) -> None:
     """While the others are healthy enough, or always, as its budget says; a Ready one never."""
     shut = budget(**{"disruptions_allowed": 0, "current_healthy": 1, **changes})
     assert (not budget_reasons(pod(ready=False), [shut])) is free
@@ -105,7 +105,7 @@ def test_a_pod_that_is_not_ready_may_go_free(changes: dict[str, object], free: b
 
 
 @pytest.mark.parametrize("changes", [{"deleting": True}, {"phase": Phase.PENDING}, FINISHED])
-def test_budgets_are_not_asked_about_what_runs_nothing(changes: dict[str, object]) -> None:
+def test_a_pod_that_runs_nothing_needs_no_budget(changes: dict[str, object]) -> None:
     """Not even two at once."""
     shut = budget(disruptions_allowed=0)
     assert budget_reasons(pod(**{"ready": False, **changes}), [shut, budget("all")]) == ()

@@ -53,7 +53,7 @@ def judged(
         ({"owner": None, "labels": {"chaosd.io/helper": "crash"}}, True),
     ],
 )
-def test_what_a_drain_leaves_behind(changes: dict[str, object], left: bool) -> None:
+def test_the_pods_that_a_drain_skips(changes: dict[str, object], left: bool) -> None:
     """What would come back at once, is not really there, or has ended."""
     assert is_left_by_drain(pod(**changes)) is left
 
@@ -109,13 +109,15 @@ def test_pods_that_are_fine_have_no_reasons(action: Action) -> None:
     ],
 )
 @pytest.mark.parametrize("action", ACTIONS)
-def test_what_a_pod_says(changes: dict[str, object], expected: list[str], action: Action) -> None:
+def test_reasons_from_a_pod(
+    changes: dict[str, object], expected: list[str], action: Action
+) -> None:
     """Whatever in one pod speaks against an action is told in words that say what."""
     assert texts(judged([pod(**changes)], Surroundings(own=OWN), action)) == expected
 
 
 @pytest.mark.parametrize("changes", [DAEMON, FINISHED])
-def test_what_a_drain_leaves_behind_does_not_hinder_it(changes: dict[str, object]) -> None:
+def test_skipped_pods_do_not_block_a_drain(changes: dict[str, object]) -> None:
     """Its vetoes, volumes and wishes are about being moved, and it isn't."""
     loud = pod(
         **{
@@ -133,7 +135,7 @@ def test_what_a_drain_leaves_behind_does_not_hinder_it(changes: dict[str, object
 
 
 @pytest.mark.parametrize("action", HARDER)
-def test_what_goes_down_with_its_node_may_veto(action: Action) -> None:
+def test_a_pod_that_goes_down_with_its_node_may_veto(action: Action) -> None:
     """A DaemonSet's pod is spared by a drain but not by a reboot; a finished one has ended."""
     loud: dict[str, object] = {"labels": VETO, "annotations": DO_NOT, "host_paths": ("logs",)}
     assert codes(judged([pod(**{**DAEMON, **loud})], action=action)) == [
@@ -145,7 +147,7 @@ def test_what_goes_down_with_its_node_may_veto(action: Action) -> None:
 
 @pytest.mark.parametrize("action", ACTIONS)
 @pytest.mark.parametrize("changes", [{}, DAEMON, MIRROR, FINISHED])
-def test_etcd_and_chaosd_hold_their_node_whatever_their_pod_is(
+def test_etcd_and_chaosd_pods_always_protect_their_node(
     changes: dict[str, object], action: Action
 ) -> None:
     """A static pod of etcd is a member too."""

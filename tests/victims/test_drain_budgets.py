@@ -1,4 +1,4 @@
-"""Whether disruption budgets would keep a drain from its end, known before it begins."""
+"""Whether disruption budgets would block a drain, checked before it begins."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_budgets_before_a_drain(budgets: list[Budget], expected: list[str]) -> N
         (MIRROR, True),
     ],
 )
-def test_who_needs_a_budget(changes: dict[str, object], free: bool) -> None:
+def test_which_pods_need_a_budget(changes: dict[str, object], free: bool) -> None:
     """Only what would be evicted, and what its budget does not let go for not being Ready."""
     shut = budget(disruptions_allowed=0, unhealthy_pod_eviction_policy="AlwaysAllow")
     assert (not blocked([pod(**changes)], shut)) is free

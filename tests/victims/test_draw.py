@@ -47,7 +47,7 @@ def test_a_draw_never_changes() -> None:
     assert [key[-1] for key in drawn(keys, "seed", ACTION)] == list("8159270634")
 
 
-def test_texts_do_not_run_into_each_other() -> None:
+def test_adjacent_hash_inputs_do_not_collide() -> None:
     """Where one text ends matters, as another seed, action or key is another draw."""
     assert len({rank("a", "bc", "d"), rank("ab", "c", "d"), rank("a", "b", "cd")}) == 3
 

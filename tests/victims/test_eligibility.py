@@ -1,4 +1,4 @@
-"""Which workloads may be struck, and every reason why others may not."""
+"""Which workloads may be killed, and every reason why others may not."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.victims.subjects import APP, OPTED_IN, ago, codes, custom, sift, text
 
 
 def test_a_workload_that_is_fine_has_no_reasons() -> None:
-    """What opted in, is selected, old enough and whole may be struck."""
+    """What opted in, is selected, old enough and healthy may be killed."""
     assert sift().reasons(workload(), UNMARKED) == ()
 
 
@@ -137,12 +137,12 @@ def test_replicas(least: int, ready: int, expected: list[str]) -> None:
     ("seconds", "expected"),
     [(599, []), (600, ["deadlineTooShort: minReadySeconds is 600, deadline is 10m"])],
 )
-def test_what_cant_recover_in_time(seconds: int, expected: list[str]) -> None:
+def test_workloads_that_cannot_recover_in_time(seconds: int, expected: list[str]) -> None:
     """A new pod counts only after minReadySeconds."""
     assert texts(sift().reasons(workload(min_ready_seconds=seconds), UNMARKED)) == expected
 
 
-def test_replicas_that_nobody_counts_are_left_to_the_pods() -> None:
+def test_without_a_replica_count_the_pods_decide() -> None:
     """Own kinds don't say how many are Ready: that is known once their pods are read."""
     assert sift(Select(kinds=("Database",), min_replicas=5)).reasons(custom(), UNMARKED) == ()
 

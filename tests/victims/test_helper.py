@@ -1,4 +1,4 @@
-"""The helper pod: what it is told, and how it is made."""
+"""The helper pod: its arguments, its manifest, and its creation."""
 
 from __future__ import annotations
 
@@ -84,8 +84,8 @@ def test_the_manifest_says_what_the_pod_may_and_for_how_long(lab: Lab, action: S
 
 
 @BOTH
-def test_the_program_understands_what_it_is_told(lab: Lab, action: StepAction) -> None:
-    """The victim's identity, from the reservation until 30 s after the last moment to strike."""
+def test_the_helper_program_understands_its_arguments(lab: Lab, action: StepAction) -> None:
+    """The victim's identity, from the reservation until 30 s after the last moment to kill."""
     intent, step = order(lab, action)
     does, _, identity, _, begin, _, end = told(intent, step)
     assert (does, identity) == (str(action), step.victim.identity)
@@ -93,7 +93,7 @@ def test_the_program_understands_what_it_is_told(lab: Lab, action: StepAction) -
 
 
 @BOTH
-def test_it_does_not_outlast_its_window(lab: Lab, action: StepAction) -> None:
+def test_the_helper_does_not_outlast_its_window(lab: Lab, action: StepAction) -> None:
     """A window that closes sooner for actions closes for the helper too."""
     intent, step = order(lab, action)
     closes = step.strike_by + EARLY
@@ -110,7 +110,7 @@ def test_its_name_is_a_legal_name() -> None:
 
 
 @BOTH
-def test_a_strike_makes_the_pod_once(lab: Lab, action: StepAction) -> None:
+def test_a_kill_makes_the_pod_once(lab: Lab, action: StepAction) -> None:
     """Then it is under way; one that is there already is as good."""
     intent, step = order(lab, action)
     lab.requests()
@@ -131,7 +131,7 @@ def test_a_strike_makes_the_pod_once(lab: Lab, action: StepAction) -> None:
         Rule(do="status", status=429, verbs=("create",)),
     ],
 )
-def test_a_pod_that_may_not_be_made_is_a_failure(lab: Lab, rule: Rule) -> None:
+def test_a_denied_helper_pod_is_a_failure(lab: Lab, rule: Rule) -> None:
     """As with a quota, or a namespace that does not allow privileged pods: nothing happened."""
     lab.fault(rule)
     intent, step = order(lab, CRASH)
@@ -141,7 +141,7 @@ def test_a_pod_that_may_not_be_made_is_a_failure(lab: Lab, rule: Rule) -> None:
 
 
 def test_without_its_namespace_or_a_connection_it_fails(lab: Lab) -> None:
-    """A namespace that nobody made, a right that is missing, a refused connection."""
+    """A namespace that nobody made, a permission that is missing, a refused connection."""
     intent, step = order(lab, CRASH, helper=dataclasses.replace(HELPER, namespace="none"))
     assert 'namespaces "none" not found' in strike(lab.reads, intent, step, 5.0).detail
     intent, step = order(lab, CRASH)
@@ -160,7 +160,7 @@ def test_without_its_namespace_or_a_connection_it_fails(lab: Lab) -> None:
         {"victim": Victim("shop", "web-1", "u", "1", "node-a", container="app")},
     ],
 )
-def test_what_no_helper_can_do_is_not_asked_for(lab: Lab, changes: dict[str, Any]) -> None:
+def test_an_impossible_order_is_not_sent(lab: Lab, changes: dict[str, Any]) -> None:
     """Without a place for it, a node or something to know the victim by, nothing is sent."""
     intent, step = order(lab, CRASH, **changes)
     lab.requests()

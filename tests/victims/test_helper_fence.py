@@ -1,4 +1,4 @@
-"""What is known of what a helper pod did, and when."""
+"""When the outcome of a helper pod is known, and what it is."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def fenced(lab: Lab, action: StepAction, change: Change, after: timedelta) -> St
         (running, None, None, ""),
     ],
 )
-def test_the_end_of_the_pod_tells(
+def test_the_helpers_exit_gives_the_outcome(
     lab: Lab,
     action: StepAction,
     change: Change,
@@ -86,7 +86,7 @@ def test_the_end_of_the_pod_tells(
     late: StepState | None,
     detail: str,
 ) -> None:
-    """What it says itself is believed; what it doesn't say is known once it can't strike any more.
+    """What it says itself is believed; what it doesn't say is known once it can't kill any more.
     Its pod goes when the outcome is known, or when it is too late for it."""
     seen = fenced(lab, action, change, EARLY)
     assert seen.state is early
@@ -99,7 +99,7 @@ def test_the_end_of_the_pod_tells(
 
 
 @BOTH
-def test_a_pod_that_is_not_of_this_intent_tells_nothing(lab: Lab, action: StepAction) -> None:
+def test_a_pod_of_another_intent_is_ignored(lab: Lab, action: StepAction) -> None:
     """Somebody made one of that name: it isn't believed, and it isn't chaosd's to remove."""
 
     def theirs(lab: Lab) -> None:
@@ -112,8 +112,8 @@ def test_a_pod_that_is_not_of_this_intent_tells_nothing(lab: Lab, action: StepAc
 
 
 @BOTH
-def test_until_then_it_is_open(lab: Lab, action: StepAction) -> None:
-    """A helper that was made late may still strike, and clocks differ: its pod stays."""
+def test_the_step_stays_open_until_the_helpers_window_ends(lab: Lab, action: StepAction) -> None:
+    """A helper that was made late may still kill, and clocks differ: its pod stays."""
     intent, step = order(lab, action)
     strike(lab.reads, intent, step, 5.0)
     last = step.strike_by + GRACE + MARGIN
@@ -122,7 +122,7 @@ def test_until_then_it_is_open(lab: Lab, action: StepAction) -> None:
 
 
 @BOTH
-def test_after_that_its_pod_is_deleted_and_awaited(lab: Lab, action: StepAction) -> None:
+def test_after_its_window_the_helper_is_deleted_and_awaited(lab: Lab, action: StepAction) -> None:
     """Nothing is said before the kubelet has seen its end; then nothing has happened."""
     intent, step = order(lab, action)
     strike(lab.reads, intent, step, 5.0)
@@ -256,7 +256,7 @@ def test_a_restart_counts_before_the_helper_reports_it(
 
 @pytest.mark.parametrize(("action", "deed", "detail"), DEEDS + DELETIONS)
 @pytest.mark.parametrize("helper", [ended(2), ended(3), rejected])
-def test_what_a_helper_did_not_do_is_no_kill(
+def test_a_helper_that_did_nothing_is_not_counted_as_a_kill(
     lab: Lab, action: StepAction, deed: Change, detail: str, helper: Change
 ) -> None:
     """It still counts in limits."""
@@ -273,7 +273,7 @@ def test_a_victim_that_is_gone_was_killed_only_if_the_helper_says_so(
     assert after_both(helper_lab(), action, ended(0), deed) == Struck(KILLED, detail)
 
 
-def test_another_container_of_the_pod_tells_nothing(lab: Lab) -> None:
+def test_another_container_of_the_pod_is_ignored(lab: Lab) -> None:
     """A sidecar that restarts meanwhile is not the victim."""
     seen = fenced(lab, CRASH, lambda lab: run_containers(lab, pod_victim(lab).name, log=""), EARLY)
     assert seen == Struck(None)
@@ -281,9 +281,7 @@ def test_another_container_of_the_pod_tells_nothing(lab: Lab) -> None:
 
 @BOTH
 @pytest.mark.parametrize("helper", [running, pulling, made_not])
-def test_a_victim_that_is_away_counts_as_struck(
-    lab: Lab, action: StepAction, helper: Change
-) -> None:
+def test_an_absent_victim_counts_as_killed(lab: Lab, action: StepAction, helper: Change) -> None:
     """A machine that does not come back from its restart, or a node that nobody can ask."""
 
     def away(lab: Lab) -> None:
@@ -302,8 +300,8 @@ def test_a_victim_that_is_away_counts_as_struck(
 
 @BOTH
 @pytest.mark.parametrize("path", ["/chaosd-helper/pods/", "/(shop/pods|nodes)/"])
-def test_what_can_not_be_seen_is_not_known(lab: Lab, action: StepAction, path: str) -> None:
-    """Neither the helper nor its victim: a later look tells."""
+def test_an_unreadable_outcome_is_unknown(lab: Lab, action: StepAction, path: str) -> None:
+    """Neither the helper nor its victim: a later check tells."""
     intent, step = order(lab, action)
     strike(lab.reads, intent, step, 5.0)
     helper_ended(lab, 3)
@@ -326,7 +324,7 @@ def test_a_deletion_without_an_answer_is_tried_again(lab: Lab, when: Any) -> Non
     assert fence(lab.reads, intent, step, step.reserved_at + EARLY).state is KILLED
 
 
-def test_without_the_right_to_delete_the_outcome_is_told_all_the_same(lab: Lab) -> None:
+def test_the_outcome_is_reported_without_permission_to_delete(lab: Lab) -> None:
     """A pod that has ended and stays behind does no harm."""
     lab.sandbox.access.deny(Denial("delete", "", "pods"))
     assert fenced(lab, CRASH, ended(0), EARLY).state is KILLED

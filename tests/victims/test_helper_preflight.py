@@ -1,4 +1,4 @@
-"""What is said of helper pods before anything begins."""
+"""The advance check that helper pods can be created."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def configured(lab: Lab, **policy: Any) -> Configuration:
     return scope(lab, **{"helper": HELPER, "action": Action.CRASH, **policy}).configuration
 
 
-def test_one_could_be_made(lab: Lab) -> None:
+def test_a_helper_pod_can_be_created(lab: Lab) -> None:
     """By a dry run: nothing is made."""
     lab.requests()
     assert describe_helper_readiness(lab.reads, configured(lab)) == (
@@ -55,8 +55,8 @@ def test_the_namespace_is_not_there(lab: Lab, action: Action) -> None:
     )
 
 
-def test_no_right_to_make_one(lab: Lab) -> None:
-    """The server says which; the rule that grants it is told with the other permissions."""
+def test_no_permission_to_create_a_helper_pod(lab: Lab) -> None:
+    """The server says which; the rule that grants it is reported with the other permissions."""
     lab.sandbox.access.deny(Denial("create", "", "pods"))
     _, words = describe_helper_readiness(lab.reads, configured(lab))
     assert words.startswith("NO HELPER POD can be created in namespace chaosd-helper now")
@@ -80,7 +80,7 @@ def test_a_namespace_that_allows_no_privileged_pods(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("changes", [{"helper": None}, {"action": Action.EVICT}, {"dry_run": True}])
-def test_who_needs_none_is_told_nothing(lab: Lab, changes: dict[str, Any]) -> None:
+def test_a_policy_without_helpers_gets_no_finding(lab: Lab, changes: dict[str, Any]) -> None:
     """And nothing is asked."""
     lab.requests()
     assert describe_helper_readiness(lab.reads, configured(lab, **changes)) == ()

@@ -39,7 +39,9 @@ KILLED, REFUSED, UNCLEAR = StepState.KILLED, StepState.REFUSED, StepState.UNCLEA
         (pulling, None, UNCLEAR),
     ],
 )
-def test_the_result(change: Change, early: StepState | None, late: StepState | None) -> None:
+def test_the_helpers_report_decides_the_result(
+    change: Change, early: StepState | None, late: StepState | None
+) -> None:
     lab = helper_lab()
     victim = replace(node_victim(lab), container="etcd:2380")
     intent, step = order(lab, StepAction.KILL_PROCESS, victim=victim)

@@ -1,4 +1,4 @@
-"""A helper that comes late and runs more than once strikes once at most, and that is known."""
+"""A helper that starts late and runs more than once acts at most once."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ class Story:
 @example(made=46, runs=[47], looks=[44], skew=-9, lag=0)
 @example(made=70, runs=[70], looks=[61], skew=-9, lag=0)
 @example(made=0, runs=[49], looks=[61], skew=-9, lag=10)
-def test_it_strikes_once_at_most_and_what_is_told_is_true(
+def test_a_helper_acts_at_most_once_and_its_outcome_is_accurate(
     made: int, runs: list[int], looks: list[int], skew: int, lag: int
 ) -> None:
     """With clocks up to nine seconds apart, news up to ten seconds late, a request that arrives at

@@ -41,7 +41,7 @@ def test_the_impact_of_a_step(action: StepAction, victim: Victim, impact: Impact
     assert TARGET.impact(*reserved(victim, NOW, action, locks=LOCKS)) == impact
 
 
-def test_every_action_has_one() -> None:
+def test_every_action_has_an_impact() -> None:
     """No kind of step goes past the guards."""
     for action in StepAction:
         assert TARGET.impact(*reserved(POD, NOW, action, locks=LOCKS)) != Impact()

@@ -70,7 +70,7 @@ def test_nothing_of_the_cluster_is_read() -> None:
 
 
 @pytest.mark.parametrize("policy", [{}, {"schedule": MEAN}], ids=["every", "mean time"])
-def test_a_veto_counts_for_all_that_is_in_a_namespace(lab: Lab, policy: dict[str, Any]) -> None:
+def test_a_namespace_veto_covers_everything_in_it(lab: Lab, policy: dict[str, Any]) -> None:
     """However it opted in. A namespace that may not be read may hold a veto: it is a reason for
     what is in there, and the others go on."""
     say(lab, "team", "false")
@@ -83,7 +83,7 @@ def test_a_veto_counts_for_all_that_is_in_a_namespace(lab: Lab, policy: dict[str
     assert survey(lab, "shop", "team", **policy) == expected | shop
 
 
-def test_no_look_elsewhere(lab: Lab) -> None:
+def test_other_namespaces_are_not_read(lab: Lab) -> None:
     """Of what lies outside the named namespaces, nothing is read."""
     target = PodTarget(lab.reads)
     asked = scope(lab, namespaces=("shop",))
@@ -96,7 +96,7 @@ def test_no_look_elsewhere(lab: Lab) -> None:
     assert all("/namespaces/shop" in request for request in lab.asked())
 
 
-def test_what_a_namespace_says(lab: Lab) -> None:
+def test_the_labels_of_a_namespace_count(lab: Lab) -> None:
     """Its opt-in and its veto count; where it may not be read, it may hold a veto."""
     target, asked = PodTarget(lab.reads), scope(lab, namespaces=("shop", "team"))
     say(lab, "shop", "true")
@@ -131,8 +131,8 @@ def test_nodes_are_not_needed(lab: Lab) -> None:
     assert lab.asked() == []
 
 
-def test_the_whole_cluster_does_not_do_without_its_namespaces(lab: Lab) -> None:
-    """Without namespaced mode a namespace that may not be read ends the look."""
+def test_cluster_mode_needs_to_read_namespaces(lab: Lab) -> None:
+    """Without namespaced mode a namespace that may not be read ends the check."""
     lab.sandbox.access.deny(Denial("get", "", "namespaces"))
     with pytest.raises(Forbidden):
         PodTarget(lab.reads).victims(scope(lab), candidate(WEB))

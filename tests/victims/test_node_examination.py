@@ -1,4 +1,4 @@
-"""What is read of a node that was drawn, and what is not read once more."""
+"""What is read for a drawn node, and that nothing is read twice."""
 
 from __future__ import annotations
 
@@ -76,8 +76,8 @@ def test_any_other_value_around_a_node_spares_it(kind: str) -> None:
 @pytest.mark.parametrize(
     ("kind", "place", "name"), [("deployments.apps", "shop", "web"), ("namespaces", "", "shop")]
 )
-def test_what_is_paused_around_a_node_spares_it(kind: str, place: str, name: str) -> None:
-    """No server selects by annotations, and it counts all the same, until its time has come."""
+def test_a_paused_object_on_a_node_spares_it(kind: str, place: str, name: str) -> None:
+    """No server selects by annotations, and it counts anyway, until its time has come."""
     made = lab(cpu="1")
     until = made.clock.now() + timedelta(hours=1)
     with made.cluster.edit(kind, place, name) as item:
@@ -89,7 +89,7 @@ def test_what_is_paused_around_a_node_spares_it(kind: str, place: str, name: str
     assert examined(made, target(made), "node-a").victim is not None
 
 
-def test_a_node_that_the_others_can_not_spare() -> None:
+def test_a_node_that_the_others_cannot_spare() -> None:
     """One went away after this one was drawn."""
     made = lab(cpu="1")
     scenarios.node(made.cluster, "node-c")
@@ -98,8 +98,8 @@ def test_a_node_that_the_others_can_not_spare() -> None:
     assert "maxUnavailable" in codes(examined(made, target(made), "node-a").reasons)
 
 
-def test_a_node_whose_pods_must_stay_costs_no_look_at_the_others() -> None:
-    """What speaks against it is said all the same."""
+def test_other_nodes_are_not_read_for_a_node_that_cannot_be_drained() -> None:
+    """What speaks against it is said anyway."""
     made = lab()
     with made.cluster.edit("nodes", "", "node-b") as item:
         item["spec"]["unschedulable"] = True
@@ -122,8 +122,8 @@ def test_a_drawn_node_is_one_candidate() -> None:
 
 
 @pytest.mark.parametrize(("full", "looks", "code"), [(20, 21, set()), (110, 50, {"noCapacity"})])
-def test_room_is_looked_for_nearby(full: int, looks: int, code: set[str]) -> None:
-    """One node after the other, until there is room, and never on all of a large cluster."""
+def test_the_search_for_capacity_stops_early(full: int, looks: int, code: set[str]) -> None:
+    """One node after the other, until there is capacity, and never on all of a large cluster."""
     made = lab()
     with made.cluster.backdated(timedelta(days=1)):
         for number in range(110):

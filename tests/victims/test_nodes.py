@@ -1,4 +1,4 @@
-"""Which nodes may be struck by what they say themselves, and every reason why others may not."""
+"""Which nodes are eligible by their own fields, and every reason why others are not."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def sift(
 
 @pytest.mark.parametrize("action", [Action.DRAIN, Action.REBOOT, Action.TERMINATE])
 def test_a_node_that_is_fine_has_no_reasons(action: Action) -> None:
-    """What opted in, is Ready, old enough and nobody's business otherwise may be struck."""
+    """What opted in, is Ready, old enough and nobody's business otherwise may be killed."""
     assert sift(action).reasons(node()) == ()
 
 
@@ -140,7 +140,7 @@ def test_what_is_selected(select: Select, expected: list[str]) -> None:
     assert texts(sift(select=select).reasons(node())) == expected
 
 
-def test_a_young_or_ailing_node_is_selected_all_the_same() -> None:
+def test_a_young_or_unhealthy_node_is_still_selected() -> None:
     """The budget of a policy counts nodes in whatever state they are."""
     by = sift(select=Select(nodes=Selector.parse("pool=spot"), names="^n"))
     assert by.selected(node(created=NOW, ready=False, unschedulable=True, taints=DRAINED))

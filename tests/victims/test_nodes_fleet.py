@@ -1,4 +1,4 @@
-"""What would be left of a fleet of nodes, and how many are away already."""
+"""What would be left of a fleet of nodes, and how many are unavailable already."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def asked(
     return fleet([victim, *others], rules, ours).reasons(victim)
 
 
-def test_one_of_many_can_be_missed() -> None:
+def test_one_of_many_nodes_can_be_spared() -> None:
     """Nothing is away and enough is left."""
     assert asked(node(), [node("n2"), node("n3")]) == ()
 
@@ -55,7 +55,7 @@ def test_one_of_many_can_be_missed() -> None:
         {"taints": (Taint("ToBeDeletedByClusterAutoscaler", "1", "NoSchedule"),)},
     ],
 )
-def test_what_is_away(changes: dict[str, object]) -> None:
+def test_which_nodes_are_unavailable(changes: dict[str, object]) -> None:
     """A node that is not in service for whatever reason counts as away, and not as left."""
     away = node("n2", **changes)
     assert texts(asked(node(), [away, node("n3")])) == [
@@ -68,14 +68,14 @@ def test_what_is_away(changes: dict[str, object]) -> None:
     ]
 
 
-def test_only_selected_nodes_use_up_what_may_be_away() -> None:
+def test_only_selected_nodes_count_against_max_unavailable() -> None:
     """Others that are away, or held by other policies, are not this policy's."""
     nodes, held = [node(), node("n2"), node("n3", ready=False), node("n4")], {"n4", "unheard-of"}
     result = Fleet(USUAL, nodes, lambda item: item.name in ("n1", "n2"), frozenset(held))
     assert result.reasons(node()) == ()
 
 
-def test_what_open_intents_hold_is_away() -> None:
+def test_nodes_that_open_intents_hold_are_unavailable() -> None:
     """However fine it looks: its taint may come at any moment."""
     others, rules = [node("n2"), node("n3")], NodeRules(min_nodes=2)
     assert texts(asked(node(), others, rules, frozenset({"n2"}))) == [
@@ -95,7 +95,7 @@ def test_a_node_does_not_count_against_itself() -> None:
     assert asked(node(ready=False), others) == ()
 
 
-def test_none_may_be_away() -> None:
+def test_max_unavailable_of_zero() -> None:
     """A budget of nothing lets nothing go."""
     result = asked(node(), [node("n2")], NodeRules(max_unavailable=0))
     assert texts(result) == [
@@ -103,7 +103,7 @@ def test_none_may_be_away() -> None:
     ]
 
 
-def test_many_that_are_away_are_not_all_named() -> None:
+def test_a_long_list_of_unavailable_nodes_is_cut() -> None:
     """The first few, without the node itself, and how many more."""
     away = [node(f"n{number}", ready=False) for number in range(1, 9)]
     result = fleet([*away, node("n9")], NodeRules(max_unavailable=2))
@@ -131,7 +131,7 @@ def test_pools(labels: dict[str, str], rule: str, expected: str) -> None:
     assert fleet([], NodeRules(pool=rule)).pool_of(node(labels=labels)) == expected
 
 
-def test_a_pool_keeps_its_least() -> None:
+def test_a_pool_keeps_its_minimum() -> None:
     """Nodes of other pools don't help, and its own that are away don't either."""
     rules = NodeRules(pool="pool", min_nodes=2, max_unavailable=9)
     big = {"labels": {"pool": "big", **OPTED_IN}}
@@ -235,7 +235,7 @@ HELD = st.frozensets(st.sampled_from(["n0", "n1", "gone"]))
 
 
 @given(st.lists(st.tuples(NODES, st.booleans()), min_size=1, max_size=8), RULES, HELD)
-def test_whatever_goes_leaves_what_the_rules_ask(
+def test_any_allowed_victim_leaves_the_fleet_within_its_rules(
     read: list[tuple[Node, bool]], rules: NodeRules, ours: frozenset[str]
 ) -> None:
     """A node without reasons can go, one with a reason breaks a rule. Of a node that was read twice

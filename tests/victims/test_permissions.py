@@ -48,7 +48,7 @@ def lab() -> Lab:
 
 
 def everything(lab: Lab, asked: Scope, own: str) -> None:
-    """Survey, open every workload, examine every pod, strike and fence one of each workload."""
+    """Survey, open every workload, examine every pod, kill and fence one of each workload."""
     target = PodTarget(lab.reads, own)
     now = lab.clock.now()
     for workload in list(target.candidates(asked, None)):

@@ -1,4 +1,4 @@
-"""What holds for each kind of victim that another package brings.
+"""What holds for every kind of victim that a plug-in adds.
 
 It is shown with the example of docs/victims.md. ``VICTIMS=outage:Outage`` runs the same tests
 on another class whose workloads are changed and changed back.
@@ -60,7 +60,7 @@ KIND = brought()
 
 
 def struck(**fields: Any) -> Configuration:
-    """A configuration whose only policy strikes victims of that kind, for five minutes."""
+    """A configuration whose only policy kills victims of that kind, for five minutes."""
     usual: dict[str, Any] = {
         "target": NAME,
         "action": Action(KIND.actions[0]),
@@ -85,7 +85,7 @@ def spec(scene: Scene) -> Any:
     return answer["spec"]
 
 
-def test_a_workload_is_struck_and_put_back() -> None:
+def test_a_workload_is_killed_and_put_back() -> None:
     """It is held for as long as the policy says, and then as it was; recovered is what serves."""
     scene = Scene(struck(), fill=on.web(3, opt_in=True))
     before = spec(scene)
@@ -114,7 +114,7 @@ def covered(cluster: Cluster) -> None:
         (on.web(3, opt_in=True, image="etcd:3.6"), Code.LOOKS_LIKE_ETCD),
     ],
 )
-def test_what_may_not_be_killed_is_not_struck(fill: Fill, code: Code) -> None:
+def test_a_protected_workload_is_not_killed(fill: Fill, code: Code) -> None:
     """What protects pods protects the workload that would lose all of them."""
     scene = Scene(struck(), fill=fill)
     before = spec(scene)
@@ -201,7 +201,7 @@ def test_a_lost_answer(when: str) -> None:
     assert (spec(scene), workload["metadata"].get("annotations") or {}) == (before, {})
 
 
-def test_a_strike_under_way_is_fenced_before_it_is_undone() -> None:
+def test_a_kill_under_way_is_fenced_before_it_is_undone() -> None:
     """Whoever undoes it without a leader waits until no late change can come."""
     scene = Scene(struck(), fill=on.web(3, opt_in=True))
     process = installed(scene.leader())
@@ -261,7 +261,7 @@ def test_a_dry_run_touches_nothing() -> None:
     assert spec(scene) == before
 
 
-def test_what_somebody_changes_meanwhile_stays() -> None:
+def test_concurrent_changes_are_kept() -> None:
     """Whoever scales it up doesn't wait for chaosd."""
     scene = Scene(struck(), fill=on.web(3, opt_in=True))
     installed(scene.leader()).attempt()
@@ -300,7 +300,7 @@ def test_without_the_package_nothing_is_killed() -> None:
     assert f"no installed package provides {NAME}" in reason.detail
 
 
-def test_the_configuration_of_the_page(tmp_path: Path) -> None:
+def test_the_documented_configuration_is_valid(tmp_path: Path) -> None:
     """Its own keys are checked like all others."""
     text = shown("yaml", "policies:")
     assert "is valid" in checked(tmp_path, text)
@@ -310,7 +310,7 @@ def test_the_configuration_of_the_page(tmp_path: Path) -> None:
     assert "policies[0].action: halt doesn't work" in checked(tmp_path, other)
 
 
-def test_its_rights_are_asked_for() -> None:
+def test_its_permissions_are_asked_for() -> None:
     """The chart doesn't grant what other packages need."""
     scene = Scene(struck(), fill=on.web(3, opt_in=True))
     known = connection(scene.sandbox, scene.clock)
@@ -321,7 +321,7 @@ def test_its_rights_are_asked_for() -> None:
 
 
 def test_it_is_explained() -> None:
-    """As all others: what may be struck, and why not."""
+    """As all others: what may be killed, and why not."""
     scene = Scene(struck(), fill=on.web(3, opt_in=True))
     process = installed(scene.leader())
     targets, ledger = process.context.targets, scene.ledger()
@@ -333,7 +333,7 @@ def test_it_is_explained() -> None:
 
 
 class Broken(KIND):  # type: ignore[misc, valid-type]
-    """Its author made a mistake."""
+    """Its author made an error."""
 
     def change(self, workload: Any, policy: Any) -> Any:
         return workload["nothing"]
@@ -342,7 +342,7 @@ class Broken(KIND):  # type: ignore[misc, valid-type]
         return policy.nothing
 
 
-def test_a_mistake_in_a_package_stops_nothing_else() -> None:
+def test_an_error_in_a_package_stops_nothing_else() -> None:
     """It is a reason, like an API server that doesn't answer."""
     scene = Scene(struck(), fill=on.web(3, opt_in=True))
     ended = installed(scene.leader(), Broken).attempt()
@@ -357,8 +357,8 @@ class Forgetful(KIND):  # type: ignore[misc, valid-type]
         pass
 
 
-def test_a_method_that_gives_nothing() -> None:
-    """It is told, and everything else that is under way is followed all the same."""
+def test_a_method_that_returns_none() -> None:
+    """It is told, and everything else that is under way is followed anyway."""
     scene = Scene(struck(), fill=on.web(3, opt_in=True))
     process = installed(scene.leader(), Forgetful)
     process.attempt()
@@ -368,7 +368,7 @@ def test_a_method_that_gives_nothing() -> None:
     )
 
 
-def test_a_class_that_cant_be_made(tmp_path: Path) -> None:
+def test_a_class_that_cannot_be_instantiated(tmp_path: Path) -> None:
     """It counts as one that isn't installed."""
     about = tmp_path / "broken-1.0.dist-info"
     about.mkdir()
@@ -381,7 +381,7 @@ def test_a_class_that_cant_be_made(tmp_path: Path) -> None:
         sys.path.remove(str(tmp_path))
 
 
-def test_a_mistake_about_rights_keeps_no_daemon_from_its_start() -> None:
+def test_an_error_in_its_permissions_does_not_stop_the_daemon_from_starting() -> None:
     """All others are asked for."""
     scene = Scene(struck(), fill=on.web(3, opt_in=True))
     known = connection(scene.sandbox, scene.clock)

@@ -83,7 +83,9 @@ def test_an_eviction_names_no_container(lab: Lab, pdb: BudgetMode, first: StepAc
         ("app", "log", "app"),
     ],
 )
-def test_whose_process_it_is(lab: Lab, named: str, annotated: str, container: str) -> None:
+def test_which_container_is_the_victim(
+    lab: Lab, named: str, annotated: str, container: str
+) -> None:
     """The policy's, else the one that the pod calls its default, else the first."""
     if annotated:
         annotate(lab, annotated)
@@ -116,8 +118,10 @@ def test_a_container_that_does_not_run(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize(("pdb", "reasons"), [(RESPECT, {"disruptionBudget"}), (BYPASS, set())])
-def test_a_budget_must_allow_one_to_go(lab: Lab, pdb: BudgetMode, reasons: set[str]) -> None:
-    """It is looked at, as nothing enforces it."""
+def test_a_crash_needs_the_budget_to_allow_a_disruption(
+    lab: Lab, pdb: BudgetMode, reasons: set[str]
+) -> None:
+    """It is checked, as nothing enforces it."""
     scenarios.pdb(lab.cluster, "shop", "web", min_available=3)
     scenarios.settle(lab.cluster)
     assert codes(examined(lab, pdb=pdb).reasons) == reasons
@@ -141,8 +145,8 @@ def order(lab: Lab) -> tuple[Intent, Step]:
     return reserved(victim, lab.clock.now(), StepAction.CRASH, helper=HELPER)
 
 
-def test_a_crash_from_strike_to_recovery(lab: Lab) -> None:
-    """The helper is made, has struck, and is removed; whole once the container runs anew."""
+def test_a_crash_from_kill_to_recovery(lab: Lab) -> None:
+    """The helper is made, has killed, and is removed; healthy once the container runs again."""
     target = PodTarget(lab.reads)
     intent, step = order(lab)
     name = step.victim.name
@@ -165,7 +169,7 @@ def test_a_crash_from_strike_to_recovery(lab: Lab) -> None:
 
 
 def test_a_pod_that_was_deleted_meanwhile_is_replaced(lab: Lab) -> None:
-    """Then the workload is whole by its other pods."""
+    """Then the workload is healthy by its other pods."""
     target = PodTarget(lab.reads)
     intent, step = order(lab)
     target.strike(intent, step, 5.0)
@@ -178,7 +182,7 @@ def test_a_pod_that_was_deleted_meanwhile_is_replaced(lab: Lab) -> None:
     assert target.recovered(intent, lab.clock.now()).whole
 
 
-def test_a_namesake_is_not_the_victim() -> None:
+def test_a_pod_with_the_same_name_is_not_the_victim() -> None:
     """A StatefulSet's next pod of that name counts as any other."""
     lab = helper_lab()
     target = PodTarget(lab.reads)

@@ -112,7 +112,7 @@ def test_nodes_that_a_policy_selects_are_one_more_request(lab: Lab) -> None:
             assert expanded[f"shop/{name}"] == wanted
 
 
-def test_one_bad_pod_speaks_against_its_siblings(lab: Lab) -> None:
+def test_one_unhealthy_pod_spares_its_siblings(lab: Lab) -> None:
     """Status lags, so the pods themselves are asked: one that is not Ready spares all."""
     asked = scope(lab)
     bad = next(name for name in pods_of(lab, "shop", "web") if name.startswith("web-"))
@@ -122,7 +122,7 @@ def test_one_bad_pod_speaks_against_its_siblings(lab: Lab) -> None:
     assert set(map(frozenset, expanded.values())) == {frozenset({"notAllReady"})}
 
 
-def test_a_workload_without_pods_is_told(lab: Lab) -> None:
+def test_a_workload_without_pods_is_reported(lab: Lab) -> None:
     """There is nothing to kill in it."""
     scenarios.deployment(lab.cluster, "shop", "new", 2, opt_in=True)
     [victim] = PodTarget(lab.reads).victims(scope(lab), candidate("shop/Deployment/new"))
@@ -213,7 +213,7 @@ def looks_like_etcd(lab: Lab) -> None:
         (looks_like_etcd, "looksLikeEtcd"),
     ],
 )
-def test_what_changed_since_the_survey_is_seen(
+def test_changes_since_the_survey_are_seen(
     lab: Lab, change: Callable[[Lab], None], reason: str
 ) -> None:
     """Everything is read again: what was fine when it was drawn may not be now."""
@@ -225,8 +225,8 @@ def test_what_changed_since_the_survey_is_seen(
     assert examined.impact == Impact()
 
 
-def test_what_may_not_be_read_is_no_victim(lab: Lab) -> None:
-    """A forbidden read ends the look with an error, never with a victim."""
+def test_an_unreadable_workload_is_no_victim(lab: Lab) -> None:
+    """A forbidden read ends the check with an error, never with a victim."""
     lab.sandbox.access.deny(Denial("list", "policy", "poddisruptionbudgets"))
     with pytest.raises(Forbidden):
         PodTarget(lab.reads).examine(scope(lab), inside(WEB, first(lab)))

@@ -1,4 +1,4 @@
-"""Striking and fencing pods: every answer of an API server, and answers that never came."""
+"""Killing and fencing pods: every response of the API server, and lost responses."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def strike(lab: Lab, struck: Victim, pdb: BudgetMode = RESPECT, grace: int | Non
         ({"resource_version": "1"}, "the pod has changed"),
     ],
 )
-def test_another_pod_is_not_struck(
+def test_another_pod_is_not_killed(
     lab: Lab, pdb: BudgetMode, changes: dict[str, str], detail: str
 ) -> None:
     """The same pod, untouched, is certain; of one that is gone nobody knows who took it."""
@@ -83,7 +83,7 @@ def test_another_pod_is_not_struck(
     assert lab.sandbox.journal.removals == []
 
 
-def test_a_budget_refuses_in_its_own_words(lab: Lab) -> None:
+def test_a_budget_refusal_keeps_its_message(lab: Lab) -> None:
     """The outcome says which budget, what it needs and what it has; a bypass goes through."""
     with lab.cluster.edit("poddisruptionbudgets.policy", "shop", "web") as item:
         item["spec"]["minAvailable"] = 3
@@ -95,7 +95,7 @@ def test_a_budget_refuses_in_its_own_words(lab: Lab) -> None:
     assert strike(lab, chosen, BYPASS).state is StepState.KILLED
 
 
-def test_a_strike_is_bounded_on_both_sides(lab: Lab) -> None:
+def test_a_kill_has_a_timeout_on_client_and_server(lab: Lab) -> None:
     """The server is told whole seconds, and we wait a second longer, but at least one."""
     chosen = victim(lab)
     for left, bound in ((5.9, "5s"), (1.0, "1s"), (0.3, "1s")):
@@ -123,15 +123,15 @@ def fence(lab: Lab, struck: Victim, id: str = "a1") -> Any:  # noqa: A002
 
 
 @BOTH
-def test_after_a_fence_a_late_strike_lands_nowhere(lab: Lab, pdb: BudgetMode) -> None:
-    """A strike that was on its way finds another resourceVersion and is refused."""
+def test_a_late_kill_fails_after_a_fence(lab: Lab, pdb: BudgetMode) -> None:
+    """A kill that was on its way finds another resourceVersion and is refused."""
     chosen = victim(lab)
     assert fence(lab, chosen).state is StepState.FAILED
     assert strike(lab, chosen, pdb).state is StepState.FAILED
     assert lab.sandbox.journal.removals == []
 
 
-def test_every_intent_fences_anew(lab: Lab) -> None:
+def test_every_intent_has_its_own_fence(lab: Lab) -> None:
     """A pod that an earlier intent fenced and that was chosen again is touched again."""
     fence(lab, victim(lab), "first")
     chosen = victim(lab)
@@ -146,7 +146,7 @@ def test_a_pod_that_is_gone_may_have_been_killed(lab: Lab) -> None:
     assert fence(lab, chosen).state is StepState.UNCLEAR
 
 
-def test_a_pod_that_was_replaced_is_unclear_and_its_heir_is_left_alone() -> None:
+def test_a_replaced_pod_is_unclear_and_its_successor_is_left_alone() -> None:
     """A StatefulSet's next pod of that name is not touched."""
     lab = Lab()
     with lab.filled() as cluster:
@@ -162,7 +162,7 @@ def test_a_pod_that_was_replaced_is_unclear_and_its_heir_is_left_alone() -> None
 
 @pytest.mark.parametrize("status", [409, 422])
 @pytest.mark.parametrize("same", [True, False])
-def test_a_refused_touch_is_looked_into(lab: Lab, status: int, same: bool) -> None:
+def test_a_refused_fence_is_investigated(lab: Lab, status: int, same: bool) -> None:
     """409 and 422 mean another pod only if another pod is there; otherwise nothing is known."""
     chosen = victim(lab) if same else victim(lab, uid="another")
     lab.fault(Rule(do="status", status=status, verbs=("patch",)))

@@ -22,7 +22,7 @@ def intent(lab: Lab, workload: str, struck: Victim, desired: int = 3) -> Intent:
 
 
 def struck_one(lab: Lab, workload: str) -> Victim:
-    """Delete one pod of a workload through the API, as a strike would."""
+    """Delete one pod of a workload through the API, as a kill would."""
     key = WorkloadKey.parse(workload)
     asked = scope(lab)
     [first, *_] = PodTarget(lab.reads).victims(asked, candidate(workload))
@@ -76,7 +76,7 @@ def lab() -> Lab:
     ],
 )
 def test_a_workload_recovers_when_its_pod_was_replaced(lab: Lab, workload: str, pods: int) -> None:
-    """Not whole while the victim is on its way out, whole when as many as wanted are Ready."""
+    """Not healthy while the victim is on its way out, healthy when as many as wanted are Ready."""
     controllers = Controllers(lab.cluster, Timings())
     made = intent(lab, workload, struck_one(lab, workload), pods)
     target = PodTarget(lab.reads)
@@ -107,7 +107,7 @@ def test_a_cron_job_whose_job_failed_after_the_kill_has_not_recovered(lab: Lab) 
     assert "BackoffLimitExceeded" in seen.detail
 
 
-def test_a_kind_of_ones_own_is_not_taken_for_deleted(lab: Lab) -> None:
+def test_a_custom_kind_is_not_taken_for_deleted(lab: Lab) -> None:
     """Without a pod it can't be seen; it is waited for until its pods are back."""
     made = intent(lab, "shop/Foo/f", struck_one(lab, "shop/Foo/f"), desired=1)
     lab.cluster.remove("pods", "shop", "f-0")

@@ -62,7 +62,7 @@ def test_a_label_on_the_workload() -> None:
 @pytest.mark.parametrize(
     ("kind", "place", "name"), [("deployments.apps", "shop", "web"), ("namespaces", "", "shop")]
 )
-def test_what_is_paused_is_no_candidate(kind: str, place: str, name: str) -> None:
+def test_a_paused_workload_is_no_candidate(kind: str, place: str, name: str) -> None:
     """By an annotation of the workload or its namespace; others go on."""
     lab = lab_with(shop)
     with lab.cluster.edit(kind, place, name) as item:
@@ -187,7 +187,7 @@ def test_a_list_that_starts_again_gives_no_workload_twice() -> None:
     assert len(survey(lab)) == 700
 
 
-def test_kinds_of_ones_own_and_bare_pods_are_told_by_pods() -> None:
+def test_custom_kinds_and_bare_pods_are_found_by_their_pods() -> None:
     """Their namespace's or their pods' label opts them in; they themselves are never read."""
     lab = Lab()
     with lab.filled() as cluster:
@@ -222,7 +222,7 @@ def test_namespaces_named_in_full_are_listed_one_by_one() -> None:
     ]
 
 
-def test_namespace_patterns_are_sifted_with_a_reason() -> None:
+def test_namespace_patterns_filter_with_a_reason() -> None:
     """A pattern can't be asked of the server; what opted in outside of it is explained."""
     lab = lab_with(shop)
     assert survey(lab, select=Select(namespaces=("sh*",), kinds=("Deployment",))) == {
@@ -270,7 +270,7 @@ def test_an_opted_in_namespace_outside_the_policy_is_not_listed() -> None:
     assert survey(lab, select=named) == {"kube-system/Deployment/dns": set()}
 
 
-def test_annotations_for_chaosd_come_along() -> None:
+def test_chaosds_annotations_are_kept() -> None:
     """A candidate carries what may lower its rate, and none of the workload's other notes."""
     lab = lab_with(shop)
     with lab.cluster.edit("deployments.apps", "shop", "web") as item:

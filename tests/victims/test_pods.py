@@ -171,7 +171,7 @@ def test_bare_pods_only_where_the_policy_names_them() -> None:
     assert codes(judged(single, by=sift(BARE), of=workload())) == [Code.NO_CONTROLLER]
 
 
-def test_every_sign_of_etcd_is_told() -> None:
+def test_every_sign_of_etcd_is_reported() -> None:
     """Somebody who meets this reason sees at once what to look at."""
     item = container("quay.io/coreos/etcd:v3.6.8", ("/usr/local/bin/etcd",), (2379, 2380))
     (reason,) = judged(pod(labels={**APP, "component": "etcd"}, containers=(item,)))

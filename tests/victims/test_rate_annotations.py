@@ -75,7 +75,7 @@ def test_annotations_that_are_bad(annotations: dict[str, str], detail: str) -> N
     assert sift(schedule=POLICYS).reasons(facts, UNMARKED) == (result,)
 
 
-def test_a_no_in_an_annotation_is_heard() -> None:
+def test_a_no_in_an_annotation_is_respected() -> None:
     """People who come from annotations mean the same by it."""
     facts = workload(annotations={"chaosd.io/enabled": "false"})
     assert texts(sift().reasons(facts, UNMARKED)) == [

@@ -1,4 +1,4 @@
-"""When a struck workload is whole again, and when nothing will come back."""
+"""When a workload has recovered from a kill, and when nothing will come back."""
 
 from __future__ import annotations
 
@@ -47,7 +47,9 @@ def seen(of: Workload | None, pods: Sequence[Pod], desired_then: int = 3) -> Rec
         ([pod(1, uid="p-9"), *THREE[:2]], True, 3, "3 of 3 pods Ready"),
     ],
 )
-def test_by_pods(pods: Sequence[Pod], whole: bool, ready: int, detail: str) -> None:
+def test_recovery_is_judged_by_pods(
+    pods: Sequence[Pod], whole: bool, ready: int, detail: str
+) -> None:
     """As many others as desired are Ready and stay; the victim may still take its time to end."""
     result = seen(workload(), pods)
     assert result == Recovery(whole, False, ready, 3, detail, since=result.since)
@@ -76,14 +78,14 @@ def test_without_min_ready_seconds_ready_is_enough() -> None:
     assert seen(workload(), pods).whole
 
 
-def test_what_is_desired_now_counts() -> None:
+def test_the_current_desired_count_decides() -> None:
     """Scaled down meanwhile, fewer are enough; scaled up, as many as before."""
     assert seen(workload(desired=2), THREE[:2]).whole
     assert seen(workload(desired=4), THREE).whole
     assert not seen(workload(desired=4), THREE[:2]).whole
 
 
-def test_own_kinds_are_held_to_what_they_had() -> None:
+def test_custom_kinds_must_return_to_their_earlier_count() -> None:
     """Where the workload does not say what it desires, it must have as many as before."""
     assert seen(custom(), THREE, desired_then=3).whole
     result = seen(custom(), THREE[:2], desired_then=3)
@@ -102,7 +104,7 @@ def test_own_kinds_are_held_to_what_they_had() -> None:
         (bare_pod(), "it was a bare pod, which nothing brings back"),
     ],
 )
-def test_closed(of: Workload | None, detail: str) -> None:
+def test_when_an_intent_is_closed(of: Workload | None, detail: str) -> None:
     """Nobody waits for what can't come back."""
     result = seen(of, [])
     assert (result.whole, result.closed, result.detail) == (False, True, detail)
@@ -168,7 +170,7 @@ def test_after_a_crash(victim: Pod | None, others: Sequence[Pod], whole: bool, d
 
 
 def test_after_a_crash_ready_counts_from_min_ready_seconds_on() -> None:
-    """Of the victim, too: its list may be older than the look at itself."""
+    """Of the victim, too: its list may be older than the check of itself."""
     of = workload(min_ready_seconds=30)
     soon = seen_after(of, crashed("c-2", ready_since=ago(seconds=29)), THREE[:2])
     assert (soon.whole, soon.detail) == (False, "2 of 3 pods Ready for 30 s, web-1 is not")

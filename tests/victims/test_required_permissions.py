@@ -1,4 +1,4 @@
-"""Which rights a configuration needs, and how a missing one is told."""
+"""Which permissions a configuration needs, and how a missing one is reported."""
 
 from __future__ import annotations
 
@@ -120,7 +120,7 @@ def test_killing_is_allowed_where_a_policy_kills(
     assert {right.namespace for right in result if right.resource == "pods/eviction"} == places
 
 
-def test_a_missing_right_closes_its_namespace(lab: Lab) -> None:
+def test_a_missing_permission_blocks_its_namespace(lab: Lab) -> None:
     """Elsewhere chaosd may kill; the commands that allow it are named."""
     live = policy(select=Select(namespaces=("shop", "team")))
     assert find_missing_permissions(lab.api, needed(live)) == []

@@ -1,4 +1,4 @@
-"""When a workload's own status says that it is whole, for every kind."""
+"""When a workload's own status says that it is healthy, for every kind."""
 
 from __future__ import annotations
 
@@ -59,8 +59,10 @@ from tests.victims.subjects import custom, texts, workload
         ),
     ],
 )
-def test_whole(kind: str, changes: dict[str, object], expected: list[str]) -> None:
-    """Every figure must be right, and each that is not is told with its numbers."""
+def test_a_workload_is_healthy_by_its_status(
+    kind: str, changes: dict[str, object], expected: list[str]
+) -> None:
+    """Every figure must be right, and each that is not is reported with its numbers."""
     result = texts(unhealthy_reasons(workload(kind, **changes)))
     assert len(result) == len(expected)
     assert [
@@ -68,7 +70,7 @@ def test_whole(kind: str, changes: dict[str, object], expected: list[str]) -> No
     ] == []
 
 
-def test_own_kinds_are_left_to_their_pods() -> None:
-    """A kind whose status nobody can read is neither whole nor broken by itself."""
+def test_custom_kinds_are_judged_by_their_pods() -> None:
+    """A kind whose status nobody can read is neither healthy nor broken by itself."""
     assert texts(unhealthy_reasons(custom())) == []
     assert texts(unhealthy_reasons(custom(deleting=True))) == ["terminating: it is being deleted"]

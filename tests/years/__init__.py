@@ -1,1 +1,1 @@
-"""Random years in virtual time: whole daemons, every kind of fault, and what the cluster saw."""
+"""Random years in virtual time: complete daemons, every kind of fault, and their effects."""

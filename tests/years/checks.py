@@ -1,4 +1,4 @@
-"""What chaosd promises, asked of what the cluster saw; none of chaosd's own rules is called."""
+"""Checks the promises against what the cluster saw, without calling chaosd's own rules."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A daemon made by its own wiring over any transport, clock and file, which others move on."""
+"""A fully wired daemon over any transport, clock and file, which the test steps."""
 
 from __future__ import annotations
 

@@ -1,5 +1,4 @@
-"""Requests of every action go wrong in every way: each slot strikes at most once, in time, by who
-leads, and chaos goes on."""
+"""Each request of each action fails in every way: no slot kills twice, and kills go on."""
 
 from __future__ import annotations
 
@@ -23,7 +22,7 @@ LEFT_OPEN = ("late", "crash after")
 def test_a_request_goes_wrong(
     action: str, fault: str, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
-    """Those at and right before the strikes; with `make walks`, every one."""
+    """Those at and right before the kills; with `make walks`, every one."""
     for index in trials(action, fault, every=request.config.getoption("--walks")):
         Walk(action, tmp_path, fault, index).live()
 

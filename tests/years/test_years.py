@@ -1,4 +1,4 @@
-"""The promises hold in whole daemons, whatever goes wrong, over the fixed seeds."""
+"""The promises hold in complete daemons, whatever goes wrong, over the fixed seeds."""
 
 from __future__ import annotations
 

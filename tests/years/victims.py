@@ -1,4 +1,4 @@
-"""What the walk strikes: each action's policy, what it needs, and what the cluster sees of it."""
+"""The walk's victims: each action's policy, what it needs, and its effect on the cluster."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ Carry = Callable[[str, Callable[[], Any], float], Any]
 @dataclass(frozen=True)
 class Kind:
     """An action. ``policy`` is its YAML; ``deed`` what the cluster sees once in a slot; ``steps``
-    what else it may see. A strike may be sent until ``deadline`` after its slot. Members of an
+    what else it may see. A kill may be sent until ``deadline`` after its slot. Members of an
     ``etcd`` are on the nodes, or else none of those could be ended. A slot takes ``pods``."""
 
     policy: str
@@ -58,7 +58,7 @@ KINDS = {
 
 
 def fill(cluster: Cluster, *, etcd: bool, elects: bool = False, plane: bool = False) -> None:
-    """Workloads with budgets, on nodes that opted in and on one with room."""
+    """Workloads with budgets, on nodes that opted in and on one with capacity."""
     for name in ("default", "kube-system", "chaosd", HELPERS, "shop", "db"):
         scenarios.namespace(cluster, name)
     for number in range(3):

@@ -209,7 +209,7 @@ def recorded(action: str) -> tuple[Call, ...]:
 
 def places(action: str) -> dict[tuple[str, ...], int]:
     """Where a thread sends a request for the first time between the same neighbours. Who leads and
-    what the file says is asked in the same way whatever is struck."""
+    what the file says is asked in the same way whatever is killed."""
     result: dict[tuple[str, ...], int] = {}
     for thread in ("attempts", "observe", "lead", "reload", "plan"):
         own = [index for index, call in enumerate(recorded(action)) if call.thread == thread]
@@ -222,7 +222,7 @@ def places(action: str) -> dict[tuple[str, ...], int]:
 
 
 def trials(action: str, fault: str, *, every: bool) -> list[int]:
-    """The requests at which a fault is tried: strikes and what comes right before them, or
+    """The requests at which a fault is tried: kills and what comes right before them, or
     ``every`` one in a place where no action before this one in KINDS has any. A read has no effect,
     so that most faults come to the same there."""
     known = {place for other in [*KINDS][: [*KINDS].index(action)] for place in places(other)}

@@ -1,4 +1,4 @@
-"""A simulated cluster and whole daemons in virtual time, where any request can go wrong."""
+"""A simulated cluster and complete daemons in virtual time, where any request can go wrong."""
 
 from __future__ import annotations
 

@@ -554,7 +554,7 @@ class Year(World):
         self.write(Rules(some(1, 5) == 1, some(8, 11), some(14, 17), some(1, 2), some(2, 6)))
 
     def _spoil(self) -> None:
-        """Make a mistake in the file, and mend it."""
+        """Make an error in the file, and fix it."""
         text = self.random.choice(INVALID)
         self._files.append((self.now(), None))
         self.tell(f"the file is invalid: {text!r}")

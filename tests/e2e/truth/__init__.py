@@ -1,1 +1,1 @@
-"""The truth table: what chaosd says of a kill, against what an independent client met."""
+"""The truth table: chaosd's verdicts against what an independent client saw."""

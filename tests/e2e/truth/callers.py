@@ -1,4 +1,4 @@
-"""What the independent client met, and whether that is "served"."""
+"""What the independent client saw, and whether that counts as "served"."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Pages of the documentation that must say what the program does."""
+"""The documented log lines and Events match the program's."""
 
 from __future__ import annotations
 
@@ -61,19 +61,17 @@ def told(notice: KubeEvent) -> str:
 
 
 @pytest.mark.parametrize(("number", "scene"), list(enumerate(LOGGED)))
-def test_the_log_lines_of_the_page_are_those_of_a_run(
-    number: int, scene: Callable[[], Scene]
-) -> None:
+def test_the_documented_log_lines_match_a_run(number: int, scene: Callable[[], Scene]) -> None:
     """The examples in docs/logs-and-events.md are what the engine logs, to the letter."""
     assert blocks("json")[number] == scene().out.getvalue()
 
 
-def test_the_events_of_the_page_are_those_of_a_run() -> None:
+def test_the_documented_events_match_a_run() -> None:
     """So are the Events of a kill and its recovery."""
     assert blocks("text")[0] == "".join(told(notice) for notice in killed().conditions.made)
 
 
-def test_the_events_of_a_drain_are_those_of_the_page() -> None:
+def test_the_documented_events_match_a_drain() -> None:
     """On each pod that it took, and on the node."""
     first, *_ = draining().steps
     gone = [step for step in draining().steps if step.state is StepState.KILLED]

@@ -77,7 +77,7 @@ def test_an_error_carries_its_traceback() -> None:
 
 
 @pytest.mark.parametrize("name", ["apscheduler.scheduler", "uvicorn.error", "urllib3"])
-def test_third_parties_speak_the_same_language_from_warning_on(name: str) -> None:
+def test_library_logs_use_the_same_format_from_warning_up(name: str) -> None:
     """Libraries' warnings become lines like ours, named; their chatter is left out."""
     log = Log()
     library = logging.getLogger(f"scene.logs.{name}")
@@ -104,7 +104,7 @@ def test_a_third_partys_exception_is_logged() -> None:
 
 
 @pytest.mark.parametrize(("level", "events"), [(logging.DEBUG, 2), (logging.INFO, 1)])
-def test_the_level_is_chaosds_own(level: int, events: int) -> None:
+def test_the_log_level_applies_only_to_chaosd(level: int, events: int) -> None:
     """Debug lines come when they are asked for, and then not from third parties."""
     log = Log(level=level)
     log.logger.debug("detail")
@@ -113,7 +113,7 @@ def test_the_level_is_chaosds_own(level: int, events: int) -> None:
     assert len(log.lines()) == events
 
 
-def test_configuring_again_replaces() -> None:
+def test_configuring_again_replaces_the_handlers() -> None:
     """A line never comes twice."""
     Log()
     again = Log()

@@ -1,4 +1,4 @@
-"""What owners write reaches the log and the ledger."""
+"""Long texts from workload owners in the log and the ledger."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.victims.subjects import workload
 
 
 @pytest.mark.parametrize("word", ["eyJ", "token"])
-def test_secrets_are_looked_for_in_linear_time(word: str) -> None:
+def test_secrets_are_redacted_in_linear_time(word: str) -> None:
     assert without_secrets(word * 100_000) == word * 100_000
 
 

@@ -115,7 +115,7 @@ def test_different_failures_are_all_logged() -> None:
 
 
 @pytest.mark.parametrize("error", [Unanswered("no answer"), LedgerUnusable("the ledger is gone")])
-def test_an_error_of_ours_is_a_sentence(error: Exception) -> None:
+def test_an_expected_error_is_one_sentence(error: Exception) -> None:
     """What chaosd foresees is a warning that says what happened, without a traceback."""
     scene = Scene()
     after(scene)
@@ -125,8 +125,8 @@ def test_an_error_of_ours_is_a_sentence(error: Exception) -> None:
     assert "exception" not in line
 
 
-def test_an_error_that_nobody_foresaw_comes_with_its_traceback() -> None:
-    """A mistake in the program is an error with everything that helps to find it."""
+def test_an_unexpected_error_has_its_traceback() -> None:
+    """An error in the program is an error with everything that helps to find it."""
     scene = Scene()
     after(scene)
     try:
@@ -172,7 +172,7 @@ def look(settings: Configuration | None = None, at: datetime = START, **store: o
     ],
 )
 def test_a_change_is_one_line(before: Status, now: Status, event: str, level: str) -> None:
-    """What begins or ends is logged when it does, and not at every look."""
+    """What begins or ends is logged when it does, and not at every check."""
     scene = Scene()
     scene.reporter.record_status(before)
     after(scene)
@@ -243,7 +243,7 @@ def test_the_newest_attempt_and_survey_are_remembered() -> None:
     assert (web.candidates, web.surveyed_at) == ({"eligible": 1, "rollout": 1}, START)
 
 
-def test_a_memory_of_repeats_stays_small_and_knows_the_newest() -> None:
+def test_the_repeat_filter_stays_small_and_keeps_the_newest() -> None:
     """Thousands of different failures don't fill the memory."""
     time = Time()
     repeats = Repeats(time.now)
@@ -271,7 +271,7 @@ def test_a_clock_that_goes_back_silences_nothing() -> None:
         ("uid 6f1c1e0a-0b1c-4c7e-9a51-0d8f0a7e2b11", "uid 00000000-0b1c-4c7e-9a51-0d8f0a7e2b1f"),
     ],
 )
-def test_numbers_make_no_other_failure(one: str, other: str) -> None:
+def test_failures_that_differ_only_in_numbers_count_as_one(one: str, other: str) -> None:
     """Errors that differ in figures only count as the same."""
     assert mask_varying(one) == mask_varying(other)
 

@@ -1,4 +1,4 @@
-"""Each thing that happens counts, and counts once."""
+"""Each event is counted exactly once."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ KILL = {"target": "pod", "policy": "web", "namespace": "shop", "action": "evict"
         (StepState.FAILED, "failed"),
     ],
 )
-def test_a_result_counts_once_however_often_one_looks(state: StepState, result: str) -> None:
+def test_a_result_counts_once_however_often_it_is_observed(state: StepState, result: str) -> None:
     """An attempt and its result are one each, after many rounds of the observer."""
     scene = Scene()
     scene.pods.struck = Struck(state)
@@ -53,7 +53,7 @@ def test_a_recovery_is_measured_once() -> None:
     assert any("recovered 34 s after" in notice.message for notice in scene.conditions.made)
 
 
-def test_what_heals_too_late_has_no_recovery_time() -> None:
+def test_a_late_recovery_has_no_recovery_time() -> None:
     """A workload past its deadline counts as notRecovered for good, and is shown until it heals."""
     scene = Scene()
     scene.attempt()
@@ -110,7 +110,7 @@ def test_requests_count_by_code_and_take_time() -> None:
     assert scene.value("chaosd_api_request_duration_seconds_sum", **of) == 0.02
 
 
-def test_first_events_are_increases() -> None:
+def test_the_first_event_shows_as_an_increase() -> None:
     """Series of a known policy begin at zero, so that Prometheus sees their first event."""
     scene = Scene()
     scene.observer.step()

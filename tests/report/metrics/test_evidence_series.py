@@ -65,7 +65,7 @@ def test_weaknesses_are_capped_but_all_count_for_their_owner() -> None:
     assert series["owner_weaknesses"]["team-0",] == 4
 
 
-def test_weeks_are_whole_and_begin_on_monday_in_the_configured_zone() -> None:
+def test_weeks_are_complete_and_begin_on_monday_in_the_configured_zone() -> None:
     sunday_night = datetime.fromisoformat("2026-03-01T23:30:00Z")
     kills = [
         kill(WEB, 7, sunday_night, seconds=50),

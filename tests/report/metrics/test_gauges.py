@@ -1,4 +1,4 @@
-"""Gauges say how things stand now, and nothing about what is gone."""
+"""Gauges show the current state, and nothing about what is gone."""
 
 from __future__ import annotations
 

@@ -107,7 +107,7 @@ def test_only_the_leader_lists_kills_and_a_new_process_lists_the_same() -> None:
 
 
 @pytest.mark.parametrize("how", ["dry run", "refused"])
-def test_what_touched_nothing_is_no_kill(how: str) -> None:
+def test_an_attempt_that_touched_nothing_is_not_listed(how: str) -> None:
     scene = Scene(configuration(policy(dry_run=how == "dry run")))
     scene.pods.struck = Struck(StepState.REFUSED)
     scene.attempt()
@@ -154,7 +154,7 @@ def test_each_workload_of_a_drain_has_its_own_row_and_outcome() -> None:
     assert [count for _, count in listed("chaosd_kill_failed_requests", drain)] == [31, 1, 30]
 
 
-def test_the_cap_keeps_what_is_down_and_the_newest() -> None:
+def test_the_cap_keeps_unrecovered_and_newest_kills() -> None:
     cap = MAX_ROWS[Table.KILLS]
     kills = [over(NOW - timedelta(minutes=number)) for number in range(cap + 4)]
     down = replace(over(NOW - timedelta(days=3)), verdict=Verdict.NOT_RECOVERED, closed_at=None)

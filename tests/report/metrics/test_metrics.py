@@ -96,7 +96,7 @@ def test_the_names_follow_the_conventions() -> None:
 @pytest.mark.skipif(
     not shutil.which("promtool") and "CI" not in os.environ, reason="promtool is not installed"
 )
-def test_promtool_finds_nothing_to_say() -> None:
+def test_promtool_lint_passes() -> None:
     """Prometheus' own linter agrees."""
     body, _ = busy().metrics.render()
     done = subprocess.run(
@@ -140,7 +140,7 @@ def test_the_accept_header_chooses_the_format() -> None:
     assert b"# EOF" not in plain
 
 
-def test_kept_text_follows_the_evidence_and_the_format() -> None:
+def test_the_cached_text_follows_the_evidence_and_the_format() -> None:
     scene = busy()
     untested = b'chaosd_workloads{status="untested"} '
     assert untested + b"1.0" in scene.metrics.render()[0]

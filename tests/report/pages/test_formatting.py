@@ -26,7 +26,7 @@ from tests.report.scene import START
         (timedelta(days=40, hours=3), "in 40d"),
     ],
 )
-def test_how_far_away(ahead: timedelta, shown: str) -> None:
+def test_relative_times(ahead: timedelta, shown: str) -> None:
     """As exactly as people want to know."""
     assert away(START + ahead, START) == shown
 
@@ -39,7 +39,7 @@ def test_how_far_away(ahead: timedelta, shown: str) -> None:
         (timedelta(days=400), "2027-12-10 10:00"),
     ],
 )
-def test_a_clock_with_as_much_date_as_it_takes(ahead: timedelta, shown: str) -> None:
+def test_a_time_shows_as_much_of_the_date_as_needed(ahead: timedelta, shown: str) -> None:
     """Today's without one, this year's without a year."""
     assert clock(START + ahead, START) == shown
 
@@ -69,7 +69,7 @@ def test_reasons_of_a_status(obstacle: Obstacle | Reason, pair: tuple[str, str])
     assert heading_and_detail(obstacle) == pair
 
 
-def test_every_code_has_words() -> None:
+def test_every_reason_code_has_a_description() -> None:
     """No camelCase is left, and no two codes read alike."""
     shown = [heading_and_detail(Reason(code))[0] for code in Code]
     assert all(text == text.lower() for text in shown)
@@ -84,7 +84,7 @@ def test_measured_seconds(value: float | None, shown: str) -> None:
     assert seconds(value) == shown
 
 
-def test_counting() -> None:
+def test_plurals() -> None:
     """One thing, or several; and words for codes that are none."""
     assert several(1, "kill") == "1 kill"
     assert several(1200, "policy", "policies") == "1,200 policies"

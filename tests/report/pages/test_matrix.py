@@ -37,7 +37,7 @@ def view(evidence: Evidence, selection: Selection | None = None) -> Page:
 
 
 def cells(page: Page) -> dict[str, str]:
-    """The look of each cell of the only row, by its column."""
+    """The style of each cell of the only row, by its column."""
     results = (cell for cell in page.all("td") if cell["class"].startswith("is-"))
     return {cell["data-label"]: cell["class"].removeprefix("is-") for cell in results}
 
@@ -149,7 +149,7 @@ def test_rows_can_be_chosen_by_their_evidence() -> None:
     }
 
 
-def test_what_is_left_out_is_said_and_can_be_reached() -> None:
+def test_omitted_rows_are_counted_and_can_be_reached() -> None:
     evidence = owned({f"shop/Deployment/w{number}": f"t{number}" for number in range(230)})
     pages = [lay_out(evidence, Selection(page=number)) for number in (1, 2, 3, 4, 99)]
     assert tuple(row for matrix in pages for row in matrix.rows) == evidence.workloads
@@ -162,7 +162,7 @@ def test_what_is_left_out_is_said_and_can_be_reached() -> None:
     assert "t99" in offered
 
 
-def test_an_owner_is_text() -> None:
+def test_an_owner_name_is_escaped() -> None:
     owner = '"><b>a&page=2</b>'
     page = view(owned({WEB: owner}), Selection(owner))
     assert f"workloads of {owner} survive" in page.words

@@ -57,7 +57,7 @@ def test_workloads_are_counted_and_kills_expected() -> None:
     )
 
 
-def test_what_another_value_of_the_label_vetoes_is_counted() -> None:
+def test_workloads_vetoed_by_another_label_value_are_counted() -> None:
     """A label that classifies says no to what somebody else opted in; the way out is named."""
 
     def fill(cluster: Cluster) -> None:
@@ -84,13 +84,13 @@ def test_mean_times_count_each_workload() -> None:
     ("every", "kills"),
     [("1w", "about 1 kill a week"), ("4d", "about 1.8 kills a week"), ("1d", "about 7 kills a w")],
 )
-def test_one_kill_is_no_kills(every: str, kills: str) -> None:
+def test_one_kill_is_written_in_the_singular(every: str, kills: str) -> None:
     """As people say it."""
     once = file(f"[{POLICY.replace('1h', every)}]")
     assert f"Expect {kills}" in looked(once).says[0]
 
 
-def test_bypassing_budgets_is_shouted() -> None:
+def test_bypassing_budgets_is_highlighted() -> None:
     """In the line of the policy that does it."""
     rough = POLICY.replace("web", "rough").replace("}}", "}, pdb: bypass}")
     words = looked(file(f"[{POLICY}, {rough}]")).says
@@ -113,7 +113,7 @@ def test_a_dry_run_says_that_nothing_is_touched() -> None:
         (file(top="dryRun: false\nhalted: true"), "halted: true, so nothing is killed"),
     ],
 )
-def test_what_never_strikes_says_so(text: str, words: str) -> None:
+def test_a_policy_that_never_kills_says_so(text: str, words: str) -> None:
     """No policy, and a halt in the file."""
     assert words in looked(text).says[0]
 
@@ -151,7 +151,7 @@ def nodes_looked(policy: str) -> Outlook:
         ("action: terminate, pdb: bypass", "nodes: terminates one node every 1h, BYPASSING"),
     ],
 )
-def test_nodes_are_told_in_the_words_of_their_action(keys: str, words: str) -> None:
+def test_node_policies_are_worded_for_their_action(keys: str, words: str) -> None:
     """Nodes that never opted in are not counted among those that did."""
     asked = "node: {maxUnavailable: 3}, select: {minAge: 0s}"
     nodes = nodes_looked(f"{{name: nodes, target: node, {keys}, {asked}, schedule: {{every: 1h}}}}")

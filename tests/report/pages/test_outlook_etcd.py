@@ -1,4 +1,4 @@
-"""What is said of declared etcd clusters before anything happens."""
+"""The outlook for declared etcd clusters."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def said(*policies: str, **refused: Code | None) -> str:
     return "\n".join(outlook(read(*policies), {TargetKind.ETCD: target}, NOW).says)
 
 
-def test_each_cluster_says_its_own() -> None:
+def test_each_cluster_gets_its_own_summary() -> None:
     """What is true of one cluster alone is not said of another."""
     lines = list(etcd_advice(read(KILL)))
     assert all(line.startswith("etcd main: ") for line in lines)
@@ -79,7 +79,7 @@ def test_with_a_helper_every_member_can_be_killed() -> None:
         ),
     ],
 )
-def test_surprises_of_a_declaration(keys: str, words: str) -> None:
+def test_a_declaration_gets_warnings_for_its_surprises(keys: str, words: str) -> None:
     """They are said before anybody runs into them."""
     text = HEAD.replace("pods: {namespace: etcd, labels: app=etcd}", keys)
     loaded = load_text(f"{text}policies: [{KILL.replace('[main]', '[events]')}]", {}, NOW)
@@ -87,7 +87,7 @@ def test_surprises_of_a_declaration(keys: str, words: str) -> None:
     assert words in "\n".join(etcd_advice(loaded.configuration))
 
 
-def test_nothing_is_said_where_nothing_is_declared() -> None:
+def test_no_declared_cluster_gives_no_output() -> None:
     """Whoever has no etcd here reads nothing of it."""
     assert list(etcd_advice(Configuration(windows=read().windows, policies=()))) == []
 

@@ -1,4 +1,4 @@
-"""Templates: what only they decide."""
+"""The logic in the page templates."""
 
 from __future__ import annotations
 
@@ -88,7 +88,7 @@ def test_whether_anything_can_be_killed(
     assert words.index(sentence) < words.index(why or "To stop everything")
 
 
-def test_nobody_to_kill() -> None:
+def test_the_page_says_when_there_is_no_victim() -> None:
     """The headline promises nobody whom the last survey did not find."""
     settings = configuration(policy("a"), policy("b"))
     known = msgspec.structs.replace(HERE, surveys={"b": Survey(LEDGERS_NOW, {"cooldown": 3})})
@@ -123,7 +123,7 @@ def test_each_halt_says_how_to_resume() -> None:
     assert "To stop everything" not in words
 
 
-def test_the_facts() -> None:
+def test_the_page_shows_the_basic_facts() -> None:
     """Leader, windows and dry run, each in words; the worst in red."""
     words = home().words
     for text in (
@@ -144,7 +144,7 @@ def test_the_facts() -> None:
 # ---- the rest
 
 
-def test_what_did_not_recover_comes_first_and_in_red() -> None:
+def test_unrecovered_workloads_come_first_and_in_red() -> None:
     """Its name, since when, how to see why, and how to stop waiting, before all else."""
     assert tone(look(ledger=stuck())) == "trouble"
     words = home(ledger=stuck()).words
@@ -240,7 +240,7 @@ def test_an_etcd_cluster_is_explained() -> None:
         assert item in words
 
 
-def test_what_is_part_of_an_etcd_cluster_says_so() -> None:
+def test_a_member_of_an_etcd_cluster_is_marked() -> None:
     """Before all else; and that no policy names its cluster."""
     result = Explanation("etcd/StatefulSet/etcd", (), (), ["main"])
     words = shown(
@@ -263,7 +263,7 @@ STATIC = {
 
 
 @pytest.mark.parametrize("name", STATIC)
-def test_files_load_nothing_else(name: str) -> None:
+def test_assets_load_nothing_else(name: str) -> None:
     """No font, picture or script of another host, and no name of one."""
     text = STATIC[name].replace("http://www.w3.org/2000/svg", "")
     for forbidden in ("http:", "https:", "//cdn", "@import", "url(", "innerHTML = "):
@@ -284,7 +284,7 @@ def brightness(colour: str) -> float:
 
 
 @pytest.mark.parametrize("mode", colours(), ids=["light", "dark"])
-def test_words_stand_out_from_what_they_stand_on(mode: dict[str, str]) -> None:
+def test_text_has_enough_contrast(mode: dict[str, str]) -> None:
     """By 4.5 to 1 at least (WCAG 2, AA)."""
     plain = [(ink, on) for ink in ("ink", "soft", "link") for on in ("paper", "sheet", "code")]
     toned = [(tone, on) for tone in ("calm", "live", "trouble") for on in ("sheet", f"{tone}-tint")]

@@ -92,7 +92,7 @@ def test_a_kill_that_dropped_requests_shows_when_and_the_fix() -> None:
     assert (failing["x1"], failing["x2"]) == ("2.5%", "22.5%")  # of 8 s
 
 
-def test_what_has_no_result_yet_is_not_called_fine() -> None:
+def test_a_pending_result_is_not_shown_as_fine() -> None:
     story = told("watched")
     assert not story.is_final
     assert times(story) == {"signal": "by 0.1 s", "waiting": "5 s so far", "deadline": "at 10m"}
@@ -101,7 +101,7 @@ def test_what_has_no_result_yet_is_not_called_fine() -> None:
     assert "nothing to fix" not in page(story).words
 
 
-def test_blind_connections_are_named_with_their_cause() -> None:
+def test_uninformative_connections_are_named_with_their_cause() -> None:
     check = ServiceCheck(why="it failed before the kill, too")
     story = story_of_intent(
         killed(7, shown=measured(check, Moments(0.1, left=0.6), blind="a NetworkPolicy")), LATER
@@ -138,7 +138,7 @@ def test_the_successor_is_ready_no_later_than_the_recovery() -> None:
     assert row.note == "chaosd saw it in its Service by 10.2 s."
 
 
-def test_a_failed_probe_is_no_all_clear() -> None:
+def test_a_failed_probe_is_not_an_all_clear() -> None:
     intent = replace(INTENTS["good"], probes={"errors": "0.4 is not < 0.01"})
     story = story_of_intent(intent, LATER)
     assert story.tone is Tone.OPEN
@@ -162,7 +162,7 @@ def test_the_records_of_a_release_get_no_invented_times() -> None:
         assert "earlier release" in page(story).words
 
 
-def test_what_others_wrote_stays_text() -> None:
+def test_foreign_text_is_escaped() -> None:
     weakness = Weakness("<i>", "<i>seen", "<i>\n<i>")
     intent = killed(
         7, policy="<i>", shown=Shown((weakness,), checks={WEB: ServiceCheck(why="<i>")})
@@ -208,7 +208,7 @@ def test_only_a_kill_that_checked_a_weakness_clears_it(
 @pytest.mark.parametrize(
     ("name", "back"), [("watched", "not yet"), ("healed", "yes, but late"), ("gone", "not known")]
 )
-def test_only_what_was_seen_healthy_is_back(name: str, back: str) -> None:
+def test_only_a_workload_that_was_seen_healthy_is_shown_as_back(name: str, back: str) -> None:
     assert [row.back for row in recently_killed([record(INTENTS[name])], LATER)] == [back]
 
 

@@ -99,7 +99,7 @@ def only_blocker(*items: DrainedPod | Budget, **nodes: Any) -> Blocker:
     return blocker
 
 
-def test_what_lasts_is_told_from_what_passes() -> None:
+def test_permanent_blockers_are_told_apart_from_temporary_ones() -> None:
     """A budget that can't allow anything, or has not for a day, won't tomorrow either."""
     never = only_blocker(budget(days=43), pod("a"), pod("b"))
     assert (never.always, never.owner, never.node_names) == (True, "shop", ("a", "b"))
@@ -110,7 +110,7 @@ def test_what_lasts_is_told_from_what_passes() -> None:
     assert (recent.always, recent.pods) == (False, 2)
 
 
-def test_a_finished_pod_is_no_spare_but_a_missing_one_is() -> None:
+def test_a_missing_pod_counts_as_spare_and_a_finished_one_does_not() -> None:
     evicted = pod(phase="Failed", ready=False)
     survey = survey_of(budget(expectedPods=3), pod(), pod(), evicted)
     assert forecast_upgrade(survey).blockers[0].always
@@ -162,7 +162,7 @@ def test_unhealthy_pods() -> None:
 @pytest.mark.parametrize(
     "spec", [DISK, {"nodeSelector": {HOSTNAME: "a"}}, {"nodeSelector": {"pool": "a"}}]
 )
-def test_pods_that_cant_come_back_use_up_the_budget(spec: Json) -> None:
+def test_pods_that_cannot_come_back_use_up_the_budget(spec: Json) -> None:
     tied = pod(spec=spec)
     blocker = only_blocker(budget(disruptionsAllowed=1), tied, tied)
     assert (blocker.cause, blocker.always) == (Cause.NO_REPLACEMENT, True)
@@ -170,7 +170,7 @@ def test_pods_that_cant_come_back_use_up_the_budget(spec: Json) -> None:
     assert forecast(budget(disruptionsAllowed=1), tied, pod("b")).blockers == ()
 
 
-def test_where_else_a_pod_can_go() -> None:
+def test_whether_a_pod_fits_on_another_node() -> None:
     items = (budget(disruptionsAllowed=1), pod(), pod())
     assert forecast(*items).blockers == ()
     assert forecast(*items, cordoned="a").blockers == ()
@@ -256,12 +256,14 @@ def test_another_operators_budget_is_not_permanent() -> None:
         ([pod(kind="Job")], []),
     ],
 )
-def test_who_is_down_for_how_long(items: list[DrainedPod | Budget], expected: object) -> None:
+def test_which_workloads_are_down_and_for_how_long(
+    items: list[DrainedPod | Budget], expected: object
+) -> None:
     """As long as its last start took, unless the pod was not Ready in between."""
     assert [(down.seconds, down.why) for down in forecast(*items).down] == expected
 
 
-def test_a_workload_without_a_service_is_not_missed() -> None:
+def test_a_workload_without_a_service_is_not_listed_as_down() -> None:
     assert forecast(pod(namespace="batch")).down == ()
 
 

@@ -71,7 +71,7 @@ BOMB = "a0: &a0 [x, x]\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for 
     ],
     ids=lambda text: text[:12],
 )
-def test_what_can_not_be_read(text: str, message: str) -> None:
+def test_unreadable_documents(text: str, message: str) -> None:
     with pytest.raises(Unreadable, match=message):
         values(text)
 
@@ -86,7 +86,7 @@ VALUES = st.recursive(
 
 @settings(max_examples=40, derandomize=True, deadline=None, database=None)
 @given(st.lists(st.fixed_dictionaries({"a": VALUES}), max_size=3))
-def test_what_is_written_is_read_back(written: list[dict[str, Any]]) -> None:
+def test_documents_survive_a_round_trip(written: list[dict[str, Any]]) -> None:
     assert values(yaml.safe_dump_all(written)) == written
     assert values("".join(json.dumps(value, indent="\t") for value in written)) == written
     as_list = {"items": written}

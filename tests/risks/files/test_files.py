@@ -36,7 +36,7 @@ spec:
 """
 
 
-def test_what_no_rule_knows_is_passed_over() -> None:
+def test_unknown_kinds_are_skipped() -> None:
     """Custom kinds may be as long and as odd as they like; comments and empty documents too."""
     odd = "kind: Odd\nspec: [1, {}\n---\nreplicas: 3\n"
     text = f"# all of it\n---\n{WEB}---\n---\n{odd}--- # the last\n{WEB}"
@@ -64,7 +64,7 @@ def test_a_list_is_as_good_as_documents() -> None:
         (f"{WEB}  template: {{{{ .Values.pods }}}}\n", 9, "", "helm template"),
     ],
 )
-def test_a_mistake_has_its_line(text: str, line: int, path: str, said: str) -> None:
+def test_an_error_has_its_line(text: str, line: int, path: str, said: str) -> None:
     """With what was expected there."""
     found, problems = parse("web.yaml", text)
     assert found == []
@@ -120,7 +120,7 @@ def test_cases(name: str, rules: list[str]) -> None:
     assert answer.json["coverage"]["workloads"] > 0
 
 
-def test_a_budget_alone_is_no_all_clear() -> None:
+def test_a_budget_alone_is_not_an_all_clear() -> None:
     file = CASES / "unseen-budget-alone.yaml"
     assert "nothing was judged" in chaosd("risks", "-f", file).out
     assert chaosd("risks", "-f", file, "--strict").code == 2

@@ -85,7 +85,7 @@ def test_kustomize_gives_the_same_objects(tmp_path: Path, text: str) -> None:
     assert {type(item): item for item, _ in render(folder).objects} == expected
 
 
-def test_each_overlay_is_an_environment_and_a_base_is_none(tmp_path: Path) -> None:
+def test_each_overlay_is_an_environment_and_a_base_is_not(tmp_path: Path) -> None:
     files = {name: text for name, text in FILES.items() if not name.startswith("live/")}
     for name, more in {"blue": HA, "green": HA, "small": ""}.items():
         files[f"{name}/kustomization.yaml"] = f"resources: [../base]\nnameSuffix: -{name}\n{more}"

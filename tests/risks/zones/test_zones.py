@@ -184,7 +184,7 @@ def test_volumes(region: Region, volume: Json, cause: str | None) -> None:
     assert region.findings()["web"][1] == cause
 
 
-def test_what_is_not_known_is_no_all_clear(region: Region) -> None:
+def test_unknown_placement_is_no_all_clear(region: Region) -> None:
     region.nodes()
     region.pods("web", "a c")
     assert region.ask("--strict", zone="each").code == 0

@@ -1,4 +1,4 @@
-"""Holds ``risks --zone`` against the real scheduler, on kwok or on real kubelets.
+"""Compares ``risks --zone`` with the real scheduler, on kwok or on real kubelets.
 
 A zone is taken away by a taint and by deleting its pods. The taint has a key of our own, because
 Kubernetes removes the one for unreachable nodes from a node that is Ready.

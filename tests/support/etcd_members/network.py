@@ -1,4 +1,4 @@
-"""The network between members: a TCP proxy in front of each, which cuts off who it is told to.
+"""The network between members: a TCP proxy in front of each, which can cut peers off.
 
 Members advertise the address of their proxy. That alone does not say who connects, and both ways
 have to be cut: of two members each dials the other, and either connection carries messages in both

@@ -25,7 +25,7 @@ def measure() -> Iterator[Callable[[str], list[Figure]]]:
 
 
 @pytest.mark.parametrize("name", [name for name in BENCHMARKS if name not in ONLY_WHEN_NAMED])
-def test_it_finds_figures(measure: Callable[[str], list[Figure]], name: str) -> None:
+def test_each_benchmark_returns_figures(measure: Callable[[str], list[Figure]], name: str) -> None:
     """Every figure is a number, and those with a baseline say what it is."""
     if name in NEED_PROC and not HAS_PROC:
         pytest.skip("needs Linux's /proc")
@@ -67,7 +67,7 @@ def test_requests_for_other_workloads_are_told_apart(asked: str, others: bool) -
     assert reads_others(asked, WorkloadKey("shop", "Deployment", "web")) is others
 
 
-def test_json_tells_all_figures(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_json_has_all_figures(capsys: pytest.CaptureFixture[str]) -> None:
     """With the machine, by benchmark; nothing else is printed."""
     code = main(["schedule", "--json"], SMALL)
     reported = json.loads(capsys.readouterr().out)
@@ -107,6 +107,6 @@ def test_goals(figure: Figure, met: bool | None) -> None:
     ("ratio", "said"),
     [(None, ""), (1.0, "1 x"), (2.345, "2.35 x"), (0.75, "0.75 x"), (1 / 24, "1/24"), (0.0, "0 x")],
 )
-def test_ratios_are_said_as_people_do(ratio: float | None, said: str) -> None:
+def test_ratios_are_readable(ratio: float | None, said: str) -> None:
     """Twice as much, or a 24th."""
     assert times(ratio) == said

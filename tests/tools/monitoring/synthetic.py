@@ -1,4 +1,4 @@
-"""What the simulated day can't measure, since its pods have no network: requests, and the past."""
+"""Synthetic samples for what the simulated day can't measure: requests, and the past."""
 
 from __future__ import annotations
 

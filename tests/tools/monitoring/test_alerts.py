@@ -359,7 +359,7 @@ CASES = (
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: f"{case.alert}: {case.name}")
-def test_an_alert(tmp_path: Path, case: Case) -> None:
+def test_an_alert_fires_as_its_case_expects(tmp_path: Path, case: Case) -> None:
     """It fires with these labels and these words, or it doesn't."""
     rules_hold(tmp_path, document(case))
 
@@ -385,6 +385,6 @@ def test_each_alert_says_what_to_do(name: str) -> None:
     assert (RUNBOOKS / f"{name}.md").is_file()
 
 
-def test_there_is_a_runbook_for_alerts_alone() -> None:
+def test_only_alerts_have_runbooks() -> None:
     """An alert that is gone takes its runbook with it."""
     assert {path.stem for path in RUNBOOKS.glob("*.md")} == {*alerts()}

@@ -31,7 +31,7 @@ FIRST_SCREEN = 19
 @pytest.mark.parametrize(
     "path", list(generated_files()), ids=lambda path: str(path.relative_to(ROOT))
 )
-def test_what_is_generated_is_fresh(path: Path) -> None:
+def test_the_generated_dashboards_are_up_to_date(path: Path) -> None:
     """Run `make monitoring` when it is stale."""
     assert path.is_file(), "run `make monitoring`"
     assert path.read_text() == generated_files()[path], "it is stale: run `make monitoring`"
@@ -52,7 +52,7 @@ def test_each_panel_says_what_to_do(panel: dict[str, Any]) -> None:
     assert panel["targets"]
 
 
-def test_titles_and_numbers_are_given_once() -> None:
+def test_titles_and_ids_are_unique() -> None:
     """Links to a panel go on leading there."""
     for key, among in (("id", panels(DASHBOARD)), ("id", panels(RESILIENCE)), ("title", panels())):
         values = [panel[key] for panel in among]

@@ -23,7 +23,7 @@ def written(first: str) -> Any:
     return yaml.safe_load(text)
 
 
-def test_alerts_of_that_workload_alone_are_held_back(tmp_path: Path) -> None:
+def test_only_alerts_of_the_killed_workload_are_inhibited(tmp_path: Path) -> None:
     """Until the series ends; the alert has the labels that Alertmanager compares."""
     rules = written("groups")
     (tmp_path / "rules.yaml").write_text(yaml.safe_dump(rules))

@@ -1,4 +1,4 @@
-"""What people are told to type can be typed."""
+"""The commands and links in the runbooks are valid."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def commands(text: str) -> set[str]:
 
 
 @pytest.mark.parametrize("text", [text for _, text in texts()], ids=[place for place, _ in texts()])
-def test_commands_can_be_given(text: str) -> None:
+def test_runbook_commands_are_valid(text: str) -> None:
     """Each parses as it stands there, in capitals for what to put in."""
     group: Any = get_command(app)
     for line in commands(text):
@@ -64,7 +64,7 @@ def test_each_runbook_can_be_followed_at_night(path: Any) -> None:
     assert commands(text) or "kubectl" in text
 
 
-def test_every_panel_that_names_a_runbook_names_one_that_is_there() -> None:
+def test_every_runbook_that_a_panel_names_exists() -> None:
     """So do descriptions."""
     named = {name for _, text in texts() for name in re.findall(r"docs/(runbooks/\w+\.md)", text)}
     assert named

@@ -10,7 +10,7 @@ KILOBYTES = 300
 NAMES = {f"{item.name}.png" for item in OF_THE_DEMO} | {"dashboard.png", "resilience.png"}
 
 
-def test_each_is_there_and_no_other() -> None:
+def test_exactly_the_expected_pictures_exist() -> None:
     """A picture that nothing takes any more would show a page that is gone."""
     assert {path.name for path in FOLDER.iterdir()} == NAMES, "run `make pictures`"
 

@@ -89,7 +89,7 @@ def test_each_line_of_an_example_is_explained(path: Path) -> None:
         'policies: [{name: web, target: pod, action: evict, schedule: {every: 1h, cron: ""}}]',
     ],
 )
-def test_the_schema_refuses_what_is_refused(text: str) -> None:
+def test_the_schema_refuses_what_the_loader_refuses(text: str) -> None:
     """Mistakes of a single value are mistakes for the schema too."""
     text = text if text.startswith("policies") else f"{text}\npolicies: []"
 

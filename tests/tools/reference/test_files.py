@@ -12,6 +12,6 @@ FILES = wanted()
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.name)
-def test_a_committed_file_is_fresh(path: Path) -> None:
+def test_generated_files_are_up_to_date(path: Path) -> None:
     """It says what the code says."""
     assert path.read_text() == FILES[path], "stale: run `python -m tools.reference`"

@@ -1,4 +1,4 @@
-"""Pages that are written by hand say what there is."""
+"""The hand-written pages are complete, and their links work."""
 
 from __future__ import annotations
 

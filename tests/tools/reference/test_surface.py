@@ -80,7 +80,7 @@ def test_a_key_may_only_accept_more(after: dict[str, Any], lost: list[str]) -> N
     assert sorted(old - new) == [f"config .key: {line}" for line in lost]
 
 
-def test_a_type_that_plug_ins_make_may_only_get_optional_fields_at_its_end() -> None:
+def test_a_type_that_plug_ins_construct_may_only_gain_trailing_optional_fields() -> None:
     def facts(*fields: Any) -> set[str]:
         return {*object_facts("T", defstruct("T", fields))}
 

@@ -1,4 +1,4 @@
-"""What tests ask the target and the guard of etcd, and what they do to its members."""
+"""Calls to the etcd target and guard, and changes to members, for tests."""
 
 from __future__ import annotations
 

@@ -60,7 +60,7 @@ def test_no_pod_has_the_labels() -> None:
     assert "no running pod has the labels app=etcd" in reason.detail
 
 
-def test_a_member_whose_pod_is_going() -> None:
+def test_a_member_whose_pod_is_terminating() -> None:
     """It still answers, and will be missed in a moment."""
     lab = pods_lab()
     with lab.cluster.edit("pods", "data", "etcd-2") as item:
@@ -85,7 +85,7 @@ def test_which_pods_are_members() -> None:
     assert declared_pods(lab.configuration(), pods) == {f"data/etcd-{n}" for n in range(3)}
 
 
-def test_a_cluster_is_looked_at_four_times_a_minute() -> None:
+def test_a_cluster_is_checked_four_times_a_minute() -> None:
     """Each second while an action on it is open."""
     lab = pods_lab()
 
@@ -102,7 +102,7 @@ def test_a_cluster_is_looked_at_four_times_a_minute() -> None:
     assert looks(held(lab, "Node/a")) == 4
 
 
-def test_one_question_looks_once() -> None:
+def test_one_query_checks_the_cluster_once() -> None:
     """Whatever changes meanwhile, so that all of its answer fits together."""
     lab = pods_lab()
     asked = lab.clusters.for_one_question(lab.node_reads)

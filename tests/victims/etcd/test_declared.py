@@ -1,4 +1,4 @@
-"""What looks like etcd, and what only sounds like it."""
+"""What is detected as etcd, and what only mentions it."""
 
 from __future__ import annotations
 
@@ -54,12 +54,12 @@ def test_labels_that_look_like_etcd(key: str, value: str) -> None:
         (container("base"), {"app": "etcd-browser", "uses": "etcd"}),
     ],
 )
-def test_what_only_speaks_of_etcd(one: Container, labels: dict[str, str]) -> None:
+def test_objects_that_only_mention_etcd(one: Container, labels: dict[str, str]) -> None:
     """A client of etcd is an ordinary candidate."""
     assert etcd_signs(pod(containers=(one,), labels=labels)) == ()
 
 
-def test_a_sign_is_told_once() -> None:
+def test_a_sign_is_reported_once() -> None:
     """Three containers of one image are one sign."""
     item = container("etcd:3")
     assert etcd_signs(pod(containers=(item,) * 3)) == ("image etcd:3",)

@@ -69,7 +69,7 @@ def test_the_guard_counts_the_member_also_right_before_the_kill(static: bool) ->
 
 
 @pytest.mark.parametrize("static", [True, False])
-def test_what_changes_in_the_last_moment(static: bool) -> None:
+def test_changes_right_before_the_kill(static: bool) -> None:
     lab = by_endpoints(static=static)
     first = kill(lab)
     lab.etcd.led_by = "b1"
@@ -172,7 +172,7 @@ def outside(*hosts: str) -> EtcdLab:
     return declare(lab)
 
 
-def test_a_node_may_reboot_while_the_cluster_can_miss_a_member() -> None:
+def test_a_node_may_reboot_while_the_cluster_can_lose_a_member() -> None:
     """The node may have the address of one, without reporting it."""
     lab = outside()
     assert asked(lab, REBOOT) == Guarded((), LOCK)
@@ -206,7 +206,7 @@ def test_members_at_the_addresses_of_a_nodes_pods_go_down_with_it() -> None:
 # ---- in the status
 
 
-def test_alarms_and_what_is_under_way() -> None:
+def test_alarms_and_running_kills() -> None:
     lab = by_endpoints(static=False)
     intent, _ = reserved(lab, kill(lab))
     lab.etcd.members["cp-2"].alarms = ("NOSPACE",)

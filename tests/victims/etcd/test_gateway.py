@@ -44,7 +44,7 @@ def asking(**answers: Pieces) -> Iterator[tuple[HttpGateway, Stub]]:
         yield gateway, stub
 
 
-def test_a_member_tells_of_itself_and_of_the_others() -> None:
+def test_a_member_reports_itself_and_its_peers() -> None:
     """Ids are hexadecimal, numbers are numbers, what is left out is zero, learners are marked."""
     with asking() as (gateway, stub):
         looked = gateway.read_member(CLUSTER, stub.url, PATIENT)
@@ -59,7 +59,7 @@ def test_a_member_tells_of_itself_and_of_the_others() -> None:
     )
 
 
-def test_one_look_takes_one_connection_and_the_next_takes_it_again() -> None:
+def test_checks_reuse_one_connection() -> None:
     """Connections are kept, and nothing is asked twice."""
     with asking() as (gateway, stub):
         gateway.read_member(CLUSTER, stub.url, PATIENT)
@@ -74,7 +74,7 @@ def test_one_look_takes_one_connection_and_the_next_takes_it_again() -> None:
     assert stub.connections == 1
 
 
-def test_an_alarm_is_told_as_an_alarm() -> None:
+def test_an_alarm_is_reported_as_an_alarm() -> None:
     """The read leaves alarms out, which come by their own; each with the member it is about."""
     learner = {"memberID": "17402712751320838158", "alarm": 7}
     with asking(alarm=http({**ALARMS, "alarms": [NOSPACE, learner]})) as (gateway, stub):
@@ -108,7 +108,9 @@ def test_a_member_without_a_leader_is_asked_for_no_alarms() -> None:
         ({"alarm": b""}, "no complete answer"),
     ],
 )
-def test_one_that_answers_but_not_all_is_not_healthy(answers: dict[str, bytes], words: str) -> None:
+def test_a_member_that_answers_only_some_requests_is_not_healthy(
+    answers: dict[str, bytes], words: str
+) -> None:
     """What was found is told, and the rest is why it isn't healthy."""
     with asking(**answers) as (gateway, stub):
         looked = gateway.read_member(CLUSTER, stub.url, PATIENT)
@@ -140,7 +142,7 @@ def test_a_learner_is_known_by_its_status_alone() -> None:
 
 
 @pytest.mark.parametrize("key", ["member_id", "cluster_id"])
-def test_two_members_behind_one_address_are_found_out(key: str) -> None:
+def test_two_members_behind_one_address_are_detected(key: str) -> None:
     """Through a load balancer each answer is another member's: nothing of it counts."""
     other = http({**MEMBERS, "header": {**HEADER, key: "7"}})
     with (
@@ -161,7 +163,7 @@ def test_two_members_behind_one_address_are_found_out(key: str) -> None:
         {},
     ],
 )
-def test_what_is_no_status_is_refused(status: dict[str, Any]) -> None:
+def test_an_invalid_status_is_refused(status: dict[str, Any]) -> None:
     """Nothing is guessed from another type, and nobody is taken for the member 0."""
     with asking(status=http(status)) as (gateway, stub), pytest.raises(Unanswered, match=stub.url):
         gateway.read_member(CLUSTER, stub.url, PATIENT)
@@ -214,7 +216,7 @@ def test_a_move_is_sent_once_and_only_etcd_says_that_nothing_happened(
         assert "etcdserver: " in str(failed.value)
 
 
-def test_authentication_that_is_on_is_told() -> None:
+def test_authentication_that_is_on_is_reported() -> None:
     """To who shows nothing, and to who shows a certificate with a name."""
     common_name = b"CommonName of client sending a request against gateway will be ignored\n"
     for refused in (
@@ -228,7 +230,7 @@ def test_authentication_that_is_on_is_told() -> None:
             gateway.read_member(CLUSTER, stub.url, PATIENT)
 
 
-def test_a_gateway_that_is_turned_off_is_told() -> None:
+def test_a_gateway_that_is_turned_off_is_reported() -> None:
     """etcd without it has no such path."""
     with (
         asking(status=http(b"404 page not found\n", 404)) as (gateway, stub),
@@ -274,7 +276,7 @@ JSON = st.recursive(
 )
 
 
-def test_no_bytes_make_it_raise_anything_else() -> None:
+def test_no_response_causes_an_unexpected_exception() -> None:
     """Whatever is answered, as HTTP or not: CallFailed with the address, or an answer."""
     with answering() as (stub, asked):
 

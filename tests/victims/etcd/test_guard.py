@@ -1,4 +1,4 @@
-"""The guard of etcd: which impacts concern a declared cluster, and what speaks against them."""
+"""The etcd guard: which impacts concern a declared cluster, and why it refuses them."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from tests.victims.etcd.lab import EtcdLab, pods_lab, stacked_lab
 from tests.victims.scopes import codes
 
 
-def test_nothing_declared_costs_nothing() -> None:
+def test_no_declared_cluster_means_no_request() -> None:
     """Nobody is asked anything."""
     lab = pods_lab()
     lab.declared = ()
@@ -36,7 +36,7 @@ def test_nothing_declared_costs_nothing() -> None:
     assert (lab.asked(), lab.etcd.asked) == ([], [])
 
 
-def test_what_is_none_of_its_business() -> None:
+def test_unrelated_impacts_are_allowed() -> None:
     """Pods of other namespaces and taints cost nothing, also while a drain holds the cluster."""
     lab = pods_lab()
     one_down(lab)
@@ -60,7 +60,7 @@ def test_a_pod_beside_the_members() -> None:
         Impact(pods=("data/etcd-0",), locks=LOCK),
     ],
 )
-def test_a_whole_cluster_may_miss_one(impact: Impact) -> None:
+def test_a_healthy_cluster_may_lose_one_member(impact: Impact) -> None:
     """Then its lock is to be held."""
     assert asked(pods_lab(), impact) == Guarded((), LOCK)
 
@@ -74,7 +74,7 @@ def test_a_machine_with_a_member(static: bool) -> None:
 
 
 def test_a_static_pod_that_the_api_server_does_not_show() -> None:
-    """As where admission refuses it: the kubelet runs it all the same, on one of the machines."""
+    """As where admission refuses it: the kubelet runs it anyway, on one of the machines."""
     lab = stacked_lab()
     lab.cluster.remove("pods", "kube-system", "etcd-cp-1")
     result = asked(lab, Impact(machines=("cp-1",)))
@@ -104,10 +104,10 @@ def test_a_process_of_a_members_neighbour() -> None:
 @pytest.mark.parametrize(
     "impact", [MEMBER, Impact(crashed=("data/etcd-0",)), Impact(pods=MEMBER.pods, locks=LOCK)]
 )
-def test_a_cluster_that_is_not_whole(
+def test_a_cluster_that_is_not_healthy(
     ill: Callable[[EtcdLab], None], expected: set[str], impact: Impact
 ) -> None:
-    """Every reason with its figures, whichever way its member would be struck."""
+    """Every reason with its figures, whichever way its member would be killed."""
     lab = pods_lab()
     ill(lab)
     result = codes(asked(lab, impact).reasons)
@@ -122,7 +122,7 @@ def test_two_members_of_three() -> None:
     assert codes(both.reasons) == {"etcdQuorum"}
 
 
-def test_five_may_miss_two() -> None:
+def test_five_members_may_lose_two() -> None:
     """By their quorum."""
     lab = pods_lab(count=5)
     two = Impact(pods=("data/etcd-0", "data/etcd-1"))
@@ -139,14 +139,14 @@ def test_a_member_without_a_claim() -> None:
 
 
 def test_a_member_whose_pod_has_no_address() -> None:
-    """As after a restart of its node: evicted it would lose its data all the same."""
+    """As after a restart of its node: evicted it would lose its data anyway."""
     lab = pods_lab(pod_spec={})
     with lab.cluster.edit("pods", "data", "etcd-0") as item:
         item["status"] |= {"podIP": "", "podIPs": []}
     assert "etcdData" in codes(asked(lab, MEMBER).reasons)
 
 
-def test_a_machine_that_ends() -> None:
+def test_a_machine_that_is_terminated() -> None:
     """Its member's data ends with it, and the member still counts."""
     lab = stacked_lab()
     ended = asked(lab, Impact(machines=("cp-0",), disks_lost=True))
@@ -196,7 +196,7 @@ def test_members_elsewhere_need_no_control_plane() -> None:
 
 
 def test_two_clusters() -> None:
-    """Each is judged by itself: the one that is not whole forbids nothing in the other."""
+    """Each is judged by itself: the one that is not healthy forbids nothing in the other."""
     lab = pods_lab()
     silent = EtcdCluster(name="far", endpoints=("https://192.0.2.1:2379",))
     lab.declared = (*lab.declared, silent)
@@ -257,7 +257,9 @@ def test_a_cluster_that_is_not_declared_any_more() -> None:
         (lagging, False, "entries behind the leader"),
     ],
 )
-def test_whole_again(ill: Callable[[EtcdLab], None] | None, whole: bool, detail: str) -> None:
+def test_the_cluster_recovers(
+    ill: Callable[[EtcdLab], None] | None, whole: bool, detail: str
+) -> None:
     """Only when nothing speaks against its state."""
     lab = pods_lab()
     if ill:
@@ -269,7 +271,7 @@ def test_whole_again(ill: Callable[[EtcdLab], None] | None, whole: bool, detail:
     assert detail in seen.detail
 
 
-def test_whole_again_without_etcd() -> None:
+def test_recovery_without_etcd() -> None:
     """An intent that holds no cluster is nothing to it."""
     lab = pods_lab()
     assert lab.guard.healed(lab.configuration(), held(lab, "Node/a"), lab.clock.now()) is None

@@ -1,4 +1,4 @@
-"""Whether an etcd cluster can miss members: every no, and what every yes guarantees."""
+"""Whether an etcd cluster can lose members: each refusal, and what approval guarantees."""
 
 from __future__ import annotations
 
@@ -65,13 +65,13 @@ def test_what_one_member_says(changes: dict[str, Any], code: Code, detail: str) 
 
 
 def test_the_lag_that_is_allowed() -> None:
-    """Up to the bound; a leader that is behind leads all the same."""
+    """Up to the bound; a leader that is behind leads anyway."""
     for applied in (5000 - MAX_LAG, 9000):
         seen = health(reply("a"), reply("b", applied=applied), reply("c"))
         assert seen.against == ()
 
 
-def test_a_leader_that_is_nobody() -> None:
+def test_a_leader_that_is_not_a_member() -> None:
     """All name one that they don't list."""
     seen = health(*(reply(name, leader="8") for name in "abc"))
     assert (codes(seen), seen.leader) == ({Code.ETCD_NO_LEADER}, None)
@@ -109,8 +109,8 @@ answers = st.one_of(
     ),
     st.sets(st.sampled_from("abcdefg"), min_size=1).map("".join),
 )
-def test_a_yes_leaves_a_quorum(seen: ClusterHealth, hit: str) -> None:
-    """Whatever is answered: what passes is whole, and works without those that are lost."""
+def test_an_allowed_kill_leaves_a_quorum(seen: ClusterHealth, hit: str) -> None:
+    """Whatever is answered: what passes is healthy, and works without those that are lost."""
     if codes(seen, hit):
         return
     voters = [member for member in seen.members if member.role != "learner"]
@@ -122,7 +122,7 @@ def test_a_yes_leaves_a_quorum(seen: ClusterHealth, hit: str) -> None:
 
 
 @given(st.integers(3, 9), st.sets(st.sampled_from("abcdef123")))
-def test_a_whole_cluster_may_miss_all_but_its_quorum(size: int, hit: set[str]) -> None:
+def test_a_healthy_cluster_may_lose_all_but_its_quorum(size: int, hit: set[str]) -> None:
     """The guard forbids no more than it must."""
     seen = cluster(size)
     left = sum(member.id not in hit for member in seen.members if member.role != "learner")
@@ -176,7 +176,7 @@ def test_an_endpoint_too_many(answer: MemberReply | str) -> None:
     assert "4 are declared, and its members list 3" in seen.against[0].detail
 
 
-def test_nobody_answers() -> None:
+def test_no_member_answers() -> None:
     """Then there are no members, and each says why."""
     seen = health("refused", "late")
     assert (seen.known, seen.members, seen.leader) == (False, (), None)

@@ -1,4 +1,4 @@
-"""Members of declared clusters as victims: struck, fenced, and back again."""
+"""Members of declared clusters as victims: killed, fenced, and back again."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.victims.etcd.lab import HELPER, pods_lab, stacked_lab
 from tests.victims.helpers import LATE
 
 
-def test_a_pod_that_went_right_after_its_member_was_seen_well() -> None:
+def test_a_pod_that_is_deleted_right_after_its_member_was_seen_healthy() -> None:
     """A member answers until its pod's grace period is over: what was seen a second ago, while the
     pod was still there, does not make the cluster whole."""
     lab = pods_lab()

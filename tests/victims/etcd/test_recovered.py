@@ -1,4 +1,4 @@
-"""Whether a member that was struck is back: the target says it of that one, the guard of all."""
+"""Whether a killed member is back: the target checks that one, the guard all."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def moved() -> tuple[EtcdLab, Intent]:
     return lab, intent
 
 
-def test_without_a_configuration_nobody_says_that_it_is_back() -> None:
+def test_without_a_configuration_no_member_counts_as_recovered() -> None:
     """The member's pod is well, but nothing says how its cluster is asked."""
     lab, intent = evicted()
     recovery = apply_guard_to_recovery(

@@ -50,13 +50,13 @@ def test_it_does_not_matter_where_the_stream_is_cut(step: int) -> None:
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_what_is_no_good_snapshot(body: bytes, error: str) -> None:
+def test_invalid_snapshots(body: bytes, error: str) -> None:
     with pytest.raises(CallFailed, match=error) as raised:
         check(http(body))
     assert "Secret" not in str(raised.value)
 
 
-def test_a_line_without_an_end_is_given_up() -> None:
+def test_an_endless_line_is_refused() -> None:
     def endless(_request: object) -> Iterator[bytes]:
         yield STREAM_HEAD
         while True:
@@ -66,7 +66,7 @@ def test_a_line_without_an_end_is_given_up() -> None:
         check(endless)
 
 
-def test_a_stream_without_an_end_is_given_up_at_the_deadline() -> None:
+def test_an_endless_stream_stops_at_the_deadline() -> None:
     def endless(_request: object) -> Iterator[bytes]:
         yield STREAM_HEAD
         while True:

@@ -55,7 +55,7 @@ def test_members_by_role(policy: dict[str, Any], leader: set[str], follower: set
     }
 
 
-def test_a_cluster_that_is_not_whole() -> None:
+def test_a_cluster_that_is_not_healthy() -> None:
     """Speaks against all of its members; one that can't be seen has one candidate."""
     lab = pods_lab()
     lab.etcd.members["etcd-2"].up = False
@@ -147,7 +147,7 @@ def bare(lab: EtcdLab) -> None:
         (bare, "noController"),
     ],
 )
-def test_what_speaks_against_a_pod(ill: Callable[[EtcdLab], None], expected: str) -> None:
+def test_reasons_against_a_members_pod(ill: Callable[[EtcdLab], None], expected: str) -> None:
     """A veto at any place, its budget, its node, its workload."""
     lab = pods_lab()
     ill(lab)
@@ -220,7 +220,7 @@ def test_the_role_must_still_fit(role: MemberRole, leader: str, expected: set[st
 
 
 def test_a_member_that_fails_in_the_last_moment() -> None:
-    """The cluster is looked at once more."""
+    """The cluster is checked once more."""
     lab = pods_lab()
     seen = examined(lab, "etcd-1")
     lab.etcd.members["etcd-2"].up = False

@@ -74,7 +74,7 @@ def states(ec2: Any) -> dict[str, str]:
         "",
     ],
 )
-def test_whose_machine_it_is(provider_id: str) -> None:
+def test_the_provider_id_identifies_the_machine(provider_id: str) -> None:
     """Only an EC2 instance's ID is EC2's: nothing is sent for others."""
     assert "is not an EC2 instance" in Ec2().objection(provider_id)
 
@@ -108,7 +108,9 @@ def test_the_region_is_that_of_the_zone(zone: str, region: str | None) -> None:
 # ------------------------------------------------------------------ moto
 
 
-def test_a_machine_is_ended_once_and_seen_to_be(cloud: Ec2, ec2: Any, instance: str) -> None:
+def test_a_machine_is_terminated_once_and_that_is_confirmed(
+    cloud: Ec2, ec2: Any, instance: str
+) -> None:
     """It runs, nothing speaks against its end, and then it is gone; no other is touched."""
     image = ec2.describe_images()["Images"][0]["ImageId"]
     other = ec2.run_instances(ImageId=image, MinCount=1, MaxCount=1)["Instances"][0]["InstanceId"]
@@ -120,7 +122,7 @@ def test_a_machine_is_ended_once_and_seen_to_be(cloud: Ec2, ec2: Any, instance: 
     assert states(ec2)[other] == "running"
 
 
-def test_a_protected_machine_is_told_before(cloud: Ec2, ec2: Any, instance: str) -> None:
+def test_termination_protection_is_detected_in_advance(cloud: Ec2, ec2: Any, instance: str) -> None:
     """Termination protection is seen without an attempt."""
     ec2.modify_instance_attribute(
         InstanceId=instance.rpartition("/")[2], DisableApiTermination={"Value": True}
@@ -128,7 +130,7 @@ def test_a_protected_machine_is_told_before(cloud: Ec2, ec2: Any, instance: str)
     assert "protected from termination" in cloud.objection(instance)
 
 
-def test_an_unknown_machine_is_gone_and_can_not_be_ended(cloud: Ec2) -> None:
+def test_an_unknown_machine_is_gone_and_cannot_be_terminated(cloud: Ec2) -> None:
     """EC2 has forgotten it, or never knew it."""
     unknown = f"aws:///{REGION}a/i-0123456789abcdef0"
     assert cloud.machine(unknown) == "terminated"
@@ -220,7 +222,7 @@ def test_a_lost_answer_is_not_known_and_nothing_is_sent_twice() -> None:
         assert len(asked) == 1
 
 
-def test_a_server_that_is_not_there_has_heard_nothing() -> None:
+def test_an_unreachable_server_means_not_sent() -> None:
     """No connection, no request."""
     with answering(hanging_up) as (address, _):
         pass
@@ -236,7 +238,9 @@ def step(instance: str) -> Step:
     return Step(1, victim, NOW, NOW + 10 * SECOND, action=StepAction.TERMINATE)
 
 
-def test_what_had_no_answer_is_known_when_the_machine_ends(cloud: Ec2, instance: str) -> None:
+def test_an_unanswered_request_is_settled_when_the_machine_terminates(
+    cloud: Ec2, instance: str
+) -> None:
     """It stays unknown while the request may still take effect; later, one that runs was spared."""
     own = step(instance)
     assert fence_machine(cloud, own, NOW + 60 * SECOND, NOW).state is None
