@@ -20,7 +20,8 @@ class Hit(Enum):
     POD = auto()
     """The API server removes the pod, and another one takes its place."""
     CONTAINER = auto()
-    """The pod stays, and may be useless while it is Ready. No disruption budget is told."""
+    """The pod stays, and may be useless while it is Ready. No disruption budget is told.
+    Without a ``hold``, the container must end: recovery waits for its restart."""
     MACHINE = auto()
     """A node's machine goes down."""
     OTHER = auto()
@@ -55,7 +56,8 @@ class ActionFacts(Struct, frozen=True, kw_only=True):
     hangs: bool
     """Whether the victim still accepts connections, so that only requests show the fault."""
     is_graceful: bool
-    """Whether pods get their grace period, so that a sound workload loses no request."""
+    """Whether pods get their grace period, so that a sound workload loses no request. The limit of
+    the Service check doesn't follow from this, but from ``ends_container``."""
     is_common: bool
     """Whether every service meets it sooner or later. Reports point out if it is untested."""
 

@@ -1,5 +1,7 @@
 """Make room in a full ledger, by cutting its oldest outcomes down to what limits need.
 
+An outcome here is a closed intent in ``Ledger.outcomes``, not what a kill proved.
+
 The history has its own copy of each kill some minutes after the deadline, so nothing is lost. If it
 hasn't yet, ``pruned_until`` makes it report that time as a gap.
 """

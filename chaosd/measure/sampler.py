@@ -56,7 +56,8 @@ class Process(Protocol):
 class ShutdownProbe:
     """Measures kills from before they are sent until their workloads are back.
 
-    ``start`` runs something on a thread of its own.
+    It runs the Service check as well as the shutdown probe. ``start`` runs something on a thread
+    of its own.
     """
 
     def __init__(self, process: Process, api: Api, start: Start) -> None:

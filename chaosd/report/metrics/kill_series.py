@@ -129,6 +129,7 @@ def _kill_labels(intent: Intent, kill: Kill, workload: str) -> dict[str, str]:
 
 
 def _outcome_labels(intent: Intent, kill: Kill, workload: str, now: datetime) -> dict[str, str]:
+    """An outcome that is unmeasured so far is labelled pending while that may still change."""
     assessment = assess(kill)
     outcome = assessment.outcome
     trial = assessment.trials.get(workload)

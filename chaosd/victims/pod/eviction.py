@@ -1,4 +1,8 @@
-"""Evict, delete or crash one pod, and fence it so that a late request fails."""
+"""Evict or delete one pod, and fence it so that a late request fails.
+
+The action ``evict`` is in :mod:`chaosd.victims.pod.evict`. Nodes and etcd use these requests too,
+and their steps that need a helper pod are passed on to :mod:`chaosd.victims.helper`.
+"""
 
 from __future__ import annotations
 
