@@ -62,6 +62,9 @@ def assess_intent(intent: Intent) -> Assessment:
     """Judge what an intent has done so far. One without a record of a kill proves nothing."""
     if kill := Kill.of(intent):
         return assess(kill)
+    # A full ledger drops the measurements, but a missed deadline needs none.
+    if intent.is_abridged and intent.verdict is Verdict.NOT_RECOVERED:
+        return Assessment(Outcome.FAILED)
     return Assessment(Outcome.INCONCLUSIVE if intent.closed_at else Outcome.PENDING)
 
 

@@ -94,9 +94,11 @@ def _summarize(intent: Intent, kind: FailureKind, assessment: Assessment) -> str
         return f"{name} did not recover from {kill} ({intent.cause or intent.seen})."
     if intent.verdict is Verdict.FORGIVEN:
         return f"{name} was forgiven after {kill}."
-    if assessment.outcome is Outcome.INCONCLUSIVE:
+    if intent.recovery_seconds is None:
         return f"{name} can't be judged after {kill} ({intent.seen})."
     recovered = f"recovered in {intent.recovery_seconds:.0f} s"
+    if not assessment.outcome.is_conclusive:
+        return f"{name} {recovered}; {intent.seen}."
     if assessment.outcome is Outcome.FAILED:
         return f"{name} did not survive {kill}, although it {recovered}."
     if caveat := next((caveat for caveat in Caveat if caveat in assessment.caveats), None):

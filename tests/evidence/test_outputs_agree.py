@@ -16,7 +16,7 @@ from chaosd.evidence.judgement import Judgement, Running, judge_workloads
 from chaosd.history.records import Kill, Piece
 from chaosd.kill.events import build_conclusion_events
 from chaosd.ledger.action_state import Group
-from chaosd.ledger.ledger import UNKNOWN, Intent, Ledger, Request, StepAction, StepState
+from chaosd.ledger.ledger import ABRIDGED, UNKNOWN, Intent, Ledger, Request, StepAction, StepState
 from chaosd.ledger.shown import Failover, Served, ServiceCheck, Shown
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.report.metrics.kill_series import list_kills
@@ -167,6 +167,18 @@ def test_every_output_shows_a_failed_probe() -> None:
     assert [
         name for name, text in texts.items() if "probe" not in text or "failed" not in text
     ] == []
+
+
+@pytest.mark.parametrize(
+    ("name", "ending", "said"),
+    [("healed", "failed", "did not recover"), ("good", "inconclusive", "recovered in")],
+)
+def test_a_full_ledger_keeps_the_verdict_for_a_pipeline(name: str, ending: str, said: str) -> None:
+    intent = replace(KILLS[name], seen=ABRIDGED, cause="", steps=(), shown=Shown())
+    answer = Answer(Request("id", intent.policy, "pipeline", START, START), intent)
+    state = judge_answer(answer, NOW, has_service_check=True)
+    assert state.outcome == ending
+    assert said in state.summary
 
 
 def test_some_output_says_survived() -> None:
