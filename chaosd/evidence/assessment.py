@@ -130,7 +130,8 @@ def _has_callers(kill: Kill, workload: str) -> bool:
     if kill.kind.extent is Extent.LEADER:
         return True
     is_of_node = kill.planned is not None
-    return bool(WorkloadKey.parse(workload if is_of_node else kill.workload).namespace)
+    owns_victim = not is_of_node and kill.others.get(workload) == (kill.victim.rpartition("/")[2],)
+    return bool(WorkloadKey.parse(kill.workload if owns_victim else workload).namespace)
 
 
 def _caveats_of(kill: Kill) -> Iterator[Caveat]:

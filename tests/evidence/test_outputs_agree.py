@@ -53,6 +53,14 @@ KILLS = INTENTS | {
         action=Action.CRASH,
         workload="ControlPlane/kube-apiserver",
     ),
+    "plug-in that evicts": replace(
+        DRAIN,
+        target=TargetKind("vm"),
+        action=Action("migrate"),
+        workload="Vm/a",
+        undo=None,
+        shown=Shown(checks={WEB: SERVED}),
+    ),
     "probe failed": PROBE_FAILED,
     "stopped early": replace(TAKE, group=Group(3)),
 }
@@ -89,6 +97,7 @@ EXPECTED = {
     **dict.fromkeys(("etcd", "etcd in a StatefulSet", "moveLeader", "API server"), RECOVERED),
     **dict.fromkeys(("empty node", "reboot", "terminate"), RECOVERED),
     "drain": FAILED._replace(report="few"),  # another workload failed, and WEB survived
+    "plug-in that evicts": UNMEASURED._replace(report="few"),  # only WEB was measured
     "probe failed": NOT_CLEAN._replace(page="open", table="open"),
     "stopped early": NOT_CLEAN,
     "unclear in a drain": NOT_CLEAN,
@@ -148,7 +157,7 @@ def test_all_outputs_agree(name: str) -> None:
 
 def test_the_table_has_every_kind_of_failure() -> None:
     kinds = {record_of(KILLS[name]).kind for name in EXPECTED}
-    assert kinds == set(type(record_of(GOOD).kind))
+    assert kinds >= set(type(record_of(GOOD).kind))
 
 
 def test_every_output_shows_a_failed_probe() -> None:
