@@ -214,10 +214,14 @@ def _with_true_cause(kill: Kill) -> Kill:
 
 
 def _with_failed_probes(kill: Kill) -> Kill:
-    """An earlier release named the probes that failed only in ``why``."""
-    if kill.failed_probes or not (names := _OLD_PROBE_TEXT.findall(kill.why)):
+    """An earlier release named the probes that failed only in ``why``.
+
+    Only a recovery's has nothing else: the others quote messages that a tenant can write.
+    """
+    if kill.failed_probes or kill.verdict != Verdict.RECOVERED:
         return kill
-    return replace(kill, failed_probes=tuple(names))
+    names = _OLD_PROBE_TEXT.findall(kill.why)
+    return replace(kill, failed_probes=tuple(names)) if names else kill
 
 
 def _with_true_action(kill: Kill) -> Kill:

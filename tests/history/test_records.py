@@ -75,3 +75,13 @@ def test_the_cause_of_healing_is_not_taken_for_the_cause_of_failure(
     why: str, read_as: str | None
 ) -> None:
     assert read(verdict="notRecovered", why=why).why == (read_as or why)
+
+
+def test_an_earlier_release_named_the_failed_probes_of_a_recovery_in_its_text() -> None:
+    why = "probe errors failed: 3%; probe orders failed: 0"
+    assert read(verdict="recovered", why=why).failed_probes == ("errors", "orders")
+
+
+def test_a_pods_own_message_is_not_taken_for_a_failed_probe() -> None:
+    why = "1 of 2 pods Ready, web-1: no config; probe orders failed: 0"
+    assert read(verdict="notRecovered", why=why).failed_probes == ()
