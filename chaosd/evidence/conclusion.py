@@ -24,11 +24,10 @@ _NOT_KILLED = {
     Result.UNCLEAR: "it is unknown whether chaosd killed anything",
     Result.DRY_RUN: "it was a dry run",
 }
-_TOO_LITTLE = "too little was measured to tell more"
 _CAVEATS = {
     Caveat.PROBE_FAILED: "a probe failed meanwhile",
     Caveat.STOPPED_EARLY: "the test was not carried out in full",
-    Caveat.UNCLEAR_STEP: _TOO_LITTLE,
+    Caveat.UNCLEAR_STEP: "chaosd may have hit another workload, not known to have kept serving",
 }
 
 
@@ -104,7 +103,7 @@ def _summarize(intent: Intent, kind: FailureKind, assessment: Assessment) -> str
     if caveat := next((caveat for caveat in Caveat if caveat in assessment.caveats), None):
         return f"{name} {recovered}, but {_CAVEATS[caveat]}."
     if assessment.outcome is Outcome.UNMEASURED:
-        return f"{name} {recovered}, but {_TOO_LITTLE}."
+        return f"{name} {recovered}, but too little was measured to tell more."
     if assessment.outcome is Outcome.RECOVERED:
         return f"{name} {recovered} from {kill}. Nothing else was measured."
     return f"{name} survived {kill}, and {recovered}."

@@ -190,6 +190,14 @@ def test_a_full_ledger_keeps_the_verdict_for_a_pipeline(name: str, ending: str, 
     assert said in state.summary
 
 
+def test_a_failed_check_after_an_unclear_eviction_is_not_called_unmeasured() -> None:
+    checks = {WEB: SERVED, CART: replace(SERVED, served=Served.NO)}
+    intent = replace(KILLS["unclear in a drain"], shown=Shown(checks=checks))
+    (event, *_) = build_conclusion_events(intent, NOW)
+    assert event.reason == "ChaosUndecided"
+    assert "may have hit another workload" in event.message
+
+
 def test_some_output_says_survived() -> None:
     """For the planted defect. It fails only if a wrong assessment has changed all outputs."""
     assert any(output == expected for output, expected in zip(outputs(GOOD), SURVIVED, strict=True))
