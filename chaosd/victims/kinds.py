@@ -111,7 +111,7 @@ def kind_of(target: TargetKind) -> Kind:
     """Look up a kind by name.
 
     For a plug-in's kind, this only has what follows from the name;
-    :func:`chaosd.loading.kinds.described` knows the rest.
+    :func:`chaosd.loading.kinds.describe_kind` knows the rest.
     """
     name = target.rpartition("/")[2]
     return KINDS.get(target) or Kind(victim=name, victims=f"{name}s", actions=_UNKNOWN_ACTIONS)
