@@ -8,6 +8,7 @@ import re
 import pytest
 import yaml
 
+from chaosd.actions import ACTIONS, Need
 from tests.deploy.tools import Helm, Json
 
 HELPER = {"namespace": "helpers", "image": "registry.example/chaosd@sha256:" + 64 * "a"}
@@ -28,6 +29,13 @@ def config(action: str, *, top: Json | None = None, **keys: object) -> Json:
 
 def env(name: str, **source: object) -> Json:
     return {"extraEnv": [{"name": name, **source}]}
+
+
+def allowed_orders(helm: Helm, values: Json) -> list[str]:
+    validations = helm.one("ValidatingAdmissionPolicy", values)["spec"]["validations"]
+    rules = "\n".join(validation["expression"] for validation in validations)
+    (allowed,) = re.findall(r"variables\.order in (\[.*?\])", rules)
+    return list(json.loads(allowed))
 
 
 @pytest.mark.parametrize(
@@ -60,7 +68,13 @@ def env(name: str, **source: object) -> Json:
 def test_only_the_orders_that_live_policies_may_need_and_always_a_thaw(
     helm: Helm, values: Json, orders: str
 ) -> None:
-    validations = helm.one("ValidatingAdmissionPolicy", values)["spec"]["validations"]
-    rules = "\n".join(validation["expression"] for validation in validations)
-    (allowed,) = re.findall(r"variables\.order in (\[.*?\])", rules)
-    assert json.loads(allowed) == orders.split()
+    assert allowed_orders(helm, values) == orders.split()
+
+
+@pytest.mark.parametrize(
+    "action", [str(action) for action, facts in ACTIONS.items() if facts.helper is Need.ALWAYS]
+)
+def test_the_chart_knows_every_action_that_needs_a_helper(helm: Helm, action: str) -> None:
+    unseen = config("evict") | env("CHAOSD_POLICIES", **FROM_A_CONFIG_MAP)
+    assert action in allowed_orders(helm, config(action))
+    assert action in allowed_orders(helm, unseen)

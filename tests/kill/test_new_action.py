@@ -34,12 +34,12 @@ from tests.kill.scene import Scene, configured, only, policy
 from tests.support import scenarios
 
 WEB = "shop/Deployment/web"
-INTERRUPT, STALL = Action("interrupt"), Action("stall")
-INTERRUPTS = ActionFacts(
-    verb="interrupt",
-    nouns=("interruption", "interruptions"),
+TICKLE, STALL = Action("tickle"), Action("stall")
+TICKLES = ActionFacts(
+    verb="tickle",
+    nouns=("tickle", "tickles"),
     told_to=None,
-    steps=("interrupt",),
+    steps=("tickle",),
     hits=Hit.CONTAINER,
     helper=Need.ALWAYS,
     hold=None,
@@ -49,7 +49,7 @@ INTERRUPTS = ActionFacts(
     is_common=False,
 )
 STALLS = replace(
-    INTERRUPTS,
+    TICKLES,
     verb="stall",
     nouns=("stall", "stalls"),
     steps=("stall",),
@@ -57,11 +57,11 @@ STALLS = replace(
 )
 
 
-class Interrupt(PodAction):
+class Tickle(PodAction):
     """Has a helper send another signal. The sandbox ends the container at any unknown order."""
 
     def plan(self, chosen: Chosen) -> Examined:
-        return plan_kill(chosen, StepAction("interrupt"))
+        return plan_kill(chosen, StepAction("tickle"))
 
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
         return helper.strike(self._reads, intent, step, timeout)
@@ -93,10 +93,10 @@ class Stall(LastingAction):
 
 
 ROWS: dict[str, tuple[Any, dict[Any, Any]]] = {
-    "ACTIONS": (ACTIONS, {INTERRUPT: INTERRUPTS, STALL: STALLS}),
-    "POD_ACTIONS": (POD_ACTIONS, {INTERRUPT: Interrupt, STALL: Stall}),
-    "KINDS": (KINDS[TargetKind.POD].actions, {INTERRUPT: frozenset(), STALL: frozenset({"hold"})}),
-    "CAPABILITIES": (helper.CAPABILITIES, {StepAction("interrupt"): ("KILL",)}),
+    "ACTIONS": (ACTIONS, {TICKLE: TICKLES, STALL: STALLS}),
+    "POD_ACTIONS": (POD_ACTIONS, {TICKLE: Tickle, STALL: Stall}),
+    "KINDS": (KINDS[TargetKind.POD].actions, {TICKLE: frozenset(), STALL: frozenset({"hold"})}),
+    "CAPABILITIES": (helper.CAPABILITIES, {StepAction("tickle"): ("KILL",)}),
 }
 Declare = Callable[..., None]
 
@@ -137,23 +137,23 @@ def shop(action: Action) -> tuple[Scene, Process]:
 
 def test_a_new_signal_is_sent_judged_and_told(declare: Declare) -> None:
     declare()
-    scene, process = shop(INTERRUPT)
+    scene, process = shop(TICKLE)
     process.attempt()
     (name,) = helpers(scene)
     pod = scene.cluster.get("pods", HELPERS, name)
     assert pod
-    assert pod["spec"]["containers"][0]["args"][:2] == ["interrupt", "--container-id"]
+    assert pod["spec"]["containers"][0]["args"][:2] == ["tickle", "--container-id"]
     scene.run(60)
 
     intent = only(scene)
     assert (intent.result, intent.verdict) == (Result.KILLED, Verdict.RECOVERED)
     assert (lost(scene), helpers(scene)) == ([], [])
-    assert scene.events("ChaosInterrupted")
-    assert nouns(kind_of_failure(intent))[0] == "interruption"
-    assert "recovered from the interruption" in story_of_intent(intent, scene.now()).summary
+    assert scene.events("ChaosTickled")
+    assert nouns(kind_of_failure(intent))[0] == "tickle"
+    assert "recovered from the tickle" in story_of_intent(intent, scene.now()).summary
 
 
-@pytest.mark.parametrize("action", [INTERRUPT, STALL])
+@pytest.mark.parametrize("action", [TICKLE, STALL])
 def test_guards_see_a_pod_that_stays_and_is_useless(declare: Declare, action: Action) -> None:
     declare()
     scene, process = shop(action)
@@ -204,15 +204,15 @@ def test_a_halt_or_a_veto_ends_a_new_lasting_fault(
 @pytest.mark.parametrize("forgotten", ["ACTIONS", "POD_ACTIONS"])
 def test_a_pod_action_without_a_row_sends_nothing(declare: Declare, forgotten: str) -> None:
     declare(forgotten)
-    scene, process = shop(INTERRUPT)
+    scene, process = shop(TICKLE)
     ended = process.attempt()
-    assert "this release can't interrupt a pod" in str(ended.reasons)
+    assert "this release can't tickle a pod" in str(ended.reasons)
     assert [*scene.ledger().all_intents()] == []
     assert (scene.victims(), helpers(scene)) == ([], [])
 
 
 @pytest.mark.parametrize("forgotten", ["ACTIONS", "POD_ACTIONS"])
-@pytest.mark.parametrize("step_action", ["interrupt", "reboot"])
+@pytest.mark.parametrize("step_action", ["tickle", "reboot"])
 def test_a_reserved_step_of_no_pod_action_sends_nothing(
     declare: Declare, forgotten: str, step_action: str
 ) -> None:

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
+from chaosd.evidence.judgement import COMMON_FAILURES
 from chaosd.evidence.tally import MIN_MEASURED_KILLS
-from chaosd.ledger.failure_kind import FailureKind
 from tools.monitoring.promql import CLUSTER, aggregate, join, named, replace, selector
 
 WORKLOAD = "namespace, workload_type, workload"
 OWNED = f'{CLUSTER}, namespace=~"$namespace", owner=~"$owner"'
 COMPLETE = "complete"
-_COMMON_FAILURES = (FailureKind.EVICT, FailureKind.CRASH, FailureKind.FREEZE, FailureKind.DRAIN)
 _PAIR = f"{WORKLOAD}, failure"
 _REMEMBERED = "7d"
 """How long a cluster keeps its row after Prometheus last scraped its chaosd."""
@@ -74,7 +73,7 @@ def survival_matrix() -> str:
     ):
         cells = replace(cells, "result", text, "result", counts)
     workloads = f"0 * max by ({WORKLOAD}) ({selector('workload_kills', OWNED)})"
-    common = " or ".join(replace(workloads, "failure", kind, "", "") for kind in _COMMON_FAILURES)
+    common = " or ".join(replace(workloads, "failure", kind, "", "") for kind in COMMON_FAILURES)
     # Beyond the cap, a missing series doesn't mean untested.
     capped = selector("rows_omitted", CLUSTER, 'table="tested"') + " > 0"
     untested = f"{replace(common, 'result', 'untested', '', '')} unless on () {capped}"
