@@ -519,7 +519,7 @@ class Kubelet:
         options = order.options
         boot = (node["status"].get("nodeInfo") or {}).get("bootID")
         victim = self._find_running_container(node["metadata"]["name"], order.container)
-        if order.action == "crash" and victim is None:
+        if order.action not in ("reboot", "kill") and victim is None:
             code = EXIT_GONE
             message = f"no process of container {order.container} is there"
         elif order.action in ("reboot", "kill") and options["--boot-id"] != boot:
