@@ -227,9 +227,14 @@ def _notify_verdicts(situation: Situation) -> Iterator[Notification]:
             and intent.verdict is Verdict.RECOVERED
             and not intent.is_abridged
             and situation.now - intent.verdict_at < _MAX_RECOVERY_AGE
-            and not may_outcome_change(intent, situation.now)
+            and _is_ready_to_report(intent, intent.verdict_at, situation.now)
         ):
             yield _notify_recovered(intent, situation.zone)
+
+
+def _is_ready_to_report(intent: Intent, verdict_at: datetime, now: datetime) -> bool:
+    """Wait for the outcome, but not until the recovery is too old for a message."""
+    return not may_outcome_change(intent, now) or now - verdict_at >= _MAX_RECOVERY_AGE / 2
 
 
 def _notify_recovered(intent: Intent, zone: str) -> Notification:

@@ -201,3 +201,11 @@ def test_a_failed_check_after_an_unclear_eviction_is_not_called_unmeasured() -> 
 def test_some_output_says_survived() -> None:
     """For the planted defect. It fails only if a wrong assessment has changed all outputs."""
     assert any(output == expected for output, expected in zip(outputs(GOOD), SURVIVED, strict=True))
+
+
+def test_a_recovery_is_reported_although_its_failover_may_still_be_measured() -> None:
+    leader = replace(INTENTS["leader"], shown=Shown(), recover_by=START + timedelta(hours=3))
+    later = Situation(NOW + timedelta(minutes=10), ledger_of(leader), kills=True)
+    assert titles(leader) == ""
+    (message,) = pending_notifications(later, SentLog())
+    assert "recovered in 20 s" in message.title
