@@ -415,6 +415,9 @@ class _Writer:
             )
             weighted = [{"weight": 1, "podAffinityTerm": term} for term in pod_terms]
             yield Field(f"affinity.{side}.{PREFERRED}", [weighted])
+        yield from self.spread(zone, odd_selector)
+
+    def spread(self, zone: str, odd_selector: Json) -> Iterator[Field]:
         spread = {
             "topologyKey": zone,
             "maxSkew": INT32,
