@@ -11,7 +11,7 @@ import typer
 
 from chaosd import duration
 from chaosd.calls import CallFailed
-from chaosd.cli.options import HALT_TIMEOUT, HaltReason, PolicyName, Timeout
+from chaosd.cli.options import HaltReason, PolicyName, Timeout
 from chaosd.cli.output import Failed, InvalidConfigError, UsageError, note, print_error
 from chaosd.cli.session import Session, command, identify_user, poll
 from chaosd.kill.admission import Conditions
@@ -32,7 +32,7 @@ def halt(
     reason: HaltReason = "",
     lasts: HaltDuration = "",
     policy: PolicyName = "",
-    timeout: Timeout = HALT_TIMEOUT,
+    timeout: Timeout = 60,
 ) -> None:
     """Stop everything, or one policy, until `chaosd resume` or for some time.
 

@@ -60,8 +60,6 @@ PolicyName = Annotated[
 
 
 Timeout = Annotated[float, typer.Option(min=1, metavar="SECONDS", help="How long to wait.")]
-HALT_TIMEOUT = 90
-"""Seconds. A halt waits a full minute for a helper pod that was only just created."""
 HaltReason = Annotated[str, typer.Option("--reason", "-r", help="Why you halt. Shown in status.")]
 TargetArgument = Annotated[
     str,

@@ -12,7 +12,7 @@ import typer
 from chaosd.calls import CallFailed
 from chaosd.cli import aliases
 from chaosd.cli.halt import halt_and_wait
-from chaosd.cli.options import HALT_TIMEOUT, HaltReason, Timeout, not_empty
+from chaosd.cli.options import HaltReason, Timeout, not_empty
 from chaosd.cli.output import Failed, UsageError, describe_error, note, say
 from chaosd.cli.session import NotStarted, Session, command, identify_user, poll
 from chaosd.cli.thaw import FrozenPod, describe_still_frozen, describe_thawed, find_frozen, thaw_now
@@ -38,7 +38,7 @@ def undo(
     everything: All = False,
     and_halt: AndHalt = False,
     reason: HaltReason = "",
-    timeout: Timeout = HALT_TIMEOUT,
+    timeout: Timeout = 60,
     stray: aliases.Stray = False,
 ) -> None:
     """List the nodes and frozen pods that chaosd holds, or return them to service now.

@@ -36,6 +36,9 @@ INTENT_LABEL = "chaosd.io/intent"
 NAME = "chaosd-helper-"
 MARGIN = timedelta(seconds=20)
 """How long to wait after ``GRACE``: for a node's clock that is behind, and a status that lags."""
+_MARGIN_ONCE_DELETED = timedelta(seconds=10)
+"""The same for a helper pod that was called off and is gone, which shows that its kubelet is
+reporting. With the full margin, a halt would not confirm within its default timeout."""
 
 CAPABILITIES = {
     StepAction.REBOOT: ("SYS_BOOT",),
@@ -185,8 +188,9 @@ def fence(reads: ClusterClient, intent: Intent, step: Step, now: datetime) -> St
     pod = reads.pod(intent.helper.namespace, helper_name(intent.id))
     if pod is not None and pod.labels.get(INTENT_LABEL) != intent.id:
         pod = None  # it is not ours to judge or to remove
-    late = now > not_after(intent, step) + MARGIN
     called_off = call_off_detail(step)
+    margin = _MARGIN_ONCE_DELETED if called_off and pod is None else MARGIN
+    late = now > not_after(intent, step) + margin
     if called_off and pod is not None and not (pod.deleting or pod.finished or termination(pod)):
         reads.remove_pod(pod.namespace, pod.name, pod.uid)  # even if the victim can't be read
     victim = _read_victim(reads, step)
