@@ -50,6 +50,8 @@ POLICIES = """policies:
      deadline: 1m, cooldown: 0s, spareFailed: false, select: {{minAge: 0s}}}}
   - {{name: ice, target: pod, action: freeze, hold: 10s, schedule: {{cron: "20 10 * * *"}},
      deadline: 1m, cooldown: 0s, spareFailed: false, select: {{minAge: 0s, names: victim}}}}
+  - {{name: bang, target: pod, action: crash, schedule: {{cron: "30 10 * * *"}},
+     deadline: 1m, cooldown: 0s, spareFailed: false, select: {{minAge: 0s, names: victim}}}}
   - {{name: rates, target: pod, action: evict, schedule: {{meanTimeBetweenKills: 90d}},
      deadline: 1m, cooldown: 0s, select: {{minAge: 0s}}}}
 """
@@ -119,6 +121,13 @@ def unsimulated_object(kind: str) -> Json:
         "metadata": {**meta, "creationTimestamp": "2026-01-01T00:00:00Z"},
         "spec": specs.get(kind, {"selector": labels, "template": template}),
     }
+
+
+def _has_crashed(pod: Json) -> bool:
+    """Whether a running pod of the tenant's Deployment has a container that SIGKILL has ended."""
+    is_victim = pod.get("metadata", {}).get("name", "").startswith(f"{VICTIM}-") and not going(pod)
+    states = (status["state"] for status in pod.get("status", {}).get("containerStatuses", ()))
+    return is_victim and any(state.get("terminated", {}).get("exitCode") == 137 for state in states)
 
 
 class TenantApi(Api):
@@ -271,6 +280,9 @@ class YearWithTenant(Year):
         if self.sending and is_kill and self._has_finalizers():
             self.after(0, partial(self._set_finalizers, change.key, ["example.com/hold"]))
             self.after(_HELD_SECONDS, partial(self._set_finalizers, change.key, []))
+        if change.resource == "pods" and _has_crashed(new) and not _has_crashed(old):
+            self._did("took", "/".join(change.key), f"{TENANT}/{VICTIM}", TENANT)
+            self.after(0.5, self._react)
         for freeze in self.cluster.freezer.log[self.counts["freezes"] :]:
             self.counts["freezes"] += 1
             self._did("took", "/".join(freeze.pod), f"{TENANT}/{VICTIM}", TENANT)

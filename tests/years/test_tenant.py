@@ -146,6 +146,7 @@ def test_kills_halts_and_answers_go_on_whatever_the_tenant_writes(
         (15, harmless, stopping),  # a leader
         (20, harmless, stopping),  # a freeze
         (25, edits, []),  # pods again
+        (30, harmless, stopping),  # a crash
     ):
         # Of two values in one field, the last one counts.
         year.strike(at_once[:: -1 if minute % 10 else 1], later[:: -1 if minute % 10 else 1])
