@@ -91,10 +91,12 @@ class CallOffs:
         freeze = intent.freeze
         if freeze is None or freeze.ending_at or not intent.steps:
             return None  # no slow read may delay a thaw
-        if intent.unsettled:
-            why = self._against_start(intent, intent.unsettled)
-            # The freeze itself may be the cause. Once it is settled, the checks below apply.
-            return None if why and self._has_begun(intent, intent.unsettled) else why
+        if step := intent.unsettled:
+            why = self._against_start(intent, step)
+            if not (why and self._has_begun(intent, step)):
+                return why
+            # The freeze itself may be the cause. It has begun, even if that can't be recorded.
+            intent = replace(intent, steps=(replace(step, state=StepState.KILLED),))
         boot = self._context.clock.boot()
         if boot < self._check_at.get(intent.id, boot):
             return None

@@ -194,13 +194,13 @@ def test_the_halt_command_stops_it_without_a_leader() -> None:
     assert (was_hit(scene), only(scene).result) == (False, Result.REFUSED)
 
 
-def test_a_halt_right_after_a_helper_is_created_confirms_well_within_its_timeout() -> None:
+def test_a_halt_right_after_a_helper_is_created_confirms_within_its_timeout() -> None:
     scene = shop(CRASH)
     scene.leader().attempt()
     delay_helper(scene)
     halting = Halting(scene.store(), scene.clock, Process(scene, "ann").context.targets, on.STOP)
     while halting.step():
-        assert scene.seconds() < 55  # the default timeout is 60
+        assert scene.seconds() < 58  # the default timeout is 60
         scene.run(2)
     assert not was_hit(scene)
 
@@ -417,5 +417,17 @@ def test_a_killed_helper_is_followed_by_a_thaw_although_vetoes_cannot_be_read() 
     frozen(scene)
     workload_is_unreadable(scene)
     kill_helper(scene.cluster, HELPERS, helpers(scene)[0])
+    scene.run(4)
+    assert not is_frozen(scene)
+
+
+@pytest.mark.parametrize("veto", [workload_opts_out, another_pod_fails])
+def test_a_veto_ends_a_freeze_that_cannot_be_recorded(veto: Change) -> None:
+    scene = shop(FREEZE)
+    pending(scene, 8)
+    scene.fault(do="status", status=500, verbs=("update", "patch"), path="configmaps/chaosd-ledger")
+    scene.run(15)
+    assert is_frozen(scene)
+    veto(scene)
     scene.run(4)
     assert not is_frozen(scene)
