@@ -28,7 +28,13 @@ from chaosd.risks.zones.demands import (
     needs_of,
 )
 from chaosd.risks.zones.nodes import ZONE_LABELS, Nodes
-from chaosd.risks.zones.objects import DEFAULT_SCHEDULER, PersistentVolume, Pod, WorkloadSpec
+from chaosd.risks.zones.objects import (
+    DEFAULT_SCHEDULER,
+    Affinity,
+    PersistentVolume,
+    Pod,
+    WorkloadSpec,
+)
 
 H = TypeVar("H", bound=Hashable)
 
@@ -300,5 +306,8 @@ def unlisted_amount(resource: str) -> int:
 
 
 def _without_terms(pod: Pod) -> Pod:
-    spec = structs.replace(pod.spec, affinity=None, topology_spread_constraints=None)
+    affinity = pod.spec.affinity
+    if affinity:
+        affinity = Affinity(node_affinity=affinity.node_affinity)
+    spec = structs.replace(pod.spec, affinity=affinity, topology_spread_constraints=None)
     return structs.replace(pod, spec=spec)

@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from array import array
 from collections import defaultdict
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from enum import StrEnum
+from functools import cache
 from typing import NamedTuple
 
 from chaosd.k8s.scheduling import NodeSet
@@ -172,8 +173,7 @@ class Outage:
         if demands.accepts_unreachable_node:
             # The empty nodes of the failed zone score best, so the replacement goes back there.
             yield _Filter(Obstacle(Cause.TOLERATION), _always(0))
-        for term in demands.affinity:
-            yield self._affinity_filter(group, term)
+        yield from self._affinity_filters(group, demands.affinity)
         for term in demands.anti_affinity:
             yield self._anti_affinity_filter(group, term, None)
         for term, holders in self._layout.repelling(group):
@@ -188,18 +188,22 @@ class Outage:
                 eligible &= tolerated & self._alive
             yield self._spread_filter(group, spread, eligible)
 
-    def _affinity_filter(self, group: Group, term: Term) -> _Filter:
+    def _affinity_filters(self, group: Group, wanted: Iterable[Term]) -> Iterator[_Filter]:
         """A pod counts only if it matches all terms. The first of its kind may go anywhere."""
         terms = group.demands.affinity
 
+        @cache  # or each term would be compared with all others
         def partners() -> list[Group]:
             matches = (self._layout.matching(each.namespaces, each.selector) for each in terms)
             return list(set.intersection(*map(set, matches)))
 
-        near = self._presence((terms, term), group, term.key, partners)
-        may_be_first = not near.nodes and group in partners()
-        anywhere = self._nodes.with_label(term.key) if may_be_first else 0
-        return _Filter(Obstacle(Cause.AFFINITY, term.key), lambda: near.nodes or anywhere)
+        def filter_of(term: Term) -> _Filter:
+            near = self._presence((terms, term), group, term.key, partners)
+            may_be_first = not near.nodes and group in partners()
+            anywhere = self._nodes.with_label(term.key) if may_be_first else 0
+            return _Filter(Obstacle(Cause.AFFINITY, term.key), lambda: near.nodes or anywhere)
+
+        return map(filter_of, wanted)
 
     def _anti_affinity_filter(
         self, group: Group, term: Term, holders: list[Group] | None

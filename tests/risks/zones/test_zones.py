@@ -287,10 +287,22 @@ def test_the_nightly_scan(tmp_path: Path) -> None:
 
 
 def test_a_pod_with_hundreds_of_affinity_terms_is_named_and_not_checked(region: Region) -> None:
-    """Each term is compared with all others, so thousands would hold up the scan for minutes."""
+    """Each term is compared with all pods, so thousands would hold up the scan."""
     region.nodes()
     many = {REQUIRED: terms("web", ZONE)[REQUIRED] * 101}
     region.pods("web", "a c", affinity={"podAffinity": many})
     (sentence,) = region.ask("-o", "json").json["forecast"]["unjudged"]
     assert "more than 100" in sentence
     assert "shop/Deployment/web" in sentence
+
+
+def test_a_pod_with_too_many_terms_keeps_its_node_affinity(region: Region) -> None:
+    region.nodes()
+    in_zone = {"matchExpressions": [{"key": ZONE, "operator": "In", "values": ["zone-c"]}]}
+    affinity = {
+        "nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [in_zone]}},
+        "podAntiAffinity": {REQUIRED: terms("other", ZONE)[REQUIRED] * 101},
+    }
+    region.pods("web", "c c", affinity=affinity)
+    findings = region.ask("-o", "json").json["forecast"]["zones"][0]["findings"]
+    assert (findings[0]["rule"], findings[0]["cause"]) == ("zone-down", "nodeSelector")
