@@ -36,9 +36,9 @@ INTENT_LABEL = "chaosd.io/intent"
 NAME = "chaosd-helper-"
 MARGIN = timedelta(seconds=20)
 """How long to wait after ``GRACE``: for a node's clock that is behind, and a status that lags."""
-_MARGIN_ONCE_DELETED = timedelta(seconds=10)
-"""The same for a helper pod that was called off and is gone, which shows that its kubelet is
-reporting. With the full margin, a halt would not confirm within its default timeout."""
+_MARGIN_ONCE_DELETED = timedelta(seconds=15)
+"""The same for a helper that was called off, and has no pod. Only a request that is still on its
+way could start it. With the full margin, a halt would not confirm within its default timeout."""
 
 CAPABILITIES = {
     StepAction.REBOOT: ("SYS_BOOT",),
