@@ -94,9 +94,9 @@ def crashed(real: Site, plane: ControlPlane, folder: Path, *, happens: bool) -> 
     place, home = real.namespace(), real.namespace(**PRIVILEGED)
     place.workload("deployments", deployment("web", 2, labels=OPT_IN))
     ids = {}
-    for number, pod in enumerate(place.pods()):
-        ids[pod["metadata"]["name"]] = f"{number}" * 64
-        runs(place, pod, f"{number}" * 64, 0)
+    for pod in place.pods():  # unique, since other scenes share the nodes
+        ids[pod["metadata"]["name"]] = pod["metadata"]["uid"].replace("-", "") * 2
+        runs(place, pod, ids[pod["metadata"]["name"]], 0)
     crash = policy(place.name, action="crash", deadline="300s", schedule={"every": "26w"})
     config = live(crash, helper={"namespace": home.name})
     chaosd = Deployed(real, plane, folder, config)
