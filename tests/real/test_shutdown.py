@@ -44,7 +44,7 @@ def shown_by(chaosd: Deployed) -> Shown | None:
 def kill_a_hasty_pod(chaosd: Deployed, place: Place, listening: socket.socket) -> Shown:
     """What listens ends with the victim, and begins again some seconds after its successor is
     Ready. A quota holds the successor back until then, or chaosd could take the victim's server for
-    the successor's."""
+    the successor's. A finalizer keeps the victim, since chaosd stops trying a pod that is gone."""
     address, before = listening.getsockname(), uids(place.pods("web"))
     place.make("resourcequotas", {"metadata": {"name": "full"}, "spec": {"hard": {"pods": "0"}}})
 
@@ -57,6 +57,13 @@ def kill_a_hasty_pod(chaosd: Deployed, place: Place, listening: socket.socket) -
             for condition in conditions
         )
 
+    names = [pod["metadata"]["name"] for pod in place.pods("web")]
+
+    def set_finalizers(*finalizers: str) -> None:
+        for name in names:
+            place.patch("pods", name, {"metadata": {"finalizers": list(finalizers)}})
+
+    set_finalizers("example.com/hold")
     with chaosd.daemon() as daemon:
         until(lambda: before - uids(place.pods("web")), lambda: daemon)
         listening.close()
@@ -65,6 +72,7 @@ def kill_a_hasty_pod(chaosd: Deployed, place: Place, listening: socket.socket) -
         again = time.monotonic() + BETWEEN
         until(lambda: time.monotonic() > again, lambda: daemon)
         with socket.create_server(address, backlog=1024):
+            set_finalizers()
             return until(lambda: shown_by(chaosd), lambda: daemon)
 
 
