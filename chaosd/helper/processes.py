@@ -63,8 +63,7 @@ def names_container(cgroups: str, container: str, outer: Collection[str] = ()) -
     ``outer`` are those that hold the whole node, as in kind.
     """
     return any(
-        next((found for found in path if found == container or found not in outer), None)
-        == container
+        next((name for name in path if name == container or name not in outer), None) == container
         for path in _containers_by_hierarchy(cgroups)
     )
 

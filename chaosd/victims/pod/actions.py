@@ -29,5 +29,5 @@ def lasting_action(reads: ClusterClient, action: Action) -> LastingAction:
 
     The ledger may name any action beside that debt. A thaw is always safe, so it is tried then.
     """
-    found = pod_action(reads, action)
-    return found if isinstance(found, LastingAction) else FreezeContainer(reads)
+    declared = pod_action(reads, action)
+    return declared if isinstance(declared, LastingAction) else FreezeContainer(reads)
