@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from enum import Enum, auto
+from functools import lru_cache
 from typing import Any, ClassVar
 
 from msgspec import field
@@ -20,7 +21,8 @@ ROLLOUT_HASH_LABEL = "rollouts-pod-template-hash"
 _JOB_LABELS = (JOB_LABEL, "batch.kubernetes.io/job-name", "batch.kubernetes.io/controller-uid")
 _METRICS_PORT = re.compile(
     r"(?:[a-z0-9-]*-)?metrics(?:-port|-https?|-tls)?"
-    r"|(?:(?:https?|tcp)-)?(?:prom|prometheus|monitoring|telemetry|exporter)(?:-servicemonitor)?"
+    r"|(?:(?:https?|tcp)-)?(?:prom|prometheus|monitoring|telemetry|exporter|stats)"
+    r"(?:-servicemonitor|-port)?"
 )
 _PERCENTAGE = re.compile(r"([0-9]{1,3})%")
 _PAUSED_REPLICAS = "autoscaling.keda.sh/paused-replicas"
@@ -39,6 +41,7 @@ class Role(Enum):
 
 class RollingUpdate(Record, frozen=True):
     max_surge: int | str | None = None
+    max_unavailable: int | str | None = None
 
 
 class Strategy(Record, frozen=True):
@@ -190,6 +193,12 @@ class Job(Workload, frozen=True):
         return not (self.deleting or is_scheduled or any(end.status == "True" for end in ends))
 
 
+@lru_cache(maxsize=256)
+def is_metrics_name(port: int | str) -> bool:
+    """Whether this is a conventional name of a metrics port."""
+    return _METRICS_PORT.fullmatch(str(port)[:63]) is not None
+
+
 class ServicePort(Record, frozen=True):
     name: str = ""
     protocol: str = "TCP"
@@ -203,7 +212,7 @@ class ServicePort(Record, frozen=True):
     @property
     def is_for_metrics(self) -> bool:
         """Whether it, or its target, has one of the conventional names of a metrics port."""
-        return any(_METRICS_PORT.fullmatch(str(name)[:63]) for name in (self.name, self.target))
+        return is_metrics_name(self.name) or is_metrics_name(self.target_port)
 
 
 class ServiceSpec(Record, frozen=True):

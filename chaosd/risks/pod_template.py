@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -18,6 +19,8 @@ NEVER_PULL = "Never"
 _SIDECAR = "Always"
 _DEFAULT_PERIOD_SECONDS = 10
 _DEFAULT_FAILURE_THRESHOLD = 3
+_VARIANT = re.compile(r"v?[0-9.]+|amd64|arm64|alpine")
+_MAX_IMAGE_LENGTH = 500
 
 Verbatim = dict[str, Any]
 """A part that is kept as it was written, because a patch has to repeat it."""
@@ -94,6 +97,18 @@ class Container(Record, frozen=True):
         limits = self.resources.get("limits") if isinstance(self.resources, dict) else None
         amounts = limits.items() if isinstance(limits, dict) else ()
         return [name for name, amount in amounts if "/" in str(name) and str(amount) != "0"]
+
+    @property
+    def image_name(self) -> str:
+        """``redis`` for ``docker.io/library/redis:7@sha256:...``."""
+        path = self.image[:_MAX_IMAGE_LENGTH].partition("@")[0]
+        return path.rpartition("/")[2].partition(":")[0]
+
+    @property
+    def image_words(self) -> list[str]:
+        """The words of its image's name, without versions and platforms. There is at least one."""
+        first, *rest = self.image_name.replace("_", "-").split("-")
+        return [first, *(word for word in rest if not _VARIANT.fullmatch(word))]
 
     @property
     def command_line(self) -> tuple[str, ...]:

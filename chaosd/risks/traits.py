@@ -7,13 +7,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from functools import lru_cache
 from itertools import pairwise
 
 from chaosd.k8s.meta import Object
 from chaosd.k8s.pods import NodeTerm
 from chaosd.risks.cluster import HOSTNAME
-from chaosd.risks.objects import Service, Workload
+from chaosd.risks.objects import Service, Workload, is_metrics_name
 from chaosd.risks.pod_template import Container, Mount, TemplateSpec, Variable
+from chaosd.risks.ports import exports_metrics, is_about_ports, list_settings, setting_name
+from chaosd.text import clipped
 
 IGNORE_ANNOTATION = "chaosd.io/ignore-risks"
 """An annotation on an object: the rules to skip for it, or ``all``."""
@@ -39,7 +42,7 @@ _OTHER_STATEFUL = frozenset(
     """alertmanager all-in-one chroma consul db database emqx ghost gitea gitlab grafana jaeger
     jenkins keycloak localstack loki mailhog mailpit meilisearch milvus mosquitto nextcloud nexus3
     prometheus pushgateway registry sonarqube tempo typesense vault victoria-metrics weaviate
-    wordpress zipkin""".split()
+    wordpress zipkin azurite elasticmq s3mock wiremock""".split()
 )
 """Images that keep state in their pod, unless they are configured not to."""
 _STORE_PORTS = frozenset(
@@ -67,7 +70,8 @@ _NODE_SERVICES = re.compile(
 )
 """Host paths that are alike on every node, and so are no data of the pod."""
 _DATA_PATH = re.compile(
-    r".*/(?:data|db|uploads)/?|/(?:data|bitnami|var/opt)/.+|/var/lib/(?!nginx).+"
+    r"(?!/var/lib/istio/)"
+    r"(?:.*/(?:data|db|uploads)/?|/(?:data|bitnami|var/opt)/.+|/var/lib/(?!nginx).+)"
 )
 _ELECTION_FLAG = re.compile(
     r"--?(?P<off>no-|disable-)?(?:enable-)?leader[-_.]?elect(?:ion)?(?:[-_.]enabled?)?"
@@ -79,8 +83,28 @@ _ELECTION_VARIABLE = re.compile(
 )
 _OPERATOR_VARIABLES = frozenset({"WATCH_NAMESPACE", "OPERATOR_NAME", "OPERATOR_NAMESPACE"})
 _CONTROLLER_WORDS = frozenset({"operator", "controller", "scheduler"})
-_EXPORTER_PORTS = range(9100, 10_000)
-"""Where Prometheus's exporters have their default ports."""
+_PROXY_WORDS = frozenset({"proxy", "envoy", "haproxy", "nginx"})
+_STAND_INS = frozenset({"emulator", "emulators", "fake", "inmemory"})
+_SINGLE_ROLES = frozenset(
+    {"master", "leader", "coordinator", "jobmanager", "singleton", "notebook"}
+)
+_DATA_SETTINGS = tuple(
+    """data-dir datadir data-directory db-path dbpath db-file database-path storage-path
+    storage-dir storagedatapath tsdb-path store-dir in-memory inmemory""".split()
+)
+_BACKENDS = (
+    "storage",
+    "store",
+    "backend",
+    "database",
+    "db",
+    "type",
+    "driver",
+    "engine",
+    "provider",
+)
+_LOCAL_BACKENDS = frozenset({"memory", "inmemory", "in-memory", "inmem", "badger", "boltdb", "h2"})
+_SCRAPER_FLAGS = ("promscrape-config",)
 _FALSE = frozenset({"false", "f", "0", "no", "off"})
 _MAX_NAME_LENGTH = 100
 
@@ -138,21 +162,16 @@ def _only_node(term: NodeTerm) -> str | None:
     return None
 
 
-def _image_name(container: Container) -> str:
-    """``redis`` for ``docker.io/library/redis:7@sha256:...``."""
-    return container.image.partition("@")[0].rpartition("/")[2].partition(":")[0]
-
-
 def _product(container: Container) -> str:
     """The last word of its image that says what it is: ``mssql`` for ``mssql/server:2022``."""
     folder = container.image.partition("@")[0].rpartition("/")[0].rpartition("/")[2]
-    words = _image_name(container).split("-")
+    words = container.image_words
     return next((word for word in reversed(words) if word not in _EDITIONS), folder)
 
 
 def is_store(container: Container) -> bool:
     """Whether its image is a well-known data store, and not a tool for one, like ``kafka-ui``."""
-    name, *rest = _image_name(container).split("-")
+    name, *rest = container.image_name.split("-")
     return name in _STORES and _EDITIONS.issuperset(rest)
 
 
@@ -202,28 +221,64 @@ def doubt_about_second_pod(workload: Workload, service: Service) -> str | None:
         return "its leader election is turned off"
     if workload.labels.get(_KUBEBUILDER_LABEL, "").endswith("controller-manager"):
         return "it is labelled as a controller, and has no flag for leader election"
-    # A sidecar that exports metrics reports on its own pod, so each pod needs one.
     behind = containers_behind(spec, service)
-    if all(map(_exports_metrics, behind)):
-        return f"a second {_image_name(behind[0])} may report every metric twice"
+    if exporter := _find_exporter(spec.containers, behind):
+        return f"a second {exporter.image_name} may report every metric twice"
     for _, container in spec.serving_containers():
         targets = [port.target for port in service.ports] if container in behind else []
         if doubt := _sign_of_store(container, targets) or _doubt_about(container, spec):
             return doubt
+    signs = (_sign_in_settings(it) or _sign_in_names(workload, it) for it in behind)
+    return next(filter(None, signs), None)
+
+
+def _find_exporter(
+    containers: Sequence[Container], behind: Sequence[Container]
+) -> Container | None:
+    """The exporter that is a pod's purpose. A sidecar reports on its own pod, so each needs one."""
+    is_proxied = all(_product(container) in _PROXY_WORDS for container in behind)
+    mains = containers[:1] if is_proxied else behind
+    return mains[0] if all(map(exports_metrics, mains)) else None
+
+
+def _sign_in_names(workload: Workload, container: Container) -> str | None:
+    """What its authors call a container that serves requests, if that is no replica."""
+    if container.image_name in _STORE_PROXIES or _product(container) in _PROXY_WORDS:
+        return None
+    words = container.image_words
+    if words[-1] == "local" or not _STAND_INS.isdisjoint((*words, *container.command_line)):
+        return f"image {container.image_name} may be an emulator that keeps its data in the pod"
+    component = workload.pod_labels.get("app.kubernetes.io/component", "")
+    for name in (_product(container), container.name, workload.name, component):
+        word = name.rpartition("-")[2]
+        if word.endswith("db") or word == "database":
+            return f"the name {clipped(name)} suggests a data store"
+        if word in _SINGLE_ROLES:
+            return f"the name {clipped(name)} suggests that there must be only one"
+    for name in (container.name, *(port.name for port in container.ports or ())):
+        if name in _STORES or name == "db":
+            return f"the name {name} suggests a data store"
     return None
 
 
-def _exports_metrics(container: Container) -> bool:
-    """Whether it looks like one of Prometheus's exporters. An ``invoice-exporter`` does not."""
-    if (product := _product(container)) != "exporter":
-        return product == "metrics"
-    has_port = any(port.container_port in _EXPORTER_PORTS for port in container.ports or ())
-    return has_port or "prom/" in container.image or "prometheus" in container.image
+def _sign_in_settings(container: Container) -> str | None:
+    for name, value in list_settings(container):
+        if _is_local_storage(name, value):
+            return f"its setting {name} suggests data in the pod"
+        if name.endswith(_SCRAPER_FLAGS):
+            return f"its setting {name} suggests that a second pod would send every metric again"
+    return None
+
+
+def _is_local_storage(name: str, value: str) -> bool:
+    if name.endswith(_DATA_SETTINGS):
+        return value.lower() not in _FALSE
+    return value.lower() in _LOCAL_BACKENDS and "cache" not in name and name.endswith(_BACKENDS)
 
 
 def _sign_of_store(container: Container, targets: Sequence[int | str]) -> str | None:
     """What suggests that it keeps state. A Service sends it requests on the ports ``targets``."""
-    name = _image_name(container)
+    name = container.image_name
     product = _product(container)
     is_vault_agent = product == "vault" and "agent" in container.command_line
     if name in _STORE_PROXIES or is_vault_agent:
@@ -237,7 +292,8 @@ def _sign_of_store(container: Container, targets: Sequence[int | str]) -> str | 
     for variable in container.env or ():
         if _names_store(variable):
             return f"its variable {variable.name} suggests a database in the pod"
-    for port in (*(declared.container_port for declared in container.ports or ()), *targets):
+    declared = (it.container_port for it in container.ports or () if not is_metrics_name(it.name))
+    for port in (*declared, *targets):
         if port in _STORE_PORTS:
             return f"port {port} is usually that of a data store"
     return None
@@ -257,19 +313,33 @@ def _doubt_about(container: Container, spec: TemplateSpec) -> str | None:
     for mount in container.volume_mounts or ():
         if mount.name in scratch and is_data_mount(mount):
             return f"each pod has its own {mount.mount_path}"
-    has_variable = any(variable.name in _OPERATOR_VARIABLES for variable in container.env or ())
     # With this flag, ingress controllers serve from every pod and only write status from one.
     has_election = any(word.startswith("--election-id") for word in container.command_line)
-    if (has_variable or _product(container) in _CONTROLLER_WORDS) and not has_election:
+    if may_be_controller(container) and not has_election:
         return "it may be a controller, and has no flag for leader election"
     return None
 
 
+def may_be_controller(container: Container) -> bool:
+    """Whether its image or its variables are like those of a controller."""
+    has_variable = any(variable.name in _OPERATOR_VARIABLES for variable in container.env or ())
+    is_manager = container.image_words[-2:] == ["controller", "manager"]
+    return has_variable or is_manager or _product(container) in _CONTROLLER_WORDS
+
+
 def is_telling_variable(variable: Variable) -> bool:
     """Whether anything here reads this variable."""
-    name = variable.name
-    is_of_controller = name in _OPERATOR_VARIABLES or bool(_match_election_variable(name))
-    return is_of_controller or _names_store(variable)
+    if _is_telling_name(variable.name[:_MAX_NAME_LENGTH]) or _names_store(variable):
+        return True
+    return isinstance(variable.value, str) and variable.value.lower() in _LOCAL_BACKENDS
+
+
+@lru_cache(maxsize=1024)
+def _is_telling_name(name: str) -> bool:
+    if name in _OPERATOR_VARIABLES or _match_election_variable(name):
+        return True
+    setting = setting_name(name)
+    return is_about_ports(setting) or setting.endswith((*_DATA_SETTINGS, *_SCRAPER_FLAGS))
 
 
 def is_data_mount(mount: Mount) -> bool:

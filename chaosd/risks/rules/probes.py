@@ -8,10 +8,11 @@ from typing import Any, NamedTuple
 
 from chaosd.findings import Manifest
 from chaosd.risks.advice import Advice
-from chaosd.risks.objects import Service, StatefulSet
+from chaosd.risks.objects import Service, ServicePort, StatefulSet
 from chaosd.risks.pod_template import Container, PortCheck, Probe
+from chaosd.risks.ports import configured_ports, monitoring_ports, peer_names
 from chaosd.risks.rules.subject import Subject
-from chaosd.risks.traits import keeps_data
+from chaosd.risks.traits import is_store, keeps_data, may_be_controller
 from chaosd.text import listed
 
 _DEFAULT_LIVENESS_SECONDS = 30
@@ -21,6 +22,10 @@ _DEBUG_PORTS = frozenset({2345, 5005, 5678, 6060, 9229})
 """Those of Delve, Java, debugpy, pprof and Node.js. They are usually closed in production."""
 _DEBUG_WORDS = frozenset({"debug", "debugger", "jdwp", "jmx", "pprof"})
 _WEB_PORTS = frozenset({80, 8080})
+_USUAL_PORTS = _WEB_PORTS | {3000, 5000, 8000, 50051}
+"""The defaults of web and gRPC frameworks."""
+_TLS_PORTS = frozenset({443, 8443, 9443})
+"""They are open only with a certificate. Project generators add Services for them in any case."""
 _WEB_WORDS = frozenset({"http", "web", "grpc"})
 
 
@@ -32,6 +37,13 @@ class _Route(NamedTuple):
     listed_in: str
     container: Container
     doubt: str | None
+
+
+class _Settings(NamedTuple):
+    """The ports and the peers that a container's flags and variables name."""
+
+    ports: dict[str, int]
+    peers: set[str]
 
 
 def no_readiness(subject: Subject) -> Advice | None:
@@ -56,6 +68,8 @@ def no_readiness(subject: Subject) -> Advice | None:
         return Advice(what, check=f"Add a readinessProbe for port {first.port}. {reason}")
     changes = [(route.listed_in, _add_readiness(route)) for route in routes.values()]
     check = "If it has a health endpoint, an httpGet or grpc probe of that is better."
+    if not first.container.port(first.port):
+        check = f"Make sure that it listens on port {first.port}, which it doesn't declare. {check}"
     return Advice(what, (subject.container_patch(changes),), check=check)
 
 
@@ -80,11 +94,15 @@ def _words_for(service: Service, container: Container, port: int | str) -> set[s
 
 def _unprobed_routes(subject: Subject) -> Iterator[_Route]:
     serving = subject.spec.serving_containers()
+    if all(container.readiness_probe for _, container in serving):
+        return
+    monitoring = monitoring_ports(subject.spec)
+    settings = {it.name: _Settings(configured_ports(it), peer_names(it)) for _, it in serving}
     for service in subject.services:
         if service.spec.publish_not_ready_addresses:
             continue
         for port in service.ports:
-            if port.protocol not in ("", "TCP"):
+            if port.protocol not in ("", "TCP") or port.target in monitoring:
                 continue
             targets = [pair for pair in serving if pair[1].port(port.target)]
             # A number reaches the pod even if no container declares it. A name does not.
@@ -93,6 +111,7 @@ def _unprobed_routes(subject: Subject) -> Iterator[_Route]:
             for listed_in, container in targets[:1]:
                 if container.readiness_probe is None:
                     doubt = _doubt(subject, service, container, port.target)
+                    doubt = doubt or _doubt_from(settings[container.name], service, container, port)
                     yield _Route(service, port.target, listed_in, container, doubt)
 
 
@@ -119,6 +138,30 @@ def _doubt(subject: Subject, service: Service, container: Container, port: int |
     targets = {other.target for other in service.ports}
     if container.ports or len(targets) > 1 or len(subject.census.behind(service)) > 1:
         return f"It doesn't declare port {port}. Add a probe of a port that it listens on."
+    return None
+
+
+def _doubt_from(
+    settings: _Settings, service: Service, container: Container, port: ServicePort
+) -> str | None:
+    """Why a probe may never pass, although the Service and the declared ports agree."""
+    if service.name in settings.peers:
+        return (
+            f"It may need to reach itself through Service {service.name} to start. Set"
+            " publishNotReadyAddresses there before you add a probe."
+        )
+    target = port.target
+    is_configured = _number(container, target) in settings.ports.values()
+    if is_configured or _is_checked_for_liveness(container, target):
+        return None
+    advice = "Add a probe of a port that it listens on."
+    if container.port(target):
+        main = settings.ports.get("port")
+        is_moved = main is not None and not container.port(main)
+        return f"It is configured for port {main}, not {target}. {advice}" if is_moved else None
+    is_likely = target in _USUAL_PORTS or target != port.port or is_store(container)
+    if settings.ports or target in _TLS_PORTS or may_be_controller(container) or not is_likely:
+        return f"Only Service {service.name} names port {target}, so it may be closed. {advice}"
     return None
 
 

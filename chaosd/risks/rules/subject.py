@@ -14,6 +14,7 @@ from chaosd.risks.census import Census, PodSet, count_pods
 from chaosd.risks.cluster import Cluster, Name, PodSummary
 from chaosd.risks.objects import Budget, CronJob, Job, Role, Rollout, Service, Workload
 from chaosd.risks.pod_template import TemplateSpec
+from chaosd.risks.ports import monitoring_ports
 from chaosd.risks.traits import is_cloud_managed, is_ignored
 
 MIN_AGE = timedelta(hours=1)
@@ -103,7 +104,12 @@ class Subject(Scan, frozen=True):
     def services(self) -> list[Service]:
         """The Services that send it requests, other than for metrics."""
         services = {service.name: service for pods in self.sets for service in pods.services}
-        return [service for service in services.values() if service.ports]
+        monitoring = monitoring_ports(self.spec) if services else ()
+        return [
+            service
+            for service in services.values()
+            if any(port.target not in monitoring for port in service.ports)
+        ]
 
     @property
     def budgets(self) -> list[Budget]:
