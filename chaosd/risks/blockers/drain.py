@@ -14,7 +14,7 @@ from typing import NamedTuple
 from msgspec import Struct, field
 
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.k8s.pods import Phase, Pod, PodSpec, PodStatus
+from chaosd.k8s.pods import Phase, Pod, PodSpec, PodStatus, Taint
 from chaosd.k8s.scheduling import are_tolerated
 from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT, FOREVER, parse_protection
 from chaosd.risks.cluster import HOSTNAME, KARPENTER, Cluster, SelectorIndex, workload_of
@@ -28,6 +28,7 @@ _JOB_FINALIZER = "batch.kubernetes.io/job-tracking"
 _TERMINATION_SLACK = timedelta(minutes=1)
 """How long a kubelet may take to remove a pod after its grace period."""
 _CORDON_TAINT = "node.kubernetes.io/unschedulable"
+_CORDON = (Taint(key=_CORDON_TAINT, effect="NoSchedule"),)
 
 
 class Cause(StrEnum):
@@ -41,6 +42,7 @@ class Cause(StrEnum):
     NO_CONTROLLER = "no-controller"
     EMPTY_DIR = "empty-dir"
     DO_NOT_DISRUPT = "do-not-disrupt"
+    TOLERATES_CORDON = "tolerates-cordon"
 
 
 class DrainedSpec(PodSpec, frozen=True):
@@ -174,6 +176,10 @@ class Survey(Struct, kw_only=True):
             self._summarize(pod, workload, budgets)
             self._check_budgets(pod, workload, budgets)
             _check_manifest(pod, workload)
+            if _may_return(pod):
+                # Only EKS is documented to wait for an empty node. A Job ends by itself.
+                is_blocking = self.manager(pod.node) == "EKS" and key.kind != "Job"
+                _hold(pod, workload, Obstacle(Cause.TOLERATES_CORDON, is_permanent=is_blocking))
 
     def _summarize(
         self, pod: DrainedPod, workload: WorkloadPods, budgets: tuple[CoveredPods, ...]
@@ -187,7 +193,7 @@ class Survey(Struct, kw_only=True):
         grace = pod.spec.termination_grace_period_seconds or 0
         workload.grace_seconds = max(workload.grace_seconds, grace)
         workload.is_served = workload.is_served or bool(self.services.of(pod.namespace, pod.labels))
-        workload.is_covered |= bool(budgets)
+        workload.is_covered = workload.is_covered or any(map(_keeps_a_pod, budgets))
         workload.has_local_volume |= self._has_local_volume(pod)
 
     def _check_termination(self, pod: DrainedPod, workload: WorkloadPods) -> None:
@@ -260,6 +266,20 @@ class Survey(Struct, kw_only=True):
             for claim in claims
             if claim
         )
+
+
+def _may_return(pod: DrainedPod) -> bool:
+    """Whether its replacement may be scheduled to a cordoned node."""
+    for toleration in pod.spec.tolerations or ():
+        # Every pod has two tolerations of other taints, which are not worth a call.
+        if toleration.key in ("", _CORDON_TAINT) and are_tolerated(_CORDON, (toleration,)):
+            return pod.owner is not None
+    return False
+
+
+def _keeps_a_pod(covered: CoveredPods) -> bool:
+    status = covered.budget.status
+    return status.desired_healthy > 0 or status.disruptions_allowed == 0
 
 
 def _check_manifest(pod: DrainedPod, workload: WorkloadPods) -> None:

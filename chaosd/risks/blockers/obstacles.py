@@ -14,19 +14,13 @@ from chaosd.risks.blockers.drain import Cause, CoveredPods, HeldPods, Obstacle, 
 from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT
 from chaosd.risks.cluster import KARPENTER
 from chaosd.risks.objects import Budget
+from chaosd.risks.operators import Operator, operator_of
 from chaosd.text import clipped, several
 
 _PERMANENT_AFTER = timedelta(days=1)
 """What hasn't cleared for this long won't clear during the upgrade either."""
 _NO_SCALE = "does not implement the scale subresource"
 _SCALABLE_KINDS = ("Deployment", "StatefulSet", "ReplicaSet", "Rollout", "DeploymentConfig")
-_CLOUDNATIVE_PG = "cnpg.io/cluster"
-_OPERATORS = {
-    "spilo-role": "postgres-operator",
-    "strimzi.io/cluster": "Strimzi's Drain Cleaner",
-    "longhorn.io/component": "Longhorn",
-}
-"""Labels in the selectors of budgets that block on purpose, until an operator has moved the pod."""
 _BYPASS_BUDGETS = "kubectl drain --disable-eviction, which ignores all budgets"
 _KARPENTER_DEADLINE = "a terminationGracePeriod in the NodePool"
 
@@ -125,6 +119,7 @@ def _explain_budget(case: Case) -> Explanation:
             f"budget {budget.name} never allows an eviction{ago}",
             always=True,
             check=f"{owner.kind} {owner.name} manages the budget, so change it there."
+            " First find out whether its operator lifts the budget by itself."
             if (owner := budget.owner)
             else "Add a replica, or loosen the budget if the workload may be down for a drain.",
         )
@@ -158,24 +153,24 @@ def _can_ever_allow(survey: Survey, covered: CoveredPods) -> bool:
 
 def _explain_operator(case: Case, budget: Budget) -> Explanation | None:
     """Explain a budget that an operator keeps closed on purpose. It would revert a patch."""
-    labels = (
-        {requirement.key for requirement in budget.selector.requirements}
-        if budget.selector
-        else set()
-    )
-    if _CLOUDNATIVE_PG in labels:
+    operator = operator_of(budget)
+    if operator is None:
+        return None
+    if operator is Operator.CLOUDNATIVE_PG:
         return _explain_cloudnative_pg(case, budget)
-    for label, operator in _OPERATORS.items():
-        if label in labels:
-            is_alone = label == "spilo-role" and case.survey.workloads[case.key].count == 1
-            return Explanation(
-                f"budget {budget.name} allows no eviction until {operator} has moved the pod",
-                always=is_alone,
-                check="Add a standby for it to switch over to."
-                if is_alone
-                else f"Check that {operator} runs, and is set up to react to a drain.",
-            )
-    return None
+    if operator is Operator.ROOK:
+        return Explanation(
+            f"budget {budget.name} allows no eviction until Ceph is healthy and Rook removes it",
+            check="If no other node is being drained, find out why Ceph doesn't recover.",
+        )
+    is_alone = operator is Operator.ZALANDO and case.survey.workloads[case.key].count == 1
+    return Explanation(
+        f"budget {budget.name} allows no eviction until {operator} has moved the pod",
+        always=is_alone,
+        check="Add a standby for it to switch over to."
+        if is_alone
+        else f"Check that {operator} runs, and is set up to react to a drain.",
+    )
 
 
 def _explain_cloudnative_pg(case: Case, budget: Budget) -> Explanation:
@@ -284,6 +279,21 @@ def _explain_do_not_disrupt(case: Case) -> Explanation:
     )
 
 
+def _explain_tolerated_cordon(case: Case) -> Explanation:
+    """https://docs.aws.amazon.com/eks/latest/userguide/managed-node-update-behavior.html"""
+    why = "it tolerates the cordon, so its replacement may start on the drained node again"
+    check = "Replace that toleration by one for each taint that it needs."
+    if not case.obstacle.is_permanent:
+        return Explanation(why, holds_for=(), override=None, check=check)
+    return Explanation(
+        f"{why}, and EKS then fails with PodEvictionFailure",
+        always=True,
+        holds_for=(Drainer.MANAGED,),
+        override="a forced update of the node group",
+        check=check,
+    )
+
+
 _EXPLAINERS = {
     Cause.BUDGET: _explain_budget,
     Cause.SEVERAL_BUDGETS: _explain_several_budgets,
@@ -293,4 +303,5 @@ _EXPLAINERS = {
     Cause.NO_CONTROLLER: _explain_no_controller,
     Cause.EMPTY_DIR: _explain_empty_dir,
     Cause.DO_NOT_DISRUPT: _explain_do_not_disrupt,
+    Cause.TOLERATES_CORDON: _explain_tolerated_cordon,
 }

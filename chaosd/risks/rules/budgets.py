@@ -14,6 +14,7 @@ from chaosd.risks.advice import Advice, format_span, kubectl, manifest
 from chaosd.risks.census import BARE_POD, PodSet, count_pods
 from chaosd.risks.cluster import Name
 from chaosd.risks.objects import JOB_LABEL, Budget, Role
+from chaosd.risks.operators import Operator, operator_of
 from chaosd.risks.rules.subject import BudgetVerdict, Scan, Subject
 from chaosd.risks.traits import keeps_data
 from chaosd.text import listed
@@ -22,10 +23,6 @@ TWO_BUDGETS = "two-budgets"
 NO_JOBS = {"key": JOB_LABEL, "operator": "DoesNotExist"}
 """The requirement that keeps the pods of Jobs out of a selector."""
 _ONE_AT_A_TIME = {"maxUnavailable": 1, "minAvailable": None}
-_OPERATOR_LABELS = ("spilo-role", "strimzi.io/cluster", "longhorn.io/component")
-"""Labels in budgets of operators that lift them, or move the pods, when a node is drained:
-Zalando's postgres-operator (its issue 384), Strimzi with its Drain Cleaner, and Longhorn."""
-_CLOUD_NATIVE_PG = "cnpg.io/cluster"
 
 
 def never_allows(subject: Subject) -> Advice | None:
@@ -106,11 +103,11 @@ def _verdict(scan: Scan, budget: Budget) -> BudgetVerdict | None:
 
 def _is_lifted_by_operator(scan: Scan, budget: Budget) -> bool:
     """Whether an operator lets a drain go on. CloudNativePG needs a standby to switch over to."""
-    keys = {requirement.key for requirement in getattr(budget.selector, "requirements", ())}
-    if _CLOUD_NATIVE_PG in keys:
+    operator = operator_of(budget)
+    if operator is Operator.CLOUDNATIVE_PG:
         owners = {pods.key for pods in scan.census.under(budget)}
         return sum(scan.subject(key).replicas for key in owners) > 1
-    return not keys.isdisjoint(_OPERATOR_LABELS)
+    return operator is not None
 
 
 def _judge(scan: Scan, budget: Budget) -> BudgetVerdict | None:
