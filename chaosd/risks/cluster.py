@@ -5,6 +5,7 @@ Only totals are kept of pods, so memory grows with workloads and nodes, not with
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping
 from datetime import datetime
 from typing import Any, Generic, NamedTuple, TypeVar
@@ -102,6 +103,14 @@ class Placement(NamedTuple):
     """Whether something replaces these nodes in an upgrade, so that a new one takes the pods."""
 
 
+class Domains(NamedTuple):
+    """How a label, such as the zone, divides the nodes that a workload can run on."""
+
+    total: int
+    lone: str | None
+    """A value that only one of these nodes has."""
+
+
 class PodSummary(Struct, gc=False):
     """Where the pods of one workload run, and since when."""
 
@@ -156,8 +165,9 @@ class Cluster(Struct, kw_only=True):
     unjudged: list[str] = field(default_factory=list)
     """What was read but can't be judged, and why."""
     node_index: NodeIndex = field(default_factory=NodeIndex)
-    """Filled from ``nodes`` by the first call of :meth:`placement`."""
+    """Filled from ``nodes`` by the first call of :meth:`allowed_nodes`."""
     placements: dict[NodeSet, Placement] = field(default_factory=dict)
+    divisions: dict[tuple[NodeSet, str], Domains] = field(default_factory=dict)
     selectors: dict[str, Selector | None] = field(default_factory=dict)
 
     def empty_part(self) -> Cluster:
@@ -244,10 +254,7 @@ class Cluster(Struct, kw_only=True):
 
         Free capacity is not considered.
         """
-        if not self.node_index.numbers:
-            for name, node in self.nodes.items():
-                self.node_index.add_node(name, node.labels, node.taints)
-        allowed = self.node_index.allowed(spec)
+        allowed = self.allowed_nodes(spec)
         if allowed not in self.placements:
             nodes = list(self.nodes.values())
             suitable = [nodes[number] for number in numbers_in(allowed)]
@@ -257,6 +264,23 @@ class Cluster(Struct, kw_only=True):
                 is_managed=any(node.manager for node in suitable or nodes),
             )
         return self.placements[allowed]
+
+    def allowed_nodes(self, spec: TemplateSpec) -> NodeSet:
+        """The nodes on which such pods may start."""
+        if not self.node_index.numbers:
+            for name, node in self.nodes.items():
+                self.node_index.add_node(name, node.labels, node.taints)
+        return self.node_index.allowed(spec)
+
+    def domains(self, nodes: NodeSet, key: str) -> Domains | None:
+        """Divide nodes by a label. None if one lacks it: anti-affinity keeps no pod off that."""
+        if not nodes or nodes & ~self.node_index.with_label(key):
+            return None
+        if (nodes, key) not in self.divisions:
+            sizes = Counter(self.node_index.labels[number][key] for number in numbers_in(nodes))
+            lone = min((value for value, size in sizes.items() if size == 1), default=None)
+            self.divisions[nodes, key] = Domains(len(sizes), lone)
+        return self.divisions[nodes, key]
 
 
 def manager_of(node: Node) -> str:

@@ -11,14 +11,16 @@ from msgspec import structs
 from chaosd.findings import Manifest
 from chaosd.k8s.selector import from_label_selector
 from chaosd.risks.advice import Advice, kubectl
-from chaosd.risks.cluster import HOSTNAME, ZONE, Placement
-from chaosd.risks.objects import Deployment, StatefulSet
+from chaosd.risks.cluster import HOSTNAME, ZONE, Domains, Placement
+from chaosd.risks.objects import Deployment, DeploymentConfig, Rollout, StatefulSet, percentage
 from chaosd.risks.pod_template import PREFERRED, REQUIRED, TemplateSpec, Verbatim
 from chaosd.risks.rules.subject import MIN_AGE, Subject
 from chaosd.risks.traits import has_disks, has_shared_disk, keeps_data, node_data, pinned_node
 from chaosd.text import several
 
 FITS_NOWHERE = "fits-nowhere"
+_DEFAULT_MAX_UNAVAILABLE = "25%"
+_OLD_PODS_REPEL = "because the anti-affinity of the old pods keeps the new ones Pending"
 
 
 def fits_nowhere(subject: Subject) -> Advice | None:
@@ -28,17 +30,60 @@ def fits_nowhere(subject: Subject) -> Advice | None:
         what = f"its pods can only run on node {node}"
         if check := _why_pin_must_stay(subject):
             return Advice(what, check=check)
-        return Advice(what, (subject.pod_patch(_relaxation(subject)),))
-    if (nodes := _too_few_nodes(subject, spec)) is None:
+        return _advise_relaxation(subject, what)
+    if not (shortages := _shortages(subject, spec)):
         return None
-    what = (
-        f"each of its {several(subject.replicas, 'pod')} needs its own node, and only"
-        f" {several(nodes, 'node')} can run them"
-    )
+    key = HOSTNAME if HOSTNAME in shortages else min(shortages)
+    total, lone = shortages[key]
+    what = f"each of its {several(subject.replicas, 'pod')} needs its own"
+    if key == HOSTNAME:
+        what += f" node, and only {several(total, 'node')} can run them"
+        add = "Add a node."
+    else:
+        what += f" {key.rpartition('/')[2]}, none is free, and {lone} has only one node for them"
+        add = f"Add a node to {lone}."
     if not _may_share_nodes(subject):
         reason = "use the same ports of their node" if spec.uses_node_ports else "hold data"
-        return Advice(what, check=f"Add a node. Its pods {reason}, so they should not share one.")
-    return Advice(what, (subject.pod_patch(_relaxation(subject)),))
+        return Advice(what, check=f"{add} Its pods {reason}, so they should not share one.")
+    # With room for one pod, a softer rule finds no other node, or its rollout is an outage.
+    if any(domains.total < 2 for domains in _exclusive_domains(subject, spec).values()):
+        return Advice(what, check=add)
+    return _advise_relaxation(subject, what)
+
+
+def _advise_relaxation(subject: Subject, what: str) -> Advice:
+    """Advise softer constraints, with a rollout that can finish."""
+    workload = subject.workload
+    change = _relaxation(subject)
+    advice = Advice(what, (subject.pod_patch(change),))
+    shortages = _shortages(subject, _unpinned(subject.spec))
+    if not shortages or workload.spec.strategy.type == "Recreate":
+        return advice
+    if isinstance(workload, Rollout | DeploymentConfig):
+        check = "Make its anti-affinity preferred. The rollout must remove an old pod first"
+        return Advice(what, check=f"{check}, {_OLD_PODS_REPEL}.")
+    # Other kinds remove an old pod first, and pinned pods leave the other nodes free.
+    if not isinstance(workload, Deployment) or pinned_node(subject.spec):
+        return advice
+    replicas = max(subject.replicas, workload.spec.replicas or 0)
+    # Pods that are Pending already count as unavailable.
+    running = min(it.total for it in _exclusive_domains(subject, subject.spec).values())
+    needed = replicas - running + 1
+    if _max_unavailable(workload, replicas) >= needed:
+        return advice
+    strategy = {"rollingUpdate": {"maxUnavailable": needed}}
+    check = f"Make sure that it can spare a pod. The rollout removes one first, {_OLD_PODS_REPEL}."
+    patch = subject.patch({"strategy": strategy, "template": {"spec": change}})
+    return Advice(what, (patch,), check=check)
+
+
+def _max_unavailable(deployment: Deployment, replicas: int) -> int:
+    """Unlike a budget, a rollout rounds a percentage down."""
+    update = deployment.spec.strategy.rolling_update
+    limit = update.max_unavailable if update else None
+    if isinstance(limit, int):
+        return limit
+    return (percentage(limit or _DEFAULT_MAX_UNAVAILABLE) or 0) * replicas // 100
 
 
 def _why_pin_must_stay(subject: Subject) -> str | None:
@@ -65,7 +110,7 @@ def _unpinned(spec: TemplateSpec) -> TemplateSpec:
 
 
 def _can_be_relaxed(subject: Subject, spec: TemplateSpec) -> bool:
-    return _too_few_nodes(subject, spec) is None or _may_share_nodes(subject)
+    return not _shortages(subject, spec) or _may_share_nodes(subject)
 
 
 def _may_share_nodes(subject: Subject) -> bool:
@@ -82,9 +127,9 @@ def _relaxation(subject: Subject) -> Manifest:
         term = {"weight": 100, "preference": {"matchExpressions": [requirement]}}
         change["nodeSelector"] = {HOSTNAME: None}
         affinity["nodeAffinity"] = {PREFERRED: [*(spec.node_affinity.preferred or ()), term]}
-    if _too_few_nodes(subject, _unpinned(spec)) is not None:
+    if shortages := _shortages(subject, _unpinned(spec)):
         terms = spec.pod_anti_affinity
-        own = _own_terms(subject, terms.required, HOSTNAME)
+        own = [term for key in shortages for term in _own_terms(subject, terms.required, key)]
         soft = [{"weight": 100, "podAffinityTerm": term} for term in own]
         affinity["podAntiAffinity"] = {
             REQUIRED: [term for term in terms.required or () if term not in own] or None,
@@ -101,12 +146,28 @@ def _known_placement(subject: Subject, spec: TemplateSpec) -> Placement | None:
     return None if placement.is_managed else placement
 
 
-def _too_few_nodes(subject: Subject, spec: TemplateSpec) -> int | None:
-    """The number of nodes, if its anti-affinity leaves none of them for a replacement."""
-    if not _own_terms(subject, spec.pod_anti_affinity.required, HOSTNAME):
-        return None
-    placement = _known_placement(subject, spec)
-    return placement.nodes if placement and placement.nodes <= subject.replicas else None
+def _shortages(subject: Subject, spec: TemplateSpec) -> dict[str, Domains]:
+    """The topology keys by which its anti-affinity leaves no node for some replacement."""
+    return {
+        key: domains
+        for key, domains in _exclusive_domains(subject, spec).items()
+        if domains.total <= subject.replicas and (key == HOSTNAME or domains.lone is not None)
+    }
+
+
+def _exclusive_domains(subject: Subject, spec: TemplateSpec) -> dict[str, Domains]:
+    """The domains that take only one of its pods each, by topology key."""
+    terms = spec.pod_anti_affinity.required
+    if not terms or (placement := _known_placement(subject, spec)) is None:
+        return {}
+    nodes = subject.cluster.allowed_nodes(spec)
+    by_key = {}
+    for key in sorted({str(term.get("topologyKey")) for term in terms if _selects(term, subject)}):
+        if key == HOSTNAME:
+            by_key[key] = Domains(placement.nodes, None)
+        elif domains := subject.cluster.domains(nodes, key):
+            by_key[key] = domains
+    return by_key
 
 
 def _own_terms(subject: Subject, terms: Iterable[Verbatim] | None, key: str) -> list[Verbatim]:
@@ -117,6 +178,10 @@ def _own_terms(subject: Subject, terms: Iterable[Verbatim] | None, key: str) -> 
 
 
 def _selects(term: Verbatim, subject: Subject) -> bool:
+    namespaces = term.get("namespaces") if term.get("namespaceSelector") is None else None
+    own = subject.key.namespace
+    if own and namespaces and isinstance(namespaces, list) and own not in namespaces:
+        return False
     try:
         selector = from_label_selector(term.get("labelSelector"))
     except ValueError:
@@ -129,6 +194,8 @@ def scheduling_obstacle(subject: Subject, replicas: int) -> str | None:
 
     The answer is a clause. It assumes that the patch of :func:`fits_nowhere` is applied too.
     """
+    if not (subject.cluster.nodes or subject.spec.affinity or pinned_node(subject.spec)):
+        return None
     advice = fits_nowhere(subject) if subject.is_for(FITS_NOWHERE) else None
     is_relaxed = advice is not None and bool(advice.change)
     spec = _unpinned(subject.spec) if is_relaxed else subject.spec
@@ -142,13 +209,17 @@ def scheduling_obstacle(subject: Subject, replicas: int) -> str | None:
         return None
     if placement.nodes == 1:
         return "only one node can run its pods"
-    apart = spec.pod_anti_affinity.required
-    is_softened = is_relaxed and _too_few_nodes(subject, spec) is not None
-    needs_own_node = bool(_own_terms(subject, apart, HOSTNAME)) and not is_softened
-    if (needs_own_node or spec.uses_node_ports) and placement.nodes < replicas:
+    softened = _shortages(subject, spec) if is_relaxed else {}
+    exclusive = _exclusive_domains(subject, spec).items()
+    too_few = [
+        key for key, domains in exclusive if domains.total < replicas and key not in softened
+    ]
+    if HOSTNAME in too_few or (spec.uses_node_ports and placement.nodes < replicas):
         return f"each of its pods needs its own node, and there are {placement.nodes}"
-    if _own_terms(subject, apart, ZONE) and placement.zones < replicas:
-        return "each of its pods needs its own zone, and there are too few"
+    if too_few:
+        return (
+            f"each of its pods needs its own {too_few[0].rpartition('/')[2]}, and there are too few"
+        )
     if _is_spread_too_strictly(subject, placement, replicas):
         return "its spread constraint keeps replacements Pending while a node is cordoned"
     return None
