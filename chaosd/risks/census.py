@@ -73,6 +73,7 @@ class Census:
         self._under: dict[Name, list[PodSet]] = {}
         self._selected: dict[Name, list[PodSet]] = {}
         self._totals = Counter[Name]()
+        self._covered = Counter[Name]()
         self._selectors = SelectorIndex[list[PodSet]]()
         self._last: tuple[WorkloadKey, Mapping[str, str], PodSet | None] | None = None
         self._compactor = Compactor(cluster.owner_keys)
@@ -241,6 +242,7 @@ class Census:
             self._totals[name] += pods.count
         for budget in pods.budgets:
             self._under.setdefault((namespace, budget.name), []).append(pods)
+            self._covered[namespace, budget.name] += pods.count
         for selected in self._selectors.of(namespace, pods.labels):
             selected.append(pods)
 
@@ -255,6 +257,10 @@ class Census:
     def under(self, budget: Budget) -> Sequence[PodSet]:
         """The pods that a budget selects."""
         return self._under.get((budget.namespace, budget.name), ())
+
+    def count_under(self, budget: Budget) -> int:
+        """How many pods a budget has at least."""
+        return self._covered[budget.namespace, budget.name]
 
     def selected_by(self, workload: Workload) -> Sequence[PodSet]:
         """The pods that a workload's selector matches, including those of other owners."""

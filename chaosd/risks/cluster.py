@@ -160,8 +160,8 @@ class Cluster(Struct, kw_only=True):
     unread: list[str] = field(default_factory=list)
     unread_resources: dict[str, str] = field(default_factory=dict)
     """For each resource that could not be listed, by its plural: its first entry in ``unread``."""
-    unread_scopes: set[tuple[str, str | None]] = field(default_factory=set)
-    """The plurals again, each with a namespace in which it is unread, or None for all of them."""
+    unread_scopes: set[tuple[str, str | WorkloadKey | None]] = field(default_factory=set)
+    """The plurals again, each with the namespace or workload concerned, or None for all."""
     unjudged: list[str] = field(default_factory=list)
     """What was read but can't be judged, and why."""
     node_index: NodeIndex = field(default_factory=NodeIndex)
@@ -210,16 +210,17 @@ class Cluster(Struct, kw_only=True):
         if not isinstance(self.autoscalers.get(key), ScaledObject):
             self.autoscalers[key] = autoscaler
 
-    def note_unread(self, plural: str, reason: str, namespace: str | None = None) -> None:
-        """Record that a resource could not be read, in one namespace or in all."""
+    def note_unread(self, plural: str, reason: str, scope: str | WorkloadKey | None = None) -> None:
+        """Record that a resource could not be read, for one namespace or workload, or for all."""
         text = f"{plural}: {reason}"
         self.unread.append(text)
         self.unread_resources.setdefault(plural, text)
-        self.unread_scopes.add((plural, namespace))
+        self.unread_scopes.add((plural, scope))
 
-    def is_unread(self, plural: str, namespace: str | None) -> bool:
-        """Whether objects of a resource may be missing from a namespace."""
-        return (plural, None) in self.unread_scopes or (plural, namespace) in self.unread_scopes
+    def is_unread(self, plural: str, key: WorkloadKey | None) -> bool:
+        """Whether objects of a resource may be missing for a workload, or with None, for all."""
+        scopes = (None, key.namespace, key) if key else (None,)
+        return any((plural, scope) in self.unread_scopes for scope in scopes)
 
     @property
     def owner_keys(self) -> tuple[str, ...]:

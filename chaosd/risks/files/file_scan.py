@@ -15,6 +15,7 @@ from chaosd.risks.files.environments import Environment, group
 from chaosd.risks.files.files import show_path
 from chaosd.risks.files.folders import Source
 from chaosd.risks.files.manifests import LocatedObject, judge_manifests
+from chaosd.risks.files.reach import Reach
 from chaosd.risks.kinds import CLUSTER_WIDE, KINDS
 from chaosd.risks.objects import Workload
 from chaosd.text import listed
@@ -130,15 +131,15 @@ def _check_namespaces(objects: Sequence[LocatedObject]) -> Iterator[str]:
             return
 
 
-def _unread(environment: Environment) -> dict[str, str]:
-    """Why budgets or autoscalers may be missing, by their plural."""
+def _unread(environment: Environment) -> dict[tuple[str, Reach], str]:
+    """Why budgets or autoscalers may be missing, by their plural and the workloads concerned."""
     reasons = {}
     for part in (part for source in environment.sources for part in source.contents.unread):
         reason = f"may be in {part.name}, which was not rendered"
-        if part.may_add_budget:
-            reasons["poddisruptionbudgets"] = f"a budget {reason}"
-        if part.may_add_autoscaler:
-            reasons["horizontalpodautoscalers"] = f"an autoscaler {reason}"
+        if part.budgets:
+            reasons["poddisruptionbudgets", part.budgets] = f"a budget {reason}"
+        if part.autoscalers:
+            reasons["horizontalpodautoscalers", part.autoscalers] = f"an autoscaler {reason}"
     return reasons
 
 

@@ -24,6 +24,7 @@ from chaosd.risks.files.documents import (
     split,
 )
 from chaosd.risks.files.manifests import LocatedObject
+from chaosd.risks.files.reach import Reach
 from chaosd.risks.kinds import KINDS, RUN_PODS, find_invalid_field, type_of
 from chaosd.text import clipped
 
@@ -69,9 +70,9 @@ class UnreadPart(NamedTuple):
     name: str
     explanation: str
     """Sentences that say why, and how to check it."""
-    may_add_budget: bool
-    """Whether it may hold a budget for a workload that was read."""
-    may_add_autoscaler: bool = False
+    budgets: Reach | None
+    """The workloads for which it may hold a budget."""
+    autoscalers: Reach | None = None
 
 
 @dataclass

@@ -144,7 +144,7 @@ def _read_chart(chart: Path, files: Sequence[Path]) -> Iterator[Source]:
         else:
             yield _read_loose(path)
     part = templates.unread_chart(chart, unread)
-    if len(unread) > 1 or part.may_add_budget:
+    if len(unread) > 1 or part.budgets:
         yield Source(chart / "templates", Contents(unread=[part]))
 
 

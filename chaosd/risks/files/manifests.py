@@ -13,6 +13,7 @@ from chaosd.k8s.meta import Object
 from chaosd.k8s.pods import Pod
 from chaosd.risks.census import Census
 from chaosd.risks.cluster import Cluster
+from chaosd.risks.files.reach import Reach, WorkloadIndex
 from chaosd.risks.objects import (
     ApiService,
     Autoscaler,
@@ -23,8 +24,6 @@ from chaosd.risks.objects import (
     Workload,
 )
 from chaosd.risks.scan import coverage_of, judge
-
-_SOURCES_OF_PODS = ("deployments", "statefulsets", "daemonsets")
 
 
 class LocatedObject(NamedTuple):
@@ -38,16 +37,16 @@ def judge_manifests(
     manifests: Sequence[LocatedObject],
     owner_label: str | None,
     now: datetime,
-    unread: Mapping[str, str] | None = None,
+    unread: Mapping[tuple[str, Reach], str] | None = None,
 ) -> tuple[list[Finding], Coverage]:
     """Every risk in objects that are applied to one cluster, and what was judged.
 
-    ``unread`` says, by plural, why objects of a resource may be missing from the manifests.
+    ``unread`` says, by plural and reach, why objects may be missing from the manifests.
     """
     census = build_census(manifests, owner_label)
     cluster = census.cluster
-    for plural, reason in (unread or {}).items():
-        cluster.note_unread("pods" if plural in _SOURCES_OF_PODS else plural, reason)
+    if unread:
+        _note_unread(cluster, unread)
     cluster.unjudged += (
         f"Budget {'/'.join(filter(None, name))} selects no pod of these manifests."
         for name, budget in cluster.budgets_by_name.items()
@@ -66,6 +65,14 @@ def judge_manifests(
         for finding in judge(census, now)
     ]
     return findings, coverage_of(census)
+
+
+def _note_unread(cluster: Cluster, unread: Mapping[tuple[str, Reach], str]) -> None:
+    index = WorkloadIndex(cluster.workloads)
+    for (plural, reach), reason in unread.items():
+        for key in [None] if reach == Reach() else index.within(reach):
+            if not cluster.is_unread(plural, key):
+                cluster.note_unread(plural, reason, key)
 
 
 def _why_rejected(item: Object) -> str | None:

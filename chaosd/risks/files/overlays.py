@@ -29,9 +29,12 @@ from chaosd.risks.files.files import (
     show_path,
 )
 from chaosd.risks.files.kustomization import Image, Kustomization, Labels, Patch, Target
+from chaosd.risks.files.manifests import LocatedObject
 from chaosd.risks.files.patches import apply_operations, merge
+from chaosd.risks.files.reach import Reach, budget_reach
 from chaosd.risks.files.templates import is_template
 from chaosd.risks.kinds import CLUSTER_WIDE
+from chaosd.risks.objects import Workload
 from chaosd.text import clipped
 
 MAX_RESOURCES = 100_000
@@ -72,22 +75,30 @@ def render(folder: Path) -> Contents:
     contents = renderer.contents
     name = show_path(folder)
     try:
-        resources = renderer.build(folder, [], ())
+        contents.objects = list(map(_decode, renderer.build(folder, [], ())))
     except _NotRendered as error:
         explanation = f"The kustomization {name} was not judged, because {error}."
         contents = Contents()
     else:
-        contents.objects = [
-            decode(resource.manifest._replace(value=resource.value)) for resource in resources
-        ]
         if not renderer.missing:
             return contents
         explanation = f"The kustomization {name} was judged without {renderer.missing[0]}."
     flag = " --enable-helm" if renderer.uses_helm else ""
     command = f"kubectl kustomize{flag} {shlex.quote(name)} | chaosd risks -f -"
-    may_add_budget = renderer.has_budget or bool(renderer.missing)
-    contents.unread.append(UnreadPart(name, f"{explanation} Run: {command}", may_add_budget))
+    reach = renderer.budget_reach()
+    contents.unread.append(UnreadPart(name, f"{explanation} Run: {command}", reach))
     return contents
+
+
+def _decode(resource: _Resource) -> LocatedObject:
+    """Flux fills in variables after kustomize, so one may stand where a number belongs."""
+    manifest = resource.manifest
+    try:
+        return decode(manifest._replace(value=resource.value))
+    except InvalidManifest:
+        if b"${" in manifest.document.part.text:
+            raise _NotRendered(f"{manifest.file} is a template") from None
+        raise
 
 
 class _Renderer:
@@ -96,9 +107,20 @@ class _Renderer:
     def __init__(self) -> None:
         self.contents = Contents()
         self.missing: list[str] = []
-        self.has_budget = False
         self.uses_helm = False
         self._count = 0
+        self._namespace: str | None = None
+        self._texts: set[bytes] = set()
+
+    def budget_reach(self) -> Reach | None:
+        """What the budgets that were not rendered may cover."""
+        reach = budget_reach(b"\n---\n".join(self._texts), is_complete=not self.missing)
+        if reach is None:
+            return None
+        own = (item for item, _ in self.contents.objects if isinstance(item, Workload))
+        labels = reach.labels and reach.labels.union(*(item.pod_labels.items() for item in own))
+        # Any level may replace the namespaces in the files, so only the top one is certain.
+        return Reach(frozenset([self._namespace]) if self._namespace else None, labels)
 
     def build(
         self, folder: Path, resources: list[_Resource], parents: tuple[Path, ...]
@@ -114,6 +136,8 @@ class _Renderer:
         except Unreadable as error:
             self.missing.append(show_path(file))
             raise _NotRendered(f"{show_path(file)} can't be read ({error})") from None
+        if not parents and not is_template(spec.namespace.encode()):
+            self._namespace = spec.namespace
         if spec.kind == "Component" and not parents:
             self.contents.unjudged.append(
                 f"The component {show_path(folder)} was not judged, because nothing here uses it."
@@ -149,12 +173,13 @@ class _Renderer:
         if text is None:
             self.missing.append(f"{clipped(name, 200)}, which is remote or can't be read")
             return []
-        self.has_budget |= b"PodDisruptionBudget" in text
         manifests = list(read_manifests(show_path(path), text, self.contents))
         if self.contents.problems:
             if is_template(text):
+                self._texts.add(text)
                 raise _NotRendered(f"{show_path(path)} is a template")
             raise InvalidManifest(show_path(path), self.contents.problems[0])
+        self._texts.update(manifest.document.part.text for manifest in manifests)
         self._count_more(len(manifests))
         return [_Resource(item, item.value, [_name_of(item.value)]) for item in manifests]
 

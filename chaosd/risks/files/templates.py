@@ -8,20 +8,16 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from chaosd.risks.files.files import KNOWN_KINDS, UnreadPart, show_path
+from chaosd.risks.files.reach import PLACEHOLDER, autoscaler_reach, budget_reach
 
 CHART_FILE = "Chart.yaml"
 
-_PLACEHOLDER = re.compile(rb"\{\{|\{%|\$[{($]|: +\$\w|#@|<%")
-"""Go templates, Jinja, envsubst, make, ytt and ERB."""
 _KIND = re.compile(rb"""\bkind["']? *: *["']?(\w+)""")
-_BUDGET = re.compile(rb"pdb|disruptionbudget|^dependencies:", re.IGNORECASE | re.MULTILINE)
-"""A library chart may define the budget, so its kind needn't be in the text."""
-_AUTOSCALER = re.compile(rb"HorizontalPodAutoscaler|ScaledObject")
 
 
 def is_template(text: bytes) -> bool:
     """Whether a text that is no valid manifest has placeholders, which would explain that."""
-    return _PLACEHOLDER.search(text) is not None
+    return PLACEHOLDER.search(text) is not None
 
 
 def mentions_known_kind(text: bytes) -> bool:
@@ -43,10 +39,8 @@ def unread_chart(folder: Path, texts: Iterable[bytes]) -> UnreadPart:
     source = name if folder.is_absolute() or name.startswith(".") else f"./{name}"
     command = f"helm template {shlex.quote(source)} | chaosd risks -f -"
     explanation = f"The templates of the chart {name} were not judged. Run: {command}"
-    return _describe(name, explanation, b"\n".join(texts))
+    return _describe(name, explanation, b"\n---\n".join(texts))
 
 
 def _describe(name: str, explanation: str, text: bytes) -> UnreadPart:
-    """An autoscaler in the same part as a workload is taken to scale that one."""
-    may_add_autoscaler = bool(_AUTOSCALER.search(text)) and b"containers:" not in text
-    return UnreadPart(name, explanation, bool(_BUDGET.search(text)), may_add_autoscaler)
+    return UnreadPart(name, explanation, budget_reach(text), autoscaler_reach(text))

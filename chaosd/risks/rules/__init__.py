@@ -11,7 +11,7 @@ from datetime import datetime
 from typing import NamedTuple
 
 from chaosd.findings import Finding
-from chaosd.k8s.meta import Object
+from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.risks.advice import Advice, note_manager
 from chaosd.risks.census import Census
 from chaosd.risks.cluster import Cluster
@@ -23,7 +23,7 @@ from chaosd.risks.traits import is_ignored
 _PODS = "pods"
 _NODES = "nodes"
 _SERVICES = "services"
-_BUDGETS = replicas.BUDGETS
+_BUDGETS = budgets.BUDGETS
 _AUTOSCALERS = ("horizontalpodautoscalers", "scaledobjects")
 _WEBHOOKS = ("validatingwebhookconfigurations", "mutatingwebhookconfigurations")
 _REPLICATED = (Role.REPLICATED,)
@@ -144,7 +144,7 @@ def _judge_workload(subject: Subject) -> Iterator[Finding]:
             continue
         if not (is_read or rule.check in _FOR_ANY_OWNER):
             continue
-        if _can_run(cluster, rule, subject.key.namespace) and (advice := rule.check(subject)):
+        if _can_run(cluster, rule, subject.key) and (advice := rule.check(subject)):
             if any(patch["kind"] == subject.key.kind for patch in advice.change):
                 advice = note_manager(advice, workload)
             yield finding(cluster, name, workload, about, advice)
@@ -155,24 +155,27 @@ def judge_webhooks(census: Census) -> Iterator[Finding]:
     cluster = census.cluster
     if not _can_run(cluster, RULES[WEBHOOK], None):
         return
+    circles = webhooks.find_circles(census)
     for configuration in cluster.webhooks:
         if is_ignored(configuration, WEBHOOK):
             continue
         about = f"{configuration.kind}/{configuration.name}"
         for webhook in configuration.webhooks or ():
-            if advice := webhooks.blocks_pods(cluster, census, configuration, webhook):
+            if advice := webhooks.blocks_pods(census, configuration, webhook, circles):
                 yield finding(cluster, WEBHOOK, configuration, about, advice)
 
 
 def _needs(cluster: Cluster, rule: Rule) -> tuple[str, ...]:
     """In a cluster, ``replicas`` is never below an autoscaler's minimum. In manifests it may be."""
+    if not cluster.live and rule.check in _FOR_ANY_OWNER:
+        return ()  # they report only what no other file can undo
     return rule.needs if cluster.live else (*rule.needs, *rule.uses)
 
 
-def _can_run(cluster: Cluster, rule: Rule, namespace: str | None) -> bool:
+def _can_run(cluster: Cluster, rule: Rule, key: WorkloadKey | None) -> bool:
     if not cluster.unread_scopes:
         return True
-    return not any(cluster.is_unread(plural, namespace) for plural in _needs(cluster, rule))
+    return not any(cluster.is_unread(plural, key) for plural in _needs(cluster, rule))
 
 
 def skipped_rules(cluster: Cluster) -> dict[str, str]:

@@ -19,9 +19,11 @@ from chaosd.risks.rules.subject import BudgetVerdict, Scan, Subject
 from chaosd.risks.traits import keeps_data
 from chaosd.text import listed
 
+BUDGETS = "poddisruptionbudgets"
 TWO_BUDGETS = "two-budgets"
 NO_JOBS = {"key": JOB_LABEL, "operator": "DoesNotExist"}
 """The requirement that keeps the pods of Jobs out of a selector."""
+_MANY_PODS = 1_000_000
 _ONE_AT_A_TIME = {"maxUnavailable": 1, "minAvailable": None}
 
 
@@ -119,6 +121,8 @@ def _judge(scan: Scan, budget: Budget) -> BudgetVerdict | None:
     if budget.needs_scale and (without_scale or (jobs and not others)):
         return _judge_uncomputable(budget, without_scale or jobs)
     is_too_tight = _is_too_tight(budget, others)
+    if is_too_tight and budget.allowed_evictions(_MANY_PODS) and _may_have_more_pods(scan, others):
+        is_too_tight = False
     if is_too_tight and (without_scale or not any(map(_is_replicated, others))):
         check = (
             "Set minAvailable to a number below that of its pods, if they can spare one."
@@ -131,6 +135,12 @@ def _judge(scan: Scan, budget: Budget) -> BudgetVerdict | None:
     if budget.needs_scale and jobs:
         return BudgetVerdict(_uncomputable(jobs[0]), narrowed)
     return None
+
+
+def _may_have_more_pods(scan: Scan, sets: Sequence[PodSet]) -> bool:
+    """Whether a file that was not rendered is about these pods, and so may add to them."""
+    plurals = () if scan.cluster.live else (BUDGETS, "horizontalpodautoscalers")
+    return any(scan.cluster.is_unread(plural, pods.key) for plural in plurals for pods in sets)
 
 
 def _is_replicated(pods: PodSet) -> bool:
@@ -237,6 +247,7 @@ def _redundant(scan: Scan) -> set[Name]:
         if budget.owner is None
         and (sets := census.under(budget))
         and all(len(pods.budgets) > 1 for pods in sets)
+        and not any(scan.cluster.is_unread(BUDGETS, pods.key) for pods in sets)
     ]
     candidates.sort(
         key=lambda budget: (
@@ -271,6 +282,32 @@ def _is_protected(pods: PodSet, without: Budget, gone: set[Name], totals: dict[N
         and budget.allowed_evictions(totals[_name(budget)]) <= limit
         for budget in pods.budgets
     )
+
+
+def only_budget(subject: Subject) -> Budget | None:
+    """The budget that decides on all its pods once duplicates are deleted, unless that blocks."""
+    budgets = subject.budgets
+    if len(budgets) > 1:
+        budgets = [budget for budget in budgets if _name(budget) not in _redundant(subject)]
+    if len(budgets) != 1 or operator_of(budgets[0]) or _verdict(subject, budgets[0]):
+        return None
+    return budgets[0] if all(pods.budgets for pods in subject.sets) else None
+
+
+def advise_tightening(subject: Subject, budget: Budget, what: str, obstacle: str | None) -> Advice:
+    """Advise one eviction at a time. ``obstacle`` says why that could block a drain."""
+    if reverted := _why_patch_is_reverted(budget):
+        return Advice(what, check=reverted)
+    for pods in subject.census.under(budget):
+        if pods.key != subject.key:
+            shared = f"Budget {budget.name} also covers {pods.key.kind} {pods.key.name}."
+            return Advice(what, check=f"{shared} Let it allow fewer evictions, or split it.")
+    if obstacle:
+        return Advice(what, check=f"A tighter budget could block drains, because {obstacle}.")
+    change: dict[str, object] = dict(_ONE_AT_A_TIME)
+    if not keeps_data(subject.workload) and not budget.spec.unhealthy_pod_eviction_policy:
+        change["unhealthyPodEvictionPolicy"] = "AlwaysAllow"
+    return Advice(what, (_patch(budget, change),))
 
 
 def broken_pods(subject: Subject) -> Advice | None:

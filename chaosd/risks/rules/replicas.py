@@ -9,8 +9,14 @@ from typing import Any, NamedTuple
 from chaosd.findings import Manifest
 from chaosd.risks.advice import Advice, header, manifest, note_manager
 from chaosd.risks.census import PodSet
-from chaosd.risks.objects import Autoscaler, Role, ScaledObject, Service, StatefulSet
-from chaosd.risks.rules.budgets import NO_JOBS, with_requirements
+from chaosd.risks.objects import Autoscaler, Budget, Role, ScaledObject, Service, StatefulSet
+from chaosd.risks.rules.budgets import (
+    BUDGETS,
+    NO_JOBS,
+    advise_tightening,
+    only_budget,
+    with_requirements,
+)
 from chaosd.risks.rules.placement import keeps_pods_apart, scheduling_obstacle
 from chaosd.risks.rules.subject import Subject
 from chaosd.risks.traits import (
@@ -22,7 +28,6 @@ from chaosd.risks.traits import (
     keeps_data,
 )
 
-BUDGETS = "poddisruptionbudgets"
 _MAX_EXCLUSIONS = 20
 """With more foreign workloads than this under a selector, a person should choose the labels."""
 
@@ -47,7 +52,7 @@ def one_replica(subject: Subject) -> Advice | None:
     what = f"one pod serves all requests to Service {service.name}"
     if doubt := doubt_about_second_pod(subject.workload, service):
         return Advice(what, check=f"Make sure that two pods can run at once, because {doubt}.")
-    may_have_budget = subject.budgets or subject.cluster.is_unread(BUDGETS, subject.key.namespace)
+    may_have_budget = subject.budgets or subject.cluster.is_unread(BUDGETS, subject.key)
     obstacle = scheduling_obstacle(subject, 2)
     # Two pods on one node do no harm, unless a budget then keeps the second from being drained.
     if obstacle and (may_have_budget or keeps_pods_apart(subject)):
@@ -57,10 +62,14 @@ def one_replica(subject: Subject) -> Advice | None:
         return Advice(what, check=f"ScaledObject {autoscaler.name} is paused at one replica.")
     if obstacle:
         budget = _withhold(what, obstacle)
+    elif (loose := only_budget(subject)) and _lets_all_go(subject, loose, service, added=1):
+        budget = _advise_tighter_budget(subject, loose, what)
     else:
         budget = Advice(what) if may_have_budget else _advise_own_budget(subject, what)
     check = budget.check or "Make sure that it keeps no state in memory, which no manifest shows."
-    advice = budget._replace(change=(_scale_to_two(subject, autoscaler),), check=check)
+    advice = budget._replace(
+        change=(_scale_to_two(subject, autoscaler), *budget.change), check=check
+    )
     return note_manager(advice, autoscaler) if autoscaler else advice
 
 
@@ -89,13 +98,13 @@ def _scale_to_two(subject: Subject, autoscaler: Autoscaler | ScaledObject | None
 
 
 def no_budget(subject: Subject) -> Advice | None:
-    """Find the pods of a Service that no budget covers.
+    """Find the pods of a Service that no budget covers, or whose budget lets all of them go.
 
     Incident: GKE evicted both pods of a Service within a minute, causing a 45-minute outage
     (dev.to/charlotte05478, 2026).
     """
     if subject.budgets:
-        return None
+        return _judge_existing_budget(subject)
     for service in subject.services:
         total = subject.census.count_behind(service)
         if subject.replicas > 1:
@@ -106,6 +115,31 @@ def no_budget(subject: Subject) -> Advice | None:
             what = f"no budget covers its pod, one of {total} behind Service {service.name}"
             return _advise_shared_budget(subject, service, what)
     return None
+
+
+def _judge_existing_budget(subject: Subject) -> Advice | None:
+    if (budget := only_budget(subject)) is None:
+        return None
+    if subject.census.count_under(budget) < 2:
+        return None
+    for service in subject.services:
+        if _lets_all_go(subject, budget, service):
+            what = f"budget {budget.name} lets a drain evict all its pods behind Service {service.name}"
+            return _advise_tighter_budget(subject, budget, what)
+    return None
+
+
+def _lets_all_go(subject: Subject, budget: Budget, service: Service, added: int = 0) -> bool:
+    """Whether a budget keeps none of a Service's several pods up, with ``added`` more replicas."""
+    allowed = budget.allowed_evictions(subject.census.count_under(budget) + added)
+    return allowed >= subject.census.count_behind(service) + added > 1
+
+
+def _advise_tighter_budget(subject: Subject, budget: Budget, what: str) -> Advice:
+    obstacle = scheduling_obstacle(subject, subject.replicas)
+    if subject.unready_for is not None:
+        obstacle = "one of its pods is not Ready"
+    return advise_tightening(subject, budget, what, obstacle)
 
 
 def _has_single_pods_only(subject: Subject, service: Service) -> bool:
