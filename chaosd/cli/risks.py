@@ -123,7 +123,7 @@ def risks(  # noqa: PLR0913, PLR0917 - one for each option
     needs_all = rule or baseline or output != "text"
     selection = _Selection(rule, inf if needs_all else _MAX_DETAILED_FINDINGS)
     if file:
-        scan = _scan_files(file, selection, namespace, owner_label)
+        scan = _scan_files(file, selection, namespace, owner_label, with_fields=output == "sarif")
     else:
         scan = _scan_cluster(session, selection, namespace, owner_label)
     findings = scan.findings
@@ -175,7 +175,12 @@ def _add_evidence(findings: list[Finding], session: Session, reader: Reader) -> 
 
 
 def _scan_files(
-    names: Sequence[str], selection: _Selection, namespace: str | None, owner_label: str | None
+    names: Sequence[str],
+    selection: _Selection,
+    namespace: str | None,
+    owner_label: str | None,
+    *,
+    with_fields: bool,
 ) -> _Scan:
     """Judge files and folders. Raises UsageError."""
     now = datetime.now(UTC)
@@ -183,7 +188,7 @@ def _scan_files(
     try:
         sources = read_sources(names, sys.stdin.buffer if sys.stdin else None)
         findings, coverage, environments, unread = scan_sources(
-            sources, namespace, owner_label, now
+            sources, namespace, owner_label, now, with_fields=with_fields
         )
     except InvalidFile as error:
         raise InvalidConfigError(error.file, error.problems) from None

@@ -5,9 +5,29 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import NamedTuple
 
-from chaosd.findings import Manifest
+from chaosd.findings import Finding, Manifest
 from chaosd.k8s.meta import Object
 from chaosd.text import several
+
+
+class Field(NamedTuple):
+    """A field of an object. In ``path``, an item of a list goes by its name."""
+
+    item: Object
+    path: tuple[str, ...]
+
+
+class FieldPlace(NamedTuple):
+    """A field of the object that begins at ``place``."""
+
+    place: str
+    path: tuple[str, ...]
+
+
+class FieldFinding(Finding, frozen=True, kw_only=True):
+    """A finding in files, with the field that causes it."""
+
+    field: FieldPlace
 
 
 class Advice(NamedTuple):
@@ -21,6 +41,8 @@ class Advice(NamedTuple):
     create: tuple[Manifest, ...] = ()
     run: str = ""
     check: str = ""
+    field: Field | None = None
+    """The field that causes the risk. For a workload, None stands for its replicas."""
 
 
 def header(api_version: str, kind: str, namespace: str, name: str) -> Manifest:

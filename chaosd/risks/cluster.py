@@ -164,6 +164,8 @@ class Cluster(Struct, kw_only=True):
     """The plurals again, each with the namespace or workload concerned, or None for all."""
     unjudged: list[str] = field(default_factory=list)
     """What was read but can't be judged, and why."""
+    places: dict[tuple[type[Object], str, str], str] = field(default_factory=dict)
+    """Where each object begins, by type, namespace and name, if findings are to name fields."""
     node_index: NodeIndex = field(default_factory=NodeIndex)
     """Filled from ``nodes`` by the first call of :meth:`allowed_nodes`."""
     placements: dict[NodeSet, Placement] = field(default_factory=dict)

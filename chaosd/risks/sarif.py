@@ -16,7 +16,9 @@ from typing import Any
 from urllib.parse import quote
 
 from chaosd.findings import Coverage, Finding
+from chaosd.risks.advice import FieldFinding
 from chaosd.risks.baseline import Comparison, Place, parse_place
+from chaosd.risks.files.fields import find_lines
 from chaosd.risks.files.folders import STDIN
 from chaosd.risks.rules import RULES
 from chaosd.risks.scan import format_remedy
@@ -45,6 +47,7 @@ def build_log(
     """Build the log of one run.
 
     Findings of the baseline are in it too: code scanning closes every alert that a run omits.
+    It names no category, because that would override the one of the upload step.
     """
     gaps = [f"{rule} was skipped: {why}" for rule, why in coverage.skipped_rules.items()]
     gaps += coverage.unjudged
@@ -85,12 +88,16 @@ def _results(findings: Sequence[Finding], comparison: Comparison | None) -> Iter
     indexes = {name: number for number, name in enumerate(RULES)}
     new = {id(finding) for finding in comparison.new} if comparison else set()
     seen: Counter[str] = Counter()
+    lines = find_lines(finding.field for finding in findings if isinstance(finding, FieldFinding))
     for finding in findings:
         file, line = parse_place(finding.place) or Place(STDIN, 1)
         uri = to_uri(file)
         digest = hashlib.sha256(f"{finding.rule}\n{finding.about}\n{uri}".encode()).hexdigest()[:16]
         seen[digest] += 1
-        location = {"artifactLocation": {"uri": uri}, "region": {"startLine": line}}
+        # A pull request shows an alert only if all its lines were edited, so it gets just one.
+        if isinstance(finding, FieldFinding):
+            file, line = lines.get(finding.field, (file, line))
+        location = {"artifactLocation": {"uri": to_uri(file)}, "region": {"startLine": line}}
         state = "new" if id(finding) in new else "unchanged"
         yield {
             "ruleId": finding.rule,

@@ -41,7 +41,12 @@ class FileScan(NamedTuple):
 
 
 def scan_sources(
-    sources: Sequence[Source], namespace: str | None, owner_label: str | None, now: datetime
+    sources: Sequence[Source],
+    namespace: str | None,
+    owner_label: str | None,
+    now: datetime,
+    *,
+    with_fields: bool = False,
 ) -> FileScan:
     """Judge each environment. ``namespace`` is that of ``--namespace``. Raises CannotScan."""
     unread = [part.explanation for source in sources for part in source.contents.unread]
@@ -55,7 +60,9 @@ def scan_sources(
         objects_left -= len(objects) + len(environment.sources) - 1
         if objects_left < 0:
             raise CannotScan("the environments share too many objects, so check one at a time")
-        new_findings, coverage = judge_manifests(objects, owner_label, now, _unread(environment))
+        new_findings, coverage = judge_manifests(
+            objects, owner_label, now, _unread(environment), with_fields=with_fields
+        )
         workloads = _identify_workloads(objects)
         repeated = Coverage(workloads=-min(len(workloads & counted), coverage.workloads))
         counted |= workloads

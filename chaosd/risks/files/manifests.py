@@ -38,6 +38,8 @@ def judge_manifests(
     owner_label: str | None,
     now: datetime,
     unread: Mapping[tuple[str, Reach], str] | None = None,
+    *,
+    with_fields: bool = False,
 ) -> tuple[list[Finding], Coverage]:
     """Every risk in objects that are applied to one cluster, and what was judged.
 
@@ -45,6 +47,8 @@ def judge_manifests(
     """
     census = build_census(manifests, owner_label)
     cluster = census.cluster
+    if with_fields:
+        cluster.places = {(type(it), it.namespace, it.name): place for it, place in manifests}
     if unread:
         _note_unread(cluster, unread)
     cluster.unjudged += (

@@ -10,15 +10,17 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime
 from typing import NamedTuple
 
+from msgspec import structs
+
 from chaosd.findings import Finding
 from chaosd.k8s.meta import Object, WorkloadKey
-from chaosd.risks.advice import Advice, note_manager
+from chaosd.risks.advice import Advice, FieldFinding, FieldPlace, note_manager
 from chaosd.risks.census import Census
 from chaosd.risks.cluster import Cluster
 from chaosd.risks.objects import Role
 from chaosd.risks.rules import budgets, images, placement, probes, replicas, webhooks
 from chaosd.risks.rules.subject import Plan, Scan, Subject
-from chaosd.risks.traits import is_ignored
+from chaosd.risks.traits import IGNORE_ANNOTATION, is_ignored
 
 _PODS = "pods"
 _NODES = "nodes"
@@ -139,14 +141,19 @@ def _judge_workload(subject: Subject) -> Iterator[Finding]:
     role = subject.role
     is_read = subject.key in cluster.workloads
     about = str(subject.key)  # one copy for all its findings
+    is_annotated = IGNORE_ANNOTATION in workload.annotations
     for name, rule in RULES.items():
-        if rule.check is None or role not in rule.roles or is_ignored(workload, name):
+        if rule.check is None or role not in rule.roles:
+            continue
+        if is_annotated and is_ignored(workload, name):
             continue
         if not (is_read or rule.check in _FOR_ANY_OWNER):
             continue
         if _can_run(cluster, rule, subject.key) and (advice := rule.check(subject)):
             if any(patch["kind"] == subject.key.kind for patch in advice.change):
                 advice = note_manager(advice, workload)
+            if cluster.places and advice.field is None:
+                advice = advice._replace(field=subject.replicas_field())
             yield finding(cluster, name, workload, about, advice)
 
 
@@ -196,7 +203,7 @@ def skipped_rules(cluster: Cluster) -> dict[str, str]:
 def finding(cluster: Cluster, rule: str, item: Object, about: str, advice: Advice) -> Finding:
     """Build the finding of a rule for an object, with its owner."""
     owner, source = cluster.owner(item)
-    return Finding(
+    plain = Finding(
         rule=rule,
         about=about,
         owner=owner,
@@ -208,6 +215,11 @@ def finding(cluster: Cluster, rule: str, item: Object, about: str, advice: Advic
         run=advice.run,
         check=advice.check,
     )
+    if not cluster.places or advice.field is None:
+        return plain
+    cause, path = advice.field
+    place = cluster.places.get((type(cause), cause.namespace, cause.name), "")
+    return FieldFinding(**structs.asdict(plain), field=FieldPlace(place, path))
 
 
 def worst_first(findings: Iterable[Finding]) -> list[Finding]:

@@ -10,7 +10,7 @@ from datetime import datetime
 
 from chaosd.findings import Manifest
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.risks.advice import Advice, format_span, kubectl, manifest
+from chaosd.risks.advice import Advice, Field, format_span, kubectl, manifest
 from chaosd.risks.census import BARE_POD, PodSet, count_pods
 from chaosd.risks.cluster import Name
 from chaosd.risks.objects import JOB_LABEL, Budget, Role
@@ -34,7 +34,15 @@ def never_allows(subject: Subject) -> Advice | None:
     issue 824).
     """
     budgets = [budget for budget in subject.budgets if _verdict(subject, budget)]
-    return _advise_blocking(subject, [it for it in budgets if _is_blocked_by(subject, it)])
+    budgets = [budget for budget in budgets if _is_blocked_by(subject, budget)]
+    advice = _advise_blocking(subject, budgets)
+    return advice._replace(field=limit_field(budgets[0])) if advice else None
+
+
+def limit_field(budget: Budget) -> Field:
+    """The field that says how many evictions a budget allows."""
+    name = "minAvailable" if budget.spec.max_unavailable is None else "maxUnavailable"
+    return Field(budget, ("spec", name))
 
 
 def _advise_blocking(scan: Scan, budgets: Sequence[Budget]) -> Advice | None:
@@ -204,7 +212,11 @@ def with_requirements(selector: Manifest | None, requirements: Sequence[Manifest
 def two_budgets(subject: Subject) -> Advice | None:
     """Find overlapping budgets: the Eviction API answers 500 (kubernetes, issue 75957)."""
     overlaps = [pods.budgets for pods in subject.sets if len(pods.budgets) > 1]
-    return _advise_overlaps(subject, subject.key, overlaps) if overlaps else None
+    if not overlaps:
+        return None
+    spare = (budget for budget in overlaps[0] if _name(budget) in _redundant(subject))
+    field = Field(next(spare, overlaps[0][-1]), ("spec", "selector"))
+    return _advise_overlaps(subject, subject.key, overlaps)._replace(field=field)
 
 
 def _advise_overlaps(scan: Scan, key: WorkloadKey, overlaps: Sequence[Sequence[Budget]]) -> Advice:

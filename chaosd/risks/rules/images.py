@@ -34,14 +34,15 @@ def image_gone(subject: Subject) -> Advice | None:
     old = list(dict.fromkeys(container.image for _, container, _ in moves))
     noun, verb = ("image", "was") if len(old) == 1 else ("images", "were")
     what = f"{noun} {listed(old)} {verb} withdrawn; keep a copy in your own registry"
+    field = subject.pod_field(moves[0][0], moves[0][1].name, "image")
     if reason := subject.why_containers_cant_be_patched:
         new = list(dict.fromkeys(image for _, _, image in moves))
-        return Advice(what, check=f"Use {listed(new)} instead. {reason}")
+        return Advice(what, check=f"Use {listed(new)} instead. {reason}", field=field)
     changes = [
         (listed_in, {"name": container.name, "image": image})
         for listed_in, container, image in moves
     ]
-    return Advice(what, (subject.container_patch(changes),))
+    return Advice(what, (subject.container_patch(changes),), field=field)
 
 
 def _new_location(image: str) -> str | None:

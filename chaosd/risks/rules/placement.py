@@ -28,9 +28,9 @@ def fits_nowhere(subject: Subject) -> Advice | None:
     spec = subject.spec
     if node := pinned_node(spec):
         what = f"its pods can only run on node {node}"
-        if check := _why_pin_must_stay(subject):
-            return Advice(what, check=check)
-        return _advise_relaxation(subject, what)
+        check = _why_pin_must_stay(subject)
+        advice = Advice(what, check=check) if check else _advise_relaxation(subject, what)
+        return advice._replace(field=subject.pod_field(*_path_of_pin(spec)))
     if not (shortages := _shortages(subject, spec)):
         return None
     key = HOSTNAME if HOSTNAME in shortages else min(shortages)
@@ -84,6 +84,14 @@ def _max_unavailable(deployment: Deployment, replicas: int) -> int:
     if isinstance(limit, int):
         return limit
     return (percentage(limit or _DEFAULT_MAX_UNAVAILABLE) or 0) * replicas // 100
+
+
+def _path_of_pin(spec: TemplateSpec) -> tuple[str, ...]:
+    if spec.node_name:
+        return ("nodeName",)
+    if HOSTNAME in (spec.node_selector or {}):
+        return ("nodeSelector", HOSTNAME)
+    return ("affinity", "nodeAffinity", REQUIRED)
 
 
 def _why_pin_must_stay(subject: Subject) -> str | None:

@@ -62,15 +62,18 @@ def no_readiness(subject: Subject) -> Advice | None:
     what = (
         f"{noun} {listed([*routes])} behind Service {first.service.name} {verb} no readinessProbe"
     )
+    field = subject.pod_field(first.listed_in, first.container.name, "readinessProbe")
     if doubt := next((route.doubt for route in routes.values() if route.doubt), None):
-        return Advice(what, check=doubt)
+        return Advice(what, check=doubt, field=field)
     if reason := subject.why_containers_cant_be_patched:
-        return Advice(what, check=f"Add a readinessProbe for port {first.port}. {reason}")
+        return Advice(
+            what, check=f"Add a readinessProbe for port {first.port}. {reason}", field=field
+        )
     changes = [(route.listed_in, _add_readiness(route)) for route in routes.values()]
     check = "If it has a health endpoint, an httpGet or grpc probe of that is better."
     if not first.container.port(first.port):
         check = f"Make sure that it listens on port {first.port}, which it doesn't declare. {check}"
-    return Advice(what, (subject.container_patch(changes),), check=check)
+    return Advice(what, (subject.container_patch(changes),), check=check, field=field)
 
 
 def _rank(route: _Route) -> tuple[bool, bool, bool]:
@@ -201,13 +204,16 @@ def same_probes(subject: Subject) -> Advice | None:
         " of not being ready"
         for _, container, liveness in hasty
     )
+    field = subject.pod_field(hasty[0][0], hasty[0][1].name, "livenessProbe", "failureThreshold")
     if reason := subject.why_containers_cant_be_patched:
-        return Advice(what, check=f"Raise the failureThreshold of its livenessProbe. {reason}")
+        return Advice(
+            what, check=f"Raise the failureThreshold of its livenessProbe. {reason}", field=field
+        )
     changes = [
         (listed_in, {"name": container.name, "livenessProbe": _more_patience(liveness)})
         for listed_in, container, liveness in hasty
     ]
-    return Advice(what, (subject.container_patch(changes),))
+    return Advice(what, (subject.container_patch(changes),), field=field)
 
 
 def _hasty_liveness(container: Container, readiness: Probe | None) -> Probe | None:

@@ -14,6 +14,7 @@ from chaosd.risks.rules.budgets import (
     BUDGETS,
     NO_JOBS,
     advise_tightening,
+    limit_field,
     only_budget,
     with_requirements,
 )
@@ -125,7 +126,7 @@ def _judge_existing_budget(subject: Subject) -> Advice | None:
     for service in subject.services:
         if _lets_all_go(subject, budget, service):
             what = f"budget {budget.name} lets a drain evict all its pods behind Service {service.name}"
-            return _advise_tighter_budget(subject, budget, what)
+            return _advise_tighter_budget(subject, budget, what)._replace(field=limit_field(budget))
     return None
 
 

@@ -9,10 +9,19 @@ from msgspec import Struct, field
 
 from chaosd.findings import Manifest
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.risks.advice import header
+from chaosd.risks.advice import Field, header
 from chaosd.risks.census import Census, PodSet, count_pods
 from chaosd.risks.cluster import Cluster, Name, PodSummary
-from chaosd.risks.objects import Budget, CronJob, Job, Role, Rollout, Service, Workload
+from chaosd.risks.objects import (
+    Budget,
+    CronJob,
+    Job,
+    Role,
+    Rollout,
+    ScaledObject,
+    Service,
+    Workload,
+)
 from chaosd.risks.pod_template import TemplateSpec
 from chaosd.risks.ports import monitoring_ports
 from chaosd.risks.traits import is_cloud_managed, is_ignored
@@ -120,6 +129,23 @@ class Subject(Scan, frozen=True):
         """How long one of its pods has been running without being Ready, if that is long."""
         since = self.pods.unready
         return self.now - since if since and self.now - since >= MIN_AGE else None
+
+    def replicas_field(self) -> Field:
+        """The field that sets how many pods it has at least."""
+        autoscaler = self.cluster.autoscalers.get(self.key)
+        if autoscaler is None:
+            return Field(self.workload, ("spec", "replicas"))
+        name = "minReplicaCount" if isinstance(autoscaler, ScaledObject) else "minReplicas"
+        return Field(autoscaler, ("spec", name))
+
+    def pod_field(self, *path: str) -> Field:
+        """A field of the pod template's spec, wherever that is."""
+        workload = self.workload
+        if (reference := workload.spec.workload_ref) is not None:
+            lender = WorkloadKey(self.key.namespace, reference.kind, reference.name)
+            workload = self.cluster.workloads.get(lender, workload)
+        jobs = ("spec", "jobTemplate") if isinstance(workload, CronJob) else ()
+        return Field(workload, (*jobs, "spec", "template", "spec", *path))
 
     def patch(self, spec: Manifest) -> Manifest:
         """A patch of the workload's spec."""

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from chaosd.k8s.scheduling import numbers_in
 from chaosd.k8s.selector import from_label_selector
-from chaosd.risks.advice import Advice, header, note_manager
+from chaosd.risks.advice import Advice, Field, header, note_manager
 from chaosd.risks.census import Census, PodSet
 from chaosd.risks.cluster import Cluster
 from chaosd.risks.objects import Service, ServiceReference, Webhook, WebhookConfiguration
@@ -67,7 +67,8 @@ def blocks_pods(
             f"; if the webhook behind Service {partner} is down too, each may wait for the other"
         )
     check = f"Pods in {namespaces} will skip the webhook. If they must not, scale it up instead."
-    return note_manager(Advice(what, (change,), check=check), configuration)
+    field = Field(configuration, ("webhooks", webhook.name, "failurePolicy"))
+    return note_manager(Advice(what, (change,), check=check, field=field), configuration)
 
 
 def find_circles(census: Census) -> Circles:
