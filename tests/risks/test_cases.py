@@ -8,6 +8,7 @@ import pytest
 
 from chaosd.findings import Finding
 from chaosd.risks.files.manifests import judge_manifests
+from chaosd.risks.files.reach import Reach
 from tests.risks.repository import load
 from tests.risks.shop import NOW, Json, fixed, located
 
@@ -17,6 +18,9 @@ RULES_BY_CASE: dict[str, list[str]] = {
     "control-budget-below-hpa-floor": [],
     "control-shared-budget-too-tight": [NEVER, NEVER],
     "budget-at-hpa-floor": [NEVER],
+    "budget-lets-all-go": ["no-budget"],
+    "probe-on-exporter-sidecar": [],
+    "webhooks-in-a-circle": ["one-replica"] * 2 + ["webhook-blocks-pods"] * 2,
     "shared-budget": [],
     "shared-service": [],
     "keda-minimum": [],
@@ -63,6 +67,8 @@ def test_each_case_has_its_findings_and_none_after_its_fixes(case: str) -> None:
     ("case", "rule"),
     [
         ("second-copy-of-node-data", "one-replica"),
+        ("second-copy-harms", "one-replica"),
+        ("probe-on-port-nobody-declares", "no-readiness"),
         ("unpin-from-its-data", "fits-nowhere"),
         ("cluster/owner-without-scale", NEVER),
         ("cluster/database-alone", NEVER),
@@ -110,7 +116,7 @@ def test_a_budget_without_its_workload_is_not_judged() -> None:
 
 
 def test_a_rule_is_skipped_if_its_objects_may_be_in_an_unread_file() -> None:
-    unread = {"horizontalpodautoscalers": "a chart was not rendered"}
+    unread = {("horizontalpodautoscalers", Reach()): "a chart was not rendered"}
     findings, coverage = judge_manifests(located(load("control-plain")), None, NOW, unread)
     assert findings == []
     assert "one-replica" in coverage.skipped_rules

@@ -9,7 +9,9 @@ from pathlib import Path
 import pytest
 
 from chaosd.findings import Finding
+from tests.risks import scans
 from tests.risks.repository import app, budget, deployment, documents, scan, write
+from tests.risks.sandboxed import lab_with
 from tests.risks.shop import CONTAINER, Json, findings, read, shop
 
 
@@ -39,6 +41,17 @@ def variable(name: str, value: str) -> Json:
         (variable("KAFKA_BROKER_ID", "1"), "KAFKA_BROKER_ID"),
         ({"resources": {"limits": {"nvidia.com/gpu": 1}}}, "nvidia.com/gpu"),
         ({"image": "prom/snmp-exporter:v1"}, "every metric twice"),
+        ({"image": "x/sql_exporter", "args": ["--web.listen-address=:9399"]}, "every metric twice"),
+        ({"args": ["-promscrape.config=/etc/scrape.yaml"]}, "every metric again"),
+        ({"image": "x/pubsub-emulator:1"}, "emulator"),
+        ({"image": "x/fake-gcs-server:1"}, "emulator"),
+        ({"image": "x/surrealdb:2"}, "data store"),
+        ({"name": "orders-db"}, "data store"),
+        ({"name": "spark-master"}, "only one"),
+        ({"args": ["-jar", "tables.jar", "-inMemory"]}, "inmemory"),
+        ({"args": ["--data-dir", "/srv"]}, "data-dir"),
+        (variable("SESSION_STORE", "memory"), "session-store"),
+        ({"image": "x/backup-operator-v2:1"}, "controller"),
     ],
 )
 def test_no_second_pod_is_offered(change: Json, sign: str) -> None:
@@ -138,3 +151,79 @@ def test_an_object_that_was_not_judged_is_a_gap(tmp_path: Path, text: str, gap: 
     folder = write(tmp_path, {"app.yaml": documents(deployment(), text)})
     unjudged = scan(folder).json["coverage"]["unjudged"]
     assert [gap in sentence for sentence in unjudged] == ([True] if gap else [])
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"image": "x/local-news:1"},
+        {"image": "x/db-admin:1"},
+        {"image": "x/pgbouncer:1", "name": "db"},
+        {"args": ["--in-memory=false"]},
+        variable("CACHE_BACKEND", "memory"),
+        variable("SESSION_STORE", "redis"),
+        {"ports": [*CONTAINER["ports"], {"name": "metrics", "containerPort": 9092}]},
+    ],
+)
+def test_what_only_resembles_a_store_gets_its_second_pod(change: Json) -> None:
+    (finding,) = judged(CONTAINER | change)
+    assert finding.change[0]["spec"] == {"replicas": 2}
+
+
+def listening(name: str, image: str, port: int, *args: str) -> Json:
+    return {"name": name, "image": image, "ports": [{"containerPort": port}], "args": args}
+
+
+@pytest.mark.parametrize(
+    ("change", "port", "is_patched"),
+    [
+        ({}, 80, True),
+        ({}, 8443, False),
+        ({}, 7313, False),
+        ({"image": "redis:7"}, 6379, True),
+        ({"image": "x/backup-operator"}, 8080, False),
+        ({"args": ["--listen", ":7313"]}, 7313, True),
+        ({"args": ["--listen", ":7313"]}, 80, False),
+        ({"args": ["--redis-port=6379"]}, 80, True),
+        ({"livenessProbe": {"httpGet": {"port": 443}}}, 443, True),
+        (variable("PORT", "443"), 443, True),
+        (variable("PORT", "3000"), 80, False),
+        (variable("PORT", "3000") | {"ports": [{"containerPort": 80}]}, 80, False),
+        (variable("QUORUM_VOTERS", "1@web:9093"), 80, False),
+        (variable("QUORUM_VOTERS", "1@localhost:9093"), 80, True),
+    ],
+)
+def test_a_probe_needs_a_port_that_will_open(change: Json, port: int, is_patched: bool) -> None:
+    manifests = shop({})
+    main = {"name": "main", "image": "x/web:1", **change}
+    manifests["Deployment"]["spec"]["template"]["spec"]["containers"] = [main]
+    manifests["Service"]["spec"]["ports"] = [{"port": port}]
+    for (finding,) in (findings(read(manifests)), scans.scan(lab_with(manifests.values()))[0]):
+        assert (finding.rule, bool(finding.change)) == ("no-readiness", is_patched)
+        assert finding.check
+
+
+@pytest.mark.parametrize(
+    ("sidecar", "needs_probe"),
+    [
+        (listening("side", "x/jmx-exporter:1", 5556), False),
+        (listening("metrics", "x/agent:1", 5556), False),
+        (listening("side", "x/agent:1", 5556, "--web.telemetry-path=/m"), False),
+        (listening("side", "x/auth:1", 5556, "--upstream=http://127.0.0.1:8081/"), False),
+        (listening("side", "x/auth:1", 5556, "--upstream=http://127.0.0.1:8080/"), True),
+        (listening("side", "x/console:1", 5556), True),
+    ],
+)
+def test_only_a_sidecar_with_clients_needs_a_probe(sidecar: Json, needs_probe: bool) -> None:
+    main = CONTAINER | {"args": ["--metrics-bind-address=127.0.0.1:8081"]}
+    assert (
+        bool(judged(main, sidecar, replicas=2, ports=[{"port": 8080}, {"port": 5556}]))
+        is needs_probe
+    )
+    assert bool(judged(main, sidecar, ports=[{"port": 5556}])) is needs_probe
+
+
+def test_an_exporter_behind_a_proxy_gets_no_second_pod() -> None:
+    exporter = listening("state", "x/queue-state-metrics:2", 8081)
+    (finding,) = judged(exporter, CONTAINER | {"image": "x/tls-proxy:1"})
+    assert (finding.change, "every metric twice" in finding.check) == ((), True)

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import json
 from contextlib import chdir
 from pathlib import Path
 from typing import Any
 
+import pytest
+import yaml
+
 from chaosd.risks.rules import RULES
 from tests.cli.support import chaosd
 from tests.risks.repository import CASES, app, budget, documents, scan, write
+from tests.risks.shop import container, pods, shop
 
 
 def run_of(path: Path | str, *options: object) -> Any:
@@ -34,7 +39,7 @@ def test_a_result_has_its_rule_level_place_and_fix(tmp_path: Path) -> None:
     assert "maxUnavailable: 1" in result["message"]["text"]
     assert result["locations"][0]["physicalLocation"] == {
         "artifactLocation": {"uri": "k8s/my%20app.yaml"},
-        "region": {"startLine": 2},
+        "region": {"startLine": text.splitlines().index("  minAvailable: 2") + 1},
     }
 
 
@@ -79,3 +84,46 @@ def test_every_finding_in_a_file_has_its_line() -> None:
 def test_a_cluster_has_no_lines() -> None:
     answer = chaosd("risks", "-o", "sarif")
     assert (answer.code, "--file" in answer.err) == (2, True)
+
+
+SCALER = {
+    "apiVersion": "autoscaling/v2",
+    "metadata": {"name": "web", "namespace": "shop"},
+    "spec": {"scaleTargetRef": {"name": "web"}, "minReplicas": 1, "maxReplicas": 4},
+}
+
+
+@pytest.mark.parametrize("form", ["yaml", "list", "json"])
+@pytest.mark.parametrize(
+    ("changes", "expected"),
+    [
+        ({"Deployment": {"spec": {"replicas": 1}}}, "replicas: 1"),
+        ({"HorizontalPodAutoscaler": SCALER}, "minReplicas: 1"),
+        ({"PodDisruptionBudget": {"spec": {"maxUnavailable": 0}}}, "maxUnavailable: 0"),
+        ({"PodDisruptionBudget": {"spec": {"maxUnavailable": 5}}}, "maxUnavailable: 5"),
+        (container(image="bitnami/nginx:1"), "image: bitnami"),
+        (container(readinessProbe=None), "name: main"),
+        (container(livenessProbe={"httpGet": {"path": "/ready"}}), "livenessProbe:"),
+        (pods(nodeSelector={"kubernetes.io/hostname": "a"}), "hostname: a"),
+    ],
+)
+def test_a_result_is_on_the_line_of_its_cause(
+    tmp_path: Path, changes: Any, expected: str, form: str
+) -> None:
+    for kind, manifest in shop(changes).items():
+        value = manifest if form == "yaml" else {"kind": "List", "items": [manifest]}
+        text = json.dumps(value, indent=2)
+        write(tmp_path, {f"{kind}.yaml": text if form == "json" else yaml.dump(json.loads(text))})
+    with chdir(tmp_path):
+        (result,) = run_of(".")["results"]
+    location = result["locations"][0]["physicalLocation"]
+    lines = (tmp_path / location["artifactLocation"]["uri"]).read_text().splitlines()
+    assert expected in lines[location["region"]["startLine"] - 1].replace('"', "")
+
+
+def test_a_fingerprint_is_that_of_the_workload_wherever_its_cause_is(tmp_path: Path) -> None:
+    closed = budget(limit="maxUnavailable: 0")
+    with chdir(tmp_path):
+        (together,) = run_of(write(tmp_path, {"a.yaml": documents(app(), closed)}))["results"]
+        (apart,) = run_of(write(tmp_path, {"a.yaml": app(), "b.yaml": closed}))["results"]
+    assert together["partialFingerprints"] == apart["partialFingerprints"]

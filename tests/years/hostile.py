@@ -521,8 +521,9 @@ class _Writer:
         odd = [{"key": ODD, "operator": ODD, "values": [ODD]}]
         yield from _of(selecting, Field("spec.selector.matchExpressions", expressions, [odd]))
         rolling = [{"maxSurge": surge} for surge in (INT32, "9" * 18 + "%", "0%")]
+        rolling += [{"maxUnavailable": limit} for limit in (INT32, "100%")]
         strategies = [{"type": "RollingUpdate", "rollingUpdate": update} for update in rolling]
-        wild = {"type": ODD, "rollingUpdate": {"maxSurge": ODD}}
+        wild = {"type": ODD, "rollingUpdate": {"maxSurge": ODD, "maxUnavailable": ODD}}
         strategy = Field("spec.strategy", [*strategies, {"type": "Recreate"}], [wild])
         yield from _of(["Deployment", "Rollout", "DeploymentConfig"], strategy)
         storage = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}

@@ -44,6 +44,7 @@ MAX_BASE_DEPTH = 50
 _DOES_NOT_FIT = (AttributeError, LookupError, RecursionError, TypeError, ValueError, re.error)
 """What a step raises for a manifest or a patch of an unexpected shape."""
 _IMAGE = re.compile(r"(?P<name>(?:[^@]*/)?[^:@]*)(?P<version>.*)", re.DOTALL)
+_NAME_OF_BUDGETS = re.compile("pdb|budget|disruption", re.IGNORECASE)
 _REPEATED_GROUP = re.compile(r"\)[*+{]")
 _WITH_SELECTOR = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Rollout")
 
@@ -118,7 +119,9 @@ class _Renderer:
         if reach is None:
             return None
         own = (item for item, _ in self.contents.objects if isinstance(item, Workload))
-        labels = reach.labels and reach.labels.union(*(item.pod_labels.items() for item in own))
+        labels = None
+        if reach.labels is not None and not any(map(_NAME_OF_BUDGETS.search, self.missing)):
+            labels = reach.labels.union(*(item.pod_labels.items() for item in own))
         # Any level may replace the namespaces in the files, so only the top one is certain.
         return Reach(frozenset([self._namespace]) if self._namespace else None, labels)
 

@@ -18,7 +18,8 @@ _BUDGET = re.compile(rb"pdb|disruptionbudget|^dependencies:", re.IGNORECASE | re
 """A library chart may define the budget, so its kind needn't be in the text."""
 _BUDGET_KIND = re.compile(rb"""kind["']? *: *["']?PodDisruptionBudget""")
 _AUTOSCALER = re.compile(rb"HorizontalPodAutoscaler|ScaledObject")
-_WORKLOAD = re.compile(rb"containers:|^dependencies:", re.MULTILINE)
+_WORKLOAD = re.compile(rb"containers:|^kind: *(?:Deployment|StatefulSet|Rollout)", re.MULTILINE)
+_INCLUDED_BUDGET = re.compile(rb'(?:include|template) +"[^"]{0,99}(?:pdb|disruptionbudget)', re.I)
 _WIDE_SELECTOR = re.compile(rb"""matchExpressions|(?:selector|matchLabels)["']?: *\{ *\}""")
 _PAIR = re.compile(rb"""(?<![\w./-])([\w./-]++)["']?: *+["']?([\w.-]++)""")
 _NAMESPACE = re.compile(rb"""[\s{,]namespace: *+(?:["']?([a-z0-9-]++)["']? *+(?:[,}\n]|# ))?""")
@@ -34,7 +35,8 @@ class Reach(NamedTuple):
 def budget_reach(text: bytes, *, is_complete: bool = True) -> Reach | None:
     """What the budgets in a text may cover; None if it has none.
 
-    A selector that can't be read is taken to be for the text's own workloads, if it has any.
+    A selector that can't be read is taken to be for the text's own workloads, if it has any. The
+    dependencies of a chart, and what an incomplete text lacks, are taken to bring their own.
     """
     documents = [part.text for part in split(text) if _BUDGET.search(part.text)]
     if is_complete and not documents:
@@ -42,10 +44,11 @@ def budget_reach(text: bytes, *, is_complete: bool = True) -> Reach | None:
     budgets = [document for document in documents if _BUDGET_KIND.search(document)]
     are_all_seen = is_complete and len(budgets) == len(documents)
     namespaces = _namespaces(budgets) if are_all_seen else None
-    if any(map(_WIDE_SELECTOR.search, budgets)):
+    is_from_library = not budgets and _INCLUDED_BUDGET.search(text)
+    if is_from_library or any(map(_WIDE_SELECTOR.search, budgets)):
         return Reach(namespaces)
     selectors = [budget.partition(b"matchLabels")[2] for budget in budgets]
-    are_literal = are_all_seen and all(it and not PLACEHOLDER.search(it) for it in selectors)
+    are_literal = all(it and not PLACEHOLDER.search(it) for it in selectors)
     if not are_literal and not _WORKLOAD.search(text):
         return Reach(namespaces)
     labels = frozenset((key.decode(), value.decode()) for key, value in _PAIR.findall(text))
@@ -55,7 +58,7 @@ def budget_reach(text: bytes, *, is_complete: bool = True) -> Reach | None:
 def autoscaler_reach(text: bytes) -> Reach | None:
     """What the autoscalers in a text may scale. One beside a workload is taken to scale that."""
     documents = [part.text for part in split(text) if _AUTOSCALER.search(part.text)]
-    return Reach(_namespaces(documents)) if documents and b"containers:" not in text else None
+    return Reach(_namespaces(documents)) if documents and not _WORKLOAD.search(text) else None
 
 
 def _namespaces(documents: Sequence[bytes]) -> frozenset[str] | None:

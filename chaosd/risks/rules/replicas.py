@@ -125,7 +125,7 @@ def _judge_existing_budget(subject: Subject) -> Advice | None:
         return None
     for service in subject.services:
         if _lets_all_go(subject, budget, service):
-            what = f"budget {budget.name} lets a drain evict all its pods behind Service {service.name}"
+            what = f"budget {budget.name} lets a drain evict all pods of Service {service.name}"
             return _advise_tighter_budget(subject, budget, what)._replace(field=limit_field(budget))
     return None
 

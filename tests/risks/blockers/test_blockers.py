@@ -276,3 +276,27 @@ def test_every_manager_of_nodes_is_described() -> None:
     """Nodes that nobody marks are upgraded by people with kubectl."""
     assert {*MANAGER_LABELS, ""} == {*MANAGERS}
     assert forecast(manager="GKE").managers == {"GKE": 2}
+
+
+@pytest.mark.parametrize(
+    ("toleration", "may_return"),
+    [
+        ({}, True),
+        ({"effect": "NoSchedule"}, True),
+        ({"key": "node.kubernetes.io/unschedulable"}, True),
+        ({"effect": "NoExecute"}, False),
+        ({"key": "dedicated"}, False),
+    ],
+)
+def test_a_tolerated_cordon_blocks_only_eks(toleration: Json, may_return: bool) -> None:
+    spec = {"tolerations": [{"operator": "Exists", **toleration}]}
+    assert bool(forecast(pod(spec=spec), manager="EKS").blockers) is may_return
+    elsewhere = forecast(pod(spec=spec), manager="GKE")
+    assert (elsewhere.blockers, bool(elsewhere.notices)) == ((), may_return)
+    for kind in ("DaemonSet", "Job", None):
+        assert not forecast(pod(kind=kind, spec=spec), manager="EKS").blockers
+
+
+def test_a_budget_that_keeps_no_pod_prevents_no_downtime() -> None:
+    assert forecast(budget(desiredHealthy=0, disruptionsAllowed=2), pod(), pod()).down
+    assert not forecast(budget(desiredHealthy=1, disruptionsAllowed=1), pod(), pod()).down

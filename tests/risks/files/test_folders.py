@@ -8,6 +8,7 @@ import pytest
 
 from tests.cli.support import chaosd
 from tests.risks.repository import (
+    CASES,
     app,
     budget,
     deployment,
@@ -128,3 +129,35 @@ def test_a_file_that_is_named_twice_counts_once(tmp_path: Path) -> None:
 def test_a_missing_file_is_an_error(tmp_path: Path) -> None:
     answer = scan(tmp_path / "oops.yaml")
     assert (answer.code, "No such file" in answer.err) == (2, True)
+
+
+def test_a_template_hides_no_closed_budget() -> None:
+    answer = scan(CASES / "template-silences-budgets")
+    assert (answer.code, rules_of(answer)) == (1, ["budget-never-allows"])
+
+
+@pytest.mark.parametrize(
+    "files",
+    [
+        {**CHART, "chart/templates/pdb.yaml": budget().replace("web", "{{ .Release.Name }}")},
+        {"chart/Chart.yaml": "name: all\ndependencies:\n- name: redis\n"},
+        {"api.yaml": budget(limit="minAvailable: ${N}").replace("web", "api")},
+        {"api.yaml.j2": budget("web\n  namespace: other")},
+        {"more/kustomization.yaml": "resources: [https://git.example/operator]"},
+        {"more/kustomization.yaml": "resources: [a.yaml]", "more/a.yaml": app("${N:=2}", "api")},
+    ],
+)
+def test_a_template_for_other_pods_silences_no_rule(tmp_path: Path, files: dict[str, str]) -> None:
+    answer = scan(write(tmp_path, {"app.yaml": app(), **files}), "--namespace", "shop")
+    assert (rules_of(answer), len(answer.json["unread"])) == (["no-budget"], 1)
+
+
+@pytest.mark.parametrize("template", [budget("other"), "kind: HorizontalPodAutoscaler"])
+@pytest.mark.parametrize(
+    ("limit", "code"), [("maxUnavailable: 0", 1), ("minAvailable: 100%", 1), ("minAvailable: 2", 0)]
+)
+def test_beside_its_template_a_budget_is_closed_only_if_more_pods_would_not_help(
+    tmp_path: Path, template: str, limit: str, code: int
+) -> None:
+    files = {"app.yaml": documents(app(), budget(limit=limit)), "more.yaml.j2": template}
+    assert scan(write(tmp_path, files)).code == code
