@@ -203,6 +203,9 @@ class Census:
         If no template has them, they may belong to a sidecar that is injected into every pod.
         """
         every = [pods for sets in self.sets.values() for pods in sets]
+        # Only a Service with several sets of pods can lose one.
+        sizes = Counter(id(service) for pods in every for service in pods.services)
+        every = [pods for pods in every if any(sizes[id(it)] > 1 for it in pods.services)]
         declared = {
             (service.namespace, service.name)
             for pods in every

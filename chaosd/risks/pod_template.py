@@ -182,11 +182,11 @@ class TemplateSpec(Record, frozen=True):
 
     def serving_containers(self) -> list[tuple[str, Container]]:
         """Containers and sidecars, with the field that lists each."""
-        return [
-            (listed_in, container)
-            for listed_in, container in self.all_containers()
-            if listed_in == "containers" or container.restart_policy == _SIDECAR
-        ]
+        serving = [("containers", container) for container in self.containers or ()]
+        for container in self.init_containers or ():
+            if container.restart_policy == _SIDECAR:
+                serving.append(("initContainers", container))
+        return serving
 
     @property
     def node_affinity(self) -> NodeAffinity:

@@ -27,6 +27,7 @@ MAX_ALIAS_GROWTH = 10
 """How many values the aliases of a document may add for each byte of it."""
 
 _TOO_DEEP = f"maps and lists are nested more than {MAX_DEPTH} levels deep"
+_USUAL_KEYS = frozenset({"apiVersion", "kind", "metadata", "spec"})
 _CHUNK = 1024**2
 _SEPARATOR = re.compile(rb"---(?<![^\n]---)(?![^\s#])[ \t]*")
 """It looks behind for the start of the line, because a pattern that begins with ^ is slow."""
@@ -65,13 +66,13 @@ class Document(NamedTuple):
     """For an item, the other keys of its List. They are complete after the last item."""
     part: Part
     key_lines: KeyLines | None
-    """None for JSON, where lines are only looked up for an error."""
+    """Only for the items of a YAML List. Other documents are read again if a line is needed."""
 
     def line_of(self, path: list[str]) -> int:
         """The line of the key at ``path``, or of the nearest key above it."""
         if self.key_lines is None:
             try:
-                *_, as_yaml = _YamlReader(self.part).read()
+                *_, as_yaml = _YamlReader(self.part, notes_lines=True).read()
             except Unreadable:
                 return self.line
             return as_yaml.line_of(path)
@@ -119,10 +120,10 @@ def split(text: bytes) -> Iterator[Part]:
     yield Part(text[start:], line)
 
 
-def read_documents(part: Part) -> Iterator[Document]:
+def read_documents(part: Part, *, notes_lines: bool = False) -> Iterator[Document]:
     """Yield the documents of a part, each after its ``items``. Raises Unreadable."""
     if not _JSON_START.match(part.text):
-        yield from _YamlReader(part).read()
+        yield from _YamlReader(part, notes_lines=notes_lines).read()
         return
     try:
         values = _split_json(_replace_lone_surrogates(part))
@@ -208,7 +209,8 @@ class _YamlReader:
     in scalars and merge keys.
     """
 
-    def __init__(self, part: Part) -> None:
+    def __init__(self, part: Part, *, notes_lines: bool = False) -> None:
+        self._notes_lines = notes_lines
         self._part = part
         self._next_event = _Parser(part.text).get_event
         self._anchors: dict[str, Any] = {}
@@ -243,6 +245,7 @@ class _YamlReader:
             event = self._next_event()
             if key == "items" and type(event) is yaml.SequenceStartEvent:
                 head[key] = []
+                self._notes_lines = True
                 while type(event := self._next_event()) is not SequenceEndEvent:
                     yield self._to_document(self._read_value(event, 1), event, head)
             elif key == "<<":
@@ -254,7 +257,8 @@ class _YamlReader:
 
     def _to_document(self, value: Any, start: Any, list_head: dict[str, Any] | None) -> Document:
         line = self._part.line + start.start_mark.line
-        document = Document(value, line, list_head, self._part, self._key_lines)
+        key_lines = self._key_lines if self._notes_lines else None
+        document = Document(value, line, list_head, self._part, key_lines)
         self._key_lines = {}
         return document
 
@@ -283,12 +287,14 @@ class _YamlReader:
         values: dict[str, Any] = {}
         lines: dict[str, int] = {}
         next_event = self._next_event
+        notes_lines = self._notes_lines
         while type(event := next_event()) is not MappingEndEvent:
             # Most keys and values are plain words, which are not worth more calls.
             is_scalar = type(event) is ScalarEvent and not event.anchor
             if not is_scalar or (key := event.value) in WORDS or key[0] in NUMBER_STARTS:
                 key = self._read_key(event)
-            lines[key] = event.start_mark.line
+            if notes_lines:
+                lines[key] = event.start_mark.line
             event = next_event()
             if key == "<<":
                 self._merge(values, event, depth)
@@ -296,12 +302,17 @@ class _YamlReader:
                 text = event.value
                 is_word = text not in WORDS and text[0] not in NUMBER_STARTS
                 values[key] = text if is_word else read_scalar(event)
+            elif type(event) is MappingStartEvent and not event.anchor and depth <= MAX_DEPTH:
+                values[key] = self._read_map(depth + 1)
             else:
                 values[key] = self._read_value(event, depth)
-        self._key_lines[id(values)] = lines
+        if notes_lines:
+            self._key_lines[id(values)] = lines
         return values
 
     def _read_key(self, event: Any) -> str:
+        if type(event) is ScalarEvent and event.value in _USUAL_KEYS and not event.anchor:
+            return str(event.value)
         if type(event) is ScalarEvent or type(event) is AliasEvent:
             key = self._read_value(event, 0)
             if type(key) is str:

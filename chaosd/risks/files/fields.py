@@ -23,7 +23,8 @@ def find_lines(fields: Iterable[FieldPlace]) -> dict[FieldPlace, Place]:
     places = {}
     for file in filter(os.path.isfile, wanted):
         with suppress(Unreadable):
-            for value, _, document in read_manifests(file, read_file(Path(file)), Contents()):
+            text = read_file(Path(file))
+            for value, _, document in read_manifests(file, text, Contents(), notes_lines=True):
                 for field in wanted[file].pop(document.line, ()):
                     line = document.line_of(list(_existing_steps(value, field.path)))
                     places[field] = Place(file, line)

@@ -119,7 +119,9 @@ def read_contents(file: str, text: bytes) -> Contents:
     return contents
 
 
-def read_manifests(file: str, text: bytes, contents: Contents) -> Iterator[Manifest]:
+def read_manifests(
+    file: str, text: bytes, contents: Contents, *, notes_lines: bool = False
+) -> Iterator[Manifest]:
     """Yield the manifests of known kinds. Other kinds and errors are noted in ``contents``."""
     for part in split(text):
         kinds = _find_kinds(part)
@@ -132,7 +134,7 @@ def read_manifests(file: str, text: bytes, contents: Contents) -> Iterator[Manif
             contents.skipped_kinds[kinds[0]] += 1
             continue
         try:
-            for document in _flatten(read_documents(part)):
+            for document in _flatten(read_documents(part, notes_lines=notes_lines)):
                 if len(contents.problems) >= MAX_PROBLEMS:
                     return
                 if _is_known(file, document, contents):
