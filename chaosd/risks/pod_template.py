@@ -183,9 +183,8 @@ class TemplateSpec(Record, frozen=True):
     def serving_containers(self) -> list[tuple[str, Container]]:
         """Containers and sidecars, with the field that lists each."""
         serving = [("containers", container) for container in self.containers or ()]
-        for container in self.init_containers or ():
-            if container.restart_policy == _SIDECAR:
-                serving.append(("initContainers", container))
+        inits = self.init_containers or ()
+        serving += [("initContainers", it) for it in inits if it.restart_policy == _SIDECAR]
         return serving
 
     @property

@@ -104,6 +104,8 @@ _BACKENDS = (
     "provider",
 )
 _LOCAL_BACKENDS = frozenset({"memory", "inmemory", "in-memory", "inmem", "badger", "boltdb", "h2"})
+_SCRAPERS = ("opentelemetry-collector", "otel-collector", "otelcol", "telegraf", "alloy", "vmagent")
+"""Whether these poll or only receive is in a configuration file, which is not read."""
 _SCRAPER_FLAGS = ("promscrape-config",)
 _FALSE = frozenset({"false", "f", "0", "no", "off"})
 _MAX_NAME_LENGTH = 100
@@ -248,6 +250,8 @@ def _sign_in_names(workload: Workload, container: Container) -> str | None:
     words = container.image_words
     if words[-1] == "local" or not _STAND_INS.isdisjoint((*words, *container.command_line)):
         return f"image {container.image_name} may be an emulator that keeps its data in the pod"
+    if any(f"-{scraper}-" in f"-{container.image_name}-" for scraper in _SCRAPERS):
+        return f"a second {container.image_name} would report all that it polls twice"
     component = workload.pod_labels.get("app.kubernetes.io/component", "")
     for name in (_product(container), container.name, workload.name, component):
         word = name.rpartition("-")[2]

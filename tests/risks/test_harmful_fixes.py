@@ -43,6 +43,7 @@ def variable(name: str, value: str) -> Json:
         ({"image": "prom/snmp-exporter:v1"}, "every metric twice"),
         ({"image": "x/sql_exporter", "args": ["--web.listen-address=:9399"]}, "every metric twice"),
         ({"args": ["-promscrape.config=/etc/scrape.yaml"]}, "every metric again"),
+        ({"image": "otel/opentelemetry-collector-contrib:1"}, "polls twice"),
         ({"image": "x/pubsub-emulator:1"}, "emulator"),
         ({"image": "x/fake-gcs-server:1"}, "emulator"),
         ({"image": "x/surrealdb:2"}, "data store"),
@@ -227,3 +228,10 @@ def test_an_exporter_behind_a_proxy_gets_no_second_pod() -> None:
     exporter = listening("state", "x/queue-state-metrics:2", 8081)
     (finding,) = judged(exporter, CONTAINER | {"image": "x/tls-proxy:1"})
     assert (finding.change, "every metric twice" in finding.check) == ((), True)
+
+
+def test_a_test_pod_of_helm_is_no_replica() -> None:
+    hook = {"annotations": {"helm.sh/hook": "test"}, "labels": {"app": "web"}}
+    pod = {"apiVersion": "v1", "metadata": {"name": "check", "namespace": "shop", **hook}}
+    (finding,) = findings(read(shop({"Deployment": {"spec": {"replicas": 1}}, "Pod": pod})))
+    assert finding.rule == "one-replica"

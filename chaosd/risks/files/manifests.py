@@ -25,6 +25,8 @@ from chaosd.risks.objects import (
 )
 from chaosd.risks.scan import coverage_of, judge
 
+_HELM_HOOK = "helm.sh/hook"
+
 
 class LocatedObject(NamedTuple):
     """An object, and the file and line where it begins."""
@@ -109,6 +111,8 @@ def build_census(manifests: Sequence[LocatedObject], owner_label: str | None = N
         _add(cluster, item)
     census = Census(cluster)
     for item in latest.values():
+        if _HELM_HOOK in item.annotations:  # such a pod runs once, and is no replica
+            continue
         # A dump of a cluster has the pods of its workloads too, which must not count twice.
         if isinstance(item, Pod) and census.workload_of(item) not in cluster.workloads:
             census.add_pod(item)
