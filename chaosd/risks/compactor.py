@@ -12,7 +12,7 @@ from chaosd.k8s.meta import Condition, Object, ObjectMeta, find_condition
 from chaosd.k8s.pods import MIRROR_ANNOTATION
 from chaosd.k8s.workloads import TemplateMeta
 from chaosd.risks.objects import ListedPod, ListedPodStatus, Service, Workload
-from chaosd.risks.pod_template import NEVER_PULL, Container, Template
+from chaosd.risks.pod_template import NEVER_PULL, Container, Mount, Template
 from chaosd.risks.traits import TELLING_KEYS, is_data_mount, is_telling_variable
 
 H = TypeVar("H", bound=Hashable)
@@ -93,7 +93,7 @@ class Compactor:
             ports=self._share(container.ports),
             image_pull_policy=NEVER_PULL if container.image_pull_policy == NEVER_PULL else None,
             resources=container.resources if container.devices else None,
-            volume_mounts=tuple(filter(is_data_mount, container.volume_mounts or ())),
+            volume_mounts=_telling_mounts(container),
             readiness_probe=self._share(container.readiness_probe),
             liveness_probe=self._share(container.liveness_probe),
         )
@@ -123,3 +123,9 @@ def pod_metadata(pod: Object, annotation_keys: Sequence[str]) -> ObjectMeta:
 def only_readiness(conditions: Sequence[Condition] | None) -> tuple[Condition, ...]:
     """Of a pod's conditions, the one that scans read."""
     return (find_condition(conditions, "Ready"),)
+
+
+def _telling_mounts(container: Container) -> tuple[Mount, ...]:
+    """Those for data. Without declared ports, it also matters whether it may mount settings."""
+    mounts = container.volume_mounts or ()
+    return tuple(filter(is_data_mount, mounts)) or (() if container.ports else mounts[:1])

@@ -293,6 +293,10 @@ class Autoscaler(Object, frozen=True):
     def minimum(self) -> int:
         return self.spec.min_replicas
 
+    @property
+    def maximum(self) -> int:
+        return self.spec.max_replicas
+
 
 class ScaledObjectSpec(Record, frozen=True):
     """https://keda.sh/docs/latest/reference/scaledobject-spec/"""
@@ -316,6 +320,10 @@ class ScaledObject(Object, frozen=True):
     @property
     def minimum(self) -> int:
         return self.spec.min_replica_count
+
+    @property
+    def maximum(self) -> int:
+        return self.spec.max_replica_count
 
 
 class ServiceReference(Record, frozen=True):

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
-from itertools import pairwise
+from itertools import pairwise, takewhile
 
 from chaosd.k8s.meta import Object
 from chaosd.k8s.pods import NodeTerm
@@ -42,7 +42,7 @@ _OTHER_STATEFUL = frozenset(
     """alertmanager all-in-one chroma consul db database emqx ghost gitea gitlab grafana jaeger
     jenkins keycloak localstack loki mailhog mailpit meilisearch milvus mosquitto nextcloud nexus3
     prometheus pushgateway registry sonarqube tempo typesense vault victoria-metrics weaviate
-    wordpress zipkin azurite elasticmq s3mock wiremock""".split()
+    wordpress zipkin azurite elasticmq s3mock wiremock jupyterhub zeppelin""".split()
 )
 """Images that keep state in their pod, unless they are configured not to."""
 _STORE_PORTS = frozenset(
@@ -107,6 +107,7 @@ _LOCAL_BACKENDS = frozenset({"memory", "inmemory", "in-memory", "inmem", "badger
 _SCRAPERS = ("opentelemetry-collector", "otel-collector", "otelcol", "telegraf", "alloy", "vmagent")
 """Whether these poll or only receive is in a configuration file, which is not read."""
 _SCRAPER_FLAGS = ("promscrape-config",)
+_LOAD_GENERATORS = frozenset({"loadgen", "loadgenerator", "locust", "k6", "jmeter"})
 _FALSE = frozenset({"false", "f", "0", "no", "off"})
 _MAX_NAME_LENGTH = 100
 
@@ -171,6 +172,11 @@ def _product(container: Container) -> str:
     return next((word for word in reversed(words) if word not in _EDITIONS), folder)
 
 
+def is_named_as_store(container: Container) -> bool:
+    """Like :func:`is_store`, but also for an image that is built on one, like ``shop-mysql``."""
+    return _product(container) in _STORES
+
+
 def is_store(container: Container) -> bool:
     """Whether its image is a well-known data store, and not a tool for one, like ``kafka-ui``."""
     name, *rest = container.image_name.split("-")
@@ -209,8 +215,13 @@ def containers_behind(spec: TemplateSpec, service: Service) -> Sequence[Containe
     return [it for it in containers if any(map(it.port, targets))] or containers
 
 
-def doubt_about_second_pod(workload: Workload, service: Service) -> str | None:
-    """What suggests that a second pod would not be a replica of the first, as a clause."""
+def doubt_about_second_pod(
+    workload: Workload, service: Service, *, is_autoscaled: bool
+) -> str | None:
+    """What suggests that a second pod would not be a replica of the first, as a clause.
+
+    If an autoscaler may add pods already, that outweighs what mere names suggest.
+    """
     spec = workload.template.spec
     if not spec.containers:
         return "its containers are not known"
@@ -230,8 +241,8 @@ def doubt_about_second_pod(workload: Workload, service: Service) -> str | None:
         targets = [port.target for port in service.ports] if container in behind else []
         if doubt := _sign_of_store(container, targets) or _doubt_about(container, spec):
             return doubt
-    signs = (_sign_in_settings(it) or _sign_in_names(workload, it) for it in behind)
-    return next(filter(None, signs), None)
+    by_name = () if is_autoscaled else (_sign_in_names(workload, it) for it in behind)
+    return next(filter(None, (*map(_sign_in_settings, behind), *by_name)), None)
 
 
 def _find_exporter(
@@ -252,12 +263,17 @@ def _sign_in_names(workload: Workload, container: Container) -> str | None:
         return f"image {container.image_name} may be an emulator that keeps its data in the pod"
     if any(f"-{scraper}-" in f"-{container.image_name}-" for scraper in _SCRAPERS):
         return f"a second {container.image_name} would report all that it polls twice"
+    if not _LOAD_GENERATORS.isdisjoint((*words, *container.command_line[:1])):
+        return f"a second {container.image_name} would double the load that it makes"
+    subcommands = takewhile(lambda word: not word.startswith("-"), container.command_line)
+    if role := next((word for word in subcommands if word in _SINGLE_ROLES), None):
+        return f"it runs as {role}, which suggests that there must be only one"
     component = workload.pod_labels.get("app.kubernetes.io/component", "")
     for name in (_product(container), container.name, workload.name, component):
         word = name.rpartition("-")[2]
         if word.endswith("db") or word == "database":
             return f"the name {clipped(name)} suggests a data store"
-        if word in _SINGLE_ROLES:
+        if word in _SINGLE_ROLES or name == container.image_name == "hub":
             return f"the name {clipped(name)} suggests that there must be only one"
     for name in (container.name, *(port.name for port in container.ports or ())):
         if name in _STORES or name == "db":
@@ -269,7 +285,7 @@ def _sign_in_settings(container: Container) -> str | None:
     for name, value in list_settings(container):
         if _is_local_storage(name, value):
             return f"its setting {name} suggests data in the pod"
-        if name.endswith(_SCRAPER_FLAGS):
+        if name.endswith(_SCRAPER_FLAGS) or name == "sink":
             return f"its setting {name} suggests that a second pod would send every metric again"
     return None
 

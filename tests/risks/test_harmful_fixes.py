@@ -48,6 +48,10 @@ def variable(name: str, value: str) -> Json:
         ({"image": "x/fake-gcs-server:1"}, "emulator"),
         ({"image": "x/surrealdb:2"}, "data store"),
         ({"name": "orders-db"}, "data store"),
+        ({"args": ["start", "master"]}, "only one"),
+        ({"image": "selenium/hub:4"}, "only one"),
+        ({"command": ["locust"]}, "double the load"),
+        ({"args": ["--sink=influxdb:http://db"]}, "every metric again"),
         ({"name": "spark-master"}, "only one"),
         ({"args": ["-jar", "tables.jar", "-inMemory"]}, "inmemory"),
         ({"args": ["--data-dir", "/srv"]}, "data-dir"),
@@ -158,6 +162,7 @@ def test_an_object_that_was_not_judged_is_a_gap(tmp_path: Path, text: str, gap: 
     "change",
     [
         {"image": "x/local-news:1"},
+        {"image": "x/partner-hub:1", "args": ["--branch", "master"]},
         {"image": "x/db-admin:1"},
         {"image": "x/pgbouncer:1", "name": "db"},
         {"args": ["--in-memory=false"]},
@@ -180,6 +185,11 @@ def listening(name: str, image: str, port: int, *args: str) -> Json:
     [
         ({}, 80, True),
         ({}, 8443, False),
+        ({"image": "nginx:1"}, 80, True),
+        ({"image": "nginx:1"}, 8080, False),
+        ({"image": "nginx:1", "volumeMounts": [{"name": "a", "mountPath": "/etc/x"}]}, 8080, True),
+        ({"image": "nginxinc/nginx-unprivileged:1"}, 8080, True),
+        ({"image": "x/shop-influxdb-amd64:1"}, 8086, True),
         ({}, 7313, False),
         ({"image": "redis:7"}, 6379, True),
         ({"image": "x/backup-operator"}, 8080, False),
@@ -235,3 +245,31 @@ def test_a_test_pod_of_helm_is_no_replica() -> None:
     pod = {"apiVersion": "v1", "metadata": {"name": "check", "namespace": "shop", **hook}}
     (finding,) = findings(read(shop({"Deployment": {"spec": {"replicas": 1}}, "Pod": pod})))
     assert finding.rule == "one-replica"
+
+
+@pytest.mark.parametrize("publishes", [False, True])
+def test_a_second_service_does_not_hide_that_members_need_each_other(publishes: bool) -> None:
+    manifests = shop({})
+    store = manifests["StatefulSet"] = manifests.pop("Deployment") | {"kind": "StatefulSet"}
+    store["spec"]["template"]["spec"]["containers"] = [listening("main", "minio/minio:1", 8080)]
+    manifests["Service"]["spec"]["ports"] = [{"port": 8080}]
+    peers = manifests["peers"] = deepcopy(manifests["Service"]) | {"kind": "Service"}
+    peers["metadata"]["name"] = "peers"
+    peers["spec"] |= {"clusterIP": "None", "publishNotReadyAddresses": publishes}
+    (finding,) = findings(read(manifests))
+    assert (finding.rule, bool(finding.change)) == ("no-readiness", publishes)
+
+
+@pytest.mark.parametrize("most", [1, 5])
+def test_an_autoscaler_outweighs_a_name(most: int) -> None:
+    autoscaler = {
+        "apiVersion": "autoscaling/v2",
+        "metadata": {"name": "web", "namespace": "shop"},
+        "spec": {"scaleTargetRef": {"kind": "Deployment", "name": "web"}, "maxReplicas": most},
+    }
+    manifests = shop({"HorizontalPodAutoscaler": autoscaler})
+    spec = manifests["Deployment"]["spec"]
+    spec["replicas"] = 1
+    spec["template"]["spec"]["containers"] = [CONTAINER | {"name": "queue-master"}]
+    (finding,) = findings(read(manifests))
+    assert bool(finding.change) is (most > 1)

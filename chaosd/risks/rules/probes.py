@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+import re
+from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from chaosd.findings import Manifest
@@ -12,7 +13,7 @@ from chaosd.risks.objects import Service, ServicePort, StatefulSet
 from chaosd.risks.pod_template import Container, PortCheck, Probe
 from chaosd.risks.ports import configured_ports, monitoring_ports, peer_names
 from chaosd.risks.rules.subject import Subject
-from chaosd.risks.traits import is_store, keeps_data, may_be_controller
+from chaosd.risks.traits import is_named_as_store, keeps_data, may_be_controller
 from chaosd.text import listed
 
 _DEFAULT_LIVENESS_SECONDS = 30
@@ -22,8 +23,10 @@ _DEBUG_PORTS = frozenset({2345, 5005, 5678, 6060, 9229})
 """Those of Delve, Java, debugpy, pprof and Node.js. They are usually closed in production."""
 _DEBUG_WORDS = frozenset({"debug", "debugger", "jdwp", "jmx", "pprof"})
 _WEB_PORTS = frozenset({80, 8080})
-_USUAL_PORTS = _WEB_PORTS | {3000, 5000, 8000, 50051}
-"""The defaults of web and gRPC frameworks."""
+_USUAL_PORTS = _WEB_PORTS | {3000, 4317, 4318, 5000, 8000, 50051}
+"""The defaults of web and gRPC frameworks, and of OpenTelemetry."""
+_STOCK_WEB_SERVER = re.compile(r"(?:docker\.io/)?(?:library/)?(?:nginx|httpd|caddy)(?:[:@]|\Z)")
+"""Images that listen on port 80 unless they are given a configuration."""
 _TLS_PORTS = frozenset({443, 8443, 9443})
 """They are open only with a certificate. Project generators add Services for them in any case."""
 _WEB_WORDS = frozenset({"http", "web", "grpc"})
@@ -37,13 +40,6 @@ class _Route(NamedTuple):
     listed_in: str
     container: Container
     doubt: str | None
-
-
-class _Settings(NamedTuple):
-    """The ports and the peers that a container's flags and variables name."""
-
-    ports: dict[str, int]
-    peers: set[str]
 
 
 def no_readiness(subject: Subject) -> Advice | None:
@@ -63,7 +59,8 @@ def no_readiness(subject: Subject) -> Advice | None:
         f"{noun} {listed([*routes])} behind Service {first.service.name} {verb} no readinessProbe"
     )
     field = subject.pod_field(first.listed_in, first.container.name, "readinessProbe")
-    if doubt := next((route.doubt for route in routes.values() if route.doubt), None):
+    doubts = (_doubt_about_peers(subject), *(route.doubt for route in routes.values()))
+    if doubt := next(filter(None, doubts), None):
         return Advice(what, check=doubt, field=field)
     if reason := subject.why_containers_cant_be_patched:
         return Advice(
@@ -100,7 +97,7 @@ def _unprobed_routes(subject: Subject) -> Iterator[_Route]:
     if all(container.readiness_probe for _, container in serving):
         return
     monitoring = monitoring_ports(subject.spec)
-    settings = {it.name: _Settings(configured_ports(it), peer_names(it)) for _, it in serving}
+    settings = {it.name: configured_ports(it) for _, it in serving}
     for service in subject.services:
         if service.spec.publish_not_ready_addresses:
             continue
@@ -118,14 +115,28 @@ def _unprobed_routes(subject: Subject) -> Iterator[_Route]:
                     yield _Route(service, port.target, listed_in, container, doubt)
 
 
-def _doubt(subject: Subject, service: Service, container: Container, port: int | str) -> str | None:
+def _doubt_about_peers(subject: Subject) -> str | None:
+    """Why any probe could keep its pods from starting: it takes them out of all their Services."""
     workload = subject.workload
-    is_headless = service.spec.cluster_ip == "None"
-    if is_headless and isinstance(workload, StatefulSet) and keeps_data(workload):
+    services = [it for it in subject.services if not it.spec.publish_not_ready_addresses]
+    headless = [service for service in services if service.spec.cluster_ip == "None"]
+    is_web_server = all(_STOCK_WEB_SERVER.match(it.image) for it in subject.spec.containers or ())
+    may_have_members = (subject.replicas > 1 and not is_web_server) or headless == services
+    if headless and may_have_members and isinstance(workload, StatefulSet) and keeps_data(workload):
         return (
             "Its members may need to find each other before they are Ready. Set"
-            f" publishNotReadyAddresses on Service {service.name} before you add a probe."
+            f" publishNotReadyAddresses on Service {headless[0].name} before you add a probe."
         )
+    peers = {name for _, it in subject.spec.serving_containers() for name in peer_names(it)}
+    if own := next((service for service in services if service.name in peers), None):
+        return (
+            f"It may need to reach itself through Service {own.name} to start. Set"
+            " publishNotReadyAddresses there before you add a probe."
+        )
+    return None
+
+
+def _doubt(subject: Subject, service: Service, container: Container, port: int | str) -> str | None:
     if _is_checked_for_liveness(container, port):
         return None
     number = _number(container, port)
@@ -145,25 +156,24 @@ def _doubt(subject: Subject, service: Service, container: Container, port: int |
 
 
 def _doubt_from(
-    settings: _Settings, service: Service, container: Container, port: ServicePort
+    configured: Mapping[str, int], service: Service, container: Container, port: ServicePort
 ) -> str | None:
     """Why a probe may never pass, although the Service and the declared ports agree."""
-    if service.name in settings.peers:
-        return (
-            f"It may need to reach itself through Service {service.name} to start. Set"
-            " publishNotReadyAddresses there before you add a probe."
-        )
     target = port.target
-    is_configured = _number(container, target) in settings.ports.values()
+    is_configured = _number(container, target) in configured.values()
     if is_configured or _is_checked_for_liveness(container, target):
         return None
     advice = "Add a probe of a port that it listens on."
     if container.port(target):
-        main = settings.ports.get("port")
+        main = configured.get("port")
         is_moved = main is not None and not container.port(main)
         return f"It is configured for port {main}, not {target}. {advice}" if is_moved else None
-    is_likely = target in _USUAL_PORTS or target != port.port or is_store(container)
-    if settings.ports or target in _TLS_PORTS or may_be_controller(container) or not is_likely:
+    is_likely = target in _USUAL_PORTS or target != port.port or is_named_as_store(container)
+    if _STOCK_WEB_SERVER.match(container.image) and not (
+        container.volume_mounts or container.command_line
+    ):
+        is_likely = target == 80
+    if configured or target in _TLS_PORTS or may_be_controller(container) or not is_likely:
         return f"Only Service {service.name} names port {target}, so it may be closed. {advice}"
     return None
 

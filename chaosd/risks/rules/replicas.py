@@ -51,14 +51,15 @@ def one_replica(subject: Subject) -> Advice | None:
     if service is None or _is_meant_to_be_alone(subject, service):
         return None
     what = f"one pod serves all requests to Service {service.name}"
-    if doubt := doubt_about_second_pod(subject.workload, service):
+    autoscaler = subject.cluster.autoscalers.get(subject.key)
+    is_autoscaled = autoscaler is not None and autoscaler.maximum > 1
+    if doubt := doubt_about_second_pod(subject.workload, service, is_autoscaled=is_autoscaled):
         return Advice(what, check=f"Make sure that two pods can run at once, because {doubt}.")
     may_have_budget = subject.budgets or subject.cluster.is_unread(BUDGETS, subject.key)
     obstacle = scheduling_obstacle(subject, 2)
     # Two pods on one node do no harm, unless a budget then keeps the second from being drained.
     if obstacle and (may_have_budget or keeps_pods_apart(subject)):
         return Advice(what, check=f"Make room for a second pod first, because {obstacle}.")
-    autoscaler = subject.cluster.autoscalers.get(subject.key)
     if isinstance(autoscaler, ScaledObject) and autoscaler.paused_replicas is not None:
         return Advice(what, check=f"ScaledObject {autoscaler.name} is paused at one replica.")
     if obstacle:
