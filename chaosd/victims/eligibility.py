@@ -21,13 +21,14 @@ from chaosd.victims.dependencies import dependency_reasons
 from chaosd.victims.names import name_matches
 from chaosd.victims.opt_in import (
     NO_LABELS,
+    UNMARKED,
     OptInState,
     eviction_opt_outs,
     label_state,
     opt_in_reasons,
     opt_in_state,
 )
-from chaosd.victims.rate import annotation_reasons, with_mtbf_label
+from chaosd.victims.rate import annotation_reasons, rate_settings
 from chaosd.victims.target import Scope
 
 CHAOSD_LABEL = ("app.kubernetes.io/name", "chaosd")
@@ -88,7 +89,7 @@ class Filter:
         return (
             *self.key_reasons(workload, namespace, pods_opted_in=pods_opted_in),
             *self._selection_reasons(workload, pod_labels),
-            *annotation_reasons(policy, with_mtbf_label(workload)),
+            *annotation_reasons(policy, rate_settings(workload), (namespace or UNMARKED).rate),
             *age_reasons(workload.created, self.now, self.select.min_age),
             *unhealthy_reasons(workload, self.select.min_replicas, pods),
             *priority_reasons(template.spec.priority_class_name),

@@ -42,6 +42,8 @@ class OptInState(Struct, frozen=True):
     """Why its own windows allow no kill now. Completes the same sentence."""
     windows: str | None = None
     """Its windows annotation as written, whether they are open or not."""
+    rate: Texts = NO_LABELS
+    """Of a namespace: its settings for the kill rate of each of its workloads."""
 
 
 UNMARKED = OptInState()

@@ -1,63 +1,80 @@
-"""The annotations, and kube-monkey's label, by which a workload lowers its kill rate."""
+"""The annotations, and kube-monkey's label, by which a workload or a namespace lowers a kill rate.
+
+If both set one, the lower rate counts: as with vetoes, neither can undo the other's caution.
+"""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from datetime import timedelta
 from functools import lru_cache
 
 from chaosd import duration
 from chaosd.config.model import ENABLED, Policy
-from chaosd.k8s.meta import Object
+from chaosd.k8s.meta import Object, Texts
+from chaosd.k8s.workloads import Workload
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.schedule.times import MeanTime, Rate, check_meantime
 from chaosd.text import clipped
-from chaosd.victims.opt_in import MAX_ANNOTATION_LENGTH, TOO_LONG
+from chaosd.victims.opt_in import MAX_ANNOTATION_LENGTH, NO_LABELS, TOO_LONG, truncate_annotation
 from chaosd.victims.target import Candidate
 
 MEAN_ANNOTATION = "chaosd.io/mean-time-between-kills"
 GAP_ANNOTATION = "chaosd.io/min-gap"
 MTBF_LABEL = "kube-monkey/mtbf"
 """The mean time between kills in working days. It counts unless the annotation is set."""
-ANNOTATION_KEYS = frozenset({ENABLED, MEAN_ANNOTATION, GAP_ANNOTATION, MTBF_LABEL})
+_RATE_KEYS = (MEAN_ANNOTATION, GAP_ANNOTATION, MTBF_LABEL)
 _WORKING_DAY = timedelta(weeks=1) / 5
 _MAX_MTBF = 9999
 MAX_GAP = timedelta(days=366)
 """A schedule is planned from the longest gap of its workloads ago."""
 
 
-def with_mtbf_label(obj: Object) -> Mapping[str, str]:
-    """An object's annotations, and among them its ``kube-monkey/mtbf`` label if it has one."""
-    if MTBF_LABEL not in obj.labels:
-        return obj.annotations
-    return {**obj.annotations, MTBF_LABEL: obj.labels[MTBF_LABEL]}
+def rate_settings(obj: Object) -> Texts:
+    """What an object says about its kill rate, and an opt-out that was written as an annotation.
+
+    People also write a rate as a label, or on the pod template. The workload's own comes first.
+    """
+    meta = obj.metadata
+    template = obj.template.metadata if isinstance(obj, Workload) else meta
+    settings = {}
+    for texts in (template.labels, template.annotations, meta.labels, meta.annotations):
+        for key in _RATE_KEYS:
+            if texts and key in texts:
+                settings[key] = truncate_annotation(texts[key])
+    if ENABLED in obj.annotations:
+        settings[ENABLED] = truncate_annotation(obj.annotations[ENABLED])
+    return settings
 
 
 def rate_of(schedule: MeanTime, candidate: Candidate) -> Rate | Reason:
-    """A workload's kill rate: the policy's, or the lower one that its annotations ask for.
+    """A workload's kill rate: the policy's, or the lower one that it or its namespace asks for.
 
     Returns a Reason if the annotations are invalid.
     """
-    requested = _requested_rate(schedule, candidate.annotations)
+    requested = _lowest_rate(schedule, candidate.annotations, candidate.namespace_rate)
     if isinstance(requested, Reason):
         return requested
     return Rate(str(candidate.workload), requested.mean, requested.min_gap, candidate.windows)
 
 
-def annotation_reasons(policy: Policy, annotations: Mapping[str, str]) -> Reasons:
-    """Why a workload's rate annotations are invalid under ``policy``.
+def annotation_reasons(
+    policy: Policy, annotations: Texts, of_namespace: Texts = NO_LABELS
+) -> Reasons:
+    """Why the rate settings of a workload or of its namespace are invalid under ``policy``.
 
     They are checked even if the policy has no mean time, so that a typo is noticed. An opt-out that
     was written as an annotation instead of a label is honored, and reported.
     """
-    if ANNOTATION_KEYS.isdisjoint(annotations):
+    if not annotations and not of_namespace:
         return ()
-    if (enabled := annotations.get(ENABLED, "true")) != "true":
-        detail = f"the annotation {ENABLED}={clipped(enabled)} says no: make it a label"
-        return (Reason(Code.BAD_ANNOTATION, detail),)
+    for whose, settings in (("the", annotations), ("the namespace's", of_namespace)):
+        if (enabled := settings.get(ENABLED, "true")) != "true":
+            detail = f"{whose} annotation {ENABLED}={clipped(enabled)} says no: make it a label"
+            return (Reason(Code.BAD_ANNOTATION, detail),)
     schedule = policy.schedule if isinstance(policy.schedule, MeanTime) else None
-    requested = _requested_rate(schedule or MeanTime(timedelta(0), timedelta(0)), annotations)
+    highest = schedule or MeanTime(timedelta(0), timedelta(0))
+    requested = _lowest_rate(highest, annotations, of_namespace)
     if isinstance(requested, Reason):
         return (requested,)
     if schedule is None:
@@ -74,7 +91,17 @@ def annotation_reasons(policy: Policy, annotations: Mapping[str, str]) -> Reason
 _check_meantime_cached = lru_cache(maxsize=256)(check_meantime)
 
 
-def _requested_rate(schedule: MeanTime, annotations: Mapping[str, str]) -> MeanTime | Reason:
+def _lowest_rate(schedule: MeanTime, of_workload: Texts, of_namespace: Texts) -> MeanTime | Reason:
+    own = _requested_rate(schedule, of_workload)
+    if isinstance(own, Reason) or not of_namespace:
+        return own
+    shared = _requested_rate(schedule, of_namespace)
+    if isinstance(shared, Reason):
+        return Reason(shared.code, f"on the namespace, {shared.detail}")
+    return MeanTime(max(own.mean, shared.mean), max(own.min_gap, shared.min_gap))
+
+
+def _requested_rate(schedule: MeanTime, annotations: Texts) -> MeanTime | Reason:
     """Apply the annotations to the policy's mean and gap, or return what is wrong with them."""
     durations = []
     for name, minimum in ((MEAN_ANNOTATION, schedule.mean), (GAP_ANNOTATION, schedule.min_gap)):

@@ -54,6 +54,8 @@ class Candidate(Struct, frozen=True):
     """Whatever its Target has already read about it, and need not read again."""
     setup: str = ""
     """``Revision.setup`` of the workload. Only set when one workload was asked for by name."""
+    namespace_rate: Mapping[str, str] = field(default_factory=dict)
+    """The settings by which its namespace lowers its kill rate."""
 
 
 class Impact(Struct, frozen=True, rename="camel"):

@@ -26,7 +26,7 @@ from chaosd.victims.opt_in import (
     parse_own_windows,
     truncate_annotation,
 )
-from chaosd.victims.rate import MTBF_LABEL, with_mtbf_label
+from chaosd.victims.rate import rate_settings
 from chaosd.victims.target import Candidate, Scope
 
 BARE = "Pod"
@@ -192,7 +192,11 @@ def read_namespace_state(
         return None
     if namespace is None:
         return Reason(Code.GONE, f"there is no namespace {name}")
-    return opt_in_state(namespace, scope)
+    return _namespace_state(namespace, scope)
+
+
+def _namespace_state(namespace: Object, scope: Scope) -> OptInState:
+    return replace(opt_in_state(namespace, scope), rate=rate_settings(namespace))
 
 
 def read_namespace_states(reads: ClusterClient, scope: Scope) -> dict[str, OptInState | None]:
@@ -202,7 +206,9 @@ def read_namespace_states(reads: ClusterClient, scope: Scope) -> dict[str, OptIn
     """
     configured = scope.configuration.namespaces
     if configured is None:
-        return {ns.name: opt_in_state(ns, scope) for page in reads.namespaces("") for ns in page}
+        return {
+            ns.name: _namespace_state(ns, scope) for page in reads.namespaces("") for ns in page
+        }
     states = {name: read_namespace_state(reads, scope, name) for name in configured}
     return {name: state for name, state in states.items() if not isinstance(state, Reason)}
 
@@ -385,6 +391,7 @@ def candidate_of(
         chaosd_annotations(workload),
         tuple(parse_own_windows(text, zone) for text in windows if text is not None),
         release_of(workload),
+        namespace_rate=namespace.rate if namespace else {},
     )
 
 
@@ -394,9 +401,10 @@ def _is_namespace_selected(select: Select, name: str) -> bool:
 
 
 def chaosd_annotations(obj: Object) -> Texts:
-    """The object's ``chaosd.io/`` annotations, truncated, and its kube-monkey rate."""
-    return {
+    """The object's ``chaosd.io/`` annotations, truncated, and its rate wherever that is written."""
+    annotations = {
         name: truncate_annotation(text)
-        for name, text in with_mtbf_label(obj).items()
-        if name.startswith("chaosd.io/") or name == MTBF_LABEL
+        for name, text in obj.annotations.items()
+        if name.startswith("chaosd.io/")
     }
+    return {**annotations, **rate_settings(obj)}

@@ -1,0 +1,65 @@
+"""A kill rate counts on a workload, on its pod template and on its namespace."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import pytest
+
+from chaosd.k8s.meta import WorkloadKey
+from chaosd.victims.pod.target import PodTarget
+from chaosd.victims.rate import GAP_ANNOTATION, MEAN_ANNOTATION, MTBF_LABEL, rate_of
+from tests.support import scenarios
+from tests.support.lab import Lab
+from tests.victims.scopes import MEAN, scope
+
+WEB = WorkloadKey("shop", "Deployment", "web")
+
+
+def read_web(namespace, only, **workload):
+    lab = Lab()
+    with lab.filled() as cluster:
+        scenarios.deployment(cluster, "shop", "web", 2, opt_in=True, **workload)
+        scenarios.deployment(cluster, "zoo", "web", 2, opt_in=True)
+        with cluster.edit("namespaces", "", "shop") as item:
+            item["metadata"].update(namespace)
+    web, *others = PodTarget(lab.reads).candidates(scope(lab, schedule=MEAN), only)
+    assert all(not other.reasons and rate_of(MEAN, other).mean == MEAN.mean for other in others)
+    return web
+
+
+@pytest.mark.parametrize("only", [None, WEB])
+@pytest.mark.parametrize(
+    ("namespace", "workload", "days"),
+    [
+        ({"labels": {MTBF_LABEL: "30"}}, {}, 42),
+        ({"annotations": {MEAN_ANNOTATION: "20d"}}, {}, 20),
+        ({"labels": {MEAN_ANNOTATION: "20d"}}, {}, 20),
+        ({"labels": {MTBF_LABEL: "30"}}, {"labels": {MEAN_ANNOTATION: "20d"}}, 42),
+        ({"annotations": {MEAN_ANNOTATION: "20d"}}, {"labels": {MTBF_LABEL: "30"}}, 42),
+        ({"labels": {MTBF_LABEL: "1"}}, {}, 5),
+        ({}, {"pod_annotations": {MEAN_ANNOTATION: "20d"}}, 20),
+        ({}, {"pod_labels": {MTBF_LABEL: "30"}}, 42),
+        ({}, {"pod_labels": {MTBF_LABEL: "30"}, "labels": {MTBF_LABEL: "10"}}, 14),
+    ],
+)
+def test_the_mean_time_is_followed(namespace, workload, days, only):
+    web = read_web(namespace, only, **workload)
+    assert web.reasons == ()
+    assert rate_of(MEAN, web).mean == timedelta(days=days)
+
+
+def test_the_gap_of_a_namespace_is_followed():
+    web = read_web({"annotations": {GAP_ANNOTATION: "2d"}}, WEB)
+    assert rate_of(MEAN, web).min_gap == timedelta(days=2)
+
+
+@pytest.mark.parametrize(
+    "annotations",
+    [{MEAN_ANNOTATION: "soon"}, {GAP_ANNOTATION: "9" * 200_000}, {"chaosd.io/enabled": "false"}],
+)
+def test_an_error_on_a_namespace_spares_only_its_workloads(annotations):
+    (reason,) = read_web({"annotations": annotations}, None).reasons
+    assert reason.code == "badAnnotation"
+    assert "the namespace" in reason.detail
+    assert len(reason.detail) < 300
