@@ -213,15 +213,16 @@ class Explainer:
         now = self.clock.now()
         zone = self.configuration.windows.zone
         self._failed = self.failures.against(policy, self.ledger, zone) if self.failures else {}
+        eligible = 0
         for candidate in self.targets[policy.target].candidates(scope, only.key if only else None):
             # First the workload itself and the ledger; its pods cost further requests.
             cooldowns = cooldown_reasons(self.ledger, policy, candidate, now, self.closed)
             spared = self._spare_reasons(scope, (str(candidate.workload),))
             reasons = _unique(*candidate.reasons, *cooldowns, *spared)
             explained[candidate.key] = WorkloadExplained(candidate.key, reasons)
-            eligible = sum(not other.reasons for other in explained.values())
-            if only or (not reasons and eligible <= self.deep):
+            if only or (not reasons and eligible < self.deep):
                 explained[candidate.key] = self._explain_pods(policy, candidate, reasons, only)
+            eligible += not explained[candidate.key].reasons
 
     def _explain_pods(
         self, policy: Policy, workload: Candidate, reasons: Reasons, only: _Named | None
