@@ -14,6 +14,7 @@ import os
 import re
 import socket
 import ssl
+import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -127,11 +128,17 @@ def exchange(  # noqa: PLR0913 - the parts of one request
 def _read_body(
     response: urllib3.BaseHTTPResponse, max_bytes: int | None, sink: Sink | None
 ) -> bytes:
-    if sink is None or response.status != 200:
-        return response.read(None if max_bytes is None else max_bytes + 1)
-    while chunk := response.read(_CHUNK_BYTES):
-        sink(chunk)
-    return b""
+    """Read the body, and stop once it has more than ``max_bytes``.
+
+    One large read would copy a compressed page of a list three times, each time into memory that
+    the kernel has to clear first. Small chunks reuse theirs.
+    """
+    body = io.BytesIO()
+    write = sink if sink and response.status == 200 else body.write
+    most = sys.maxsize if max_bytes is None else max_bytes + 1
+    while body.tell() < most and (chunk := response.read(min(_CHUNK_BYTES, most - body.tell()))):
+        write(chunk)
+    return body.getvalue()
 
 
 def enforce_deadlines(pool: urllib3.PoolManager) -> urllib3.PoolManager:
