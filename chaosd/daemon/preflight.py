@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import datetime
+from functools import partial
 from typing import NamedTuple
 
 from chaosd.calls import CallFailed
@@ -125,7 +126,8 @@ class Preflight:
             return
         self._has_logged_outlook = True
         targets = connection.for_one_question().targets  # policies often select the same
-        for line in outlook(configuration, targets, connection.clock.now()).says:
+        read = partial(self._context.surveys.candidates, boot=connection.clock.boot())
+        for line in outlook(configuration, targets, connection.clock.now(), read).says:
             report.noted(line)
         for line in describe_helper_readiness(ClusterClient(connection.api), configuration):
             report.noted(line)

@@ -47,6 +47,7 @@ from chaosd.kill.measure import (
     is_measured,
     measured_subject,
 )
+from chaosd.kill.recent_surveys import refresh
 from chaosd.kill.spare import Failures, KnownFailures, spare_reasons
 from chaosd.kill.steps import Steps
 from chaosd.kill.witness_check import WitnessCheck
@@ -275,7 +276,13 @@ class Attempt:
             ledger.find(intent_id(slot.action_id(ordinal))) for ordinal in range(policy.count)
         )
         taken = {intent.workload for intent in slot_intents if intent}
-        for candidate in self._target.candidates(self._scope(), named):
+        if named:
+            candidates = self._target.candidates(self._scope(), named)
+        else:
+            candidates = context.surveys.candidates(
+                self._scope(), self._target, context.clock.boot()
+            )
+        for candidate in candidates:
             if candidate.reasons:
                 reasons = candidate.reasons
             elif str(candidate.workload) in taken:
@@ -300,7 +307,8 @@ class Attempt:
     def _kill_one(self, drawn: Sequence[Candidate], seed: str) -> Ended:
         """Try the drawn workloads, and the pods of each, until one may be killed."""
         rejections: list[Reason] = []
-        for workload in drawn:
+        for candidate in drawn:
+            workload = refresh(self._scope(), self._target, candidate)
             pods = self._target.victims(self._scope(), workload)
             rejections += [reason for pod in pods for reason in pod.reasons][:1]
             eligible = [pod for pod in pods if not pod.reasons]

@@ -13,6 +13,7 @@ from chaosd.evidence.placebo import note_placebo
 from chaosd.history.store import HistoryStore
 from chaosd.kill.admission import Conditions
 from chaosd.kill.log_events import Operation, log_line_of
+from chaosd.kill.recent_surveys import RecentSurveys
 from chaosd.kill.state import (
     ConfigState,
     EtcdState,
@@ -95,6 +96,7 @@ class Context:
     probes: ProbeState = field(default_factory=ProbeState)
     instruments: Instruments = field(default_factory=Instruments)
     night: NightState = field(default_factory=NightState)
+    surveys: RecentSurveys = field(default_factory=RecentSurveys)
 
     @property
     def loaded(self) -> Loaded:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 
 from msgspec import Struct
@@ -14,7 +14,7 @@ from chaosd.reasons import Code
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.victims.opt_in import is_vetoed_by_other_value
 from chaosd.victims.rate import rate_of
-from chaosd.victims.target import Scope, Target
+from chaosd.victims.target import Candidate, Scope, Target
 from chaosd.victims.witness.claims import WITNESS
 
 ELIGIBLE = "eligible"
@@ -58,7 +58,15 @@ class Surveyed(Struct, frozen=True):
     """How many are vetoed only because a custom opt-in label has a different value."""
 
 
-def survey(scope: Scope, target: Target) -> Surveyed:
+ReadCandidates = Callable[[Scope, Target], Iterable[Candidate]]
+
+
+def read_candidates(scope: Scope, target: Target) -> Iterable[Candidate]:
+    """Read all candidates of a policy. Raises CallFailed."""
+    return target.candidates(scope, None)
+
+
+def survey(scope: Scope, target: Target, read: ReadCandidates = read_candidates) -> Surveyed:
     """Count all candidates of a policy. Raises CallFailed."""
     schedule = scope.policy.schedule
     counts = Counter[str]()
@@ -66,7 +74,7 @@ def survey(scope: Scope, target: Target) -> Surveyed:
     other_value = 0
     rates: list[Rate] = []
     seen = Seen()
-    for candidate in target.candidates(scope, None):
+    for candidate in read(scope, target):
         if not seen.add(candidate.key):  # a list had to be started again
             continue
         codes = {reason.code for reason in candidate.reasons}

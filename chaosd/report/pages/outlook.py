@@ -12,7 +12,7 @@ from chaosd.config.model import BudgetMode, Configuration, Policy, TargetKind
 from chaosd.duration import render
 from chaosd.kill.expectation import Expectation, cap_by_global_limits, expect
 from chaosd.kill.forecast import describe_failure
-from chaosd.kill.survey import ELIGIBLE, survey
+from chaosd.kill.survey import ELIGIBLE, ReadCandidates, read_candidates, survey
 from chaosd.ledger.verbs import verb
 from chaosd.reasons import Code
 from chaosd.schedule.times import Cron, Every, MeanTime
@@ -53,11 +53,14 @@ class Outlook(Struct, frozen=True, rename="camel"):
 
 
 def outlook(
-    configuration: Configuration, targets: Mapping[TargetKind, Target], now: datetime
+    configuration: Configuration,
+    targets: Mapping[TargetKind, Target],
+    now: datetime,
+    read: ReadCandidates = read_candidates,
 ) -> Outlook:
     """Survey the cluster once for each policy, and say what to expect. Raises CallFailed."""
     outlooks = [
-        _survey_policy(Scope(configuration, policy, now), targets[policy.target])
+        _survey_policy(Scope(configuration, policy, now), targets[policy.target], read)
         for policy in configuration.policies
     ]
     total = cap_by_global_limits(
@@ -75,9 +78,9 @@ def list_warnings(configuration: Configuration) -> Iterator[str]:
     yield from etcd_advice(configuration)
 
 
-def _survey_policy(scope: Scope, target: Target) -> PolicyOutlook:
+def _survey_policy(scope: Scope, target: Target, read: ReadCandidates) -> PolicyOutlook:
     policy = scope.policy
-    surveyed = survey(scope, target)
+    surveyed = survey(scope, target, read)
     counts = dict(surveyed.counts)
     not_opted_in = counts.pop(str(Code.NOT_OPTED_IN), 0)  # nodes are all surveyed, opted in or not
     # A workload that is unhealthy now will recover soon, so it counts towards a week's kills.
