@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -186,8 +186,8 @@ def _put_back(store: LedgerStore, clock: Clock, target: Target, intent: Intent) 
 class Nodes(Protocol):
     """Reads nodes, and removes chaosd's taint from them."""
 
-    def nodes(self, labels: str) -> Iterator[Sequence[Node]]:
-        """Yield the nodes that match a label selector, in pages."""
+    def drained_nodes(self) -> Mapping[str, str]:
+        """The intent ID in each node's drain taint, by the node's name."""
 
     def node(self, name: str) -> Node | None:
         """One node; None when it does not exist."""
@@ -201,7 +201,7 @@ def find_strays(nodes: Nodes, store: LedgerStore, now: datetime) -> list[StrayTa
 
     If the ledger is unusable, every node with such a taint is a stray.
     """
-    tainted = [node for page in nodes.nodes("") for node in page if node.drained_by]
+    tainted = nodes.drained_nodes()
     if not tainted:
         return []
     owed: set[str] = set()
@@ -209,13 +209,13 @@ def find_strays(nodes: Nodes, store: LedgerStore, now: datetime) -> list[StrayTa
         # Read after the nodes, because an intent is written before its taint.
         owed = {key for key, intent in store.read().ledger.intents.items() if intent.owes_undo}
     strays = []
-    for node in tainted:
-        if node.drained_by in owed:
+    for name, intent_id in tainted.items():
+        if intent_id in owed:
             continue
         # It may have been put back between the two reads above.
-        fresh = nodes.node(node.name)
-        if fresh is not None and fresh.drained_by == node.drained_by:
-            strays.append(StrayTaint(node.name, node.drained_by, now, node.drain_taint_key))
+        fresh = nodes.node(name)
+        if fresh is not None and fresh.drained_by == intent_id:
+            strays.append(StrayTaint(name, intent_id, now, fresh.drain_taint_key))
     return strays
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from http import HTTPStatus
+from itertools import chain, islice
 from typing import Any, TypeVar
 
 import msgspec
@@ -14,8 +15,8 @@ from chaosd.history.revision import FULL_WORKLOAD_TYPES
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.endpoints import EndpointSlice
 from chaosd.k8s.leases import Lease
-from chaosd.k8s.meta import LONG_AGO, Event, Object, ObjectMeta, Owner, WorkloadKey
-from chaosd.k8s.nodes import DRAIN_TAINT, DRAIN_TAINTS, Node
+from chaosd.k8s.meta import LONG_AGO, Event, Object, ObjectMeta, Owner, Record, WorkloadKey
+from chaosd.k8s.nodes import DRAIN_TAINT, DRAIN_TAINTS, Node, NodeSpec
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.services import SelectingService
 from chaosd.k8s.volumes import PersistentVolume, VolumeAttachment
@@ -38,6 +39,15 @@ _FENCE = "/metadata/annotations/" + FENCED.replace("/", "~1")
 _OWNER_UNREADABLE = "can't read the owner to check for an opt-out"
 
 _FEW_SLICES = 10
+
+
+class _Name(Record, frozen=True):
+    name: str
+
+
+class _Tainted(Record, frozen=True):
+    metadata: _Name
+    spec: NodeSpec = NodeSpec()
 
 
 class ClusterClient:
@@ -210,6 +220,22 @@ class ClusterClient:
 
     def nodes(self, labels: str) -> Iterator[Sequence[Node]]:
         return self._api.pages(resources.NODES, None, Node, labels=labels, limit=SMALL_PAGE_SIZE)
+
+    def drained_nodes(self) -> Mapping[str, str]:
+        """The intent ID in each node's drain taint, by the node's name.
+
+        The server can't select by taints, so this reads all nodes, and decodes nothing else.
+        """
+        pages = self._api.pages(resources.NODES, None, _Tainted, limit=SMALL_PAGE_SIZE)
+        tainted = (node for page in pages for node in page if node.spec.taints)
+        nodes = (Node(ObjectMeta(node.metadata.name, LONG_AGO), node.spec) for node in tainted)
+        return {node.name: node.drained_by for node in nodes if node.drained_by}
+
+    def few_nodes(self, labels: str, most: int) -> Sequence[Node] | None:
+        """List nodes; None if more than ``most`` match. The rest of them isn't read."""
+        pages = self._api.pages(resources.NODES, None, Node, labels=labels, limit=most + 1)
+        nodes = list(islice(chain.from_iterable(pages), most + 1))
+        return nodes if len(nodes) <= most else None
 
     def node(self, name: str) -> Node | None:
         return self._get(resources.NODES, None, name, Node)

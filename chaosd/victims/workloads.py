@@ -353,7 +353,7 @@ class Survey:
         The owners of ReplicaSets and Jobs are looked up at the end, in lists.
         """
         parts: dict[str, dict[WorkloadKey, Pod]] = {}
-        for pod in pods:
+        for pod in _skip_replicas(pods):
             key = workload_of(pod)
             if key.kind in PARTS:
                 parts.setdefault(key.kind, {})[key] = pod
@@ -375,6 +375,17 @@ class Survey:
         """
         many = self._namespaces is None and len(namespaces) > _MANY_NAMESPACES
         return [None] if many else sorted(namespaces)
+
+
+def _skip_replicas(pods: Iterable[Pod]) -> Iterator[Pod]:
+    """Leave out a pod with the controller and the labels of the one before. Lists are by name."""
+    previous = None
+    for pod in pods:
+        meta = pod.metadata
+        traits = meta.owner_references, meta.labels, meta.namespace
+        if traits != previous:
+            previous = traits if pod.owner else None
+            yield pod
 
 
 def candidate_of(

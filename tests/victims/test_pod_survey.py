@@ -292,3 +292,13 @@ def test_chaosd_itself_is_no_victim() -> None:
         )
         scenarios.deployment(cluster, "shop", "web", 2, opt_in=True)
     assert survey(lab) == {"chaosd/Deployment/chaosd": {"ownPod"}, "shop/Deployment/web": set()}
+
+
+def test_neighbors_with_equal_labels_are_not_taken_for_replicas() -> None:
+    lab = Lab()
+    with lab.filled() as cluster:
+        for name in ("a", "b"):
+            scenarios.pod(cluster, "shop", name, pod_opt_in=True, pod_labels={"app": "same"})
+    select = Select(kinds=("Pod",), min_replicas=1)
+    candidates = PodTarget(lab.reads).candidates(scope(lab, select=select), None)
+    assert set(found(candidates)) == {"shop/Pod/a", "shop/Pod/b"}
