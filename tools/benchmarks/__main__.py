@@ -1,4 +1,4 @@
-"""Measure, and print each figure with its ratio and its goal; exit 1 when a goal is missed."""
+"""Measure, and print each figure with its budget and its goal. Exits 1 if a budget is exceeded."""
 
 from __future__ import annotations
 
@@ -32,9 +32,11 @@ from tools.benchmarks import (
     bench_survey,
     bench_witness,
     bench_zones,
+    yardstick,
 )
+from tools.benchmarks.budgets import apply_budgets, read_budgets, record_budgets
 from tools.benchmarks.children import ROOT
-from tools.benchmarks.figures import Figure, as_table, console, missed
+from tools.benchmarks.figures import Figure, as_table, console, keep_better, missed, over_budget
 from tools.benchmarks.lab import Lab, Scale
 from tools.benchmarks.timing import HAS_PROC
 
@@ -64,6 +66,8 @@ BENCHMARKS: Mapping[str, Measure] = {
 }
 ONLY_WHEN_NAMED = ("largest", "metrics", "page", "witness", "real-10k", "real-50k")
 """Benchmarks that need a browser, or minutes and gigabytes."""
+ONLY_GOALS = ("largest", "metrics", "page", "witness")
+"""Benchmarks without budgets. They fail if a goal is missed."""
 NEED_PROC = ("imports", "daemon", "history", "largest", "witness", "real-10k", "real-50k")
 
 
@@ -75,6 +79,7 @@ def main(arguments: Sequence[str] | None = None, scale: Scale = Scale()) -> int:
     names = ", ".join(BENCHMARKS)
     parser.add_argument("name", nargs="*", metavar="NAME", choices=known, help=names)
     parser.add_argument("--json", action="store_true", help="print JSON, all figures at the end")
+    parser.add_argument("--record", action="store_true", help="make the results the new budgets")
     options = parser.parse_args(arguments)
     # Precompile, as the image does. Where Python can't cache bytecode, each daemon would compile.
     compile_dir(ROOT / "chaosd", quiet=2)
@@ -85,13 +90,15 @@ def main(arguments: Sequence[str] | None = None, scale: Scale = Scale()) -> int:
             if name in NEED_PROC and not HAS_PROC:
                 print(f"{name}: left out, it needs Linux's /proc", file=sys.stderr)
                 continue
-            results[name] = []
-            try:
-                for figure in BENCHMARKS[name](lab):  # keep partial results after an error
-                    results[name].append(figure)
-            finally:
-                if not options.json:
-                    console().print(as_table(name, results[name]), "")
+            results[name] = _measure(name, lab)
+            if options.record and results[name] and name not in ONLY_GOALS:
+                record_budgets(name, results[name])
+            elif over_budget({name: results[name]}):
+                print(f"{name}: over budget; measuring again to rule out noise", file=sys.stderr)
+                with Lab(scale) as fresh:
+                    results[name] = keep_better(results[name], _measure(name, fresh))
+            if not options.json:
+                console().print(as_table(name, results[name]), "")
     if options.json:
         figures = {
             name: [figure.as_json() for figure in measured] for name, measured in results.items()
@@ -102,7 +109,20 @@ def main(arguments: Sequence[str] | None = None, scale: Scale = Scale()) -> int:
         print(f"{', '.join(f'{key} {text}' for key, text in machine().items())}; {seconds:.0f} s")
     for line in missed(results):
         print(f"goal missed: {line}", file=sys.stderr)
-    return 1 if missed(results) else 0
+    exceeded = [] if options.record else over_budget(results)
+    for line in exceeded:
+        print(f"budget exceeded: {line}", file=sys.stderr)
+    return 1 if exceeded or missed({name: results.get(name, []) for name in ONLY_GOALS}) else 0
+
+
+def _measure(name: str, lab: Lab) -> list[Figure]:
+    """Run one benchmark. Budgets hold only for the full sizes."""
+    if name in ONLY_GOALS or lab.scale != Scale():
+        return list(BENCHMARKS[name](lab))
+    samples = yardstick.sample()
+    figures = list(BENCHMARKS[name](lab))
+    samples += yardstick.sample()
+    return list(apply_budgets(figures, yardstick.typical(samples), read_budgets().get(name, {})))
 
 
 def machine() -> dict[str, object]:

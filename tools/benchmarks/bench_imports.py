@@ -44,10 +44,10 @@ def measure(lab: Lab) -> Iterator[Figure]:
     yield Figure("Python itself: memory", base, "MiB", memory, "all")
     for name, step in zip(steps, costs, strict=True):
         yield Figure(f"{name}: memory", step.memory, "MiB", memory, "all")
-    yield Figure("all: memory", memory, "MiB")
+    yield Figure("all: memory", memory, "MiB", is_watched=True)
     for name, step in zip(steps, costs, strict=True):
         yield Figure(f"{name}: CPU", step.cpu * 1e3, "ms", cpu * 1e3, "all")
-    yield Figure("all: CPU", cpu * 1e3, "ms")
+    yield Figure("all: CPU", cpu * 1e3, "ms", is_watched=True)
     for name, modules in islice(ALONE.items(), scale.imports):
         _, (step,) = _fastest([modules], scale.repeat)
         yield Figure(f"{name}, alone: memory", step.memory, "MiB")

@@ -56,9 +56,13 @@ def figures(
     cpu = nodes["cpu"] + pods["cpu"] * factor
     yield Figure(f"{name}a decision: CPU", decision["cpu"], "s", cpu, against, at_most=CPU)
     received = (nodes["received"] + pods["received"] * factor) / _MIB
-    yield Figure("  received", decision["received"] / _MIB, "MiB", received, against)
+    yield Figure(
+        "  received", decision["received"] / _MIB, "MiB", received, against, is_watched=True
+    )
     sent = nodes["requests"] + pods["requests"] * factor
-    yield Figure("  requests", len(decision["requests"]), "requests", sent, against)
+    yield Figure(
+        "  requests", len(decision["requests"]), "requests", sent, against, is_watched=True
+    )
     memory_baseline = f"official client: {pods['objects']:,} pods alone"
     yield Figure(
         "  peak memory", decision["peak"], "MiB", pods["peak"], memory_baseline, at_most=PEAK

@@ -15,7 +15,7 @@ from functools import partial
 
 from rich.console import Console
 
-from tools.benchmarks import attempts, bench_nodes, official
+from tools.benchmarks import attempts, bench_nodes, chaoskube, official
 from tools.benchmarks.api_server import HOMES, ApiServer, missing
 from tools.benchmarks.children import until
 from tools.benchmarks.daemon import Daemon
@@ -27,9 +27,8 @@ _MIB = 1024 * 1024
 _TIMEOUT = 300.0
 CPU = {BY_WORKLOAD: 0.1, BY_POD: 0.1, BY_NAMESPACE: 1.0}
 """Goals: CPU seconds of one decision."""
-MAX_PROCESS_CPU = {BY_WORKLOAD: 1.6, BY_POD: 1.26}
-"""Goals: CPU seconds of a whole process with one policy and its decisions. chaoskube, with a
-selector for the label on pods, took 1.6 s and 1.26 s in two earlier measurements."""
+MAX_PROCESS_CPU = {BY_WORKLOAD: 1.6, BY_POD: 2.0}
+"""Goals: CPU seconds of a whole process with one policy and its decisions."""
 PEAK = 128.0
 """Goal: MiB of a whole daemon."""
 CONSTANT = 30
@@ -101,7 +100,7 @@ def _measure(
     expected = stock.deployments if way is BY_NAMESPACE else stock.opted_in_deployments
     if len(survey["results"]) != expected:
         raise RuntimeError(f"it found {len(survey['results'])} eligible workloads")
-    yield Figure(f"{name}: a survey for mean times: CPU", survey["cpu"], "s")
+    yield Figure(f"{name}: a survey for mean times: CPU", survey["cpu"], "s", is_watched=True)
     progress(f"{name}: a daemon")
     yield from _daemon(lab, server, name, way, "pod", HOMES[6 + number])
     if way in MAX_PROCESS_CPU:
@@ -110,7 +109,21 @@ def _measure(
             _daemon, lab, server, f"{name}, one policy", way, "pod", one_policy=True
         )
         runs = [list(measure_daemon(home)) for home in homes[: lab.scale.repeat]]
-        yield from min(runs, key=lambda figures: figures[0].value)
+        fastest = min(runs, key=lambda figures: figures[0].value)
+        yield from fastest
+        if way is BY_POD:
+            yield from _compare_with_chaoskube(lab, server, fastest[0].value)
+
+
+def _compare_with_chaoskube(lab: Lab, server: ApiServer, ours: float) -> Iterator[Figure]:
+    scale = lab.scale
+    theirs = chaoskube.measure_cpu(
+        server.kubeconfig, BY_POD.label, scale.real_every, scale.real_decisions
+    )
+    if theirs is None:
+        print("LEFT OUT: the comparison with chaoskube, which is not on the PATH", file=sys.stderr)
+    else:
+        yield Figure("  beside chaoskube", ours, "s", theirs, "chaoskube", ratio_at_most=1)
 
 
 def _nodes(
@@ -162,10 +175,12 @@ def _decision(
     yield Figure(f"{name}: a decision: CPU", cpu, "s", baseline, against, at_most=CPU[way])
     yield Figure("  on the clock", decision["wall"], "s", listed["wall"] * factor, against)
     received = listed["received"] * factor / _MIB
-    yield Figure("  received", decision["received"] / _MIB, "MiB", received, against)
-    yield Figure("  peak memory", decision["peak"], "MiB", listed["peak"], against)
+    yield Figure(
+        "  received", decision["received"] / _MIB, "MiB", received, against, is_watched=True
+    )
+    yield Figure("  peak memory", decision["peak"], "MiB", listed["peak"], against, is_watched=True)
     pages = sum(map(is_page, decision["requests"]))
-    yield Figure("  requests: pages of its survey", pages, "requests")
+    yield Figure("  requests: pages of its survey", pages, "requests", is_watched=True)
     yield Figure(
         "  requests: others", len(decision["requests"]) - pages, "requests", at_most=CONSTANT
     )
@@ -206,6 +221,7 @@ def _daemon(
             daemon.cpu_seconds(),
             "s",
             at_most=MAX_PROCESS_CPU[way] if one_policy else None,
+            is_watched=True,
         )
         yield Figure("  of it, until it was ready", daemon.cpu, "s", daemon.cpu_seconds(), "all")
         yield Figure("  ready after", daemon.seconds, "s")

@@ -38,8 +38,15 @@ def measure(lab: Lab) -> Iterator[Figure]:
         ("received", named["received"] / _KIB, drawn["received"] / _KIB, "KiB"),
         ("CPU", named["cpu"] * 1e3, drawn["cpu"] * 1e3, "ms"),
     ):
-        yield Figure(f"a slot that draws its workload: {label}", baseline, unit)
-        yield Figure(f"a slot that names its workload: {label}", value, unit, baseline, against)
+        yield Figure(f"a slot that draws its workload: {label}", baseline, unit, is_watched=True)
+        yield Figure(
+            f"a slot that names its workload: {label}",
+            value,
+            unit,
+            baseline,
+            against,
+            is_watched=True,
+        )
     foreign = [
         request
         for request in named["requests"]

@@ -34,13 +34,28 @@ def measure(lab: Lab) -> Iterator[Figure]:
     yield from _official("the official client, opted-in pods", opted_in, 1.0)
     yield from _official(f"the official client, all {total:,} pods", sample, factor)
     for against, cpu in (("opted-in", opted_in["cpu"]), ("all pods", sample["cpu"] * factor)):
-        yield Figure("a decision: CPU", decision["cpu"], "s", cpu, f"official client, {against}")
+        what = f"a decision: CPU, against {against}"
+        yield Figure(what, decision["cpu"], "s", cpu, "official client", is_watched=True)
     received = decision["received"] / _MIB
     listed = sample["received"] * factor / _MIB
-    yield Figure("a decision: received", received, "MiB", listed, "official client, all pods")
-    yield Figure("a decision: requests", len(decision["requests"]), "requests")
+    yield Figure(
+        "a decision: received",
+        received,
+        "MiB",
+        listed,
+        "official client, all pods",
+        is_watched=True,
+    )
+    yield Figure("a decision: requests", len(decision["requests"]), "requests", is_watched=True)
     against = "official client, opted-in"
-    yield Figure("a decision: peak memory", decision["peak"], "MiB", opted_in["peak"], against)
+    yield Figure(
+        "a decision: peak memory",
+        decision["peak"],
+        "MiB",
+        opted_in["peak"],
+        against,
+        is_watched=True,
+    )
     yield Figure("  of it, the survey: CPU", survey["cpu"], "s", decision["cpu"], "the decision")
     share = 100 * scale.policies * survey["cpu"] / _SURVEY_EVERY
     yield Figure(f"{scale.policies} policies, surveyed every 5 min each", share, "% of a core")

@@ -3,20 +3,36 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
 
 from rich.console import Console
 from rich.table import Table
 
-_WIDTH_WITHOUT_TERMINAL = 132
+_WIDTH_WITHOUT_TERMINAL = 170
+
+
+@dataclass(frozen=True)
+class Budget:
+    """A figure as a ratio that doesn't depend on the machine's speed, and the limit for that."""
+
+    cost: float
+    limit: float
+
+    @property
+    def is_exceeded(self) -> bool:
+        return self.cost > self.limit
+
+    def __str__(self) -> str:
+        return f"{'OVER: ' if self.is_exceeded else ''}{number(self.cost)} of {number(self.limit)}"
 
 
 @dataclass(frozen=True)
 class Figure:
     """One number. ``baseline`` is what it is compared with, in the same unit and from the same run.
 
-    ``at_most`` is the goal for the value, ``ratio_at_most`` the one for the ratio.
+    ``at_most`` is the goal for the value, ``ratio_at_most`` the one for the ratio. A figure gets a
+    ``budget`` if it has a goal, or ``is_watched``. The others only explain these.
     """
 
     what: str
@@ -26,6 +42,8 @@ class Figure:
     against: str = ""
     at_most: float | None = None
     ratio_at_most: float | None = None
+    is_watched: bool = False
+    budget: Budget | None = None
 
     @property
     def ratio(self) -> float | None:
@@ -54,6 +72,7 @@ def as_table(title: str, figures: Sequence[Figure]) -> Table:
     table.add_column("unit")
     table.add_column("ratio", justify="right")
     table.add_column("of")
+    table.add_column("budget")
     table.add_column("goal")
     for figure in figures:
         table.add_row(
@@ -62,6 +81,7 @@ def as_table(title: str, figures: Sequence[Figure]) -> Table:
             figure.unit,
             times(figure.ratio),
             figure.against,
+            str(figure.budget or ""),
             _goal(figure),
         )
     return table
@@ -92,18 +112,46 @@ def times(ratio: float | None) -> str:
     return f"{number(ratio)} x"
 
 
-def missed(results: Mapping[str, Iterable[Figure]]) -> list[str]:
-    """The figures that don't reach their goal."""
+def full_names(figures: Iterable[Figure]) -> Iterator[str]:
+    """Name each figure. An indented one is named after the figure that it belongs to, too."""
+    heading = ""
+    for figure in figures:
+        if figure.what.startswith(" "):
+            yield f"{heading} / {figure.what.strip()}"
+        else:
+            heading = figure.what
+            yield heading
+
+
+def missed(results: Mapping[str, Sequence[Figure]]) -> list[str]:
+    """Describe the figures that don't reach their goal."""
     return [
-        f"{name}: {_describe(figure)}"
-        for name, figures in results.items()
-        for figure in figures
-        if figure.met is False
+        f"{text}, {_goal(figure)}" for text, figure in _describe(results) if figure.met is False
     ]
 
 
-def _describe(figure: Figure) -> str:
-    return f"{figure.what}: {number(figure.value)} {figure.unit} {times(figure.ratio)}".rstrip()
+def over_budget(results: Mapping[str, Sequence[Figure]]) -> list[str]:
+    """Describe the figures that exceed their budget."""
+    return [
+        f"{text}, {figure.budget}"
+        for text, figure in _describe(results)
+        if figure.budget and figure.budget.is_exceeded
+    ]
+
+
+def keep_better(first: Sequence[Figure], second: Sequence[Figure]) -> list[Figure]:
+    """Of two runs of a benchmark, keep the cheaper result for each figure that has a budget."""
+    others = dict(zip(full_names(second), second, strict=True))
+    return [
+        min(figure, others.get(name, figure), key=lambda run: run.budget.cost if run.budget else 0)
+        for name, figure in zip(full_names(first), first, strict=True)
+    ]
+
+
+def _describe(results: Mapping[str, Sequence[Figure]]) -> Iterator[tuple[str, Figure]]:
+    for benchmark, figures in results.items():
+        for name, figure in zip(full_names(figures), figures, strict=True):
+            yield f"{benchmark}: {name}: {number(figure.value)} {figure.unit}", figure
 
 
 def _goal(figure: Figure) -> str:

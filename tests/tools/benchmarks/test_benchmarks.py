@@ -75,9 +75,7 @@ def test_the_json_has_all_figures(capsys: pytest.CaptureFixture[str]) -> None:
     assert list(reported["benchmarks"]) == ["schedule"]
     first = reported["benchmarks"]["schedule"][0]
     assert {"what", "value", "unit", "ratio", "met"} <= set(first)
-    assert code == (
-        1 if any(item["met"] is False for item in reported["benchmarks"]["schedule"]) else 0
-    )
+    assert code == 0
 
 
 def test_a_child_is_given_arguments_and_its_result_comes_back() -> None:

@@ -1,0 +1,66 @@
+"""Budgets: how much worse than today a figure may get before its benchmark fails.
+
+A goal says where a figure should be, in seconds or MiB, so it depends on the machine. A budget
+limits a ratio within one run: to the figure's own baseline, or else to the yardstick. Counts need
+neither.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from tools.benchmarks.figures import Budget, Figure, full_names
+from tools.benchmarks.yardstick import Yardstick
+
+FILE = Path(__file__).with_name("budgets.json")
+_TIME_UNITS = frozenset({"s", "CPU s", "ms", "µs", "m CPU", "% of a core"})
+_TIME_HEADROOM = 1.35
+"""On a shared machine, even ratios of CPU times vary by a quarter."""
+_OTHER_HEADROOM = 1.1
+
+Limits = Mapping[str, float]
+"""The budgets of one benchmark, by the full names of its figures."""
+
+
+def read_budgets(file: Path = FILE) -> dict[str, Limits]:
+    """The budgets of each benchmark that has some."""
+    budgets: dict[str, Limits] = json.loads(file.read_text(encoding="utf-8"))
+    return budgets
+
+
+def apply_budgets(
+    figures: Sequence[Figure], yardstick: Yardstick, limits: Limits
+) -> Iterator[Figure]:
+    """Give a budget to each figure that has a goal or is watched.
+
+    One that ``limits`` doesn't name gets 0, so that a new or renamed figure is noticed.
+    """
+    for name, figure in zip(full_names(figures), figures, strict=True):
+        if figure.met is None and not figure.is_watched:
+            yield figure
+        else:
+            yield replace(figure, budget=Budget(_cost(figure, yardstick), limits.get(name, 0.0)))
+
+
+def record_budgets(benchmark: str, figures: Sequence[Figure], file: Path = FILE) -> None:
+    """Store what these figures cost, with headroom, as the budgets of their benchmark."""
+    limits = dict(read_budgets(file).get(benchmark, {}))  # this run may lack kubectl or chaoskube
+    for name, figure in zip(full_names(figures), figures, strict=True):
+        if figure.budget:
+            headroom = _TIME_HEADROOM if figure.unit in _TIME_UNITS else _OTHER_HEADROOM
+            limits[name] = float(f"{figure.budget.cost * headroom:.3g}")
+    budgets = {**read_budgets(file), benchmark: limits}
+    file.write_text(json.dumps(budgets, indent=2, ensure_ascii=False) + "\n", encoding="utf-8")
+
+
+def _cost(figure: Figure, yardstick: Yardstick) -> float:
+    if figure.ratio is not None:
+        return figure.ratio
+    if figure.unit in _TIME_UNITS:
+        return figure.value / yardstick.cpu
+    if figure.unit == "MiB" and yardstick.peak:
+        return figure.value / yardstick.peak
+    return figure.value
