@@ -123,11 +123,12 @@ class _Check:
 
     def run(self, folder: Path, find_programs: Callable[[], Programs]) -> Contents:
         request = self._request
+        programs = find_programs()
         backup = self._read_in_time(lambda: find_newest(request.path, request.pattern))
         self.known = replace(self.known, file=one_line(str(backup)))
         snapshot = folder / "snapshot.db"
         self._copy(backup, snapshot)
-        member = ScratchMember(find_programs(), folder)
+        member = ScratchMember(programs, folder)
         member.restore(snapshot, self._deadline)
         snapshot.unlink()
         with member.start() as etcd:

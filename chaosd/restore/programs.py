@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import secrets
 import shutil
 import socket
@@ -24,19 +25,58 @@ _LOOPBACK = "127.0.0.1"
 _MAX_OUTPUT_BYTES = 64 << 10
 _USUAL_FOLDERS = ("usr/local/bin", "usr/bin")
 _VERSION_ADVICE = "Use the etcd version of the cluster."
-_NO_SPACE = "The disk for the restored data is full."
-_KNOWN_ERRORS = (
-    (b"no space left on device", Outcome.NO_SPACE, _NO_SPACE),
-    (b"disk quota exceeded", Outcome.NO_SPACE, _NO_SPACE),
-    (b"unknown flag: --data-dir", Outcome.NO_PROGRAM, "etcd 3.6 and newer restore with etcdutl."),
-    (b"address already in use", None, "Another program took its port. Try again."),
-    (b"downgrade", None, f"A newer etcd may have written the backup. {_VERSION_ADVICE}"),
+_IMAGE_ADVICE = (
+    "Set restoreDrill.etcdImage to an image with etcd and etcdutl in your cluster's version, such"
+    " as Kubernetes' own etcd image."
 )
-"""Words in a program's output, the outcome if it isn't the usual one, and what chaosd says."""
+_NOT_THE_BACKUP = "This says nothing about the backup."
+_HELP_SECONDS = 30
+_CANNOT_EXECUTE = (126, 127)
+"""The exit codes of a shell or a dynamic linker that can't run a program."""
+_ROUTINE_LINE = re.compile(rb'^\{"level":"(?:debug|info)".*', re.MULTILINE)
+"""etcd logs all its settings at every start. Those lines say nothing about why it ended."""
+_KNOWN_ERRORS = (
+    (
+        rb"no space left on device|disk quota exceeded",
+        Outcome.NO_SPACE,
+        "The disk for the restored data is full.",
+    ),
+    (
+        rb"unknown flag: |unknown command |flag provided but not defined",
+        Outcome.NO_PROGRAM,
+        f"It rejected its arguments. {_NOT_THE_BACKUP} {_VERSION_ADVICE}",
+    ),
+    (
+        rb"GLIBC_[0-9.]+' not found|on unsupported (?:platform|architecture) without",
+        Outcome.NO_PROGRAM,
+        f"It was built for another system. {_NOT_THE_BACKUP}",
+    ),
+    (
+        rb"address already in use",
+        Outcome.NO_PROGRAM,
+        f"Another program took its port. {_NOT_THE_BACKUP} Try again.",
+    ),
+    (
+        rb"too many open files|failed to create new OS thread",
+        Outcome.NO_PROGRAM,
+        f"It reached a limit on open files or threads. {_NOT_THE_BACKUP}",
+    ),
+    (
+        rb"out of memory|cannot allocate memory",
+        Outcome.NO_PROGRAM,
+        "It ran out of memory, so the backup was not checked.",
+    ),
+    (
+        rb"invalid downgrade|cannot (?:be )?downgrade|version \S{1,20} is not supported",
+        None,
+        f"A newer etcd may have written the backup. {_VERSION_ADVICE}",
+    ),
+)
+"""A pattern in a program's output, the outcome if it isn't the usual one, and what chaosd says."""
 
 
 class Programs(Struct, frozen=True):
-    """The paths of etcd, and of what restores a snapshot: etcdutl, or etcdctl before 3.5."""
+    """The paths of etcd, and of what restores a snapshot: etcdutl, or etcdctl before 3.6."""
 
     etcd: Path
     restorer: Path
@@ -50,7 +90,19 @@ def find_programs(folders: Sequence[Path]) -> Programs:
     if etcd is None or restorer is None:
         missing = "etcd" if etcd is None else "etcdutl"
         raise CheckFailed(Outcome.NO_PROGRAM, f"The program {missing} was not found.")
-    return Programs(Path(etcd).absolute(), Path(restorer).absolute())
+    programs = Programs(Path(etcd).absolute(), Path(restorer).absolute())
+    if programs.restorer.name == "etcdctl" and not _has_restore_command(programs.restorer):
+        detail = "This etcdctl can't restore (3.6 removed that), and etcdutl was not found."
+        raise CheckFailed(Outcome.NO_PROGRAM, detail)
+    return programs
+
+
+def _has_restore_command(etcdctl: Path) -> bool:
+    """Ask for its help. Without the command, it prints that of ``snapshot`` and still exits 0."""
+    with _run(etcdctl, ("snapshot", "restore", "--help"), Path("/")) as running:
+        with suppress(subprocess.TimeoutExpired):
+            running.process.wait(_HELP_SECONDS)
+        return b"--data-dir" in running.final_output()
 
 
 def find_programs_of_sidecar(argument: str, deadline: Deadline) -> Programs:
@@ -66,11 +118,18 @@ def find_programs_of_sidecar(argument: str, deadline: Deadline) -> Programs:
                 if argument.encode() in (process / "cmdline").read_bytes().split(b"\0"):
                     own_folder = (process / "exe").readlink().parent.relative_to("/")
                     folders = (own_folder, *_USUAL_FOLDERS)
-                    return find_programs([process / "root" / folder for folder in folders])
+                    return _find_in_image([process / "root" / folder for folder in folders])
         if deadline.left <= 0:
-            detail = "The container with the etcd image doesn't run. See its log."
+            detail = "The container with restoreDrill.etcdImage doesn't run. See its log."
             raise CheckFailed(Outcome.NO_PROGRAM, detail)
         time.sleep(POLL_SECONDS)
+
+
+def _find_in_image(folders: Sequence[Path]) -> Programs:
+    try:
+        return find_programs(folders)
+    except CheckFailed as error:
+        raise CheckFailed(error.outcome, f"{error} {_NOT_THE_BACKUP} {_IMAGE_ADVICE}") from None
 
 
 class Running:
@@ -89,16 +148,26 @@ class Running:
                 while piece := stream.read(_MAX_OUTPUT_BYTES):
                     self._output = (self._output + piece)[-_MAX_OUTPUT_BYTES:]
 
+    def final_output(self) -> bytes:
+        """The end of what it printed before it exited. Never show this to anybody."""
+        self._reader.join(1)
+        return self._output
+
     def explain_exit(self, outcome: Outcome, what: str) -> CheckFailed:
         """Say in chaosd's own words why it has ended without doing ``what`` it should."""
-        self._reader.join(1)
+        output = _ROUTINE_LINE.sub(b"", self.final_output())
         code = self.process.returncode
         how = f"signal {-code}" if code < 0 else f"exit code {code}"
         detail = f"{self.name} could not {what} ({how})."
-        for words, other_outcome, cause in _KNOWN_ERRORS:
-            if words in self._output:
+        if code < 0:  # on bad data, a Go program exits with a code
+            cause = "It was killed, perhaps for lack of memory, so the backup was not checked."
+            return CheckFailed(Outcome.NO_PROGRAM, f"{detail} {cause}")
+        if code in _CANNOT_EXECUTE:
+            return CheckFailed(Outcome.NO_PROGRAM, f"{detail} It can't run here. {_NOT_THE_BACKUP}")
+        for pattern, other_outcome, cause in _KNOWN_ERRORS:
+            if re.search(pattern, output):
                 return CheckFailed(other_outcome or outcome, f"{detail} {cause}")
-        advice = "It may have run out of memory." if code < 0 else _VERSION_ADVICE
+        advice = f"The cause is unknown. Restore the backup by hand to see {self.name}'s error."
         return CheckFailed(outcome, f"{detail} {advice}")
 
 

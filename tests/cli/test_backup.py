@@ -26,6 +26,7 @@ from tests.cli.backups import DATABASE, SECRET, SNAPSHOT, UID, Desk
 
 NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
 HANG = "exec sleep 600"
+STARTS = """echo '{"level":"info","msg":"starting","downgrade-check-interval":"5s"}'"""
 
 
 @pytest.fixture
@@ -37,12 +38,19 @@ def desk(tmp_path: Path) -> Desk:
     ("program", "script", "outcome", "words"),
     [
         ("etcdutl", "exit 3", "restoreFailed", "exit code 3"),
-        ("etcdutl", "kill -9 $$", "restoreFailed", "signal 9"),
+        ("etcdutl", "kill -9 $$", "noProgram", "signal 9"),
         ("etcdutl", "echo write db: no space left on device; exit 1", "noSpace", "is full"),
         ("etcdutl", HANG, "timedOut", "in time"),
         ("etcd", "exit 2", "startFailed", "exit code 2"),
         ("etcd", 'exit "${#ETCD_DATA_DIR}"', "startFailed", "exit code 0"),
         ("etcd", "echo invalid downgrade; exit 2", "startFailed", "A newer etcd"),
+        ("etcd", """echo 'version "3.7.0" is not supported'; exit 1""", "startFailed", "A newer"),
+        ("etcd", f"{STARTS}; exit 1", "startFailed", "The cause is unknown"),
+        ("etcd", f"{STARTS}; kill -9 $$", "noProgram", "was not checked"),
+        ("etcd", f"{STARTS}; echo too many open files; exit 1", "noProgram", "open files"),
+        ("etcd", "echo bind: address already in use; exit 1", "noProgram", "its port"),
+        ("etcd", "exit 127", "noProgram", "nothing about the backup"),
+        ("etcdutl", "echo Error: unknown flag: --name; exit 1", "noProgram", "its arguments"),
         ("etcd", HANG, "timedOut", "in time"),
     ],
 )
@@ -124,6 +132,15 @@ def test_without_a_cluster_the_backup_is_still_checked(desk: Desk) -> None:
     done = desk.run(uid=None)
     assert "Pass --cluster-uid" in done.stderr
     assert done.stdout.startswith("NOT PASSED (startFailed).")
+
+
+def test_etcdctl_replaces_etcdutl_only_if_it_can_restore(desk: Desk) -> None:
+    (desk.programs / "etcdutl").unlink()
+    desk.install("etcdctl", "echo 'etcdctl snapshot <subcommand> [flags]'")
+    done = desk.run()
+    assert (done.exit_code, "etcdutl was not found" in done.stderr) == (2, True)
+    desk.install("etcdctl", "echo '  --data-dir Path to the output data directory'")
+    assert desk.fail()["outcome"] == "startFailed"
 
 
 def test_invalid_input_exits_2(desk: Desk) -> None:

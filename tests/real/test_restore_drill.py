@@ -9,6 +9,7 @@ import io
 import json
 import lzma
 import os
+import shutil
 import subprocess
 import sys
 import zipfile
@@ -24,7 +25,10 @@ from typer.testing import CliRunner
 from chaosd.cli import drill_job
 from chaosd.cli.main import app
 from chaosd.daemon.wiring import connect
+from chaosd.http import Deadline
 from chaosd.kube.resources import CONFIG_MAPS, resource_of
+from chaosd.restore.check import Request, check_backup
+from chaosd.restore.programs import find_programs_of_sidecar
 from chaosd.victims.etcd.drill.record import RECORD_NAME, DrillRecord
 from tests.real.control_plane import ControlPlane, binary
 from tests.support.ports import steady_ports
@@ -242,3 +246,23 @@ def test_the_job_runs_the_sidecars_programs_and_records_each_result(
             reading = record.read(datetime.now(UTC))
             assert reading.result is not None
             assert (done.exit_code, reading.result.outcome, reading.due) == (code, outcome, None)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="it reads /proc")
+def test_an_image_without_etcdutl_is_refused_with_the_setting(tmp_path: Path) -> None:
+    """RKE2's image has only etcd and etcdctl."""
+    if shutil.which("etcdutl", path="/usr/local/bin:/usr/bin"):
+        pytest.skip("this machine's own etcdutl would be found")
+    shutil.copy(str(binary("etcd")), tmp_path)
+    (tmp_path / "etcdctl").symlink_to(str(binary("etcdctl")))
+    sidecar, nowhere = (f"127.0.0.1:{port}" for port in steady_ports(2))
+    argument = f"--listen-addr={sidecar}"
+    with running(str(tmp_path / "etcd"), "gateway", "start", argument, f"--endpoints={nowhere}"):
+        result = check_backup(
+            Request(path=tmp_path / "unread.db"),
+            lambda: find_programs_of_sidecar(argument, Deadline(30)),
+            lambda: datetime.now(UTC),
+        )
+    assert (result.outcome, result.file) == ("noProgram", None)
+    assert "etcdutl was not found" in result.detail
+    assert "restoreDrill.etcdImage" in result.detail
