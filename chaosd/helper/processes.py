@@ -98,8 +98,8 @@ def main_process(proc: Path, container: str) -> Process:
 
     The runtime started the main process, so its parent is outside the container. If the container
     has its own pid namespace, it is also pid 1 there, unlike what ``kubectl exec`` starts. In a
-    shared namespace (``shareProcessNamespace``, ``hostPID``) it looks the same as those, and as
-    orphans. Then there may be several candidates, and none is chosen.
+    shared namespace (``shareProcessNamespace``, ``hostPID``) those have a parent outside too, and
+    so do daemons such as Patroni's PostgreSQL. But all of them started later than the main process.
     https://kubernetes.io/docs/tasks/configure-pod-container/share-process-namespace/
 
     Raises Gone if the container has no process, and Refused if the main one is ambiguous.
@@ -114,7 +114,9 @@ def main_process(proc: Path, container: str) -> Process:
         for process in roots
         if process.inner[-1] == 1 and len(process.inner) == outermost > 1
     ]
-    candidates = inits or roots
+    first_start = min(process.started for process in members.values())
+    oldest = [process for process in roots if process.started == first_start]
+    candidates = inits or oldest or roots
     if len(candidates) != 1:
         pids = ", ".join(str(process.pid) for process in sorted(candidates)) or "none"
         raise Refused(f"the main process of container {container} can't be told: {pids} may be it")

@@ -92,6 +92,16 @@ def test_in_a_shared_pid_namespace_the_main_process_has_a_parent_outside(machine
     assert (result.pid, result.parent, result.inner) == (210, 200, (210, 7))
 
 
+def test_in_a_shared_pid_namespace_the_oldest_process_is_the_main_one(machine: Machine) -> None:
+    """Crunchy's pods: Patroni leaves PostgreSQL to pause. Pids wrap around, so they say nothing."""
+    machine.process(205, 200, cgroup=scope_of(PAUSE), inner=(1,), started=990, command="pause")
+    machine.process(900, 200, inner=(7,), command="patroni")
+    machine.process(230, 205, inner=(90,), started=1002, command="postgres")
+    machine.process(231, 230, inner=(91,), started=1003, command="postgres")
+    machine.process(240, 200, inner=(99,), started=1100, command="psql")
+    assert main_process(machine.proc, ID).pid == 900
+
+
 def test_in_the_hosts_pid_namespace(machine: Machine) -> None:
     """A pod with hostPID has its processes' numbers once."""
     machine.process(210, 200)
@@ -109,8 +119,7 @@ def test_in_the_hosts_pid_namespace(machine: Machine) -> None:
     ],
 )
 def test_two_candidates_are_refused(machine: Machine, parent: int, inner: tuple[int, ...]) -> None:
-    """In a shared pid namespace nothing tells the main process from another without a parent in
-    the container."""
+    """In a shared pid namespace only their age could tell them apart, and it is the same."""
     machine.process(205, 200, cgroup=scope_of(PAUSE), inner=(1,), command="pause")
     machine.process(210, 200, inner=(7,))
     machine.process(230, parent, inner=inner)
