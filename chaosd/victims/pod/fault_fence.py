@@ -78,7 +78,7 @@ def _judge_silence(
     if pod is not None and pod.phase == Phase.PENDING:
         # The kubelet of a Ready pod is in touch, and would have reported that the helper runs.
         victim = reads.pod(step.victim.namespace, step.victim.name)
-        if victim is not None and victim.ready:
+        if victim is not None and victim.uid == step.victim.uid and victim.ready:
             never = Struck(StepState.FAILED, f"the helper pod did not start, and nothing was {did}")
             return helper.with_start_failure(reads, pod.namespace, intent, never)
     return Struck(StepState.UNCLEAR, f"the helper did not report whether anything was {did}")
