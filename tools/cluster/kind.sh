@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # A kind cluster with three workers, by the same commands as namespaces.sh. Needs Docker and kubectl,
-# and Go unless kind and Helm are installed.
+# and Go unless this version of kind and Helm are installed.
 #
 #   kind.sh DIR up | down | load IMAGE.tar | exec COMMAND...
 set -euo pipefail
 KIND=sigs.k8s.io/kind@v0.33.0
+# That release's default (pkg/apis/config/defaults/image.go). Change both together.
+NODE_IMAGE=kindest/node:v1.37.0@sha256:a1ed56cfb0e7b93589bdf97c8cd566405a265939e3620fc4f5de89adff580ae5
 
 (($# >= 2)) || { echo "usage: kind.sh DIR up | down | load IMAGE.tar | exec COMMAND..." >&2; exit 2; }
 CHECKOUT=$(cd "$(dirname "$0")/../.." && pwd)
@@ -13,10 +15,11 @@ export PATH=$CHECKOUT/.tools/bin:$PATH
 export KUBECONFIG=$1/run/pki/admin.conf
 
 up() {
-  command -v kind >/dev/null || GOBIN=$CHECKOUT/.tools/bin go install "$KIND"
+  # An older kind may be unable to run this image.
+  [[ $(kind version 2>/dev/null) == "kind ${KIND#*@} "* ]] || GOBIN=$CHECKOUT/.tools/bin go install "$KIND"
   command -v helm >/dev/null || "$CHECKOUT/tools/build.sh" deploy
   mkdir -p "$(dirname "$KUBECONFIG")"
-  kind create cluster --name "$NAME" --wait 5m --config - <<END
+  kind create cluster --name "$NAME" --image "$NODE_IMAGE" --wait 5m --config - <<END
 kind: Cluster
 apiVersion: kind.x-k8s.io/v1alpha4
 nodes: [{role: control-plane}, {role: worker}, {role: worker}, {role: worker}]
