@@ -44,10 +44,9 @@ _RESILIENCE_DESCRIPTION = (
 )
 _NUMBERED_LAST = (kills.RECENT_KILLS.title,)
 """Links name a panel by its number, so a new panel must not shift the numbers of the others."""
-_WORKLOAD_SERIES = (
-    '{__name__=~"chaosd_workload_kills|chaosd_workload_untested|chaosd_workload_weakness",'
-    f" {CLUSTER}}}"
-)
+_WORKLOAD_METRICS = ("workload_kills", "workload_untested", "workload_weakness")
+_LABEL_VALUES, _QUERY_RESULT = 1, 3
+"""Grafana's PromVariableQueryType."""
 
 
 def render() -> str:
@@ -88,8 +87,7 @@ def render_resilience() -> str:
     )
     builder = builder.time("now-90d", "now").refresh("5m")
     for name in ("namespace", "owner"):
-        query = f"label_values({_WORKLOAD_SERIES}, {name})"
-        builder = builder.with_variable(_multi_variable(name, name.capitalize(), query))
+        builder = builder.with_variable(_workload_variable(name))
     return _text(_document(builder))
 
 
@@ -142,7 +140,7 @@ def _text(document: Json) -> str:
 def _variable(name: str, label: str, query: str) -> QueryVariable:
     """Build a variable for one value of a label, or "" if the label is missing."""
     definition = {
-        "qryType": 1,
+        "qryType": _QUERY_RESULT if query.startswith("query_result(") else _LABEL_VALUES,
         "query": query,
         "refId": "PrometheusVariableQueryEditor-VariableQuery",
     }
@@ -155,3 +153,14 @@ def _multi_variable(name: str, label: str, query: str) -> QueryVariable:
     """Build a multi-value variable. "All" also matches series without the label."""
     variable = _variable(name, label, query).multi(True).include_all(True).all_value(".*")
     return variable.current(models.VariableOption(selected=True, text=["All"], value=["$__all"]))
+
+
+def _workload_variable(name: str) -> QueryVariable:
+    """Build a variable for a label of any workload, tested or not.
+
+    ``label_values`` takes one selector, and Google's managed Prometheus refuses one that matches
+    several metric names. https://cloud.google.com/stackdriver/docs/managed-prometheus/promql-differences
+    """
+    series = " or ".join(map(selector, _WORKLOAD_METRICS))
+    query = f"query_result(count by ({name}) ({series}))"
+    return _multi_variable(name, name.capitalize(), query).regex(f'/{name}="(.+)"/')

@@ -109,7 +109,11 @@ def of_rules() -> Iterator[Expression]:
 def of_variables() -> Iterator[Expression]:
     """The selectors that the values of variables are looked up in."""
     for item in (item for path in DASHBOARDS for item in dashboard(path)["templating"]["list"]):
-        if item["type"] == "query":
+        if item["type"] != "query":
+            continue
+        if result := re.fullmatch(r"query_result\((.*)\)", item["query"]["query"]):
+            yield Expression(f"variable {item['name']}", result[1])
+        else:
             selector = re.fullmatch(r"label_values\((.*), (\w+)\)", item["query"]["query"])
             assert selector
             yield Expression(

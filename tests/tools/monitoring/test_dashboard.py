@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from chaosd.report.metrics.metrics import DECLARED
 from tests.tools.monitoring.expressions import (
     DASHBOARDS,
     dashboard,
@@ -128,3 +129,26 @@ def test_each_expression_follows_the_cluster(one: Any) -> None:
     assert one.asked
     if not one.place.startswith(("variable cluster", EVERY_CLUSTER.title)):
         assert re.search(r'cluster=~"\|?\$cluster"', one.text)
+
+
+def test_no_query_matches_metric_names_by_a_pattern() -> None:
+    """Google's managed Prometheus refuses such a query."""
+    for path in generated_files():
+        assert not re.search(r"__name__\s*(=~|!~|!=)", path.read_text()), path
+
+
+@pytest.mark.parametrize("name", ["namespace", "owner"])
+def test_a_variable_takes_its_values_from_the_rows_of_a_result(name: str) -> None:
+    """Grafana writes each row as its labels, its value and its time."""
+    variables = {item["name"]: item for item in dashboard(RESILIENCE)["templating"]["list"]}
+    rows = f'{{{name}="team-a"}} 3 1700000000000\n{{}} 1 1700000000000'
+    assert re.findall(variables[name]["regex"].strip("/"), rows) == ["team-a"]
+
+
+def test_an_opentelemetry_collector_renames_no_metric() -> None:
+    """It moves the word `total` to the end of a counter's name, or adds it there."""
+    for metric in DECLARED:
+        words = metric.name.split("_")
+        assert all(words)
+        if metric.kind == "counter":
+            assert words.index("total") == len(words) - 1
