@@ -6,6 +6,7 @@ import re
 from collections.abc import Sequence
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 
 class Source(Struct, frozen=True):
@@ -31,7 +32,7 @@ _GRPC_ERRORS = "2|4|12|13|14|15"
 _HTTP_ERRORS = "5..|499"
 """With 499, the client gave up waiting."""
 
-SOURCES = (
+_AS_EXPOSED = (
     # Prometheus puts `exported_` before labels that it has set itself, unless told to honor them.
     # https://kubernetes.github.io/ingress-nginx/user-guide/monitoring/
     Source(
@@ -90,6 +91,19 @@ SOURCES = (
         unrouted='envoy_http_downstream_rq_xx{envoy_response_code_class="5",{cluster}}',
     ),
 )
+
+
+def _with_total(source: Source) -> Source:
+    """The source behind an OpenTelemetry Collector, which ends every counter's name in `_total`."""
+    unrouted = source.unrouted and source.unrouted.replace("{", "_total{", 1)
+    return replace(source, metric=f"{source.metric}_total", unrouted=unrouted)
+
+
+SOURCES = (
+    *_AS_EXPOSED,
+    *(_with_total(source) for source in _AS_EXPOSED if not source.metric.endswith("_total")),
+)
+"""Each name is a source of its own, so requests that are stored under both don't count twice."""
 
 
 def selectors_for(source: Source, namespace: str, service: str, ports: Sequence[str]) -> list[str]:

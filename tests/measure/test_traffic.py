@@ -46,6 +46,10 @@ SERIES = {
     ),
 }
 """Requests as each counts them, with the labels that are found in the wild."""
+SERIES |= {
+    f"{name} behind a Collector": SERIES[name].replace("{", "_total{")
+    for name in ("ingress-nginx", "Envoy Gateway")
+}
 
 
 def scrapes() -> Iterator[str]:
