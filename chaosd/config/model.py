@@ -329,7 +329,10 @@ class Limits(Keys):
 
 
 _LeaseName = Annotated[
-    str, types.text("Lease name", "my-controller", "^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$")
+    str,
+    types.text(
+        "Lease name", "my-controller", "^(kube-system/)?[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$"
+    ),
 ]
 
 
@@ -340,7 +343,8 @@ class LeaderKeys(Keys):
     __pydantic_config__ = one_of("lease", "labels")
 
     lease: _LeaseName | None = None
-    """The name of a Lease in the workload's namespace. Its holder leads."""
+    """The name of a Lease in the workload's namespace, or `kube-system/NAME` for
+    [one in kube-system](leaders.md#a-lease-in-kube-system). Its holder leads."""
     labels: types.Labels | None = None
     """A label selector that matches only the running pod that leads, like `role=primary`."""
 

@@ -6,6 +6,13 @@ from datetime import datetime
 
 from chaosd.k8s.meta import Object, Record
 
+_SYSTEM_PREFIX = "kube-system/"
+
+
+def is_system_lease(name: str) -> bool:
+    """Whether a ``leader.lease`` names a Lease in kube-system, not in the workload's namespace."""
+    return name.startswith(_SYSTEM_PREFIX)
+
 
 class LeaseSpec(Record, frozen=True):
     """Its holder writes these fields, so the times are on the holder's clock."""

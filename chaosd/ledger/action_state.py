@@ -110,7 +110,7 @@ class Role(Struct, frozen=True, rename="camel", omit_defaults=True):
     leader: str = ""
     """The name of the pod that led."""
     lease: str | None = None
-    """The name of the Lease in the victim's namespace; None if labels mark the leader."""
+    """The Lease, as ``leader.lease`` would name it; None if labels mark the leader."""
     lease_seconds: _Seconds | None = None
     """The Lease's ``leaseDurationSeconds``."""
     holder: str | None = None

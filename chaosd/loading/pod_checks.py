@@ -18,6 +18,7 @@ from chaosd.config.model import (
 from chaosd.config.take import Take
 from chaosd.config.types import Mistakes
 from chaosd.duration import render
+from chaosd.k8s.leases import is_system_lease
 
 _TIME_AROUND_CUT = timedelta(seconds=80)
 """Besides twice the hold: for the helper to start, the pod to come back, and chaosd to see it."""
@@ -37,11 +38,23 @@ def check_failure(
         yield ("tolerance",), f"only works with action: {lasting} or member: leader: remove it"
     if policy.leader and not policy.has_role:
         yield ("leader",), "only works with member: write member: leader or follower, or remove it"
+    if policy.leader and is_system_lease(policy.leader.lease or ""):
+        yield from _check_system_lease(configuration, policy)
     if policy.has_role and policy.pdb is BudgetMode.EXERCISE:
         yield ("member",), "a budget drill takes pods of any role: remove it, or write pdb: respect"
     if policy.take and facts.removes_pod:
         yield from _check_take(policy, policy.take)
         yield from _check_take_fits(configuration, policy)
+
+
+def _check_system_lease(configuration: Configuration, policy: Policy) -> Mistakes:
+    """Any tenant could give a pod the holder's name, so the policy must say whose Lease it is."""
+    if configuration.namespaces is not None:
+        reason = "chaosd doesn't read Leases of other namespaces when namespaces is set"
+        yield ("leader", "lease"), f"{reason}: move the Lease, or remove namespaces"
+    elif len(policy.select.named) != 1:
+        reason = "a Lease in kube-system doesn't say in which namespace its holder runs"
+        yield ("leader", "lease"), f"{reason}: write exactly one name in select.namespaces"
 
 
 def _check_hold(policy: Policy, written: Mapping[str, Any]) -> Mistakes:

@@ -35,9 +35,12 @@ from chaosd.measure.bystanders import (
 )
 from chaosd.measure.failover import Reading, Watched, follow_failover, unmeasured
 from chaosd.measure.traffic_watch import RealTraffic
+from chaosd.reasons import Code, Reason
 from chaosd.text import clipped
 from chaosd.victims.control_plane.instances import read_instance_pods
 from chaosd.victims.eligibility import ended_reason
+from chaosd.victims.pod.roles import read_lease
+from chaosd.victims.pod.siblings import pods_of, read_siblings
 from chaosd.victims.workloads import read_workload
 
 SETTLE = timedelta(seconds=30)
@@ -118,26 +121,28 @@ class Aftermath:
         watched = self._watched.get(intent.id, Watched())
         try:
             # The Lease first: its holder is then among the pods.
-            leases = self._reads.leases(intent.victim.namespace, role.lease) if role.lease else ()
+            namespace = intent.victim.namespace
+            lease = read_lease(self._reads, namespace, role.lease) if role.lease else None
             pods = self._read_pods(intent)
         except CallFailed as error:
             if clock.now() <= intent.recover_by:
                 return watched
             return unmeasured(role, clipped(failed_call_reason(error).detail, 200))
-        if pods is None:
-            return unmeasured(role, "the workload no longer runs")
-        reading = Reading(clock.now(), pods, next(iter(leases), None))
+        if isinstance(pods, Reason):
+            return unmeasured(role, pods.detail)
+        reading = Reading(clock.now(), pods, lease)
         return follow_failover(intent, role, watched, reading)
 
-    def _read_pods(self, intent: Intent) -> Sequence[Pod] | None:
-        """The pods that may lead; None if their workload no longer runs."""
+    def _read_pods(self, intent: Intent) -> Sequence[Pod] | Reason:
+        """The pods that may lead, or why they are unknown."""
         key = WorkloadKey.parse(intent.workload)
         if intent.target is TargetKind.CONTROL_PLANE:
             return read_instance_pods(self._reads, key.name)
         drawn = read_workload(self._reads, key)
         if drawn is None or ended_reason(drawn.workload, drawn.workload.desired):
-            return None
-        return drawn.pods
+            return Reason(Code.GONE, "the workload no longer runs")
+        siblings = read_siblings(self._reads, drawn)
+        return siblings if isinstance(siblings, Reason) else pods_of(drawn, *siblings)
 
     def _compare_bystanders(self, kills: list[Intent], ledger: Ledger, now: datetime) -> None:
         results = {}

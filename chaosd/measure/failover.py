@@ -18,8 +18,7 @@ from chaosd.k8s.selector import Selector
 from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Failover
-from chaosd.text import clipped
-from chaosd.victims.pod.leaders import Holders
+from chaosd.victims.pod.leaders import Holders, describe_stranger
 from chaosd.victims.timing import GRACE
 
 _MAX_GAP = timedelta(seconds=5)
@@ -110,7 +109,7 @@ class _Step:
         pod = Holders(self._reading.pods).of(lease)
         if lease.holder not in (None, role.holder):
             if pod is None:
-                holder = clipped(lease.holder or "", 100)
+                holder = describe_stranger(role.lease or "", lease)
                 return unmeasured(role, f"its Lease went to {holder}, which is not one of its pods")
             return self._acquired(lease, pod, lease.spec.acquire_time)
         renewed = lease.renewed or self._killed_at

@@ -58,6 +58,16 @@ def budget_reasons(pod: Pod, budgets: Iterable[Budget]) -> Reasons:
     return tuple(reasons)
 
 
+def own_budget(pod: Pod, budgets: Iterable[Budget]) -> Budget | None:
+    """A budget that covers only ``pod`` and needs it, as Postgres operators give their primary."""
+    for budget in budgets_of(pod, budgets):
+        status = budget.status
+        is_known = not (budget.stale or budget.sync_failed)
+        if is_known and status.desired_healthy >= status.expected_pods == 1:
+            return budget
+    return None
+
+
 def is_charged(pod: Pod, budget: Budget) -> bool:
     """Whether evicting ``pod`` uses up one of the disruptions that its ``budget`` allows.
 

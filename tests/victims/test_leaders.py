@@ -54,7 +54,17 @@ def choose(lab: Lab, member: str = "leader", **policy: Any) -> list[str] | str:
 
 
 @pytest.mark.parametrize("keys", [None, LOCK])
-@pytest.mark.parametrize("holder", ["db-1", "db-1_8c1f0a52-17c4-4a5e"])
+@pytest.mark.parametrize(
+    "holder",
+    [
+        "db-1",
+        "db-1_8c1f0a52-17c4-4a5e",
+        "DB-1",
+        "db-1-external-cert-manager-controller",
+        "db-1-b30d35f1-2fe9-414e-8e8e-f2e3bdf47fed",
+        "db-1.db.shop.svc.cluster.local_x",
+    ],
+)
 def test_the_holder_leads_and_the_others_follow(holder: str, keys: LeaderKeys | None) -> None:
     lab = database()
     lease(lab, "lock", holder)
@@ -73,10 +83,12 @@ def test_the_holder_leads_and_the_others_follow(holder: str, keys: LeaderKeys | 
         ("other-0_x", 1, "held by other-0_x, which is no running pod"),
         ("db-10", 1, "held by db-10"),
         ("db-1-x", 1, "held by db-1-x"),
+        ("db-1-external-dns-0", 1, "held by"),
+        ("db-1.db.other.svc.cluster.local", 1, "held by"),
         ("node-a_x", 1, "held by node-a_x"),
         ("db-1_" + "x" * 5000, 1, "too long"),
     ],
-    ids=range(8),
+    ids=range(10),
 )
 def test_without_a_clear_holder_no_pod_is_chosen(
     member: str, holder: str | None, age: float, why: str
@@ -118,6 +130,23 @@ def test_with_host_network_the_holder_is_the_node() -> None:
     assert choose(lab, leader=LOCK) == ["db-1"]
     on_host(lab, db_0="node-b")
     assert "held by node-b_x" in choose(lab, leader=LOCK)
+
+
+@pytest.mark.parametrize(
+    ("node", "host", "is_same"),
+    [
+        ("node-b", "NODE-B", True),
+        ("node-b", "Node-B.corp.example", True),
+        ("node-b.corp.example", "Node-B", True),
+        ("node-b.corp.example", "NODE-B.CORP.EXAMPLE", True),
+        ("node-b.east.example", "node-b.west.example", False),
+    ],
+)
+def test_a_host_name_may_differ_from_its_nodes(node: str, host: str, *, is_same: bool) -> None:
+    lab = database()
+    lease(lab, "lock", f"{host}_x")
+    on_host(lab, db_0="node-a", db_1=node)
+    assert (choose(lab) == ["db-1"]) is is_same
 
 
 def test_exactly_one_pod_must_have_the_label() -> None:

@@ -2,16 +2,27 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from datetime import datetime
 
 from msgspec import Struct
 
-from chaosd.k8s.leases import Lease
+from chaosd.k8s.leases import Lease, is_system_lease
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.selector import Selector
 from chaosd.reasons import Code, Reason
 from chaosd.text import clipped, listed
+
+_IDENTITY_SUFFIX = re.compile(
+    r"-(?:external-cert-manager-controller|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})\Z"
+)
+"""Any other text after a hyphen could be part of another pod's name."""
+_POD_DOMAIN = re.compile(r"(?P<name>[^.]+)\.[^.]+\.(?P<namespace>[^.]+)\.svc(?:\.|\Z)")
+_NO_LEASE = (
+    "none of its pods holds a Lease in its namespace; set leader.labels, or leader.lease:"
+    " kube-system/NAME if its Lease is there"
+)
 
 
 class Leading(Struct, frozen=True):
@@ -23,14 +34,15 @@ class Leading(Struct, frozen=True):
     @property
     def is_by_node(self) -> bool:
         """Whether the Lease names only the pod's node."""
-        return self.lease is not None and _host_of(self.lease) != self.pod.name
+        return self.lease is not None and Holders([self.pod]).by_name(self.lease) is None
 
 
 class Holders:
     """Finds the pod that holds a Lease, among the pods of one workload.
 
     An identity is a host name, often followed by ``_`` and a UUID. A pod's host name is its own
-    name, or with ``hostNetwork`` its node's, with or without the domain.
+    name, or with ``hostNetwork`` its node's, with or without the domain. A machine's name may have
+    capitals, which its node's name lacks.
     """
 
     def __init__(self, pods: Sequence[Pod]) -> None:
@@ -44,13 +56,35 @@ class Holders:
 
     def of(self, lease: Lease) -> Pod | None:
         """The holder; None if it is none of these pods, or could be several of them."""
+        return self.by_name(lease) or self._by_host(lease)
+
+    def by_name(self, lease: Lease) -> Pod | None:
+        """The pod whose own name is in the identity."""
         host = _host_of(lease)
-        on_node = self._by_node.get(host, [])
-        return self._by_name.get(host) or (on_node[0] if len(on_node) == 1 else None)
+        if match := _POD_DOMAIN.match(host):
+            pod = self._by_name.get(match["name"])
+            return pod if pod and pod.namespace == match["namespace"] else None
+        return self._by_name.get(host) or self._by_name.get(_IDENTITY_SUFFIX.sub("", host))
+
+    def _by_host(self, lease: Lease) -> Pod | None:
+        host = _host_of(lease)
+        pods = self._by_node.get(host) or self._by_node.get(_IDENTITY_SUFFIX.sub("", host))
+        if not pods and not _POD_DOMAIN.match(host):
+            # A node of that name in another domain is another machine.
+            short = host.partition(".")[0]
+            pods = self._by_node.get(short)
+            if pods and pods[0].node != short:
+                return None
+        return pods[0] if pods and len(pods) == 1 else None
 
 
 def _host_of(lease: Lease) -> str:
-    return (lease.holder or "").partition("_")[0]
+    return (lease.holder or "").partition("_")[0].lower()
+
+
+def describe_stranger(name: str, lease: Lease) -> str:
+    """Name a holder that is no pod of the workload, unless its owner may not read the Lease."""
+    return "another holder" if is_system_lease(name) else clipped(lease.holder or "", 100)
 
 
 def find_by_named_lease(
@@ -58,12 +92,13 @@ def find_by_named_lease(
 ) -> Leading | Reason:
     """Find the pod that holds the Lease ``name``, or say why none does."""
     if lease is None:
-        return unknown_leader(f"there is no Lease {name} in its namespace")
+        where = "" if is_system_lease(name) else " in its namespace"
+        return unknown_leader(f"there is no Lease {name}{where}")
     if lease.holder is None:
         return unknown_leader(f"nobody holds Lease {name}")
     pod = Holders(pods).of(lease)
     if pod is None:
-        holder = clipped(lease.holder, 100)
+        holder = describe_stranger(name, lease)
         return unknown_leader(f"Lease {name} is held by {holder}, which is no running pod of it")
     return _check_term(pod, lease, now)
 
@@ -83,7 +118,7 @@ def find_by_any_lease(
     ]
     current = [term for term in terms if isinstance(term, Leading)]
     if not current:
-        return terms[0] if terms else unknown_leader("none of its pods holds a Lease")
+        return terms[0] if terms else unknown_leader(_NO_LEASE)
     # A node's name may stand for another workload's pod, so it counts only if nothing else does.
     current = [term for term in current if not term.is_by_node] or current
     if len({term.pod.uid for term in current}) > 1:

@@ -8,12 +8,15 @@ from msgspec import Struct
 
 from chaosd.actions import facts_of_step
 from chaosd.config.model import Policy
+from chaosd.k8s.budgets import Budget
+from chaosd.k8s.leases import Lease, is_system_lease
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import Intent, Step
 from chaosd.reasons import Code, Reason, Reasons
+from chaosd.victims.budgets import budget_reasons, own_budget
 from chaosd.victims.eligibility import label_reasons
 from chaosd.victims.pod.leaders import (
     Leading,
@@ -22,8 +25,9 @@ from chaosd.victims.pod.leaders import (
     find_by_named_lease,
     unknown_leader,
 )
+from chaosd.victims.pod.siblings import pods_of, read_siblings, sibling_reasons
 from chaosd.victims.target import Scope
-from chaosd.victims.workloads import read_workload
+from chaosd.victims.workloads import WorkloadPods, read_workload
 
 _MAX_HOLDER_LENGTH = 400
 """Of an identity in the ledger. A pod's name and a UUID fit, and Kubernetes sets no limit."""
@@ -31,12 +35,26 @@ _MAX_SECONDS = 86_400
 
 
 class Roles(Struct, frozen=True):
-    """Who leads a workload. Both fields are empty for a policy that takes any pod."""
+    """Who leads a workload. All fields are empty for a policy that takes any pod."""
 
     role: Role | None = None
     """What the intent records about its victim."""
     reasons: Reasons = ()
-    """Why no pod has a known role."""
+    """Why no pod has a known role, or why none could take over."""
+    siblings: tuple[str, ...] = ()
+    """The other workloads whose pods take part in the same election."""
+
+    def budget_reasons(self, pod: Pod, budgets: Sequence[Budget]) -> Reasons:
+        """Why budgets forbid the kill, with advice if waiting won't help the leader's kill."""
+        reasons = budget_reasons(pod, budgets)
+        is_chosen_leader = self.role and self.role.is_leader and self.role.leader == pod.name
+        if not (reasons and is_chosen_leader and (budget := own_budget(pod, budgets))):
+            return reasons
+        detail = (
+            f"the disruption budget {budget.name} covers only the leader, so it never allows its"
+            " kill: set pdb: bypass in this policy to test the failover, or use member: follower"
+        )
+        return (Reason(Code.DISRUPTION_BUDGET, detail),)
 
     def against(self, pod: Pod) -> Reasons:
         """A reason if the pod doesn't have the role that the policy asks for."""
@@ -51,25 +69,38 @@ class Roles(Struct, frozen=True):
         return (Reason(Code.MEMBER_NOT_SELECTED, detail),)
 
 
-def read_roles(reads: ClusterClient, scope: Scope, pods: Sequence[Pod]) -> Roles:
-    """Find out which of a workload's pods leads, if the policy asks. Raises CallFailed."""
+def read_roles(reads: ClusterClient, scope: Scope, drawn: WorkloadPods) -> Roles:
+    """Find out which pod leads a workload, if the policy asks. Raises CallFailed."""
     policy = scope.policy
-    if not (policy.has_role and pods):
+    if not (policy.has_role and drawn.pods):
         return Roles()
-    leading = _read_leader(reads, scope, pods)
+    siblings = read_siblings(reads, drawn)
+    if isinstance(siblings, Reason):
+        return Roles(reasons=(siblings,))
+    leading = _read_leader(reads, scope, pods_of(drawn, *siblings))
     if isinstance(leading, Reason):
         return Roles(reasons=(leading,))
-    return roles_under(leading, policy, is_leader=policy.member == "leader")
+    roles = roles_under(leading, policy, is_leader=policy.member == "leader")
+    keys = tuple(str(sibling.workload.key) for sibling in siblings)
+    return Roles(roles.role, (*roles.reasons, *sibling_reasons(siblings)), keys)
+
+
+def read_lease(reads: ClusterClient, namespace: str, name: str) -> Lease | None:
+    """Read the Lease that ``leader.lease`` names for a workload in ``namespace``."""
+    if is_system_lease(name):
+        namespace, _, name = name.partition("/")
+    return next(iter(reads.leases(namespace, name)), None)
 
 
 def roles_under(leading: Leading, policy: Policy, *, is_leader: bool) -> Roles:
     """The role of a victim that is this leader, or one of its followers."""
     lease = leading.lease
     labels = policy.leader.labels if policy.leader else None
+    named = policy.leader.lease if policy.leader else None
     role = Role(
         is_leader=is_leader,
         leader=leading.pod.name,
-        lease=lease.name if lease else None,
+        lease=(named or lease.name) if lease else None,
         lease_seconds=lease.spec.lease_duration_seconds if lease else None,
         holder=lease.holder if lease else None,
         transitions=lease.spec.lease_transitions if lease else None,
@@ -88,7 +119,7 @@ def _read_leader(reads: ClusterClient, scope: Scope, pods: Sequence[Pod]) -> Lea
     if keys and keys.labels:
         return find_by_labels(keys.labels, pods)
     if keys and keys.lease:
-        lease = next(iter(reads.leases(namespace, keys.lease)), None)
+        lease = read_lease(reads, namespace, keys.lease)
         return find_by_named_lease(keys.lease, lease, pods, scope.now)
     leading = find_by_any_lease(reads.leases(namespace), pods, scope.now)
     if isinstance(leading, Reason) or leading.lease is None or not leading.is_by_node:
@@ -115,7 +146,7 @@ def recheck_role(reads: ClusterClient, scope: Scope, intent: Intent, step: Step)
     victim = next((pod for pod in pods if pod.uid == step.victim.uid), None)
     if drawn is None or victim is None:
         return (Reason(Code.GONE, f"the pod is no longer part of {intent.workload}"),)
-    roles = read_roles(reads, scope, pods)
+    roles = read_roles(reads, scope, drawn)
     chosen = intent.role
     role = roles.role
     if chosen and role and (role.leader, role.holder) != (chosen.leader, chosen.holder):
