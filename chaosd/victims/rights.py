@@ -10,6 +10,7 @@ What it reads is always the same. What it may change depends on the policies. ``
 - ``helper``: the namespace of helper pods.
 - ``etcd``: the namespace ``default``, if etcd clusters are declared, and not in namespaced mode.
 - ``nodeLeases``: the namespace ``kube-node-lease``.
+- ``systemLeases``: the namespace ``kube-system``.
 - ``risks``, ``clusterRisks``: like ``read`` and ``cluster``, for the nightly risk scan.
 """
 
@@ -24,6 +25,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Configuration, Policy, TargetKind
 from chaosd.history.store import NAMES as HISTORY_NAMES
+from chaosd.k8s.leases import is_system_lease
 from chaosd.kube.api import Api
 from chaosd.kube.documents import LEASE_NAME, LEDGER_NAME, MESSAGES_NAME, RISKS_NAME
 from chaosd.kube.resources import (
@@ -162,6 +164,13 @@ TABLE = (
         "controlPlane",
     ),
     _permission(
+        "systemLeases",
+        "leases.coordination.k8s.io",
+        "list",
+        "finding a leader whose Lease is in kube-system",
+        "systemLease",
+    ),
+    _permission(
         "nodeLeases",
         "leases.coordination.k8s.io",
         "list",
@@ -290,8 +299,8 @@ def _namespaces_for(
             return [helper.namespace] if helper else []
         case "etcd":
             return ["default"] if configuration.etcd and named is None else []
-        case "nodeLeases":
-            return [NODE_LEASES]
+        case "nodeLeases" | "systemLeases":
+            return [NODE_LEASES if permission.where == "nodeLeases" else SYSTEM_NAMESPACE]
         case "cluster" | "clusterRisks":
             return [None] if named is None else []
         case "named":
@@ -313,7 +322,8 @@ def _is_needed_by(permission: Right, policy: Policy) -> bool:
     if policy.shutdown_probe:
         facts.add("shutdownProbe")
     if policy.has_role and not (policy.leader and policy.leader.labels):
-        facts.add("lease")
+        is_system = policy.leader and is_system_lease(policy.leader.lease or "")
+        facts.add("systemLease" if is_system else "lease")
     if policy.target not in KINDS:
         facts.add("pod")  # a plug-in's victims are workloads of pods, too
     return not permission.when or any(facts.issuperset(words.split()) for words in permission.when)

@@ -37,6 +37,9 @@ CONFIGURATIONS: dict[str, Json] = {
     "unsaid dry run": {"policies": [policy()]},
     "live": live(policy()),
     "live bypass": live(policy(pdb="bypass")),
+    "system lease": live(
+        policy(member="leader", leader={"lease": "kube-system/x"}, select={"namespaces": ["shop"]})
+    ),
     "both ways": live(policy(), policy("hard", pdb="bypass")),
     "one of two live": live(policy(dryRun=True), policy("hard", pdb="bypass")),
     "no policy live": live(policy(dryRun=True), policy("hard", pdb="bypass", dryRun=True)),

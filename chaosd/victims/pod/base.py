@@ -89,11 +89,12 @@ def plan_kill(chosen: Chosen, first: StepAction, pods: Sequence[Pod] = ()) -> Ex
         return Examined(would_fail)
     paths = tuple(map(str, pods))
     keys = (str(chosen.key),)
+    held = (*keys, *drawn.roles.siblings)
     removed, crashed = ((), paths) if keeps_pod else (paths, ())
     return Examined(
         victim=pod_victim(pods[0], chosen.container, pods[0].running_id(chosen.container)),
         first=first,
-        impact=Impact(pods=removed, crashed=crashed, workloads=keys, locks=keys),
+        impact=Impact(pods=removed, crashed=crashed, workloads=held, locks=held),
         desired=drawn.desired,
         uids={str(chosen.key): workload.uid},
         generation=workload.generation,

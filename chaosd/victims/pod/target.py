@@ -14,7 +14,6 @@ from chaosd.k8s.meta import PARTS, WorkloadKey
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import Intent, Step, StepState
 from chaosd.reasons import Code, Reason, Reasons
-from chaosd.victims.budgets import budget_reasons
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.pod.actions import lasting_action, pod_action
@@ -119,7 +118,7 @@ class PodTarget(Target):
             *drawn.shared(),
             *read_pod_reasons(self._reads, drawn, pod),
             *read_witness_pod_reasons(self._reads, pod),
-            *budget_reasons(pod, budgets),
+            *drawn.roles.budget_reasons(pod, budgets),
             *container_reasons,
         )
         if reasons:
@@ -190,5 +189,5 @@ class PodTarget(Target):
         if workload_pods is None:
             return Reason(Code.GONE, "there is no such workload")
         rules = Filter(scope, self._own, declared_pods(scope.configuration, workload_pods.pods))
-        roles = read_roles(self._reads, scope, workload_pods.pods)
+        roles = read_roles(self._reads, scope, workload_pods)
         return DrawnWorkload(*astuple(workload_pods), namespace=namespace, rules=rules, roles=roles)

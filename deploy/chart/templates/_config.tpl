@@ -57,7 +57,8 @@ don't exist, if Helm can query the cluster. An unset dryRun means a dry run.
   {{- end -}}
   {{- $byLabels := and (kindIs "map" .leader) .leader.labels -}}
   {{- if and (eq (toString .target) "pod") (has .member (list "leader" "follower")) (not $byLabels) -}}
-    {{- $facts = append $facts "lease" -}}
+    {{- $isSystem := and (kindIs "map" .leader) (hasPrefix "kube-system/" (toString .leader.lease)) -}}
+    {{- $facts = append $facts (ternary "systemLease" "lease" $isSystem) -}}
   {{- end -}}
   {{- $victimsIn := list -}}
   {{- if eq (toString .target) "pod" -}}

@@ -26,6 +26,7 @@
     {{- end }}
   {{- end }}
   {{- include "chaosd.grant" (merge (dict "name" (printf "%s-node-leases" $away) "namespace" "kube-node-lease" "where" (list "nodeLeases")) $base) }}
+  {{- include "chaosd.grant" (merge (dict "name" (printf "%s-leases" $away) "namespace" "kube-system" "where" (list "systemLeases")) $base) }}
   {{- if $needs.etcd }}
   {{- include "chaosd.grant" (merge (dict "name" (printf "%s-default" $away) "namespace" "default" "where" (list "etcd")) $base) }}
   {{- end }}
