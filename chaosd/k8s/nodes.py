@@ -37,6 +37,8 @@ class NodeInfo(Record, frozen=True):
     """What the kubelet reports about its machine. The boot ID changes with each boot."""
 
     boot_id: str = field(default="", name="bootID")
+    os_image: str = ""
+    kubelet_version: str = ""
 
 
 class NodeStatus(Record, frozen=True):
@@ -103,7 +105,7 @@ class Node(Object, frozen=True):
         return self.has_etcd_role and voter.status in ("False", "Unknown")
 
     @property
-    def runs_helpers(self) -> bool:
+    def is_linux(self) -> bool:
         """Whether its system is Linux, which the program of helper pods needs."""
         return self.labels.get("kubernetes.io/os", "linux") == "linux"
 

@@ -35,6 +35,7 @@ class Container(Record, frozen=True):
     ports: tuple[ContainerPort, ...] | None = None
     resources: ResourceNeeds | None = None
     restart_policy: str = ""
+    readiness_probe: Record | None = None
 
     @property
     def command_line(self) -> tuple[str, ...]:
@@ -108,6 +109,7 @@ class PodSpec(Record, frozen=True):
     volumes: tuple[Volume, ...] | None = None
     overhead: Quantities | None = None
     resources: ResourceNeeds | None = None
+    runtime_class_name: str = ""
 
     @property
     def requests(self) -> Resources:
@@ -134,6 +136,12 @@ class PodSpec(Record, frozen=True):
                 peak = max(peak, requested(container.resources))
         total = requested(self.resources) or peak + sidecars
         return total + requested(ResourceNeeds(self.overhead))
+
+
+class RuntimeClass(Record, frozen=True):
+    """node.k8s.io/v1 RuntimeClass. ``handler`` names the runtime, such as ``runsc``."""
+
+    handler: str = ""
 
 
 class Terminated(Record, frozen=True):

@@ -21,13 +21,24 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, NamedTuple
 
 from chaosd.actions import Need, facts_of_policy, facts_of_step
-from chaosd.calls import Answered, CallFailed, Conflict, Forbidden, NotFound, NotSent, ServerFault
+from chaosd.calls import (
+    Answered,
+    CallFailed,
+    Conflict,
+    Forbidden,
+    Invalid,
+    NotFound,
+    NotSent,
+    ServerFault,
+)
 from chaosd.config.model import Configuration, Helper, TargetKind
 from chaosd.k8s.meta import NODE
 from chaosd.k8s.pods import HELPER_LABEL, Phase, Pod, Terminated
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
+from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped
+from chaosd.victims.helper_reach import REQUESTED_MEBIBYTES, REQUESTED_MILLICORES
 from chaosd.victims.helper_steps import call_off_detail
 from chaosd.victims.target import Struck
 from chaosd.victims.timing import not_after
@@ -134,7 +145,7 @@ def pod_manifest(
             "readOnlyRootFilesystem": True,
         },
         "resources": {
-            "requests": {"cpu": "10m", "memory": "32Mi"},
+            "requests": {"cpu": f"{REQUESTED_MILLICORES}m", "memory": f"{REQUESTED_MEBIBYTES}Mi"},
             "limits": {"memory": "64Mi"},
         },
     }
@@ -381,8 +392,7 @@ def describe_helper_readiness(
     summary = f"Helper pods run for {names}: as root of the node, from image {helper.image}."
     try:
         for order in sorted(orders):
-            trial = pod_manifest(helper, NAME + "trial", {HELPER_LABEL: "trial"}, order)
-            reads.try_pod(helper.namespace, trial)
+            _try_helper(reads, helper, order)
     except CallFailed as error:
         fix = _suggest_fix(error, helper.namespace)
         return (
@@ -392,10 +402,28 @@ def describe_helper_readiness(
     return (summary, f"A helper pod could be created {place} now.")
 
 
+def read_admission_reasons(reads: ClusterClient, helper: Helper, order: StepAction) -> Reasons:
+    """A reason if the API server would reject this account's helper pod. Raises CallFailed."""
+    try:
+        _try_helper(reads, helper, order)
+    except (Forbidden, Invalid, NotFound) as error:
+        why = clipped(str(error), _MAX_MESSAGE_LENGTH) + _suggest_fix(error, helper.namespace)
+        return (Reason(Code.NO_HELPER, f"no helper pod can be created: {why}"),)
+    return ()
+
+
+def _try_helper(reads: ClusterClient, helper: Helper, order: StepAction) -> None:
+    trial = pod_manifest(helper, NAME + "trial", {HELPER_LABEL: "trial"}, order)
+    reads.try_pod(helper.namespace, trial)
+
+
 def _suggest_fix(error: CallFailed, namespace: str) -> str:
     if isinstance(error, NotFound):
         return f"; create it with: kubectl create namespace {namespace}"
     if isinstance(error, Forbidden) and "PodSecurity" in error.message:
         label = "pod-security.kubernetes.io/enforce=privileged"
         return f"; allow it with: kubectl label namespace {namespace} {label}"
+    if isinstance(error, Forbidden) and "security context constraint" in error.message:
+        command = f"oc adm policy add-scc-to-user privileged -z default -n {namespace}"
+        return f"; allow it with: {command}"
     return ""

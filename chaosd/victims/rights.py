@@ -9,6 +9,7 @@ What it reads is always the same. What it may change depends on the policies. ``
 - ``victims``: the namespaces that a policy's victims can be in.
 - ``helper``: the namespace of helper pods.
 - ``etcd``: the namespace ``default``, if etcd clusters are declared, and not in namespaced mode.
+- ``apiServers``: the namespace ``default``.
 - ``nodeLeases``: the namespace ``kube-node-lease``.
 - ``risks``, ``clusterRisks``: like ``read`` and ``cluster``, for the nightly risk scan.
 """
@@ -55,9 +56,11 @@ _optional = partial(_permission, required=False)
 
 
 _RISK_SCOPES = ("risks", "clusterRisks")
+_FIXED_NAMESPACES = {"nodeLeases": NODE_LEASES, "apiServers": "default"}
 _DRAINS = ("live node respect", "live node drain", "wasLive node")
 """The policies that taint a node and move its pods away. A drain that began before its policy
-became a dry run must still be finished, so the chart knows whether a policy `wasLive`."""
+became a dry run must still be finished, so the chart knows whether a policy `wasLive`. Where it
+can't read the cluster, it assumes so."""
 _LASTING = ("live freeze", "wasLive freeze", "live cut", "wasLive cut")
 """The same for a freeze or a cut, which must still be ended."""
 _MEASURED = tuple(
@@ -167,6 +170,22 @@ TABLE = (
         "list",
         "seeing that the nodes of the control plane are alive",
         "controlPlane",
+    ),
+    _optional(
+        "apiServers",
+        "endpointslices.discovery.k8s.io",
+        "list",
+        "seeing that an API server without a readiness probe serves",
+        "controlPlane",
+    ),
+    _optional(
+        "cluster",
+        "runtimeclasses.node.k8s.io",
+        "get",
+        "sparing pods in a sandbox, such as gVisor or Kata",
+        "pod crash",
+        "freeze",
+        "cut",
     ),
     _optional("victims", "events", "create", "showing in kubectl describe who killed a pod"),
     _optional(
@@ -283,6 +302,8 @@ def _namespaces_for(
     policies = [policy for policy in configuration.policies if _is_needed_by(permission, policy)]
     if permission.when and not policies:
         return []
+    if permission.where in _FIXED_NAMESPACES:
+        return [_FIXED_NAMESPACES[permission.where]]
     match permission.where:
         case "own":
             return [home]
@@ -290,8 +311,6 @@ def _namespaces_for(
             return [helper.namespace] if helper else []
         case "etcd":
             return ["default"] if configuration.etcd and named is None else []
-        case "nodeLeases":
-            return [NODE_LEASES]
         case "cluster" | "clusterRisks":
             return [None] if named is None else []
         case "named":

@@ -118,7 +118,7 @@ def test_a_crash_on_request_exits_0_and_restarts_one_container(
     assert crashed["status"]["containerStatuses"][0]["lastState"]["terminated"]["exitCode"] == 137
 
 
-def test_a_helper_pod_that_the_kubelet_rejects_is_reported_with_its_reason(
+def test_a_node_without_room_for_a_helper_pod_is_spared(
     cluster: Cluster, spare_node: str, chaosd: Release
 ) -> None:
     chaosd.install(chaosd.live(chaosd.policy("crash")))
@@ -134,12 +134,9 @@ def test_a_helper_pod_that_the_kubelet_rejects_is_reported_with_its_reason(
     cluster.apply(chaosd.shop, [filler])
     cluster.ready_pods(chaosd.shop, "app=filler", 1)
 
-    intent = chaosd.ask("attempt", "crash", check=False)["intent"]
+    answer = chaosd.ask("attempt", "crash", check=False)
 
-    # Had chaosd waited for the helper's time to run out, the reason would be that.
-    (reported,) = chaosd.wait_for_log("result reported", intent=intent)
-    assert reported["result"] in ("failed", "refused")
-    assert "OutOfcpu" in str(chaosd.ask("status")["outcomes"])
+    assert "has no room for a helper pod" in str(answer)
     assert chaosd.ask("halt", "--timeout=5")["acknowledged"]
     assert list(map(restarts, cluster.pods(chaosd.shop, "app=web"))) == [0, 0]
 

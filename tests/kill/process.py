@@ -87,13 +87,13 @@ class Hook:
         self.transport = transport
         return self
 
-    def send(self, method: str, path: str, *args: Any) -> Any:
-        """Pass a request on."""
-        if self.where in f"{method} {path} " and self.left:
+    def send(self, method: str, path: str, query: Any, *args: Any) -> Any:
+        """Pass a request on. A dry run never matches."""
+        if self.where in f"{method} {path} " and self.left and ("dryRun", "All") not in query:
             self.left -= 1
             if not self.left:
                 self.do()
-        return self.transport.send(method, path, *args)
+        return self.transport.send(method, path, query, *args)
 
 
 @dataclass(frozen=True)

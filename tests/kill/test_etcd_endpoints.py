@@ -15,6 +15,7 @@ from tests.kill.scene import START, Scene, configured, only, policy
 from tests.stored import stored
 from tests.support import scenarios
 from tests.support.etcd import FakeEtcd, FakeMember
+from tests.support.platforms import turn_into
 from tests.victims.etcd.lab import HELPER, static_pod
 
 NODES = ("node-0", "node-1", "node-2")
@@ -107,3 +108,14 @@ def test_a_process_kill_of_format_3_settles(reported: bool, result: Result) -> N
     scene.run(60)
     assert only(scene).result is result
     assert scene.ledger().intents == {}
+
+
+def test_no_helper_is_sent_for_the_etcd_inside_k3s() -> None:
+    scene = scene_of(KILL)
+    turn_into(scene.cluster, "k3s")
+    for name in NODES:
+        with scene.cluster.edit("nodes", "", name) as node:
+            node["metadata"]["labels"]["node-role.kubernetes.io/etcd"] = "true"
+    ended = scene.leader(without=["plan"]).attempt()
+    assert ended.intent is None
+    assert "inside its own process" in str(ended.reasons)

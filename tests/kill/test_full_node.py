@@ -9,13 +9,13 @@ from tests.kill.reboots import begun, boots
 from tests.kill.scene import only
 
 
-def test_a_full_node_is_not_waited_for() -> None:
+def test_a_node_that_fills_up_meanwhile_is_not_waited_for() -> None:
     """The reason is in the ledger long before a helper's time would be over."""
     scene, process = begun()
     seen = boots(scene)
+    process.attempt(policy="nodes")
     with scene.cluster.edit("nodes", "", "n1") as node:
         node["status"]["allocatable"]["cpu"] = "1m"
-    process.attempt(policy="nodes")
     scene.run(20)
     step = only(scene).steps[-1]
     assert step.state is StepState.FAILED

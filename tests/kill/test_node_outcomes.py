@@ -15,7 +15,8 @@ from tests.kill.scene import Scene, only
 
 
 def helper_is_forbidden(scene: Scene) -> None:
-    scene.fault(do="status", status=403, verbs=("create",), path="/pods$")
+    """Only after the dry run that comes before the drain."""
+    scene.fault(do="status", status=403, verbs=("create",), path="/pods$", skip=1)
 
 
 def volumes_are_unreadable(scene: Scene) -> None:

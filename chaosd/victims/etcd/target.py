@@ -30,7 +30,9 @@ from chaosd.victims.eligibility import unhealthy_reasons
 from chaosd.victims.etcd.clusters import EtcdClusters
 from chaosd.victims.etcd.health import FOLLOWER, MAX_LAG, ClusterHealth, Member, role_reasons
 from chaosd.victims.etcd.placement import peer_port_on, pods_serving
+from chaosd.victims.helper_reach import room_reasons, unsupported_node_reasons
 from chaosd.victims.opt_in import eviction_opt_outs, label_state, vetoes
+from chaosd.victims.platforms import Feature, obstacle_on
 from chaosd.victims.pod.eviction import fence_step, read_consent_reasons, recheck_pod, send_step
 from chaosd.victims.target import (
     Candidate,
@@ -45,7 +47,7 @@ from chaosd.victims.target import (
 )
 from chaosd.victims.unseen import read_budgets, recheck_budgets
 from chaosd.victims.witness.claims import claims_of
-from chaosd.victims.workloads import read_workload_key, read_workload_object, workload_of
+from chaosd.victims.workloads import pods_on, read_workload_key, read_workload_object, workload_of
 
 MEMBER = "Member"
 """The kind of a victim that keeps running: a leader that transfers leadership."""
@@ -119,6 +121,9 @@ class EtcdTarget(Target):
             plan = Examined(victim=victim, first=StepAction.MOVE_LEADER)
         else:
             plan = self._plan_kill(scope, cluster, member, node, pods)
+        if node and plan.first in _HELPER_ACTIONS:
+            against += unsupported_node_reasons(node)
+            against += room_reasons(node, pods_on(self._reads, node.name))
         if reasons := tuple(dict.fromkeys((*against, *plan.reasons))):
             return Examined(reasons)
         keys = (cluster.key, *plan.uids)
@@ -366,8 +371,9 @@ def _plan_process_kill(scope: Scope, node: Node, port: int) -> Examined:
     The guard treats that as if the machine went down.
     """
     reasons = [*_helper_reasons(scope)]
-    if not node.runs_helpers:
-        reasons.append(Reason(Code.NO_HELPER, f"the helper needs Linux, which {node.name} lacks"))
+    # Without the role, it is some other etcd on the same machine.
+    if node.has_etcd_role and (why := obstacle_on(node, Feature.ETCD, Action.KILL)):
+        reasons.append(Reason(Code.NO_HELPER, f"no helper pod can kill it: {why}"))
     if not node.ready or node.deleting or not node.boot_id:
         detail = f"node {node.name} is not Ready, or reports no boot ID"
         reasons.append(Reason(Code.NODE_NOT_READY, detail))

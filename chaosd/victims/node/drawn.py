@@ -17,6 +17,7 @@ from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import StepAction
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.etcd.placement import declared_pods
+from chaosd.victims.helper_reach import room_reasons
 from chaosd.victims.majority import STATEFUL_SET, majority_reason
 from chaosd.victims.node.blockers import (
     Owned,
@@ -99,6 +100,8 @@ class DrawnNode:
         reasons = [*self._rules.reasons(node), *(pod_reasons or self.fleet.reasons(node))]
         if policy.action is Action.TERMINATE and (why := cloud.objection(node.spec.provider_id)):
             reasons.append(Reason(Code.NO_PROVIDER, why))
+        if policy.action is Action.REBOOT:
+            reasons += room_reasons(node, filter(is_left_by_drain, pods) if self._drains else pods)
         if reasons:
             return Examined(tuple(dict.fromkeys(reasons)))
         pool = self.fleet.pool_of(node)

@@ -12,9 +12,11 @@ from chaosd.k8s.scheduling import BLOCKING_EFFECTS
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import listed
 from chaosd.victims.eligibility import age_reasons, describe_mismatch
+from chaosd.victims.helper_reach import unsupported_node_reasons
 from chaosd.victims.names import name_matches
 from chaosd.victims.node.quorum import control_plane_reasons
 from chaosd.victims.opt_in import eviction_opt_outs, label_state, vetoes
+from chaosd.victims.platforms import Feature, obstacle_on
 from chaosd.victims.target import Scope
 
 ZONE = "topology.kubernetes.io/zone"
@@ -92,8 +94,15 @@ class NodeFilter:
         if action is Action.REBOOT and not self._has_helper:
             detail = "a reboot takes a helper pod, and helper.namespace allows none"
             yield Reason(Code.NO_HELPER, detail)
-        if action is Action.REBOOT and not node.runs_helpers:
-            yield Reason(Code.NO_HELPER, "a reboot takes a helper pod, which runs on Linux only")
+        if why := obstacle_on(node, Feature.NODES):
+            yield Reason(Code.NO_PROVIDER, why)
+        if action is Action.REBOOT:
+            yield from unsupported_node_reasons(node) or _reboot_reasons(node)
+
+
+def _reboot_reasons(node: Node) -> Reasons:
+    why = obstacle_on(node, Feature.NODES, Action.REBOOT)
+    return (Reason(Code.NO_HELPER, f"no helper pod can reboot it: {why}"),) if why else ()
 
 
 class Fleet:

@@ -8,11 +8,12 @@ from datetime import datetime
 from msgspec.structs import replace
 
 from chaosd.calls import Conflict, NotFound
-from chaosd.config.model import Configuration, TargetKind
+from chaosd.config.model import Action, Configuration, TargetKind
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
 from chaosd.reasons import Code, Reason
+from chaosd.victims.helper import read_admission_reasons
 from chaosd.victims.node.cloud import Ec2, fence_machine
 from chaosd.victims.node.drain import Drain
 from chaosd.victims.node.drawn import DrawnNode, read_fleet
@@ -86,6 +87,10 @@ class NodeTarget(Target):
             return Examined((Reason(Code.GONE, f"node {intent.victim.name} is gone"),))
         drawn = self._draw_node(scope, node.name)
         reasons = drawn.lasting_reasons(node)
+        begins_reboot = step.action is StepAction.TAINT and intent.action is Action.REBOOT
+        if begins_reboot and intent.helper and not intent.dry_run:
+            # Not in `examine`: people run that too, and only chaosd's account is admitted.
+            reasons += read_admission_reasons(self._reads, intent.helper, StepAction.REBOOT)
         if step.action in FINAL_ACTIONS:
             owned = drawn.with_workloads(pods_on(self._reads, node.name))
             reasons += drawn.pod_blockers(owned)

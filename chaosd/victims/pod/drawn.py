@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from chaosd.k8s.mesh import mesh_sidecars
 from chaosd.k8s.nodes import Node
@@ -18,6 +18,12 @@ from chaosd.victims.eligibility import (
     etcd_signs,
     priority_reasons,
 )
+from chaosd.victims.helper_reach import (
+    room_reasons,
+    sandbox_reasons,
+    unsupported_node_reasons,
+    unsupported_pod_reasons,
+)
 from chaosd.victims.opt_in import (
     OptInState,
     eviction_opt_outs,
@@ -27,7 +33,7 @@ from chaosd.victims.opt_in import (
     vetoes,
 )
 from chaosd.victims.pod.roles import Roles
-from chaosd.victims.workloads import BARE, WorkloadPods
+from chaosd.victims.workloads import BARE, WorkloadPods, pods_on
 
 CAUSED_BY_KILL = (Code.TERMINATING, Code.NOT_ALL_READY, Code.TOO_FEW_REPLICAS, Code.ROLLOUT)
 """Reasons that an action's own first steps can cause. They don't stop its next step."""
@@ -102,6 +108,8 @@ class DrawnWorkload(WorkloadPods, frozen=True, kw_only=True):
         elif pod.owner is None and rules.facts.keeps_pod and pod.spec.restart_policy == "Never":
             detail = "nothing would start its container again: its restartPolicy is Never"
             yield Reason(Code.NO_CONTROLLER, detail)
+        if rules.facts.keeps_pod:
+            yield from unsupported_pod_reasons(pod)
         signs = etcd_signs(pod)
         if signs and str(pod) not in rules.members:
             yield Reason(Code.LOOKS_LIKE_ETCD, ", ".join(signs))
@@ -124,19 +132,21 @@ class DrawnWorkload(WorkloadPods, frozen=True, kw_only=True):
         if not node.ready or node.deleting:
             state = "is being deleted" if node.deleting else "is not Ready"
             yield Reason(Code.NODE_NOT_READY, f"node {node.name} {state}")
-        if rules.facts.keeps_pod and not node.runs_helpers:
-            needs = f"a {rules.policy.action} takes a helper pod"
-            detail = f"{needs}, which runs on Linux only, not on {node.name}"
-            yield Reason(Code.NO_HELPER, detail)
+        if rules.facts.keeps_pod and not unsupported_pod_reasons(pod):
+            yield from unsupported_node_reasons(node)
         if node.held:
             detail = f"chaosd drains or holds node {node.name}, so no new pod could take its place"
             yield Reason(Code.LOCKED, detail)
 
 
+def read_node(reads: ClusterClient, drawn: DrawnWorkload, pod: Pod) -> Node | None:
+    """Read the pod's node; None if it has none, and in namespaced mode."""
+    return reads.node(pod.node) if pod.node and drawn.rules.nodes_readable else None
+
+
 def read_pod_reasons(reads: ClusterClient, drawn: DrawnWorkload, pod: Pod) -> Reasons:
     """Read the pod's node, and return every reason against either of them."""
-    readable = pod.node and drawn.rules.nodes_readable
-    node = reads.node(pod.node) if readable else None
+    node = read_node(reads, drawn, pod)
     return (*drawn.reasons(pod), *drawn.node_reasons(pod, node))
 
 
@@ -170,8 +180,23 @@ def container_of(pod: Pod, named: str) -> tuple[str, Reasons]:
     return name, ()
 
 
-def read_container_dispute(
-    reads: ClusterClient, drawn: DrawnWorkload, pod: Pod, container: str
+def read_helper_reasons(
+    reads: ClusterClient, drawn: DrawnWorkload, pod: Pod, node: Node | None, container: str
+) -> Reasons:
+    """The reasons against sending a helper that cost requests. Namespaced mode has no ``node``."""
+    runtime = pod.spec.runtime_class_name
+    handler = reads.runtime_handler(runtime) if runtime and node else None
+    if sandboxed := sandbox_reasons(runtime, handler, has_overhead=pod.spec.overhead is not None):
+        return sandboxed
+    neighbours = pods_on(reads, node.name) if node else reads.pods_beside(pod)
+    return (
+        *_dispute_reasons(drawn, pod, container, neighbours),
+        *(room_reasons(node, neighbours, needs_thaw=drawn.rules.facts.needs_thaw) if node else ()),
+    )
+
+
+def _dispute_reasons(
+    drawn: DrawnWorkload, pod: Pod, container: str, neighbours: Sequence[Pod]
 ) -> Reasons:
     """A reason if a pod of another workload has the same container ID.
 
@@ -180,8 +205,7 @@ def read_container_dispute(
     """
     claimed = pod.running_id(container).rpartition("://")[2]
     own = {other.uid for other in drawn.pods}
-    pages = reads.pods_on(pod.node) if drawn.rules.nodes_readable else [reads.pods_beside(pod)]
-    others = (other for page in pages for other in page if other.uid not in own)
+    others = (other for other in neighbours if other.uid not in own)
     ids = (status.container_id for other in others for status in other.statuses)
     if any(found.rpartition("://")[2] == claimed for found in ids):
         detail = f"another pod on node {pod.node} also reports the ID of container {container}"

@@ -57,7 +57,7 @@ def _evict_instead(reads: ClusterClient, intent: Intent, drawn: DrawnWorkload) -
     reasons = [
         reason
         for reason in (*drawn.shared(), *read_pod_reasons(reads, drawn, pod))
-        if reason.code not in _CAUSED_BY_FREEZE
+        if reason.code not in (*_CAUSED_BY_FREEZE, Code.NO_HELPER)  # an eviction needs no helper
     ]
     reasons += job_reasons(drawn.workload, evicted=True)
     if intent.pdb is not BudgetMode.BYPASS:

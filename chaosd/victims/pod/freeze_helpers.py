@@ -226,6 +226,6 @@ def thaw_manifest(settings: Helper, intent_id: str, number: int, frozen: Frozen)
     spec = manifest["spec"]
     spec["nodeName"] = frozen.node
     spec["activeDeadlineSeconds"] = _THAW_SECONDS
-    # A full node must not reject it.
+    # A node without free CPU or memory must not reject it.
     spec["containers"][0]["resources"]["requests"] = {"cpu": "0", "memory": "0"}
     return manifest

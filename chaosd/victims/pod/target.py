@@ -19,12 +19,7 @@ from chaosd.victims.eligibility import Filter
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.pod.actions import lasting_action, pod_action
 from chaosd.victims.pod.base import Chosen
-from chaosd.victims.pod.drawn import (
-    DrawnWorkload,
-    container_of,
-    read_container_dispute,
-    read_pod_reasons,
-)
+from chaosd.victims.pod.drawn import DrawnWorkload, container_of, read_helper_reasons, read_node
 from chaosd.victims.pod.eviction import fence_unknown, recheck_pod, refuse_unknown
 from chaosd.victims.pod.hold import recheck_hold
 from chaosd.victims.pod.roles import read_roles, recheck_role
@@ -115,17 +110,19 @@ class PodTarget(Target):
             container, container_reasons = container_of(pod, policy.container)
         bypasses = policy.pdb is BudgetMode.BYPASS
         budgets = () if bypasses else read_budgets(self._reads, scope, key.namespace)
+        node = read_node(self._reads, drawn, pod)
         reasons = (
             *drawn.shared(),
-            *read_pod_reasons(self._reads, drawn, pod),
+            *drawn.reasons(pod),
+            *drawn.node_reasons(pod, node),
             *read_witness_pod_reasons(self._reads, pod),
             *budget_reasons(pod, budgets),
             *container_reasons,
         )
         if reasons:
             return Examined(tuple(dict.fromkeys(reasons)))
-        if container and (disputed := read_container_dispute(self._reads, drawn, pod, container)):
-            return Examined(disputed)
+        if container and (reasons := read_helper_reasons(self._reads, drawn, pod, node, container)):
+            return Examined(reasons)
         return action.plan(Chosen(drawn, key, pod, container, budgets))
 
     def next(self, scope: Scope, intent: Intent) -> Next:

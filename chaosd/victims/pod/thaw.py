@@ -21,6 +21,7 @@ from chaosd.k8s.pods import Pod
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.action_state import Freeze, Thaw
 from chaosd.ledger.ledger import Intent, StepState
+from chaosd.victims.helper import rejection
 from chaosd.victims.pod.freeze_helpers import (
     VICTIM,
     Exit,
@@ -199,6 +200,8 @@ def _send_thaw(
     number = 1
     if helpers.thaws:
         last = helpers.thaws[-1]
+        if rejected := rejection(last):
+            waiting += f" ({rejected})"
         number = thaw_number(last) + 1
         pause = _QUICK_PAUSE if number <= _QUICK_TRIES else _LONG_PAUSE
         if not last.finished or now < last.created + pause:
