@@ -43,6 +43,9 @@ def static_pod(
     annotations = {"kubernetes.io/config.mirror": cluster.new_uid()}
     if component in COMPONENTS and component != API_SERVER:
         annotations[LEASE] = component
+    container: Json = {"name": component, "image": f"sandbox/{component}:v1.36.3"}
+    if component == API_SERVER:
+        container["readinessProbe"] = {"tcpSocket": {"port": 6443}, "periodSeconds": 1}
     pod = {
         "metadata": {
             "annotations": annotations,
@@ -52,7 +55,7 @@ def static_pod(
             "nodeName": host["metadata"]["name"],
             "hostNetwork": True,
             "priorityClassName": "system-node-critical",
-            "containers": [{"name": component, "image": f"sandbox/{component}:v1.36.3"}],
+            "containers": [container],
         },
     }
     labels = {"component": component, "tier": "control-plane", "app": name}

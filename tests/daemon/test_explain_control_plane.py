@@ -220,6 +220,7 @@ def test_it_needs_leases_and_helper_pods_and_nothing_that_removes_a_pod() -> Non
     assert needed == {
         (SYSTEM, elections.LEASES, "list"),
         (SYSTEM, "events", "create"),
+        ("default", "endpointslices.discovery.k8s.io", "list"),
         (heartbeats.NODE_LEASES, elections.LEASES, "list"),
         *(("chaosd-helper", "pods", verb) for verb in ("create", "get", "delete", "list")),
     }

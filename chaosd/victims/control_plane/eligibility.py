@@ -11,7 +11,7 @@ from chaosd.k8s.leases import Lease
 from chaosd.k8s.nodes import Node
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped, listed
-from chaosd.victims.control_plane.instances import ControlPlane, Instance
+from chaosd.victims.control_plane.instances import ETCD, ControlPlane, Instance
 from chaosd.victims.eligibility import SYSTEM_NAMESPACE, describe_mismatch, etcd_signs
 from chaosd.victims.node.eligibility import is_in_service
 from chaosd.victims.opt_in import eviction_opt_outs, label_state, vetoes
@@ -42,9 +42,9 @@ def redundancy_reasons(plane: ControlPlane, component: str) -> Iterator[Reason]:
         yield Reason(Code.TOO_FEW_REPLICAS, detail)
         return
     # The other components count too: a scheduler may use only the API server of its own node.
-    for name in COMPONENTS:
+    for name in (*COMPONENTS, ETCD):
         hosts = {instance.node.name for instance in plane.of(name)}
-        if hosts and (lacking := sorted(plane.nodes.keys() - hosts)):
+        if hosts and (lacking := sorted(plane.expected_hosts(name) - hosts)):
             yield Reason(Code.NOT_ALL_READY, f"{name} is missing on node {listed(lacking)}")
 
 
@@ -62,6 +62,8 @@ def health_reasons(
         elif age < min_age:
             started = f"pod {instance.pod} started {_render_seconds(age)} ago"
             yield Reason(Code.TOO_YOUNG, f"{started}, minAge is {render(min_age)}")
+        elif doubt := plane.serving_doubt(instance, scope.now):
+            yield Reason(Code.NOT_ALL_READY, doubt)
     for component in dict.fromkeys(instance.component for instance in plane.instances):
         versions = sorted({clipped(instance.version) for instance in plane.of(component)})
         if len(versions) > 1:
@@ -76,6 +78,8 @@ def _node_reasons(node: Node, heartbeat: Lease | None, now: datetime) -> Iterato
         yield Reason(Code.NODE_NOT_READY, f"{name} is not Ready")
     elif not is_in_service(node):
         yield Reason(Code.UNSCHEDULABLE, f"{name} is cordoned, drained or being removed")
+    elif node.is_etcd_unhealthy:
+        yield Reason(Code.NOT_ALL_READY, f"the etcd member of {name} has no vote (EtcdIsVoter)")
     elif renewed is None:
         yield Reason(Code.STATUS_STALE, f"{name} has no Lease, so it may be dead")
     elif now - renewed > MAX_SILENCE:

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from datetime import datetime, timedelta
 
 from msgspec import Struct
 
+from chaosd.calls import Forbidden
 from chaosd.config.model import COMPONENTS
 from chaosd.k8s.leases import Lease
 from chaosd.k8s.meta import NODE
-from chaosd.k8s.nodes import CONTROL_PLANE as NODE_ROLES
-from chaosd.k8s.nodes import Node
+from chaosd.k8s.nodes import CONTROL_PLANE_ROLES, Node
 from chaosd.k8s.pods import MIRROR_ANNOTATION, Pod
 from chaosd.kube.cluster import ClusterClient
 from chaosd.victims.eligibility import SYSTEM_NAMESPACE
@@ -19,8 +21,13 @@ NODE_LEASES = "kube-node-lease"
 """The namespace of the Leases that kubelets renew as their heartbeat."""
 ELECTED = ("kube-scheduler", "kube-controller-manager")
 """The components of which only one instance works: the holder of the Lease of the same name."""
-_WATCHED = (*COMPONENTS, "etcd")
-"""etcd is never a victim here, but it must be healthy too."""
+_API_SERVER = "kube-apiserver"
+ETCD = "etcd"
+_WATCHED = (*COMPONENTS, ETCD, "etcd-manager-main", "etcd-manager-events")
+"""etcd is never a victim here, but it must be healthy too. kOps runs two, under etcd-manager."""
+_STALE_ENDPOINT = timedelta(seconds=25)
+"""How long a dead API server may stay an endpoint: its record lives for 15 seconds, and the others
+check every 10 (Kubernetes, pkg/controlplane/instance.go)."""
 _COMPONENT_LABELS = ("component", "k8s-app")
 """kubeadm sets the first, and kOps the second."""
 
@@ -50,6 +57,16 @@ class Instance(Struct, frozen=True):
         return is_running and self.pod.ready and self.node.ready
 
     @property
+    def is_unprobed_api_server(self) -> bool:
+        """Whether it is an API server that is Ready as soon as it runs, as on Talos."""
+        probes = (
+            container.readiness_probe
+            for container in self.pod.containers
+            if container.name == self.container
+        )
+        return self.component == _API_SERVER and next(probes, None) is None
+
+    @property
     def version(self) -> str:
         """The tag of its image. Names and digests may differ between architectures."""
         images = (item.image for item in self.pod.containers if item.name == self.container)
@@ -61,6 +78,39 @@ class ControlPlane(Struct, frozen=True):
 
     nodes: Mapping[str, Node]
     instances: Sequence[Instance]
+    endpoints: frozenset[str] | None = None
+    """The addresses of the Service ``kubernetes``; None if they weren't needed, or forbidden."""
+
+    def expected_hosts(self, component: str) -> set[str]:
+        """The nodes whose roles say that they run a component. RKE2 can give etcd its own."""
+        return {
+            name
+            for name, node in self.nodes.items()
+            if (node.has_etcd_role if component == ETCD else node.has_api_role)
+        }
+
+    def serving_doubt(self, instance: Instance, now: datetime) -> str | None:
+        """Why an API server may not serve although its pod is Ready; None if there is no doubt.
+
+        It joins the Service ``kubernetes`` once it is ready, and stays while it can write to etcd.
+        """
+        if not instance.is_unprobed_api_server:
+            return None
+        subject = f"pod {instance.pod} has no readiness probe"
+        if self.endpoints is None:
+            return f"{subject}, and chaosd may not list endpointslices in namespace default"
+        # It may advertise an address that its node doesn't report. Then only their number tells.
+        known = {address for node in self.nodes.values() for address in node.addresses}
+        unmatched = [
+            other
+            for other in self.of(_API_SERVER)
+            if self.endpoints.isdisjoint(other.node.addresses)
+        ]
+        if instance in unmatched and len(self.endpoints - known) != len(unmatched):
+            return f"{subject}, and its node is no endpoint of the Service default/kubernetes"
+        if now - instance.pod.started < _STALE_ENDPOINT:
+            return f"{subject}, and has only just started"
+        return None
 
     def of(self, component: str) -> list[Instance]:
         """The instances of one component."""
@@ -69,11 +119,21 @@ class ControlPlane(Struct, frozen=True):
 
 def read_control_plane(reads: ClusterClient) -> ControlPlane:
     """Read the control plane. A managed cluster has neither nodes nor instances."""
-    nodes = {node.name: node for role in NODE_ROLES for page in reads.nodes(role) for node in page}
+    nodes = {
+        node.name: node
+        for role in CONTROL_PLANE_ROLES
+        for page in reads.nodes(role)
+        for node in page
+    }
     selectors = (f"{label} in ({','.join(_WATCHED)})" for label in _COMPONENT_LABELS)
     pages = (page for selector in selectors for page in reads.pods(SYSTEM_NAMESPACE, selector))
     pods = {pod.name: pod for page in pages for pod in page}
-    return ControlPlane(nodes, _find_instances((pods[name] for name in sorted(pods)), nodes))
+    instances = _find_instances((pods[name] for name in sorted(pods)), nodes)
+    endpoints = None
+    if any(instance.is_unprobed_api_server for instance in instances):
+        with suppress(Forbidden):
+            endpoints = reads.api_servers()
+    return ControlPlane(nodes, instances, endpoints)
 
 
 def component_of(pod: Pod) -> str | None:
@@ -94,6 +154,8 @@ def _find_instances(pods: Iterable[Pod], nodes: Mapping[str, Node]) -> list[Inst
     for pod in pods:
         component = component_of(pod)
         node = nodes.get(pod.node)
+        if node and component in COMPONENTS and not node.has_api_role:
+            continue
         owner = pod.owner
         if component and node and owner and owner.kind == NODE and owner.uid == node.uid:
             instances.append(Instance(component, pod, node))

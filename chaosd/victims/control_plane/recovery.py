@@ -23,15 +23,21 @@ def judge_recovery(
     if victim.node not in plane.nodes:
         detail = f"node {victim.node} has left the control plane"
         return Recovery(whole=False, closed=True, desired=intent.desired, detail=detail)
-    instances = plane.of(WorkloadKey.parse(intent.workload).name)
+    component = WorkloadKey.parse(intent.workload).name
+    instances = plane.of(component)
     ready = [item for item in instances if item.is_ready and item.container_id != victim.identity]
-    desired = max(len(instances), min(intent.desired, len(plane.nodes)))
+    desired = max(len(instances), min(intent.desired, len(plane.expected_hosts(component))))
     detail = f"{len(ready)} of {desired} instances are Ready"
     times = [max(item.pod.started, item.pod.ready_since or item.pod.started) for item in ready]
     is_healthy = len(ready) >= desired
     if all(item.node.name != victim.node for item in ready):
         is_healthy = False
         detail += f", and the one on node {victim.node} is not back"
+    if doubt := next(filter(None, (plane.serving_doubt(item, now) for item in ready)), None):
+        is_healthy = False
+        detail += f", but {doubt}"
+    if any(item.is_unprobed_api_server for item in ready):
+        times.append(now)  # nothing records when it began to serve
     if intent.role is not None:
         if election is None or not election.is_current(now):
             is_healthy = False

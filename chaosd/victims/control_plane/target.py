@@ -28,6 +28,7 @@ from chaosd.victims.control_plane.instances import (
 )
 from chaosd.victims.control_plane.recovery import judge_recovery
 from chaosd.victims.eligibility import SYSTEM_NAMESPACE
+from chaosd.victims.helper_reach import room_reasons
 from chaosd.victims.opt_in import opt_in_state, vetoes
 from chaosd.victims.pod.leaders import find_by_named_lease
 from chaosd.victims.pod.roles import Roles, roles_under
@@ -41,6 +42,7 @@ from chaosd.victims.target import (
     Target,
     pod_victim,
 )
+from chaosd.victims.workloads import pods_on
 
 
 class ControlPlaneTarget(Target):
@@ -76,7 +78,14 @@ class ControlPlaneTarget(Target):
         ] or [Candidate(str(key), key, reading.component_reasons(key.name))]
 
     def examine(self, scope: Scope, candidate: Candidate) -> Examined:
-        return _Reading(self._reads, scope).examine(candidate.workload, candidate.key)
+        reading = _Reading(self._reads, scope)
+        examined = reading.examine(candidate.workload, candidate.key)
+        if examined.victim is None:
+            return examined
+        # Not in `recheck`, where the helper itself may have taken the last place.
+        node = reading.plane.nodes[examined.victim.node]
+        no_room = room_reasons(node, pods_on(self._reads, node.name))
+        return Examined(no_room) if no_room else examined
 
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
         """Check everything again, and that it is still the same process."""
