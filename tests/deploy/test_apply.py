@@ -217,6 +217,8 @@ EVERY_ORDER = live(
 )
 CONTAINER = ("spec", "containers", 0)
 ONE_THING: dict[str, tuple[tuple[str | int, ...], Any]] = {
+    "devices": (("metadata", "annotations"), {"io.kubernetes.cri-o.Devices": "/dev/fuse"}),
+    "another network": (("metadata", "annotations"), {"k8s.v1.cni.cncf.io/networks": "storage"}),
     "another image": ((*CONTAINER, "image"), "registry.example/chaosd:1"),
     "another command": ((*CONTAINER, "command"), ["sh", "-c", "id"]),
     "no command": ((*CONTAINER, "command"), None),
@@ -474,6 +476,56 @@ def test_no_other_account_can_create_helper_pods(guarded: Cluster) -> None:
     guarded.run("delete", "--namespace=helpers", "--grace-period=0", "--force", "pod/trial")
 
 
+@pytest.mark.parametrize("annotations", [None, {"chaosd.io/victim": "shop/web-1"}])
+def test_a_network_plugin_may_annotate_a_helper_pod_and_no_more(
+    guarded: Cluster, annotations
+) -> None:
+    manifest = yaml.safe_dump(changed(("metadata", "annotations"), annotations))
+    account = "--as=system:serviceaccount:chaosd:chaosd"
+    assert guarded.run("create", account, "-f", "-", given=manifest).returncode == 0
+
+    def patch(spec: Json | None = None, **metadata: Any) -> str:
+        body = json.dumps({"metadata": metadata, "spec": spec or {}})
+        done = guarded.run("patch", "--namespace=helpers", "pod/trial", "-p", body)
+        return done.stdout + done.stderr
+
+    harmless = {
+        "ovn.kubernetes.io/allocated": "true",
+        "vpc.amazonaws.com/pod-ips": "192.0.2.1",
+        "cni.projectcalico.org/podIP": "192.0.2.1/32",
+        "k8s.ovn.org/pod-networks": "{}",
+        "k8s.v1.cni.cncf.io/networks-status": "[]",
+    }
+    harmful = (
+        "chaosd.io/victim",
+        "container.seccomp.security.alpha.kubernetes.io/helper",
+        "io.kubernetes.cri-o.Devices",
+        "cdi.k8s.io/gpu",
+        "devices.nri.io/container.helper",
+        "k8s.v1.cni.cncf.io/networks",
+    )
+    try:
+        assert "patched" in patch(annotations=harmless)
+        assert "patched" in patch(annotations=dict.fromkeys(harmless))
+        for key in harmful:
+            assert "denied request" in patch(annotations={**harmless, key: "unconfined"}), key
+        assert "denied request" in patch(labels={"chaosd.io/intent": "other"})
+        assert "denied request" in patch(finalizers=["example.com/stay"])
+        assert "denied request" in patch({"activeDeadlineSeconds": 1}, annotations=harmless)
+        if annotations:
+            assert "denied request" in patch(annotations=None)
+    finally:
+        guarded.run("delete", "--namespace=helpers", "--grace-period=0", "--force", "pod/trial")
+
+
+def test_what_openshift_adds_to_a_helper_pod_is_admitted(guarded: Cluster) -> None:
+    added = {
+        "openshift.io/scc": "privileged",
+        "seccomp.security.alpha.kubernetes.io/pod": "runtime/default",
+    }
+    assert "created" in make(guarded, changed(("metadata", "annotations"), added))
+
+
 # ---------------------------------------------------------------- Helm itself
 
 
@@ -581,6 +633,14 @@ def test_a_release_can_be_halted_after_somebody_edited_it(
     text = json.loads(cluster.run("get", *config, "--output=json").stdout)["data"]["chaosd.yaml"]
     assert yaml.safe_load(text)["halted"] is True
     cluster.run("delete", "--wait=false", "namespace", "edited")
+
+
+def test_helm_gives_a_freeze_that_never_was_live_no_helper_pods(releases: Releases) -> None:
+    dry = live(policy(action="freeze", dryRun=True), helper=HELPER)
+    assert "never-chaosd.shop-helper" in releases.say("template", "never", "-nshop", config=dry)
+    rendered = releases.say("template", "never", "-nshop", "--dry-run=server", config=dry)
+    assert "kind: Deployment" in rendered
+    assert "never-chaosd.shop-helper" not in rendered
 
 
 def dump(objects: Iterable[Json]) -> str:

@@ -10,9 +10,9 @@ import yaml
 from chaosd.config.model import Configuration
 from chaosd.loading.load import load_text
 from chaosd.victims.rights import needed_permissions, permissions_for_risks
-from tests.deploy.configurations import CONFIGURATIONS
+from tests.deploy.configurations import CONFIGURATIONS, HELPER, live, policy
 from tests.deploy.permissions import Right, granted, needed, without_double
-from tests.deploy.tools import NAMESPACE, ROOT, Helm, Json
+from tests.deploy.tools import CHART, NAMESPACE, ROOT, Helm, Json
 
 EXAMPLES = sorted((ROOT / "config").glob("*.yaml"))
 
@@ -23,8 +23,21 @@ def configuration(text: str) -> Configuration:
     return loaded.configuration
 
 
+def to_undo(loaded: Configuration) -> set[Right]:
+    """What a dry run keeps if the chart can't read the cluster, as under Argo CD."""
+    kept = set()
+    for dry in (item for item in loaded.policies if item.dry_run):
+        if dry.target == "node":
+            kept |= {Right(None, "", name, "", "patch") for name in ("nodes", "pods/status")}
+        if dry.action in ("freeze", "cut") and loaded.helper:
+            verbs = ("create", "get", "list", "delete")
+            kept |= {Right(loaded.helper.namespace, "", "pods", "", verb) for verb in verbs}
+    return kept
+
+
 def check(helm: Helm, values: Json, text: str) -> None:
-    wanted = without_double(needed(needed_permissions(configuration(text), NAMESPACE)))
+    loaded = configuration(text)
+    wanted = without_double(needed(needed_permissions(loaded, NAMESPACE)) | to_undo(loaded))
     wanted.add(Right(NAMESPACE, "", "configmaps", "chaosd-config", "get"))
     assert without_double(granted(helm.objects(values), "chaosd", NAMESPACE)) == wanted
 
@@ -110,3 +123,21 @@ def test_rbac_can_be_managed_outside_the_chart(helm: Helm) -> None:
     """Without `rbac.create` no role and no binding is made."""
     objects = helm.objects({"rbac": {"create": False}})
     assert not [item["kind"] for item in objects if "Role" in item["kind"]]
+
+
+@pytest.mark.parametrize(("action", "may"), [("freeze", True), ("cut", True), ("crash", False)])
+def test_a_dry_run_may_still_thaw_under_argo_cd(helm: Helm, action: str, may: bool) -> None:
+    config = live(policy(action=action), helper=HELPER) | {"dryRun": True}
+    rights = granted(helm.objects({"config": config}), "chaosd", NAMESPACE)
+    assert (Right("helpers", "", "pods", "", "create") in rights) is may
+
+
+def test_on_openshift_only_helper_pods_get_the_scc(helm: Helm) -> None:
+    command = ("template", "chaosd", str(CHART), "--api-versions=security.openshift.io/v1")
+    assert "securitycontextconstraints" not in helm.run(*command)
+    values = {"config": live(policy(action="crash"), helper=HELPER)}
+    text = helm.run(*command, "--show-only=templates/scc.yaml", values=values)
+    scc = ("security.openshift.io", "securitycontextconstraints", "privileged")
+    assert granted([*yaml.safe_load_all(text)], "default", "helpers") == {
+        Right("helpers", *scc, "use")
+    }

@@ -128,16 +128,21 @@ policies come from somewhere that the chart can't read, they may need any order.
 {{- $orders | uniq | sortAlpha | toJson -}}
 {{- end -}}
 
-{{/* Whether this release may patch nodes now: a dry run keeps that permission, to return nodes drained earlier. */}}
+{{/*
+Whether this release may patch nodes now: a dry run keeps that permission, to return nodes drained earlier.
+Under `helm template` and Argo CD, `lookup` doesn't even find what always exists. The answer is then yes.
+*/}}
 {{- define "chaosd.mayPatchNodes" -}}
+{{- if not (lookup "v1" "Namespace" "" "kube-system") -}}yes{{- end -}}
 {{- range (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" (include "chaosd.awayName" .)).rules -}}
   {{- if and (has "nodes" .resources) (has "patch" .verbs) -}}yes{{- end -}}
 {{- end -}}
 {{- end -}}
 
-{{/* Whether this release may freeze or cut now: a dry run keeps those permissions, to end what began earlier. */}}
+{{/* The same for the permissions that end a freeze or a cut. The installer may be limited to some namespaces. */}}
 {{- define "chaosd.mayThaw" -}}
 {{- with ((include "chaosd.config" . | fromYaml).helper).namespace -}}
+  {{- if not (lookup "v1" "ServiceAccount" . "default") -}}yes{{- end -}}
   {{- range (lookup "rbac.authorization.k8s.io/v1" "Role" . (printf "%s-helper" (include "chaosd.awayName" $))).rules -}}
     {{- if has "list" .verbs -}}yes{{- end -}}
   {{- end -}}

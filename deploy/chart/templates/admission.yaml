@@ -1,6 +1,15 @@
 {{- $helper := (include "chaosd.config" . | fromYaml).helper | default dict }}
 {{- if and $helper.namespace (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}
 {{- $name := include "chaosd.awayName" . }}
+{{- /* Annotations by which a kubelet, a runtime or a network plug-in gives a pod more than its spec does. */}}
+{{- $privileging := join "|" (list
+  "^kubernetes[.]io/config[.]"
+  "seccomp[.]security[.]alpha[.]kubernetes[.]io/"
+  "cri-o[.]" "crio[.]io" "containerd[.]" "nri[.]io" "^cdi[.]k8s[.]io/"
+  "^(io[.](kubernetes[.]cri|containers|katacontainers)|dev[.]gvisor|run[.]oci|org[.]systemd)[.]"
+  "^k8s[.]v1[.]cni[.]cncf[.]io/networks$" "^v1[.]multus-cni[.]io/default-network$"
+  "^cni[.]projectcalico[.]org/(allowedSourcePrefixes|floatingIPs|ipAddrsNoIpam)$"
+) }}
 # Anyone who can create a pod like the helper is root on every node, so its namespace admits no other pods.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -19,6 +28,20 @@ spec:
         apiVersions: [v1]
         operations: [CREATE, UPDATE, CONNECT]
         resources: [pods, pods/ephemeralcontainers, pods/exec, pods/attach, pods/resize]
+  # Network plug-ins such as Kube-OVN and the AWS VPC CNI annotate each pod before it can start.
+  # RBAC decides who may. An update that changes anything else meets the validations.
+  matchConditions:
+    - name: more-than-harmless-annotations
+      expression: >-
+        !(request.operation == "UPDATE" && !has(request.subResource) && object.spec == oldObject.spec
+        {{- range list "labels" "ownerReferences" "finalizers" }}
+        && dyn(object.metadata).?{{ . }} == dyn(oldObject.metadata).?{{ . }}
+        {{- end }}
+        {{- range list "object" "oldObject" }}
+        && {{ . }}.metadata.?annotations.orValue({}).all(key,
+        object.metadata.?annotations[?key] == oldObject.metadata.?annotations[?key]
+        || !key.startsWith("chaosd.io/") && !key.matches({{ quote $privileging }}))
+        {{- end }})
   variables:
     - name: isPod
       expression: "!has(request.subResource)"
@@ -31,8 +54,14 @@ spec:
   # These see a pod after defaults and mutating admission, so they allow what Kubernetes itself adds.
   # They list the fields that they forbid: a new field with a default must not prevent a thaw.
   validations:
+    # Admission plug-ins may record the default seccomp profile in an annotation.
+    - message: a helper pod has no annotation that asks for devices, networks or other privileges
+      expression: >-
+        !variables.isPod || object.metadata.?annotations.orValue({}).all(key,
+        !key.matches({{ quote $privileging }})
+        || key.contains("seccomp.security.alpha.kubernetes.io/") && object.metadata.annotations[key] == "runtime/default")
     # A person must be able to thaw with `chaosd undo` while chaosd is down. RBAC still applies.
-    - message: only chaosd may create helper pods, except for a thaw, and nobody may resize them or run commands in them
+    - message: only chaosd may create helper pods, except for a thaw, and nobody may resize them or run commands in them; others may change only harmless annotations
       expression: >-
         variables.isPod && (request.userInfo.username ==
         "system:serviceaccount:{{ .Release.Namespace }}:{{ include "chaosd.serviceAccount" . }}"

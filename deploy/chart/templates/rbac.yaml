@@ -26,9 +26,8 @@
     {{- end }}
   {{- end }}
   {{- include "chaosd.grant" (merge (dict "name" (printf "%s-node-leases" $away) "namespace" "kube-node-lease" "where" (list "nodeLeases")) $base) }}
-  {{- if $needs.etcd }}
-  {{- include "chaosd.grant" (merge (dict "name" (printf "%s-default" $away) "namespace" "default" "where" (list "etcd")) $base) }}
-  {{- end }}
+  {{- $inDefault := ternary (list "apiServers" "etcd") (list "apiServers") $needs.etcd }}
+  {{- include "chaosd.grant" (merge (dict "name" (printf "%s-default" $away) "namespace" "default" "where" $inDefault) $base) }}
 {{- else }}
   {{- $where := list "read" "named" "victims" }}
   {{- if $risks }}{{ $where = append $where "risks" }}{{ end }}
