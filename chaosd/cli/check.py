@@ -13,6 +13,7 @@ import yaml
 from chaosd.cli import aliases
 from chaosd.cli.options import BareFile, PolicyName
 from chaosd.cli.output import Failed, InvalidConfigError, UsageError, print_json, print_page
+from chaosd.cli.platforms import describe_platform, recognize_platform
 from chaosd.cli.session import Session, command
 from chaosd.cli.times import TIME_HELP, parse_time
 from chaosd.config.model import Configuration
@@ -40,7 +41,8 @@ def check(session: Session, bare: BareFile = None, cluster: Cluster = False) -> 
     """Check a configuration. Exits 0 if it is valid, or 2 with a list of its errors.
 
     With --cluster (or a kubeconfig or context), also describes what the configuration would do
-    there, and lists missing permissions. Exits 1 if a required one is missing.
+    there and what works on that platform, and lists missing permissions. Exits 1 if a required one
+    is missing.
     """
     session.use_file(bare)
     uses_cluster = cluster or session.names_cluster
@@ -80,6 +82,7 @@ def _check_cluster(
     etcd = () if lacks_required else check_etcd_clusters(connection, configuration, at)
     witnessed = set() if lacks_required else survey_witnessed(configuration, connection.targets, at)
     roll = call_roll(connection.witnesses, witnessed, at, {})
+    platform = recognize_platform(connection.api)
     account = connection.account
     json_fields = ("verbs", "resource", "namespace", "name", "why", "required")
     session.print_result(
@@ -90,6 +93,7 @@ def _check_cluster(
                 | {"command": need.command(account), **aliases.describe_rule(need)}
                 for need in absent
             ],
+            "platform": platform,
             "outlook": forecast,
             "helper": helper,
             "etcd": etcd,
@@ -104,6 +108,7 @@ def _check_cluster(
         *(forecast.says if forecast else ()),
         *helper,
         *_describe_witnesses(roll, len(witnessed)),
+        *describe_platform(platform),
     )
     if not session.json:
         print_page("etcd.txt", at, "UTC", {"etcd": etcd})

@@ -11,7 +11,7 @@ import msgspec
 from chaosd.cli.schema import PAGE_FILES
 from chaosd.loading.schema import json_schema
 from chaosd.victims.rights import TABLE
-from tools.reference import configuration, metrics, surface
+from tools.reference import configuration, metrics, platforms, surface
 from tools.reference.chart import values_schema
 
 ROOT = Path(__file__).parents[2]
@@ -27,6 +27,7 @@ def wanted() -> dict[Path, str]:
         DOCS / "chaosd.schema.json": _json(json_schema()),
         DOCS / "configuration.md": configuration.markdown(),
         DOCS / "metrics.md": metrics.markdown(),
+        DOCS / "platforms.md": platforms.with_table((DOCS / "platforms.md").read_text("utf-8")),
         CHART / "values.schema.json": _json(values_schema()),
     }
     # An installed chaosd has neither docs/ nor deploy/, and `chaosd schema` prints these.

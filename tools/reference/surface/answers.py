@@ -12,6 +12,7 @@ from typing import Any
 
 from msgspec import NODEFAULT, Struct, inspect
 
+from chaosd.cli.platforms import Recognition
 from chaosd.cli.verdict import VerdictDocument
 from chaosd.daemon.api import Kills, Policies
 from chaosd.daemon.explain import Explanation
@@ -71,6 +72,7 @@ SHAPES: Mapping[str, object] = {
         "mistakes": [Problem],
         "missing": [_MISSING_PERMISSION],
         "outlook": outlook.Outlook | None,
+        "platform": Recognition,
         "helper": [str],
         "etcd": [ClusterHealth],
     },

@@ -1,0 +1,69 @@
+"""``chaosd check --cluster`` says what docs/platforms.md says, and ``explain`` names the cause."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.cli.shop import WEB, Shop
+from tests.support import scenarios
+from tests.support.platforms import turn_into
+from tests.support.sandbox import Denial
+
+PAGE = Path(__file__).parents[2] / "docs" / "platforms.md"
+
+
+def platform_of(shop: Shop):
+    return shop.say("check", shop.file, "--cluster", "-o", "json").json["platform"]
+
+
+@pytest.mark.parametrize("name", ["EKS", "GKE", "AKS", "OpenShift", "k3s", "RKE2", "Talos", "kind"])
+def test_it_prints_the_row_of_the_docs(shop: Shop, name: str) -> None:
+    turn_into(shop.cluster, name)
+    answer = shop.say("check", shop.file, "--cluster")
+    row = next(line for line in PAGE.read_text().splitlines() if line.startswith(f"| {name} |"))
+    lines = "On {}: evictions {} helpers {} nodes {} etcd {} Service check {}"
+    assert lines.format(*row[2:-2].split(" | ")) in " ".join(answer.out.split())
+    assert answer.code == 0
+    assert "tested" not in row
+
+
+@pytest.mark.parametrize(
+    ("node", "signs", "name"),
+    [("gk3-a", "GKE", "GKE Autopilot"), ("k3d-a", "k3s", "k3d"), ("gk3-a", "kubeadm on EC2", None)],
+)
+def test_a_variant_needs_both_its_name_and_its_platform(shop: Shop, node, signs, name) -> None:
+    scenarios.node(shop.cluster, node)
+    turn_into(shop.cluster, signs, node)
+    assert platform_of(shop)["name"] == name
+
+
+def test_rare_nodes_are_found_without_reading_all(shop: Shop) -> None:
+    fargate = [f"fargate-{number}" for number in range(300)]
+    for name in (*fargate, *(f"ip-{number}" for number in range(50)), "win"):
+        scenarios.node(shop.cluster, name)
+    turn_into(shop.cluster, "EKS")
+    turn_into(shop.cluster, "EKS Fargate", *fargate)
+    turn_into(shop.cluster, "Windows nodes", "win")
+    rows = platform_of(shop)["rows"]
+    assert [row["name"] for row in rows] == ["EKS", "EKS Fargate", "Windows nodes"]
+    assert sum(item.path == "/api/v1/nodes" for item in shop.server.api.journal.requests) == 4
+
+
+@pytest.mark.parametrize(("version", "name"), [("v1.33.4+rke2r1", "RKE2"), ("v1.33.4", None)])
+def test_without_nodes_only_the_version_tells(shop: Shop, monkeypatch, version, name) -> None:
+    monkeypatch.setattr("chaosd.sandbox.discovery.KUBERNETES_VERSION", version)
+    shop.server.api.access.deny(Denial("list", "", "nodes"))
+    platform = platform_of(shop)
+    assert (platform["name"], len(platform["rows"])) == (name, bool(name))
+    assert "forbidden" in platform["problem"]
+
+
+def test_explain_names_the_cause(shop: Shop) -> None:
+    helper = f"helper: {{namespace: helpers, image: 'chaosd@sha256:{64 * 'a'}'}}\n"
+    shop.file.write_text(helper + shop.file.read_text().replace("evict", "crash"))
+    turn_into(shop.cluster, "EKS Fargate")
+    words = " ".join(shop.say("explain", WEB, "--file", shop.file).out.split())
+    assert "Fargate runs each pod alone" in words
+    assert "[noHelper]" in words
