@@ -62,6 +62,7 @@ class TemplateMeta(Record, frozen=True):
 class TemplateSpec(Record, frozen=True):
     priority_class_name: str = ""
     restart_policy: str = ""
+    runtime_class_name: str = ""
 
 
 class PodTemplate(Record, frozen=True):

@@ -64,6 +64,8 @@ SKIPPED = "skipped"
 UNKNOWN = "unknown"
 BEGUN = "begun"
 _MAX_WORKLOADS_DRAWN = 50
+_MAX_WORKLOADS_REDRAWN = 200
+_HELPER_OBSTACLES = {Code.NO_HELPER, Code.NO_CAPACITY}
 _MAX_PODS_EXAMINED = 5
 """Per workload. If none of these may be killed, the others are unlikely to differ."""
 _UNSETTLED_RETRY_SECONDS = 1.0
@@ -300,7 +302,9 @@ class Attempt:
     def _kill_one(self, drawn: Sequence[Candidate], seed: str) -> Ended:
         """Try the drawn workloads, and the pods of each, until one may be killed."""
         rejections: list[Reason] = []
-        for workload in drawn:
+        count = 0
+        for workload in self._with_second_draw(drawn, seed, rejections):
+            count += 1
             pods = self._target.victims(self._scope(), workload)
             rejections += [reason for pod in pods for reason in pod.reasons][:1]
             eligible = [pod for pod in pods if not pod.reasons]
@@ -316,8 +320,29 @@ class Attempt:
                 if isinstance(reservation, Intent):
                     return self._execute(reservation)
                 rejections.append(reservation[0])
-        summary = f"{len(drawn)} {'was' if len(drawn) == 1 else 'were'} drawn"
+        summary = f"{count} {'was' if count == 1 else 'were'} drawn"
         raise _Skip(Reason(Code.NO_CANDIDATE, summary), *[*dict.fromkeys(rejections)][:10])
+
+    def _with_second_draw(
+        self, drawn: Sequence[Candidate], seed: str, rejections: Sequence[Reason]
+    ) -> Iterator[Candidate]:
+        """Yield ``drawn``, and then others if ``rejections`` shows pods that no helper can reach.
+
+        Those are never tested, so it is always their turn. The second draw goes by chance alone.
+        """
+        yield from drawn
+        may_hide_others = (
+            self._policy.target is TargetKind.POD and len(drawn) == _MAX_WORKLOADS_DRAWN
+        )
+        if not may_hide_others or _HELPER_OBSTACLES.isdisjoint(r.code for r in rejections):
+            return
+        tried = {workload.key for workload in drawn}
+        eligible = self._find_eligible(self._context.store.newest().ledger, Counter())
+        others = (workload for workload in eligible if workload.key not in tried)
+        for workload in lowest(others, seed, self._action_id, _MAX_WORKLOADS_REDRAWN):
+            if self._context.clock.now() > self._slot.at + MAX_LATE:
+                return
+            yield workload
 
     def _examine(self, pod: Candidate) -> Examined:
         """Read a victim in full, and collect the reasons against it. Raises CallFailed."""

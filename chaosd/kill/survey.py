@@ -39,6 +39,7 @@ _NOT_SELECTED = frozenset(
         Code.JOB_WOULD_FAIL,
         Code.DEADLINE_TOO_SHORT,
         Code.NO_STATIC_POD,
+        Code.NO_HELPER,
     }
 )
 

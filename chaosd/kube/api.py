@@ -147,6 +147,11 @@ class Api:
         """Read the UID of the namespace kube-system, which is stable for the cluster's life."""
         return self.get(NAMESPACES, None, "kube-system", Object).uid
 
+    def version(self) -> str:
+        """The API server's version, such as ``v1.33.1+k3s1``. Every account may read it."""
+        call = _Call("get", "version", "GET", "/version", self._timeout)
+        return str(self._read(call, dict[str, Any]).get("gitVersion", ""))
+
     def get(
         self,
         resource: Resource,

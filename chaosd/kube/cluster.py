@@ -16,7 +16,7 @@ from chaosd.k8s.endpoints import EndpointSlice
 from chaosd.k8s.leases import Lease
 from chaosd.k8s.meta import LONG_AGO, Event, Object, ObjectMeta, Owner, WorkloadKey
 from chaosd.k8s.nodes import DRAIN_TAINT, DRAIN_TAINTS, Node
-from chaosd.k8s.pods import Pod
+from chaosd.k8s.pods import Pod, RuntimeClass
 from chaosd.k8s.services import SelectingService
 from chaosd.k8s.volumes import PersistentVolume, VolumeAttachment
 from chaosd.k8s.workloads import WORKLOADS, Workload
@@ -218,6 +218,15 @@ class ClusterClient:
         return frozenset(
             node.name for node in self._list_unique(resources.NODES, None, Object, labels)
         )
+
+    def runtime_handler(self, name: str) -> str | None:
+        """The handler of a RuntimeClass; None if the class is gone, or may not be read."""
+        try:
+            return self._api.get(resources.RUNTIME_CLASSES, None, name, RuntimeClass).handler
+        except Answered as error:
+            if error.status in (HTTPStatus.NOT_FOUND, HTTPStatus.FORBIDDEN):
+                return None
+            raise
 
     def _volumes(self) -> Sequence[PersistentVolume]:
         return self._list_unique(resources.PERSISTENT_VOLUMES, None, PersistentVolume)

@@ -47,6 +47,7 @@ def resource_of(
 
 
 PODS = resource_of("Pod")
+RUNTIME_CLASSES = resource_of("RuntimeClass", "node.k8s.io", namespaced=False)
 CONFIG_MAPS = resource_of("ConfigMap")
 SERVICES = resource_of("Service")
 EVENTS = resource_of("Event")

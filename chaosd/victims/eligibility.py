@@ -18,6 +18,7 @@ from chaosd.k8s.workloads import Workload
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped, listed
 from chaosd.victims.dependencies import dependency_reasons
+from chaosd.victims.helper_reach import sandbox_reasons
 from chaosd.victims.names import name_matches
 from chaosd.victims.opt_in import (
     NO_LABELS,
@@ -95,6 +96,7 @@ class Filter:
             *eviction_opt_outs("its pod template", template.metadata.annotations or NO_LABELS),
             *job_reasons(workload, evicted=not self.facts.keeps_pod),
             *(dependency_reasons(workload.annotations) if self.facts.isolates else ()),
+            *(sandbox_reasons(template.spec.runtime_class_name) if self.facts.keeps_pod else ()),
             *workload.against,
         )
 

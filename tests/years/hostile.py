@@ -53,6 +53,7 @@ _STOPPING_KEYS = (
     *("chaosd.io/mean-time-between-kills", "chaosd.io/min-gap", "kube-monkey/mtbf"),
     *("chaosd.io/helper", "chaosd.io/witness", "chaosd.io/cut", "karpenter.sh/do-not-disrupt"),
     "cluster-autoscaler.kubernetes.io/safe-to-evict",
+    "eks.amazonaws.com/fargate-profile",
 )
 _VALIDATED_KEYS = ("kubernetes.io/config.mirror", "kubernetes.io/service-name")
 _OTHER_KEYS = ("team", "owner", "pod-template-hash")
@@ -503,6 +504,7 @@ class _Writer:
             Field("spec.nodeName", [NAME], refused=[ODD]),
             Field("spec.priorityClassName", [NAME], refused=[ODD]),
             Field("spec.priorityClassName", ["system-node-critical"], stops=True),
+            Field("spec.runtimeClassName", [NAME], refused=[ODD]),
             Field("spec.overhead", [{"cpu": "100e300", "memory": "0"}]),
         ]
         for prefix in dict.fromkeys(TEMPLATES.values()):
@@ -681,7 +683,7 @@ NOT_WRITABLE: Mapping[str, str] = {
     ),
     r"(against|knownAs|unseen)(\..*)?": "chaosd sets it, and the API server drops unknown fields",
     r".*\.(requests|overhead)\.pods": "only a node has this resource",
-    r"spec\.(overhead\..*|priorityClassName)": "admission checks it against a cluster-wide class",
+    r"spec\.(overhead\..*|(priority|runtime)ClassName)": "admission checks it against a class",
     r".*Probe\.(grpc\.(host|path|scheme|httpHeaders)|httpGet\.service)": "this check has none",
     r".*Probe\.tcpSocket\.(path|scheme|httpHeaders|service)": "this check has none",
     r"spec\.jobTemplate\.spec\.(jobTemplate|minReady|replicas|selector).*": "a Job has none",

@@ -57,6 +57,7 @@ DECODED_KINDS: dict[str, tuple[str, ...] | str] = {
     "chaosd.risks.blockers.survey._Workload": tuple(TEMPLATES),
     "chaosd.risks.zones.objects.Workload": tuple(TEMPLATES),
     "chaosd.k8s.nodes.Node": _ADMINS,
+    "chaosd.k8s.pods.RuntimeClass": _ADMINS,
     "chaosd.k8s.volumes.PersistentVolume": _ADMINS,
     "chaosd.k8s.volumes.VolumeAttachment": _ADMINS,
     "chaosd.risks.objects.ApiService": _ADMINS,
