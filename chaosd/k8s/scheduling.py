@@ -21,6 +21,8 @@ from chaosd.k8s.pods import Affinity, NodeRequirement, NodeTerm, NodeTerms, Tain
 from chaosd.k8s.selector import key_problem, label_number, value_problem
 
 BLOCKING_EFFECTS = ("NoSchedule", "NoExecute")
+CORDON = Taint("node.kubernetes.io/unschedulable", effect="NoSchedule")
+"""The scheduler treats a cordoned node as if it had this taint."""
 NodeSet = int
 
 

@@ -32,6 +32,7 @@ from chaosd.victims.opt_in import (
     opt_in_state,
     vetoes,
 )
+from chaosd.victims.pod.replacement import read_replacement_reasons
 from chaosd.victims.pod.roles import Roles
 from chaosd.victims.workloads import BARE, WorkloadPods, pods_on
 
@@ -146,8 +147,17 @@ def read_node(reads: ClusterClient, drawn: DrawnWorkload, pod: Pod) -> Node | No
 
 def read_pod_reasons(reads: ClusterClient, drawn: DrawnWorkload, pod: Pod) -> Reasons:
     """Read the pod's node, and return every reason against either of them."""
-    node = read_node(reads, drawn, pod)
-    return (*drawn.reasons(pod), *drawn.node_reasons(pod, node))
+    return read_placed_pod_reasons(reads, drawn, pod, read_node(reads, drawn, pod))
+
+
+def read_placed_pod_reasons(
+    reads: ClusterClient, drawn: DrawnWorkload, pod: Pod, node: Node | None
+) -> Reasons:
+    """The same, for a pod whose node was read already."""
+    reasons = (*drawn.reasons(pod), *drawn.node_reasons(pod, node))
+    if reasons or node is None or drawn.rules.facts.keeps_pod:
+        return reasons
+    return read_replacement_reasons(reads, drawn, pod, node)
 
 
 def _state_reasons(pod: Pod) -> Iterator[Reason]:

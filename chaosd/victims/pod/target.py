@@ -18,7 +18,13 @@ from chaosd.victims.eligibility import Filter
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.pod.actions import lasting_action, pod_action
 from chaosd.victims.pod.base import Chosen
-from chaosd.victims.pod.drawn import DrawnWorkload, container_of, read_helper_reasons, read_node
+from chaosd.victims.pod.drawn import (
+    DrawnWorkload,
+    container_of,
+    read_helper_reasons,
+    read_node,
+    read_placed_pod_reasons,
+)
 from chaosd.victims.pod.eviction import fence_unknown, recheck_pod, refuse_unknown
 from chaosd.victims.pod.hold import recheck_hold
 from chaosd.victims.pod.roles import read_roles, recheck_role
@@ -112,8 +118,7 @@ class PodTarget(Target):
         node = read_node(self._reads, drawn, pod)
         reasons = (
             *drawn.shared(),
-            *drawn.reasons(pod),
-            *drawn.node_reasons(pod, node),
+            *read_placed_pod_reasons(self._reads, drawn, pod, node),
             *read_witness_pod_reasons(self._reads, pod),
             *drawn.roles.budget_reasons(pod, budgets),
             *container_reasons,

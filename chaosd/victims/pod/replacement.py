@@ -1,0 +1,103 @@
+"""Whether any node could take the replacement of an evicted pod.
+
+A pod is spared only if chaosd has seen that none could. An attempt may examine 250 pods, so the
+reads for each are bounded. Beyond the bounds, the replacement is taken to find a node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+
+import msgspec
+
+from chaosd.history.revision import FullTemplateSpec
+from chaosd.k8s.nodes import Node
+from chaosd.k8s.pods import REQUIRED, Pod
+from chaosd.k8s.scheduling import CORDON, NodeIndex, numbers_in, required_terms
+from chaosd.k8s.selector import from_label_selector
+from chaosd.kube.cluster import ClusterClient
+from chaosd.reasons import Code, Reason, Reasons
+from chaosd.victims.node.capacity import capacity_reasons
+from chaosd.victims.workloads import MAX_SENT_SELECTOR, WorkloadPods, pods_on
+
+_MAX_NODES = 100
+_MAX_NODES_CHECKED_FOR_ROOM = 5
+_MAX_ANTI_AFFINITY_TERMS = 10
+
+
+def read_replacement_reasons(
+    reads: ClusterClient, owner: WorkloadPods, pod: Pod, node: Node
+) -> Reasons:
+    """A reason if the pod's replacement would stay Pending. ``node`` is the pod's own.
+
+    Nothing is read if that node would take it: the eviction makes room there.
+    """
+    if pod.owner is None or not node.ready or _select_allowed(pod, [node]):
+        return ()
+    nodes = reads.few_nodes(_label_selector(pod), _MAX_NODES)
+    if nodes is None:
+        return ()
+    allowed = _select_allowed(pod, nodes)
+    taken = set(_taken_domains(owner, pod, nodes))
+    free = [other for other in allowed if taken.isdisjoint(other.labels.items())]
+    if not allowed:
+        why = "no other Ready node matches its node selector, affinity and tolerations"
+    elif not free:
+        why = "its required anti-affinity keeps it off the other nodes"
+    elif len(free) <= _MAX_NODES_CHECKED_FOR_ROOM and capacity_reasons(
+        [pod], free, partial(pods_on, reads)
+    ):
+        why = "the other nodes have no room for its requests"
+    else:
+        return ()
+    state = "is cordoned" if node.spec.unschedulable else "has labels or taints that keep it off"
+    detail = f"no node can take its replacement now: {node.name} {state}, and {why}"
+    return (Reason(Code.NO_CAPACITY, detail),)
+
+
+def _select_allowed(pod: Pod, nodes: Sequence[Node]) -> list[Node]:
+    """The Ready nodes whose labels and taints let such a pod start."""
+    index = NodeIndex()
+    for node in nodes:
+        cordon = (CORDON,) if node.spec.unschedulable else ()
+        index.add_node(node.name, node.labels, (*node.taints, *cordon))
+    allowed = (nodes[number] for number in numbers_in(index.allowed(pod.spec)))
+    return [node for node in allowed if node.ready]
+
+
+def _label_selector(pod: Pod) -> str:
+    """A selector that matches at least the nodes on which the pod may run."""
+    required = required_terms(pod.spec)
+    terms = (required.node_selector_terms if required else None) or ()
+    expressions = terms[0].match_expressions if len(terms) == 1 else None
+    written = {"matchLabels": pod.spec.node_selector, "matchExpressions": expressions}
+    with suppress(ValueError):  # such as Gt, which only an affinity has
+        selector = from_label_selector(msgspec.json.decode(msgspec.json.encode(written)))
+        if selector and len(selector.text) <= MAX_SENT_SELECTOR:
+            return selector.text
+    return ""
+
+
+def _taken_domains(
+    owner: WorkloadPods, pod: Pod, nodes: Sequence[Node]
+) -> Iterator[tuple[str, str]]:
+    """The node labels that the workload's other pods rule out, by its required anti-affinity."""
+    spec = owner.workload.template.spec
+    affinity = (spec.affinity if isinstance(spec, FullTemplateSpec) else None) or {}
+    terms = (affinity.get("podAntiAffinity") or {}).get(REQUIRED) or []
+    others = [other for other in owner.pods if other.uid != pod.uid and not other.finished]
+    for term in terms[:_MAX_ANTI_AFFINITY_TERMS]:
+        namespaces = term.get("namespaces") or [pod.namespace]
+        is_narrowed = term.get("namespaceSelector") or term.get("mismatchLabelKeys")
+        if is_narrowed or pod.namespace not in namespaces:
+            continue
+        with suppress(ValueError):
+            selector = from_label_selector(term.get("labelSelector"))
+            if selector is None:
+                continue
+            names = {other.node for other in others if selector.matches(other.labels)}
+            key = term.get("topologyKey", "")
+            occupied = (node.labels for node in nodes if node.name in names)
+            yield from ((key, labels[key]) for labels in occupied if key in labels)
