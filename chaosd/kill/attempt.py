@@ -66,6 +66,8 @@ UNKNOWN = "unknown"
 BEGUN = "begun"
 _MAX_WORKLOADS_DRAWN = 50
 _MAX_WORKLOADS_REDRAWN = 200
+_MAX_REDRAW_TIME = MAX_LATE / 3
+"""Attempts run one at a time, and those of other policies must not become too late."""
 _HELPER_OBSTACLES = {Code.NO_HELPER, Code.NO_CAPACITY}
 _MAX_PODS_EXAMINED = 5
 """Per workload. If none of these may be killed, the others are unlikely to differ."""
@@ -348,7 +350,7 @@ class Attempt:
         eligible = self._find_eligible(self._context.store.newest().ledger, Counter())
         others = (workload for workload in eligible if workload.key not in tried)
         for workload in lowest(others, seed, self._action_id, _MAX_WORKLOADS_REDRAWN):
-            if self._context.clock.now() > self._slot.at + MAX_LATE:
+            if self._context.clock.now() > self._slot.at + _MAX_REDRAW_TIME:
                 return
             yield workload
 
