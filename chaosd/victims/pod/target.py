@@ -14,7 +14,6 @@ from chaosd.k8s.meta import PARTS, WorkloadKey
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import Intent, Step, StepState
 from chaosd.reasons import Code, Reason, Reasons
-from chaosd.victims.budgets import budget_reasons
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.pod.actions import lasting_action, pod_action
@@ -22,8 +21,9 @@ from chaosd.victims.pod.base import Chosen
 from chaosd.victims.pod.drawn import (
     DrawnWorkload,
     container_of,
-    read_container_dispute,
-    read_pod_reasons,
+    read_helper_reasons,
+    read_node,
+    read_placed_pod_reasons,
 )
 from chaosd.victims.pod.eviction import fence_unknown, recheck_pod, refuse_unknown
 from chaosd.victims.pod.hold import recheck_hold
@@ -115,17 +115,18 @@ class PodTarget(Target):
             container, container_reasons = container_of(pod, policy.container)
         bypasses = policy.pdb is BudgetMode.BYPASS
         budgets = () if bypasses else read_budgets(self._reads, scope, key.namespace)
+        node = read_node(self._reads, drawn, pod)
         reasons = (
             *drawn.shared(),
-            *read_pod_reasons(self._reads, drawn, pod),
+            *read_placed_pod_reasons(self._reads, drawn, pod, node),
             *read_witness_pod_reasons(self._reads, pod),
-            *budget_reasons(pod, budgets),
+            *drawn.roles.budget_reasons(pod, budgets),
             *container_reasons,
         )
         if reasons:
             return Examined(tuple(dict.fromkeys(reasons)))
-        if container and (disputed := read_container_dispute(self._reads, drawn, pod, container)):
-            return Examined(disputed)
+        if container and (reasons := read_helper_reasons(self._reads, drawn, pod, node, container)):
+            return Examined(reasons)
         return action.plan(Chosen(drawn, key, pod, container, budgets))
 
     def next(self, scope: Scope, intent: Intent) -> Next:
@@ -190,5 +191,5 @@ class PodTarget(Target):
         if workload_pods is None:
             return Reason(Code.GONE, "there is no such workload")
         rules = Filter(scope, self._own, declared_pods(scope.configuration, workload_pods.pods))
-        roles = read_roles(self._reads, scope, workload_pods.pods)
+        roles = read_roles(self._reads, scope, workload_pods)
         return DrawnWorkload(*astuple(workload_pods), namespace=namespace, rules=rules, roles=roles)
