@@ -1,5 +1,7 @@
 """Selection, on the objects that a real control plane made."""
 
+from __future__ import annotations
+
 import json
 
 from tests.cli.support import chaosd
