@@ -77,9 +77,12 @@ class Witness:
     async def _keep_writing(self) -> None:
         while True:
             pause = self._timing.write_every
+            began = time.monotonic()
             if not await self._write():
                 with self._lock:
-                    pause = self._tally.retry_pause(time.monotonic())
+                    now = time.monotonic()
+                    # A try that timed out has waited already. More would overstate the outage.
+                    pause = max(0.0, began + self._tally.retry_pause(now) - now)
             await asyncio.sleep(pause)
 
     async def _write(self) -> bool:

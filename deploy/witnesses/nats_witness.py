@@ -86,7 +86,12 @@ async def main() -> None:
     start_http_server(int(os.environ.get("PORT", "9090")), os.environ.get("HOST", "0.0.0.0"))  # noqa: S104
     # Without pings, it would stay with a server that hangs.
     client = await nats.connect(
-        os.environ["NATS_URL"].split(","), max_reconnect_attempts=-1, ping_interval=2
+        os.environ["NATS_URL"].split(","),
+        max_reconnect_attempts=-1,
+        ping_interval=2,
+        # The defaults of 2 s each would count as the server's outage.
+        connect_timeout=1,
+        reconnect_time_wait=0.2,
     )
     await asyncio.gather(write(client.jetstream()), read_back(client.jetstream()))
 

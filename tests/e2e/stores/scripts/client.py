@@ -76,6 +76,10 @@ class Sentinel(Redis):
 
 
 class JetStream(Nats):
+    def __init__(self, host):
+        # A publish during an election gets no answer, so this bounds the error of the outage.
+        super().__init__(host, timeout=1.0)
+
     def write(self, number):
         self.request(f"orders.{RUN}.{number}", number)
 

@@ -46,8 +46,8 @@ class Redis(Connection):
 
 
 class Nats(Connection):
-    def __init__(self, host):
-        super().__init__(host, 4222)
+    def __init__(self, host, timeout=2.0):
+        super().__init__(host, 4222, timeout)
         self._inbox = f"_INBOX.{secrets.token_hex(8)}"
         options = json.dumps({"verbose": False, "headers": True, "no_responders": True})
         self.socket.sendall(f"CONNECT {options}\r\nSUB {self._inbox} 1\r\n".encode())
