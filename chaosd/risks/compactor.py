@@ -13,6 +13,7 @@ from chaosd.k8s.pods import MIRROR_ANNOTATION
 from chaosd.k8s.workloads import TemplateMeta
 from chaosd.risks.objects import ListedPod, ListedPodStatus, Service, Workload
 from chaosd.risks.pod_template import NEVER_PULL, Container, Mount, Template
+from chaosd.risks.ports import is_stock_web_server
 from chaosd.risks.traits import TELLING_KEYS, is_data_mount, is_telling_variable
 
 H = TypeVar("H", bound=Hashable)
@@ -126,6 +127,8 @@ def only_readiness(conditions: Sequence[Condition] | None) -> tuple[Condition, .
 
 
 def _telling_mounts(container: Container) -> tuple[Mount, ...]:
-    """Those for data. Without declared ports, it also matters whether it may mount settings."""
+    """Those for data. Of a stock web server, it also matters whether it may mount settings."""
     mounts = container.volume_mounts or ()
-    return tuple(filter(is_data_mount, mounts)) or (() if container.ports else mounts[:1])
+    return tuple(filter(is_data_mount, mounts)) or (
+        mounts[:1] if is_stock_web_server(container) else ()
+    )

@@ -20,7 +20,13 @@ _LOCAL_UPSTREAM = re.compile(r"https?://(?:127\.0\.0\.1|localhost):([0-9]{1,5})/
 _EXPORTER_PORTS = range(9100, 10_000)
 """Where Prometheus's exporters have their default ports."""
 _MONITORING_WORDS = frozenset({"exporter", "metrics", "reloader", "telegraf"})
+_STOCK_WEB_SERVER = re.compile(r"(?:docker\.io/)?(?:library/)?(?:nginx|httpd|caddy)(?:[:@]|\Z)")
 _MAX_NAME_LENGTH = 100
+
+
+def is_stock_web_server(container: Container) -> bool:
+    """Whether its image listens on port 80 unless it is given a configuration."""
+    return _STOCK_WEB_SERVER.match(container.image) is not None
 
 
 def setting_name(name: str) -> str:

@@ -273,7 +273,8 @@ def _sign_in_names(workload: Workload, container: Container) -> str | None:
         word = name.rpartition("-")[2]
         if word.endswith("db") or word == "database":
             return f"the name {clipped(name)} suggests a data store"
-        if word in _SINGLE_ROLES or name == container.image_name == "hub":
+    for name in (_product(container), container.name, component):  # a workload may name its branch
+        if name.rpartition("-")[2] in _SINGLE_ROLES or name == container.image_name == "hub":
             return f"the name {clipped(name)} suggests that there must be only one"
     for name in (container.name, *(port.name for port in container.ports or ())):
         if name in _STORES or name == "db":
@@ -292,7 +293,8 @@ def _sign_in_settings(container: Container) -> str | None:
 
 def _is_local_storage(name: str, value: str) -> bool:
     if name.endswith(_DATA_SETTINGS):
-        return value.lower() not in _FALSE
+        is_remote = "://" in value and not value.startswith("file:")
+        return value.lower() not in _FALSE and not is_remote
     return value.lower() in _LOCAL_BACKENDS and "cache" not in name and name.endswith(_BACKENDS)
 
 

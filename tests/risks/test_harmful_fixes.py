@@ -166,6 +166,7 @@ def test_an_object_that_was_not_judged_is_a_gap(tmp_path: Path, text: str, gap: 
         {"image": "x/db-admin:1"},
         {"image": "x/pgbouncer:1", "name": "db"},
         {"args": ["--in-memory=false"]},
+        variable("STORAGE_PATH", "s3://bucket/x"),
         variable("CACHE_BACKEND", "memory"),
         variable("SESSION_STORE", "redis"),
         {"ports": [*CONTAINER["ports"], {"name": "metrics", "containerPort": 9092}]},
@@ -185,6 +186,9 @@ def listening(name: str, image: str, port: int, *args: str) -> Json:
     [
         ({}, 80, True),
         ({}, 8443, False),
+        ({"image": "nginx:1", "ports": [{"containerPort": 8080}]}, 8080, False),
+        (variable("SERVER_PORT", "9000") | {"ports": [{"containerPort": 80}]}, 80, False),
+        (variable("METRICS_PORT", "9090"), 8080, True),
         ({"image": "nginx:1"}, 80, True),
         ({"image": "nginx:1"}, 8080, False),
         ({"image": "nginx:1", "volumeMounts": [{"name": "a", "mountPath": "/etc/x"}]}, 8080, True),

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
@@ -11,7 +10,7 @@ from chaosd.findings import Manifest
 from chaosd.risks.advice import Advice
 from chaosd.risks.objects import Service, ServicePort, StatefulSet
 from chaosd.risks.pod_template import Container, PortCheck, Probe
-from chaosd.risks.ports import configured_ports, monitoring_ports, peer_names
+from chaosd.risks.ports import configured_ports, is_stock_web_server, monitoring_ports, peer_names
 from chaosd.risks.rules.subject import Subject
 from chaosd.risks.traits import is_named_as_store, keeps_data, may_be_controller
 from chaosd.text import listed
@@ -23,12 +22,13 @@ _DEBUG_PORTS = frozenset({2345, 5005, 5678, 6060, 9229})
 """Those of Delve, Java, debugpy, pprof and Node.js. They are usually closed in production."""
 _DEBUG_WORDS = frozenset({"debug", "debugger", "jdwp", "jmx", "pprof"})
 _WEB_PORTS = frozenset({80, 8080})
-_USUAL_PORTS = _WEB_PORTS | {3000, 4317, 4318, 5000, 8000, 50051}
+_USUAL_PORTS = _WEB_PORTS | {3000, 4317, 4318, 5000, 8000, 8081, 9000, 50051}
 """The defaults of web and gRPC frameworks, and of OpenTelemetry."""
-_STOCK_WEB_SERVER = re.compile(r"(?:docker\.io/)?(?:library/)?(?:nginx|httpd|caddy)(?:[:@]|\Z)")
-"""Images that listen on port 80 unless they are given a configuration."""
 _TLS_PORTS = frozenset({443, 8443, 9443})
 """They are open only with a certificate. Project generators add Services for them in any case."""
+_MAIN_SETTINGS = ("port", "server-port", "app-port", "listen-port")
+_SIDE_SETTINGS = ("metrics", "health", "admin", "probe")
+"""These name a further port, and say nothing about the main one."""
 _WEB_WORDS = frozenset({"http", "web", "grpc"})
 
 
@@ -120,7 +120,7 @@ def _doubt_about_peers(subject: Subject) -> str | None:
     workload = subject.workload
     services = [it for it in subject.services if not it.spec.publish_not_ready_addresses]
     headless = [service for service in services if service.spec.cluster_ip == "None"]
-    is_web_server = all(_STOCK_WEB_SERVER.match(it.image) for it in subject.spec.containers or ())
+    is_web_server = all(map(is_stock_web_server, subject.spec.containers or ()))
     may_have_members = (subject.replicas > 1 and not is_web_server) or headless == services
     if headless and may_have_members and isinstance(workload, StatefulSet) and keeps_data(workload):
         return (
@@ -164,16 +164,16 @@ def _doubt_from(
     if is_configured or _is_checked_for_liveness(container, target):
         return None
     advice = "Add a probe of a port that it listens on."
+    if is_stock_web_server(container) and not (container.volume_mounts or container.command_line):
+        stock = f"Without a configuration, {container.image_name} listens on port 80. {advice}"
+        return None if _number(container, target) == 80 else stock
     if container.port(target):
-        main = configured.get("port")
+        main = next((configured[name] for name in _MAIN_SETTINGS if name in configured), None)
         is_moved = main is not None and not container.port(main)
         return f"It is configured for port {main}, not {target}. {advice}" if is_moved else None
     is_likely = target in _USUAL_PORTS or target != port.port or is_named_as_store(container)
-    if _STOCK_WEB_SERVER.match(container.image) and not (
-        container.volume_mounts or container.command_line
-    ):
-        is_likely = target == 80
-    if configured or target in _TLS_PORTS or may_be_controller(container) or not is_likely:
+    is_elsewhere = any(not name.startswith(_SIDE_SETTINGS) for name in configured)
+    if is_elsewhere or target in _TLS_PORTS or may_be_controller(container) or not is_likely:
         return f"Only Service {service.name} names port {target}, so it may be closed. {advice}"
     return None
 
