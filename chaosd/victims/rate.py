@@ -23,7 +23,10 @@ MEAN_ANNOTATION = "chaosd.io/mean-time-between-kills"
 GAP_ANNOTATION = "chaosd.io/min-gap"
 MTBF_LABEL = "kube-monkey/mtbf"
 """The mean time between kills in working days. It counts unless the annotation is set."""
-_RATE_KEYS = (MEAN_ANNOTATION, GAP_ANNOTATION, MTBF_LABEL)
+_ANNOTATION_KEYS = (MEAN_ANNOTATION, GAP_ANNOTATION, MTBF_LABEL)
+_LABEL_KEYS = _ANNOTATION_KEYS[::-1]
+_MEANS = (MEAN_ANNOTATION, MTBF_LABEL)
+_SAME_SETTING = {**dict.fromkeys(_MEANS, _MEANS), GAP_ANNOTATION: (GAP_ANNOTATION,)}
 _WORKING_DAY = timedelta(weeks=1) / 5
 _MAX_MTBF = 9999
 MAX_GAP = timedelta(days=366)
@@ -33,14 +36,19 @@ MAX_GAP = timedelta(days=366)
 def rate_settings(obj: Object) -> Texts:
     """What an object says about its kill rate, and an opt-out that was written as an annotation.
 
-    People also write a rate as a label, or on the pod template. The workload's own comes first.
+    People also write a rate as a label, or on the pod template. The usual place comes first.
     """
     meta = obj.metadata
     template = obj.template.metadata if isinstance(obj, Workload) else meta
-    settings = {}
-    for texts in (template.labels, template.annotations, meta.labels, meta.annotations):
-        for key in _RATE_KEYS:
-            if texts and key in texts:
+    settings: dict[str, str] = {}
+    for texts, keys in (
+        (meta.annotations, _ANNOTATION_KEYS),
+        (meta.labels, _LABEL_KEYS),
+        (template.annotations, _ANNOTATION_KEYS),
+        (template.labels, _LABEL_KEYS),
+    ):
+        for key in keys:
+            if texts and key in texts and settings.keys().isdisjoint(_SAME_SETTING[key]):
                 settings[key] = truncate_annotation(texts[key])
     if ENABLED in obj.annotations:
         settings[ENABLED] = truncate_annotation(obj.annotations[ENABLED])
