@@ -34,7 +34,7 @@ from tools.benchmarks import (
     bench_zones,
     yardstick,
 )
-from tools.benchmarks.budgets import apply_budgets, read_budgets, record_budgets
+from tools.benchmarks.budgets import apply_budgets, misses_hard_goal, read_budgets, record_budgets
 from tools.benchmarks.children import ROOT
 from tools.benchmarks.figures import Figure, as_table, console, keep_better, missed, over_budget
 from tools.benchmarks.lab import Lab, Scale
@@ -112,7 +112,12 @@ def main(arguments: Sequence[str] | None = None, scale: Scale = Scale()) -> int:
     exceeded = [] if options.record else over_budget(results)
     for line in exceeded:
         print(f"budget exceeded: {line}", file=sys.stderr)
-    return 1 if exceeded or missed({name: results.get(name, []) for name in ONLY_GOALS}) else 0
+    is_missed = any(
+        figure.met is False if name in ONLY_GOALS else misses_hard_goal(figure)
+        for name, measured in results.items()
+        for figure in measured
+    )
+    return 1 if exceeded or is_missed else 0
 
 
 def _measure(name: str, lab: Lab) -> list[Figure]:

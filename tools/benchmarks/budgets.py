@@ -56,6 +56,11 @@ def record_budgets(benchmark: str, figures: Sequence[Figure], file: Path = FILE)
     file.write_text(json.dumps(budgets, indent=2, ensure_ascii=False) + "\n", encoding="utf-8")
 
 
+def misses_hard_goal(figure: Figure) -> bool:
+    """Whether it misses a goal for memory or a count, which a slow machine doesn't excuse."""
+    return figure.met is False and figure.unit not in _TIME_UNITS
+
+
 def _cost(figure: Figure, yardstick: Yardstick) -> float:
     if figure.ratio is not None:
         return figure.ratio
