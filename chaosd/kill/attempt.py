@@ -346,11 +346,14 @@ class Attempt:
         )
         if not may_hide_others or _HELPER_OBSTACLES.isdisjoint(r.code for r in rejections):
             return
+        until = self._slot.at + _MAX_REDRAW_TIME
+        if self._context.clock.now() > until:
+            return
         tried = {workload.key for workload in drawn}
         eligible = self._find_eligible(self._context.store.newest().ledger, Counter())
         others = (workload for workload in eligible if workload.key not in tried)
         for workload in lowest(others, seed, self._action_id, _MAX_WORKLOADS_REDRAWN):
-            if self._context.clock.now() > self._slot.at + _MAX_REDRAW_TIME:
+            if self._context.clock.now() > until:
                 return
             yield workload
 

@@ -331,7 +331,9 @@ class _Writer:
         yield Field("hostPID", [True], stops=True)
         yield Field("schedulerName", self.filled)
         yield Field("terminationGracePeriodSeconds", [0, INT32, INT64])
-        yield Field("nodeSelector", [{KEY: ""}, self.many_labels()], refused=[{ODD: ODD}])
+        yield Field(
+            "nodeSelector", [{KEY: ""}, self.many_labels()], refused=[{ODD: ODD}], stops=True
+        )
         yield Field("resources", self.requirements())
         claim = {"name": LABEL, "resourceClaimName": NAME}
         yield Field("resourceClaims", [[claim]], refused=[[{**claim, "name": ODD}]])
@@ -395,6 +397,7 @@ class _Writer:
             f"affinity.nodeAffinity.{REQUIRED}.nodeSelectorTerms",
             terms,
             refused=[[node_term(ODD, ODD, ODD)], [node_term(zone, "Gt")], []],
+            stops=True,
         )
         preferred = [[{"weight": 100, "preference": node_term(zone, "In", t)}] for t in self.filled]
         yield Field(f"affinity.nodeAffinity.{PREFERRED}", preferred)

@@ -57,6 +57,7 @@ DECODED_KINDS: dict[str, tuple[str, ...] | str] = {
     "chaosd.risks.blockers.survey._Workload": tuple(TEMPLATES),
     "chaosd.risks.zones.objects.Workload": tuple(TEMPLATES),
     "chaosd.k8s.nodes.Node": _ADMINS,
+    "chaosd.kube.cluster._Tainted": _ADMINS,
     "chaosd.k8s.pods.RuntimeClass": _ADMINS,
     "chaosd.k8s.volumes.PersistentVolume": _ADMINS,
     "chaosd.k8s.volumes.VolumeAttachment": _ADMINS,
@@ -136,7 +137,7 @@ def test_kills_halts_and_answers_go_on_whatever_the_tenant_writes(
     year.is_undisturbed = True
     for minute, at_once, later in (
         (0, harmless, stopping),  # pods
-        (5, harmless, stopping),  # a drain, which a pod that fits nowhere else prevents
+        (5, harmless, stopping),  # a drain
         (10, [], edits),  # another drain
         (15, harmless, stopping),  # a leader
         (20, harmless, stopping),  # a freeze

@@ -60,10 +60,13 @@ def test_a_witness_is_obeyed_and_never_misreported(request: pytest.FixtureReques
 
 
 class YearWithoutHelpers(Year):
-    """No request goes wrong, but every one that would make a helper pod."""
+    """No request goes wrong, but every one that would make a helper pod after a taint."""
 
     def fault(self, call: Call) -> tuple[str, float]:
-        return ("error", 0) if call.what.endswith(f"/{HELPERS}/pods") else ("", 0)
+        is_tainted = any(
+            "chaosd" in str(node["spec"].get("taints")) for node in self.cluster.all("nodes")
+        )
+        return ("error", 0) if is_tainted and call.what.endswith(f"/{HELPERS}/pods") else ("", 0)
 
 
 def test_a_reboot_that_never_came_is_not_in_the_history(tmp_path: Path) -> None:

@@ -29,6 +29,8 @@ from chaosd.victims.unseen import read_budgets
 from chaosd.victims.witness.claims import WITNESS_FOR
 from chaosd.victims.workloads import WorkloadPods
 
+_MAX_PODS_WITHOUT_ROOM = 5
+"""Each costs a list of nodes, and a tenant chooses how many there are."""
 _MAX_GAP = timedelta(seconds=30)
 """If pods go further apart, that doesn't show what happens when all of them are gone."""
 
@@ -118,10 +120,15 @@ def _eligible_pods(
     reads: ClusterClient, drawn: DrawnWorkload, pods: Iterable[Pod], ignored: Collection[Code] = ()
 ) -> Iterator[Pod]:
     """Those of ``pods`` that have no reason of their own against them."""
+    without_room = 0
     # A pod's word that it is a witness is enough here: checking each would list pods many times.
     for pod in sorted((pod for pod in pods if WITNESS_FOR not in pod.annotations), key=str):
-        if all(reason.code in ignored for reason in read_pod_reasons(reads, drawn, pod)):
+        codes = {reason.code for reason in read_pod_reasons(reads, drawn, pod)}
+        if codes.issubset(ignored):
             yield pod
+        without_room += Code.NO_CAPACITY in codes
+        if without_room == _MAX_PODS_WITHOUT_ROOM:
+            return
 
 
 def _first_refusal(pods: Sequence[Pod], budgets: Sequence[Budget]) -> Reason | None:
