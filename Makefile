@@ -120,7 +120,7 @@ bench-page: $(READY) ## Measure the status page of 15,000 workloads in your Chro
 bench-largest: $(READY) ## Measure the daemon's memory with 150,000 simulated pods (5 minutes)
 	$(BIN)/python -m tools.benchmarks largest
 
-bench-real: $(READY) ## Measure on a real API server with 50,000 pods (needs Go, 10 minutes, 10 GB)
+bench-real: $(READY) ## Measure on a real API server with 50,000 pods (needs Go, 25 minutes, 10 GB)
 	@if command -v go >/dev/null; then $(MAKE) --no-print-directory tools; \
 	else echo "Go is missing (https://go.dev/dl/): going on with the binaries that there are."; fi
 	$(BIN)/python -m tools.benchmarks real-10k real-50k
