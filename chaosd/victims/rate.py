@@ -23,8 +23,8 @@ MEAN_ANNOTATION = "chaosd.io/mean-time-between-kills"
 GAP_ANNOTATION = "chaosd.io/min-gap"
 MTBF_LABEL = "kube-monkey/mtbf"
 """The mean time between kills in working days. It counts unless the annotation is set."""
-_ANNOTATION_KEYS = (MEAN_ANNOTATION, GAP_ANNOTATION, MTBF_LABEL)
-_LABEL_KEYS = _ANNOTATION_KEYS[::-1]
+_ANNOTATION_KEYS = (MEAN_ANNOTATION, GAP_ANNOTATION)
+_ALL_KEYS = (MTBF_LABEL, *_ANNOTATION_KEYS)
 _MEANS = (MEAN_ANNOTATION, MTBF_LABEL)
 _SAME_SETTING = {**dict.fromkeys(_MEANS, _MEANS), GAP_ANNOTATION: (GAP_ANNOTATION,)}
 _WORKING_DAY = timedelta(weeks=1) / 5
@@ -43,9 +43,10 @@ def rate_settings(obj: Object) -> Texts:
     settings: dict[str, str] = {}
     for texts, keys in (
         (meta.annotations, _ANNOTATION_KEYS),
-        (meta.labels, _LABEL_KEYS),
+        (meta.labels, _ALL_KEYS),
+        (meta.annotations, _ALL_KEYS),
         (template.annotations, _ANNOTATION_KEYS),
-        (template.labels, _LABEL_KEYS),
+        (template.labels, _ALL_KEYS),
     ):
         for key in keys:
             if texts and key in texts and settings.keys().isdisjoint(_SAME_SETTING[key]):

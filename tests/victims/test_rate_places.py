@@ -37,6 +37,7 @@ def read_web(namespace, only, **workload):
         ({"labels": {MEAN_ANNOTATION: "20d"}}, {}, 20),
         ({"labels": {MTBF_LABEL: "30"}}, {"labels": {MEAN_ANNOTATION: "20d"}}, 42),
         ({"annotations": {MEAN_ANNOTATION: "20d"}}, {"labels": {MTBF_LABEL: "30"}}, 42),
+        ({"labels": {MTBF_LABEL: "30"}, "annotations": {MTBF_LABEL: "5"}}, {}, 42),
         ({"labels": {MTBF_LABEL: "1"}}, {}, 5),
         ({}, {"pod_annotations": {MEAN_ANNOTATION: "20d"}}, 20),
         ({}, {"pod_labels": {MTBF_LABEL: "30"}}, 42),
