@@ -14,8 +14,8 @@ from typing import NamedTuple
 from msgspec import Struct, field
 
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.k8s.pods import Phase, Pod, PodSpec, PodStatus, Taint
-from chaosd.k8s.scheduling import are_tolerated
+from chaosd.k8s.pods import Phase, Pod, PodSpec, PodStatus
+from chaosd.k8s.scheduling import CORDON, are_tolerated
 from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT, FOREVER, parse_protection
 from chaosd.risks.cluster import HOSTNAME, KARPENTER, Cluster, SelectorIndex, workload_of
 from chaosd.risks.objects import Budget
@@ -27,8 +27,6 @@ _JOB_FINALIZER = "batch.kubernetes.io/job-tracking"
 """Kubernetes removes it as soon as it has counted the pod."""
 _TERMINATION_SLACK = timedelta(minutes=1)
 """How long a kubelet may take to remove a pod after its grace period."""
-_CORDON_TAINT = "node.kubernetes.io/unschedulable"
-_CORDON = (Taint(key=_CORDON_TAINT, effect="NoSchedule"),)
 
 
 class Cause(StrEnum):
@@ -145,7 +143,7 @@ class Survey(Struct, kw_only=True):
     @property
     def has_cordoned_node(self) -> bool:
         nodes = self.cluster.nodes.values()
-        return any(taint.key == _CORDON_TAINT for node in nodes for taint in node.taints)
+        return any(taint.key == CORDON.key for node in nodes for taint in node.taints)
 
     def add_pod(self, pod: DrainedPod) -> None:
         """Count a pod, and note all that holds it on its node."""
@@ -272,7 +270,7 @@ def _may_return(pod: DrainedPod) -> bool:
     """Whether its replacement may be scheduled to a cordoned node."""
     for toleration in pod.spec.tolerations or ():
         # Every pod has two tolerations of other taints, which are not worth a call.
-        if toleration.key in ("", _CORDON_TAINT) and are_tolerated(_CORDON, (toleration,)):
+        if toleration.key in ("", CORDON.key) and are_tolerated((CORDON,), (toleration,)):
             return pod.owner is not None
     return False
 

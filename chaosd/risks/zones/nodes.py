@@ -5,14 +5,12 @@ from __future__ import annotations
 from collections import defaultdict
 from sys import intern
 
-from chaosd.k8s.pods import Taint
 from chaosd.k8s.quantity import amount
-from chaosd.k8s.scheduling import NodeIndex, NodeSet
+from chaosd.k8s.scheduling import CORDON, NodeIndex, NodeSet
 from chaosd.risks.cluster import ZONE
 from chaosd.risks.zones.objects import Node
 
 ZONE_LABELS = (ZONE, "failure-domain.beta.kubernetes.io/zone")
-_CORDON = Taint("node.kubernetes.io/unschedulable", effect="NoSchedule")
 
 
 class Nodes(NodeIndex):
@@ -29,7 +27,7 @@ class Nodes(NodeIndex):
     def add(self, node: Node) -> None:
         """Add a node without any pods."""
         labels = {intern(key): intern(value) for key, value in node.labels.items()}
-        cordon = (_CORDON,) if node.spec.unschedulable else ()
+        cordon = (CORDON,) if node.spec.unschedulable else ()
         number = self.add_node(node.name, labels, (*(node.spec.taints or ()), *cordon))
         zone = next(filter(None, map(labels.get, ZONE_LABELS)), None)
         self.zone_of.append(zone)
