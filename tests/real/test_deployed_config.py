@@ -7,7 +7,7 @@ from pathlib import Path
 import yaml
 
 from tests.contract.manifests import OPT_IN, Json, deployment
-from tests.contract.site import Place, Site
+from tests.contract.site import Site
 from tests.real.control_plane import ControlPlane
 from tests.real.deployed import Deployed, live, policy
 from tests.support.waiting import until
@@ -20,38 +20,22 @@ policies:
 """
 
 
-class Gate:
-    """While it is shut, pods that were made to wait for it are not scheduled."""
-
-    def __init__(self, place: Place) -> None:
-        self._place = place
-        self.label = f"gate-{place.name}"
-        self.set("open")
-
-    def set(self, state: str | None) -> None:
-        """``open``, or None: shut."""
-        body = {"metadata": {"labels": {self.label: state}}}
-        kind = "application/merge-patch+json"
-        self._place.admin.ok("PATCH", "/api/v1/nodes/node-a", body, kind=kind)
-
-
 def test_configuration_changes_are_followed(
     real: Site, control_plane: ControlPlane, tmp_path: Path
 ) -> None:
     """A bad one kills nothing and stops nothing else, and says its errors; with a good one, a
     dry run first, it goes on, all without a restart."""
     place = real.namespace()
-    gate = Gate(place)
-    gated = deployment("gated", 2, labels=OPT_IN, nodeSelector={gate.label: "open"})
-    place.workload("deployments", gated)
+    place.workload("deployments", deployment("held", 2))
+    # Its pods can't go, so its kill stays without a verdict until they are released.
+    held = [place.held(pod)["metadata"]["name"] for pod in place.pods("held")]
     place.workload("deployments", deployment("free", 2, labels=OPT_IN))
     config = live(policy(place.name))
     chaosd = Deployed(real, control_plane, tmp_path, config)
     with chaosd.daemon() as daemon:
         until(lambda: chaosd.recovered("/free"), daemon)
-        gate.set(None)
-        until(lambda: [pod for pod in place.pods("gated") if "nodeName" not in pod["spec"]], daemon)
-        (waiting,) = [item for item in chaosd.killed("/gated") if not item.verdict]
+        place.patch("deployments", "held", {"metadata": {"labels": OPT_IN}})
+        (waiting,) = until(lambda: chaosd.killed("/held"), daemon)
         chaosd.edit(BAD)
         (output,) = until(
             lambda: daemon.said("the configuration is invalid: nothing new is killed")
@@ -63,7 +47,9 @@ def test_configuration_changes_are_followed(
         until(lambda: skipped(daemon.lines, "configurationInvalid"), daemon)
         before = chaosd.struck()
         until(lambda: daemon.metric("chaosd_configuration_valid") == 0, daemon)
-        gate.set("open")
+        assert not chaosd.recovered("/held")
+        for name in held:
+            place.release(name)
         until(lambda: waiting.id in {item.id for item in chaosd.recovered()}, daemon)
         seen = len(skipped(daemon.lines, "configurationInvalid"))
         until(lambda: len(skipped(daemon.lines, "configurationInvalid")) > seen + 1, daemon)
