@@ -130,11 +130,20 @@ def _paired(story: Story) -> Iterator[tuple[Eviction, Intent]]:
     """Each eviction that took a pod down with its intent: by name, in order."""
     intents = defaultdict(list)
     for intent in reversed(story.intents):
-        if intent.result in (Result.KILLED, *_UNSURE):
+        may_have_killed = intent.result in _UNSURE and not _came_too_late(story, intent)
+        if intent.result is Result.KILLED or may_have_killed:
             intents[intent.victim.name].append(intent)
     for eviction in story.killing:
         if intents[eviction.pod]:
             yield eviction, intents[eviction.pod].pop()
+
+
+def _came_too_late(story: Story, intent: Intent) -> bool:
+    """Whether somebody else removed its pod first. A StatefulSet's next pod has the same name."""
+    of_pod = (item for item in story.evictions if item.pod == intent.victim.name)
+    later = (item for item in of_pod if item.received >= intent.reserved_at)
+    first = min(later, key=lambda item: item.received, default=None)
+    return first is not None and first.code in (404, 409)
 
 
 def _in_time(story: Story) -> Iterator[str]:

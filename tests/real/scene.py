@@ -74,10 +74,10 @@ def ends(shop: Shop, *daemons: Daemon, late: float = 0) -> None:
     for daemon in daemons:
         daemon.signal(signal.SIGTERM)
     for daemon in daemons:
-        assert daemon.wait() == 0
-    assert shop.ledger().unsettled() == ()
-    assert shop.broken(late) == []
-    assert shop.denied() == []
+        assert daemon.wait() == 0, daemon.process.returncode
+    assert not (unsettled := shop.ledger().unsettled()), unsettled
+    assert not (broken := shop.broken(late)), broken
+    assert not (denied := shop.denied()), denied
 
 
 def at_once(*stories: Callable[[], None]) -> None:

@@ -162,6 +162,24 @@ def test_workloads_change_while_they_are_killed(
     assert list(struck_in_rollouts(shop, people.rollouts)) == []
 
 
+def test_a_user_deletes_the_pod_while_its_eviction_is_on_its_way(
+    real: Site, control_plane: ControlPlane, tmp_path: Path
+) -> None:
+    """The eviction misses the new pod of the same name, and is not reported as a kill."""
+    scene = Scene(real, control_plane, tmp_path, budgets=False)
+    shop, proxy = scene.shop, scene.proxy
+    held = proxy.hold("POST", r"/pods/db-\d/eviction$")
+    with proxy, shop.daemon(proxy.url) as daemon:
+        until(held.met, daemon)
+        (intent,) = shop.ledger().unsettled()
+        shop.kubectl("--namespace", shop.place.name, "delete", "pod", intent.victim.name)
+        held.release()
+        assert until(held.answered, daemon) in (404, 409)
+        assert scene.settles(intent.id, daemon) is Result.UNCLEAR
+        scene.goes_on(daemon)
+        ends(shop, daemon)
+
+
 @pytest.mark.timeout(400)
 def test_deleted_workloads_and_a_stuck_rollout(
     real: Site, control_plane: ControlPlane, tmp_path: Path
