@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Hashable, Mapping, Sequence
+from itertools import islice
 from typing import Any, TypeVar, cast
 
 from msgspec import structs
@@ -13,7 +14,7 @@ from chaosd.k8s.pods import MIRROR_ANNOTATION
 from chaosd.k8s.workloads import TemplateMeta
 from chaosd.risks.objects import ListedPod, ListedPodStatus, Service, Workload
 from chaosd.risks.pod_template import NEVER_PULL, Container, Mount, Template
-from chaosd.risks.ports import is_stock_web_server
+from chaosd.risks.ports import is_stock_web_server, may_configure_web_server
 from chaosd.risks.traits import TELLING_KEYS, is_data_mount, is_telling_variable
 
 H = TypeVar("H", bound=Hashable)
@@ -129,6 +130,5 @@ def only_readiness(conditions: Sequence[Condition] | None) -> tuple[Condition, .
 def _telling_mounts(container: Container) -> tuple[Mount, ...]:
     """Those for data. Of a stock web server, it also matters whether it may mount settings."""
     mounts = container.volume_mounts or ()
-    return tuple(filter(is_data_mount, mounts)) or (
-        mounts[:1] if is_stock_web_server(container) else ()
-    )
+    settings = filter(may_configure_web_server, mounts) if is_stock_web_server(container) else ()
+    return (*filter(is_data_mount, mounts), *islice(settings, 1))

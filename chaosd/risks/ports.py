@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from chaosd.risks.objects import is_metrics_name
-from chaosd.risks.pod_template import Container, TemplateSpec
+from chaosd.risks.pod_template import Container, Mount, TemplateSpec
 
 _LISTEN_SETTING = re.compile(
     r"(?:(?:admin|api|app|bind|grpc|health|https?|listen|metrics|probe|secure|server|service|tls"
@@ -16,17 +16,25 @@ _LISTEN_SETTING = re.compile(
 """A setting for a port of its own. ``redis-port`` is that of another program."""
 _LISTEN_VALUE = re.compile(r"(?:(?:0\.0\.0\.0|\[::\]|127\.0\.0\.1|localhost)?:)?([1-9][0-9]{1,4})")
 _PEER_SETTINGS = ("voters", "peer", "peers", "seeds", "seed-hosts", "join", "initial-cluster")
+_PEER_PORT_WORDS = frozenset({"cluster", "gossip", "peer", "raft", "serf"})
+_OWN_NAMESPACE = "pod-namespace"
 _LOCAL_UPSTREAM = re.compile(r"https?://(?:127\.0\.0\.1|localhost):([0-9]{1,5})/?")
 _EXPORTER_PORTS = range(9100, 10_000)
 """Where Prometheus's exporters have their default ports."""
 _MONITORING_WORDS = frozenset({"exporter", "metrics", "reloader", "telegraf"})
 _STOCK_WEB_SERVER = re.compile(r"(?:docker\.io/)?(?:library/)?(?:nginx|httpd|caddy)(?:[:@]|\Z)")
+_PAGE_FOLDERS = ("/usr/share/", "/usr/local/apache2/htdocs", "/var/www")
 _MAX_NAME_LENGTH = 100
 
 
 def is_stock_web_server(container: Container) -> bool:
     """Whether its image listens on port 80 unless it is given a configuration."""
     return _STOCK_WEB_SERVER.match(container.image) is not None
+
+
+def may_configure_web_server(mount: Mount) -> bool:
+    """Whether a stock web server may find more than its pages there."""
+    return not mount.mount_path.startswith(_PAGE_FOLDERS)
 
 
 def setting_name(name: str) -> str:
@@ -48,7 +56,8 @@ def list_settings(container: Container) -> Iterator[tuple[str, str]]:
 
 def is_about_ports(name: str) -> bool:
     """Whether anything here reads the setting with this name."""
-    return name.endswith((*_PEER_SETTINGS, "upstream")) or bool(_LISTEN_SETTING.fullmatch(name))
+    endings = (*_PEER_SETTINGS, _OWN_NAMESPACE, "upstream")
+    return name.endswith(endings) or bool(_LISTEN_SETTING.fullmatch(name))
 
 
 def configured_ports(container: Container) -> dict[str, int]:
@@ -64,6 +73,14 @@ def peer_names(container: Container) -> set[str]:
     """The parts of the host names by which it looks for the members of its own cluster."""
     values = (value for name, value in list_settings(container) if name.endswith(_PEER_SETTINGS))
     return {word for value in values for word in re.split(r"[^a-z0-9-]+", value)}
+
+
+def may_look_up_peers(container: Container) -> bool:
+    """Whether it has a port for its peers, and is told the namespace in which to look for them."""
+    words = (word for port in container.ports or () for word in port.name.split("-"))
+    names = (setting_name(variable.name) for variable in container.env or ())
+    has_peers = not _PEER_PORT_WORDS.isdisjoint(words)
+    return has_peers and any(name.endswith(_OWN_NAMESPACE) for name in names)
 
 
 def exports_metrics(container: Container) -> bool:

@@ -104,6 +104,7 @@ _BACKENDS = (
     "provider",
 )
 _LOCAL_BACKENDS = frozenset({"memory", "inmemory", "in-memory", "inmem", "badger", "boltdb", "h2"})
+_REMOTE_URL = re.compile(r"(?!file|local|mem|sqlite)[a-z0-9+:]+://[^/.]", re.IGNORECASE)
 _SCRAPERS = ("opentelemetry-collector", "otel-collector", "otelcol", "telegraf", "alloy", "vmagent")
 """Whether these poll or only receive is in a configuration file, which is not read."""
 _SCRAPER_FLAGS = ("promscrape-config",)
@@ -273,7 +274,9 @@ def _sign_in_names(workload: Workload, container: Container) -> str | None:
         word = name.rpartition("-")[2]
         if word.endswith("db") or word == "database":
             return f"the name {clipped(name)} suggests a data store"
-    for name in (_product(container), container.name, component):  # a workload may name its branch
+    # A workload may be named after its branch.
+    own_name = "" if workload.name.endswith("master") else workload.name
+    for name in (_product(container), container.name, component, own_name):
         if name.rpartition("-")[2] in _SINGLE_ROLES or name == container.image_name == "hub":
             return f"the name {clipped(name)} suggests that there must be only one"
     for name in (container.name, *(port.name for port in container.ports or ())):
@@ -286,6 +289,8 @@ def _sign_in_settings(container: Container) -> str | None:
     for name, value in list_settings(container):
         if _is_local_storage(name, value):
             return f"its setting {name} suggests data in the pod"
+        if name.endswith(("mode", "role")) and value.lower() in _SINGLE_ROLES:
+            return f"its setting {name} suggests that there must be only one"
         if name.endswith(_SCRAPER_FLAGS) or name == "sink":
             return f"its setting {name} suggests that a second pod would send every metric again"
     return None
@@ -293,8 +298,7 @@ def _sign_in_settings(container: Container) -> str | None:
 
 def _is_local_storage(name: str, value: str) -> bool:
     if name.endswith(_DATA_SETTINGS):
-        is_remote = "://" in value and not value.startswith("file:")
-        return value.lower() not in _FALSE and not is_remote
+        return value.lower() not in _FALSE and not _REMOTE_URL.match(value)
     return value.lower() in _LOCAL_BACKENDS and "cache" not in name and name.endswith(_BACKENDS)
 
 
@@ -353,7 +357,8 @@ def is_telling_variable(variable: Variable) -> bool:
     """Whether anything here reads this variable."""
     if _is_telling_name(variable.name[:_MAX_NAME_LENGTH]) or _names_store(variable):
         return True
-    return isinstance(variable.value, str) and variable.value.lower() in _LOCAL_BACKENDS
+    value = variable.value.lower() if isinstance(variable.value, str) else ""
+    return value in _LOCAL_BACKENDS or value in _SINGLE_ROLES
 
 
 @lru_cache(maxsize=1024)

@@ -56,6 +56,10 @@ def variable(name: str, value: str) -> Json:
         ({"args": ["-jar", "tables.jar", "-inMemory"]}, "inmemory"),
         ({"args": ["--data-dir", "/srv"]}, "data-dir"),
         (variable("SESSION_STORE", "memory"), "session-store"),
+        ({"args": ["--db-path=sqlite://a.db"]}, "db-path"),
+        (variable("STORAGE_PATH", "rocksdb:///srv"), "storage-path"),
+        (variable("STORAGE_PATH", "memory://"), "storage-path"),
+        (variable("SPARK_MODE", "master"), "only one"),
         ({"image": "x/backup-operator-v2:1"}, "controller"),
     ],
 )
@@ -168,6 +172,7 @@ def test_an_object_that_was_not_judged_is_a_gap(tmp_path: Path, text: str, gap: 
         {"args": ["--in-memory=false"]},
         variable("STORAGE_PATH", "s3://bucket/x"),
         variable("CACHE_BACKEND", "memory"),
+        variable("GIT_BRANCH", "master"),
         variable("SESSION_STORE", "redis"),
         {"ports": [*CONTAINER["ports"], {"name": "metrics", "containerPort": 9092}]},
     ],
@@ -175,6 +180,15 @@ def test_an_object_that_was_not_judged_is_a_gap(tmp_path: Path, text: str, gap: 
 def test_what_only_resembles_a_store_gets_its_second_pod(change: Json) -> None:
     (finding,) = judged(CONTAINER | change)
     assert finding.change[0]["spec"] == {"replicas": 2}
+
+
+PAGES = {"name": "pages", "mountPath": "/usr/share/nginx/html"}
+GOSSIPS = {"ports": [{"containerPort": 80}, {"name": "cluster-port", "containerPort": 7946}]}
+KNOWS_NAMESPACE = {
+    "env": [
+        {"name": "POD_NAMESPACE", "valueFrom": {"fieldRef": {"fieldPath": "metadata.namespace"}}}
+    ]
+}
 
 
 def listening(name: str, image: str, port: int, *args: str) -> Json:
@@ -190,6 +204,18 @@ def listening(name: str, image: str, port: int, *args: str) -> Json:
         (variable("SERVER_PORT", "9000") | {"ports": [{"containerPort": 80}]}, 80, False),
         (variable("METRICS_PORT", "9090"), 8080, True),
         ({"image": "nginx:1"}, 80, True),
+        (variable("PORT", "8080") | {"image": "nginx:1"}, 8080, False),
+        ({"image": "nginx:1", "volumeMounts": [PAGES]}, 8080, False),
+        (
+            {"image": "nginx:1", "volumeMounts": [PAGES, {"name": "a", "mountPath": "/etc/x"}]},
+            8080,
+            True,
+        ),
+        (variable("HTTP_PORT", "9000") | {"ports": [{"containerPort": 80}]}, 80, False),
+        (variable("HTTP_PORT", "9000") | {"ports": [{"containerPort": 5051}]}, 5051, True),
+        (GOSSIPS, 80, True),
+        (KNOWS_NAMESPACE, 80, True),
+        (GOSSIPS | KNOWS_NAMESPACE, 80, False),
         ({"image": "nginx:1"}, 8080, False),
         ({"image": "nginx:1", "volumeMounts": [{"name": "a", "mountPath": "/etc/x"}]}, 8080, True),
         ({"image": "nginxinc/nginx-unprivileged:1"}, 8080, True),
@@ -277,3 +303,10 @@ def test_an_autoscaler_outweighs_a_name(most: int) -> None:
     spec["template"]["spec"]["containers"] = [CONTAINER | {"name": "queue-master"}]
     (finding,) = findings(read(manifests))
     assert bool(finding.change) is (most > 1)
+
+
+@pytest.mark.parametrize(("name", "is_patched"), [("sql-coordinator", False), ("web-master", True)])
+def test_a_workloads_name_may_be_its_role_or_its_branch(name: str, is_patched: bool) -> None:
+    change = {"metadata": {"name": name}, "spec": {"replicas": 1}}
+    (finding,) = findings(read(shop({"Deployment": change})))
+    assert (finding.rule, bool(finding.change)) == ("one-replica", is_patched)

@@ -70,7 +70,9 @@ def scan_sources(
         names = _environment_names(environment)
         times_judged.update(names.keys())
         for finding in new_findings:
-            key = (finding.rule, finding.about, finding.place, finding.what)
+            # An object that names no namespace may join ``default`` in only some environments.
+            about = finding.about.removeprefix("default/")
+            key = (finding.rule, about, finding.place, finding.what)
             _, found_in = findings.setdefault(key, (finding, []))
             found_in += filter(None, [names.get(finding.place)])
     return FileScan(

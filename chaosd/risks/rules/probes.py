@@ -10,7 +10,14 @@ from chaosd.findings import Manifest
 from chaosd.risks.advice import Advice
 from chaosd.risks.objects import Service, ServicePort, StatefulSet
 from chaosd.risks.pod_template import Container, PortCheck, Probe
-from chaosd.risks.ports import configured_ports, is_stock_web_server, monitoring_ports, peer_names
+from chaosd.risks.ports import (
+    configured_ports,
+    is_stock_web_server,
+    may_configure_web_server,
+    may_look_up_peers,
+    monitoring_ports,
+    peer_names,
+)
 from chaosd.risks.rules.subject import Subject
 from chaosd.risks.traits import is_named_as_store, keeps_data, may_be_controller
 from chaosd.text import listed
@@ -27,6 +34,7 @@ _USUAL_PORTS = _WEB_PORTS | {3000, 4317, 4318, 5000, 8000, 8081, 9000, 50051}
 _TLS_PORTS = frozenset({443, 8443, 9443})
 """They are open only with a certificate. Project generators add Services for them in any case."""
 _MAIN_SETTINGS = ("port", "server-port", "app-port", "listen-port")
+_WEB_SETTINGS = (*_MAIN_SETTINGS, "http-port", "listen", "listen-addr", "listen-address")
 _SIDE_SETTINGS = ("metrics", "health", "admin", "probe")
 """These name a further port, and say nothing about the main one."""
 _WEB_WORDS = frozenset({"http", "web", "grpc"})
@@ -120,7 +128,9 @@ def _doubt_about_peers(subject: Subject) -> str | None:
     workload = subject.workload
     services = [it for it in subject.services if not it.spec.publish_not_ready_addresses]
     headless = [service for service in services if service.spec.cluster_ip == "None"]
-    is_web_server = all(map(is_stock_web_server, subject.spec.containers or ()))
+    containers = subject.spec.containers or ()
+    declared = {port.container_port for it in containers for port in it.ports or ()}
+    is_web_server = declared == {80} or all(map(is_stock_web_server, containers))
     may_have_members = (subject.replicas > 1 and not is_web_server) or headless == services
     if headless and may_have_members and isinstance(workload, StatefulSet) and keeps_data(workload):
         return (
@@ -132,6 +142,11 @@ def _doubt_about_peers(subject: Subject) -> str | None:
         return (
             f"It may need to reach itself through Service {own.name} to start. Set"
             " publishNotReadyAddresses there before you add a probe."
+        )
+    if len(services) == len(subject.services) and any(map(may_look_up_peers, containers)):
+        return (
+            f"It may look for its peers in Service {services[0].name}. Before you add a probe, make"
+            " sure that it starts while none of its pods is Ready."
         )
     return None
 
@@ -160,15 +175,19 @@ def _doubt_from(
 ) -> str | None:
     """Why a probe may never pass, although the Service and the declared ports agree."""
     target = port.target
-    is_configured = _number(container, target) in configured.values()
-    if is_configured or _is_checked_for_liveness(container, target):
+    number = _number(container, target)
+    if _is_checked_for_liveness(container, target):
         return None
     advice = "Add a probe of a port that it listens on."
-    if is_stock_web_server(container) and not (container.volume_mounts or container.command_line):
+    has_settings = any(map(may_configure_web_server, container.volume_mounts or ()))
+    if is_stock_web_server(container) and not (has_settings or container.command_line):
         stock = f"Without a configuration, {container.image_name} listens on port 80. {advice}"
-        return None if _number(container, target) == 80 else stock
+        return None if number == 80 else stock
+    if number in configured.values():
+        return None
     if container.port(target):
-        main = next((configured[name] for name in _MAIN_SETTINGS if name in configured), None)
+        names = _WEB_SETTINGS if number in _WEB_PORTS else _MAIN_SETTINGS
+        main = next((configured[name] for name in names if name in configured), None)
         is_moved = main is not None and not container.port(main)
         return f"It is configured for port {main}, not {target}. {advice}" if is_moved else None
     is_likely = target in _USUAL_PORTS or target != port.port or is_named_as_store(container)

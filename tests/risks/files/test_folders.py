@@ -161,3 +161,10 @@ def test_beside_its_template_a_budget_is_closed_only_if_more_pods_would_not_help
 ) -> None:
     files = {"app.yaml": documents(app(), budget(limit=limit)), "more.yaml.j2": template}
     assert scan(write(tmp_path, files)).code == code
+
+
+def test_a_shared_file_is_reported_once_if_one_environment_names_default(tmp_path: Path) -> None:
+    other = deployment(name="other")
+    named = other.replace("name: other", "name: other\n  namespace: default")
+    write(tmp_path, {"web.yaml": app(), "dev/other.yaml": other, "prod/other.yaml": named})
+    assert places_of(scan(tmp_path), tmp_path) == ["no-budget web.yaml:1"]
