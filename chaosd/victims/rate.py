@@ -23,10 +23,6 @@ MEAN_ANNOTATION = "chaosd.io/mean-time-between-kills"
 GAP_ANNOTATION = "chaosd.io/min-gap"
 MTBF_LABEL = "kube-monkey/mtbf"
 """The mean time between kills in working days. It counts unless the annotation is set."""
-_ANNOTATION_KEYS = (MEAN_ANNOTATION, GAP_ANNOTATION)
-_ALL_KEYS = (MTBF_LABEL, *_ANNOTATION_KEYS)
-_MEANS = (MEAN_ANNOTATION, MTBF_LABEL)
-_SAME_SETTING = {**dict.fromkeys(_MEANS, _MEANS), GAP_ANNOTATION: (GAP_ANNOTATION,)}
 _WORKING_DAY = timedelta(weeks=1) / 5
 _MAX_MTBF = 9999
 MAX_GAP = timedelta(days=366)
@@ -37,20 +33,19 @@ def rate_settings(obj: Object) -> Texts:
     """What an object says about its kill rate, and an opt-out that was written as an annotation.
 
     People also write a rate as a label, or on the pod template. The usual place comes first.
+    Only a mean in its usual place replaces kube-monkey's: elsewhere, the longer one counts.
     """
     meta = obj.metadata
     template = obj.template.metadata if isinstance(obj, Workload) else meta
     settings: dict[str, str] = {}
-    for texts, keys in (
-        (meta.annotations, _ANNOTATION_KEYS),
-        (meta.labels, _ALL_KEYS),
-        (meta.annotations, _ALL_KEYS),
-        (template.annotations, _ANNOTATION_KEYS),
-        (template.labels, _ALL_KEYS),
-    ):
-        for key in keys:
-            if texts and key in texts and settings.keys().isdisjoint(_SAME_SETTING[key]):
-                settings[key] = truncate_annotation(texts[key])
+    for key in (MEAN_ANNOTATION, GAP_ANNOTATION):
+        for texts in (meta.annotations, meta.labels, template.annotations, template.labels):
+            if texts and key in texts:
+                settings.setdefault(key, truncate_annotation(texts[key]))
+    if MEAN_ANNOTATION not in obj.annotations:
+        for texts in (meta.labels, meta.annotations, template.labels, template.annotations):
+            if texts and MTBF_LABEL in texts:
+                settings.setdefault(MTBF_LABEL, truncate_annotation(texts[MTBF_LABEL]))
     if ENABLED in obj.annotations:
         settings[ENABLED] = truncate_annotation(obj.annotations[ENABLED])
     return settings
@@ -129,7 +124,7 @@ def _requested_rate(schedule: MeanTime, annotations: Texts) -> MeanTime | Reason
             return Reason(Code.BAD_ANNOTATION, f"{name}={text}: {why}")
         durations.append(value)
     requested = MeanTime(*durations)
-    if schedule.mean and MTBF_LABEL in annotations and MEAN_ANNOTATION not in annotations:
+    if schedule.mean and MTBF_LABEL in annotations:
         return _apply_mtbf(requested, annotations[MTBF_LABEL])
     return requested
 

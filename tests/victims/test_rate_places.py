@@ -41,6 +41,8 @@ def read_web(namespace, only, **workload):
         ({"labels": {MTBF_LABEL: "1"}}, {}, 5),
         ({}, {"pod_annotations": {MEAN_ANNOTATION: "20d"}}, 20),
         ({}, {"pod_labels": {MTBF_LABEL: "30"}}, 42),
+        ({}, {"pod_annotations": {MTBF_LABEL: "30"}}, 42),
+        ({}, {"labels": {MEAN_ANNOTATION: "60d", MTBF_LABEL: "1"}}, 60),
         ({}, {"pod_annotations": {MEAN_ANNOTATION: "6d"}, "labels": {MTBF_LABEL: "30"}}, 42),
         ({}, {"labels": {MEAN_ANNOTATION: "6d", MTBF_LABEL: "30"}}, 42),
         ({}, {"pod_labels": {MTBF_LABEL: "30"}, "labels": {MTBF_LABEL: "10"}}, 14),
