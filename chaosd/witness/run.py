@@ -80,9 +80,7 @@ class Witness:
             began = time.monotonic()
             if not await self._write():
                 with self._lock:
-                    now = time.monotonic()
-                    # A try that timed out has waited already. More would overstate the outage.
-                    pause = max(0.0, began + self._tally.retry_pause(now) - now)
+                    pause = self._tally.retry_pause(began, time.monotonic())
             await asyncio.sleep(pause)
 
     async def _write(self) -> bool:

@@ -87,10 +87,11 @@ class Tally:
         self._operations[result] += 1
         self._outage.fail()
 
-    def retry_pause(self, now: float) -> float:
-        """Return the wait after a failure. It grows, but overstates a long outage by only 1%."""
+    def retry_pause(self, began: float, now: float) -> float:
+        """Return the wait after a failed try. It grows, but overstates a long outage by only 1%."""
         timing = self._timing
-        return min(max(self._outage.gap(now) / 100, timing.retry_after), timing.max_retry_after)
+        every = min(max(self._outage.gap(now) / 100, timing.retry_after), timing.max_retry_after)
+        return max(0.0, every - (now - began))  # a try that timed out has waited already
 
     def observe(self, status: Status, now: float) -> None:
         """Note what the primary says about itself and its replicas."""

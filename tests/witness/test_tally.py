@@ -167,10 +167,16 @@ def test_it_tries_less_often_when_writes_have_failed_for_long() -> None:
     pauses = []
     for seconds in (45, 155, 3600):
         scene.wait(seconds)
-        pauses.append(scene.tally.retry_pause(scene.now))
+        pauses.append(scene.tally.retry_pause(scene.now, scene.now))
     assert pauses == pytest.approx([0.5, 2, 5])
     scene.write()
-    assert scene.tally.retry_pause(scene.now) == 0.5
+    assert scene.tally.retry_pause(scene.now, scene.now) == 0.5
+
+
+@pytest.mark.parametrize(("took", "pause"), [(0.2, 0.3), (2, 0)])
+def test_the_time_of_a_failed_try_counts_toward_its_pause(took: float, pause: float) -> None:
+    scene = Scene()
+    assert scene.tally.retry_pause(scene.now - took, scene.now) == pytest.approx(pause)
 
 
 def test_a_write_that_another_witness_overwrote_is_neither_lost_nor_found() -> None:
