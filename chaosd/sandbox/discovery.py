@@ -9,7 +9,6 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.objects import Json, Resource
 from chaosd.sandbox.requests import no_such_path
 
-KUBERNETES_VERSION = "v1.36.3"
 OPENAPI = "/openapi/v3/all"
 SCALED = ("deployments", "replicasets", "statefulsets")
 SUBRESOURCES = {
@@ -26,7 +25,8 @@ def document(cluster: Cluster, path: str) -> Any:
     if path in ("/healthz", "/livez", "/readyz"):
         return "ok"
     if path == "/version":
-        return {"major": "1", "minor": "36", "gitVersion": KUBERNETES_VERSION}
+        major, minor, _ = cluster.version.removeprefix("v").split(".", 2)
+        return {"major": major, "minor": minor, "gitVersion": cluster.version}
     if path == "/api":
         return {"kind": "APIVersions", "versions": ["v1"]}
     if path == "/apis":

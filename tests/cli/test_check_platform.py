@@ -52,8 +52,8 @@ def test_rare_nodes_are_found_without_reading_all(shop: Shop) -> None:
 
 
 @pytest.mark.parametrize(("version", "name"), [("v1.33.4+rke2r1", "RKE2"), ("v1.33.4", None)])
-def test_without_nodes_only_the_version_tells(shop: Shop, monkeypatch, version, name) -> None:
-    monkeypatch.setattr("chaosd.sandbox.discovery.KUBERNETES_VERSION", version)
+def test_without_nodes_only_the_version_tells(shop: Shop, version, name) -> None:
+    shop.cluster.version = version
     shop.server.api.access.deny(Denial("list", "", "nodes"))
     platform = platform_of(shop)
     assert (platform["name"], len(platform["rows"])) == (name, bool(name))

@@ -36,10 +36,13 @@ def test_a_reboot_that_the_helper_refuses_is_not_reported_as_one(
     cluster: Cluster, spare_node: str, chaosd: Release
 ) -> None:
     """The helper refuses on nodes that are containers, after the drain has evicted a pod."""
-    if cluster.node(spare_node)["spec"].get("providerID", "").startswith("kind://"):
-        pytest.skip("chaosd recognizes kind, and refuses before the drain")
     chaosd.install(chaosd.live(chaosd.policy("reboot", deadline="6m")))
     cluster.deploy(chaosd.shop, WEB, first_pod_on(spare_node, WEB))
+    if cluster.node(spare_node)["spec"].get("providerID", "").startswith("kind://"):
+        # chaosd recognizes kind, and refuses before the drain.
+        assert "noHelper" in str(chaosd.ask("attempt", "reboot", check=False))
+        assert spare_node in nodes_of(cluster, chaosd.shop)
+        return
 
     intent = chaosd.ask("attempt", "reboot")["intent"]
     chaosd.wait_for_verdict(intent)

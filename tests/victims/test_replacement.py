@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
-import pytest
+from dataclasses import replace
 
-from chaosd.config.model import Action
+import pytest
+from msgspec import structs
+
+from chaosd.config.model import Action, Limits
+from chaosd.config.take import Take
 from chaosd.k8s.pods import REQUIRED
 from chaosd.reasons import Code
 from chaosd.victims.pod.target import PodTarget
@@ -111,3 +115,24 @@ def test_one_page_of_nodes_is_read_in_a_large_cluster(pod_spec, expected):
         scenarios.node(lab.cluster, f"other-{number}")
     assert codes(examine(lab)) == expected
     assert lab.asked().count("list /api/v1/nodes") == 1
+
+
+def test_a_take_looks_for_room_a_bounded_number_of_times():
+    def count_lists(replicas):
+        lab = Lab()
+        with lab.filled() as cluster:
+            scenarios.deployment(cluster, "shop", "web", replicas, opt_in=True, pod_spec=POOL_A)
+        with cluster.edit("nodes", "", "node-a") as node:
+            node["spec"]["unschedulable"] = True
+        name = cluster.pods_on("node-a")[0]["metadata"]["name"]
+        with cluster.edit("pods", "shop", name) as pod:
+            del pod["spec"]["nodeSelector"]
+        taking = scope(lab, take=Take(2), limits=Limits(concurrent=2))
+        roomy = replace(taking.configuration, limits=Limits(concurrent=2))
+        examined = PodTarget(lab.reads).examine(
+            structs.replace(taking, configuration=roomy), inside(WEB, name)
+        )
+        assert codes(examined.reasons) == {"tooFewReplicas"}
+        return lab.asked().count("list /api/v1/nodes")
+
+    assert count_lists(2) < count_lists(10) == count_lists(30)
