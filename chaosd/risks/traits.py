@@ -104,7 +104,7 @@ _BACKENDS = (
     "provider",
 )
 _LOCAL_BACKENDS = frozenset({"memory", "inmemory", "in-memory", "inmem", "badger", "boltdb", "h2"})
-_REMOTE_URL = re.compile(r"(?!file|local|mem|sqlite)[a-z0-9+:]+://[^/.]", re.IGNORECASE)
+_REMOTE_URL = re.compile(r"hdfs:|(?!file|local|memory|rocksdb|sqlite)[^/]+://[^/.]", re.IGNORECASE)
 _SCRAPERS = ("opentelemetry-collector", "otel-collector", "otelcol", "telegraf", "alloy", "vmagent")
 """Whether these poll or only receive is in a configuration file, which is not read."""
 _SCRAPER_FLAGS = ("promscrape-config",)
@@ -289,11 +289,21 @@ def _sign_in_settings(container: Container) -> str | None:
     for name, value in list_settings(container):
         if _is_local_storage(name, value):
             return f"its setting {name} suggests data in the pod"
-        if name.endswith(("mode", "role")) and value.lower() in _SINGLE_ROLES:
+        if value.lower() in _SINGLE_ROLES and _is_own_role(name, container):
             return f"its setting {name} suggests that there must be only one"
-        if name.endswith(_SCRAPER_FLAGS) or name == "sink":
+        if _sends_metrics(name):
             return f"its setting {name} suggests that a second pod would send every metric again"
     return None
+
+
+def _sends_metrics(setting: str) -> bool:
+    return setting.endswith(_SCRAPER_FLAGS) or setting == "sink"
+
+
+def _is_own_role(setting: str, container: Container) -> bool:
+    """``SPARK_MODE`` is Spark's own role. ``DB_ROLE`` is that of the server it connects to."""
+    whose, _, what = setting.rpartition("-")
+    return what in ("mode", "role") and whose in ("", *container.image_words)
 
 
 def _is_local_storage(name: str, value: str) -> bool:
@@ -366,7 +376,7 @@ def _is_telling_name(name: str) -> bool:
     if name in _OPERATOR_VARIABLES or _match_election_variable(name):
         return True
     setting = setting_name(name)
-    return is_about_ports(setting) or setting.endswith((*_DATA_SETTINGS, *_SCRAPER_FLAGS))
+    return is_about_ports(setting) or setting.endswith(_DATA_SETTINGS) or _sends_metrics(setting)
 
 
 def is_data_mount(mount: Mount) -> bool:

@@ -59,14 +59,17 @@ def variable(name: str, value: str) -> Json:
         ({"args": ["--db-path=sqlite://a.db"]}, "db-path"),
         (variable("STORAGE_PATH", "rocksdb:///srv"), "storage-path"),
         (variable("STORAGE_PATH", "memory://"), "storage-path"),
-        (variable("SPARK_MODE", "master"), "only one"),
+        (variable("SPARK_MODE", "master") | {"image": "x/spark:3"}, "only one"),
+        (variable("SINK", "influxdb"), "every metric again"),
         ({"image": "x/backup-operator-v2:1"}, "controller"),
     ],
 )
 def test_no_second_pod_is_offered(change: Json, sign: str) -> None:
-    (finding,) = judged(CONTAINER | change)
-    assert (finding.rule, finding.change) == ("one-replica", ())
-    assert sign in finding.check
+    manifests = shop({"Deployment": {"spec": {"replicas": 1}}})
+    manifests["Deployment"]["spec"]["template"]["spec"]["containers"] = [CONTAINER | change]
+    for (finding,) in (findings(read(manifests)), scans.scan(lab_with(manifests.values()))[0]):
+        assert (finding.rule, finding.change) == ("one-replica", ())
+        assert sign in finding.check
 
 
 def test_an_exporter_of_something_else_gets_its_second_pod() -> None:
@@ -173,6 +176,9 @@ def test_an_object_that_was_not_judged_is_a_gap(tmp_path: Path, text: str, gap: 
         variable("STORAGE_PATH", "s3://bucket/x"),
         variable("CACHE_BACKEND", "memory"),
         variable("GIT_BRANCH", "master"),
+        variable("DB_ROLE", "master"),
+        variable("STORAGE_PATH", "hdfs:///x"),
+        variable("STORAGE_PATH", "$(SCHEME)://bucket"),
         variable("SESSION_STORE", "redis"),
         {"ports": [*CONTAINER["ports"], {"name": "metrics", "containerPort": 9092}]},
     ],
@@ -277,17 +283,28 @@ def test_a_test_pod_of_helm_is_no_replica() -> None:
     assert finding.rule == "one-replica"
 
 
-@pytest.mark.parametrize("publishes", [False, True])
-def test_a_second_service_does_not_hide_that_members_need_each_other(publishes: bool) -> None:
+@pytest.mark.parametrize(
+    ("image", "port", "publishes", "is_patched"),
+    [
+        ("minio/minio:1", 80, False, False),
+        ("minio/minio:1", 80, True, True),
+        ("x/own:1", 8080, False, False),
+        ("x/own:1", 80, False, True),
+    ],
+)
+def test_a_second_service_does_not_hide_that_members_need_each_other(
+    image: str, port: int, publishes: bool, is_patched: bool
+) -> None:
     manifests = shop({})
     store = manifests["StatefulSet"] = manifests.pop("Deployment") | {"kind": "StatefulSet"}
-    store["spec"]["template"]["spec"]["containers"] = [listening("main", "minio/minio:1", 8080)]
-    manifests["Service"]["spec"]["ports"] = [{"port": 8080}]
+    store["spec"]["template"]["spec"]["containers"] = [listening("main", image, port)]
+    store["spec"]["volumeClaimTemplates"] = [{"metadata": {"name": "data"}}]
+    manifests["Service"]["spec"]["ports"] = [{"port": port}]
     peers = manifests["peers"] = deepcopy(manifests["Service"]) | {"kind": "Service"}
     peers["metadata"]["name"] = "peers"
     peers["spec"] |= {"clusterIP": "None", "publishNotReadyAddresses": publishes}
     (finding,) = findings(read(manifests))
-    assert (finding.rule, bool(finding.change)) == ("no-readiness", publishes)
+    assert (finding.rule, bool(finding.change)) == ("no-readiness", is_patched)
 
 
 @pytest.mark.parametrize("most", [1, 5])

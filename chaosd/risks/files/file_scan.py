@@ -10,7 +10,6 @@ from typing import NamedTuple
 from msgspec import structs
 
 from chaosd.findings import Coverage, Finding
-from chaosd.k8s.meta import WorkloadKey
 from chaosd.risks.files.environments import Environment, group
 from chaosd.risks.files.files import show_path
 from chaosd.risks.files.folders import Source
@@ -53,7 +52,7 @@ def scan_sources(
     coverages = [_coverage_of(sources, unread)]
     findings: dict[tuple[str, str, str, str], tuple[Finding, list[str]]] = {}
     times_judged: Counter[str] = Counter()
-    counted: set[tuple[WorkloadKey, str]] = set()
+    counted: set[tuple[str, str]] = set()
     objects_left = MAX_REPEATS + sum(len(source.contents.objects) for source in sources)
     for environment in group(sources):
         objects = _in_namespace(environment, namespace)
@@ -70,9 +69,7 @@ def scan_sources(
         names = _environment_names(environment)
         times_judged.update(names.keys())
         for finding in new_findings:
-            # An object that names no namespace may join ``default`` in only some environments.
-            about = finding.about.removeprefix("default/")
-            key = (finding.rule, about, finding.place, finding.what)
+            key = (finding.rule, _without_default(finding.about), finding.place, finding.what)
             _, found_in = findings.setdefault(key, (finding, []))
             found_in += filter(None, [names.get(finding.place)])
     return FileScan(
@@ -97,10 +94,15 @@ def _coverage_of(sources: Sequence[Source], unread: list[str]) -> Coverage:
     )
 
 
-def _identify_workloads(objects: Sequence[LocatedObject]) -> set[tuple[WorkloadKey, str]]:
+def _identify_workloads(objects: Sequence[LocatedObject]) -> set[tuple[str, str]]:
     """A workload that environments share is counted once."""
     workloads = ((item, place) for item, place in objects if isinstance(item, Workload))
-    return {(item.key, place) for item, place in workloads if item.is_active}
+    return {(_without_default(str(item.key)), place) for item, place in workloads if item.is_active}
+
+
+def _without_default(name: str) -> str:
+    """An object that names no namespace may join ``default`` in only some environments."""
+    return name.removeprefix("default/")
 
 
 def _add_up(coverages: Sequence[Coverage]) -> Coverage:

@@ -130,7 +130,8 @@ def _doubt_about_peers(subject: Subject) -> str | None:
     headless = [service for service in services if service.spec.cluster_ip == "None"]
     containers = subject.spec.containers or ()
     declared = {port.container_port for it in containers for port in it.ports or ()}
-    is_web_server = declared == {80} or all(map(is_stock_web_server, containers))
+    serves_pages = declared == {80} and not any(map(is_named_as_store, containers))
+    is_web_server = serves_pages or all(map(is_stock_web_server, containers))
     may_have_members = (subject.replicas > 1 and not is_web_server) or headless == services
     if headless and may_have_members and isinstance(workload, StatefulSet) and keeps_data(workload):
         return (
@@ -186,7 +187,8 @@ def _doubt_from(
     if number in configured.values():
         return None
     if container.port(target):
-        names = _WEB_SETTINGS if number in _WEB_PORTS else _MAIN_SETTINGS
+        is_web = number in _WEB_PORTS and "grpc" not in _words_for(service, container, target)
+        names = _WEB_SETTINGS if is_web else _MAIN_SETTINGS
         main = next((configured[name] for name in names if name in configured), None)
         is_moved = main is not None and not container.port(main)
         return f"It is configured for port {main}, not {target}. {advice}" if is_moved else None

@@ -167,4 +167,6 @@ def test_a_shared_file_is_reported_once_if_one_environment_names_default(tmp_pat
     other = deployment(name="other")
     named = other.replace("name: other", "name: other\n  namespace: default")
     write(tmp_path, {"web.yaml": app(), "dev/other.yaml": other, "prod/other.yaml": named})
-    assert places_of(scan(tmp_path), tmp_path) == ["no-budget web.yaml:1"]
+    answer = scan(tmp_path)
+    assert places_of(answer, tmp_path) == ["no-budget web.yaml:1"]
+    assert answer.json["coverage"]["workloads"] == 3
