@@ -16,7 +16,7 @@ from tests.e2e.stores.scenes import SCENES, SYNCHRONOUS_SCENES, Scene
 from tests.e2e.stores.stage import Stage, policies
 
 pytestmark = pytest.mark.full
-_SCENES_AT_ONCE = int(os.environ.get("E2E_SCENES_AT_ONCE", "12"))
+_SCENES_AT_ONCE = int(os.environ.get("E2E_SCENES_AT_ONCE", "7"))
 
 
 def play(stage: Stage) -> list[str]:
