@@ -6,6 +6,7 @@ import pytest
 from playwright.sync_api import Browser, Page
 
 from chaosd.cli.sandbox import Stage
+from chaosd.sandbox.pods import NEVER_READY
 from tests.browser.page_checks import violations, wider_than_the_screen
 from tests.browser.stages import annotated, staged, status_of
 from tests.browser.visit import PHONE, Visitor, visiting
@@ -49,9 +50,12 @@ def test_a_configuration_with_errors(own: Visitor, stage: Stage) -> None:
 def test_a_workload_that_does_not_heal(browser: Browser) -> None:
     """It stands among what did not recover, with the command that lets it go."""
     stage = staged()
-    # What is killed finds no node again.
-    for node in stage.cluster.all("nodes"):
-        stage.cluster.put("nodes", {**node, "spec": {**node["spec"], "unschedulable": True}})
+    # No replacement gets ready. Cordoned nodes would not do: chaosd sees them, and spares the pod.
+    for resource in ("deployments.apps", "statefulsets.apps", "daemonsets.apps"):
+        for namespace, name in stage.cluster.keys(resource, "shop"):
+            with stage.cluster.edit(resource, namespace, name) as owner:
+                template = owner["spec"]["template"]["metadata"]
+                template.setdefault("annotations", {})[NEVER_READY] = "true"
     stage.file.write_text(stage.file.read_text().replace("deadline: 90s", "deadline: 20s"))
     with stage, visiting(browser, stage.address) as visitor:
         until(lambda: stage.context.current, "a ledger")
