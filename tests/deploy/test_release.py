@@ -44,6 +44,8 @@ def test_workflows_have_minimal_permissions() -> None:
 def test_shellcheck_passes() -> None:
     """shellcheck reads every script of the repository."""
     scripts = [ROOT / ".ci" / "run", *ROOT.glob("tools/**/*.sh"), *ROOT.glob("deploy/*.sh")]
+    # Taking the pictures installs other projects' scripts under tools/.
+    scripts = [script for script in scripts if "node_modules" not in script.parts]
     done = subprocess.run(
         [find("shellcheck"), *scripts], cwd=ROOT, capture_output=True, text=True, check=False
     )
