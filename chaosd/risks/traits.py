@@ -104,7 +104,9 @@ _BACKENDS = (
     "provider",
 )
 _LOCAL_BACKENDS = frozenset({"memory", "inmemory", "in-memory", "inmem", "badger", "boltdb", "h2"})
-_REMOTE_URL = re.compile(r"hdfs:|(?!file|local|memory|rocksdb|sqlite)[^/]+://[^/.]", re.IGNORECASE)
+_REMOTE_URL = re.compile(
+    r"hdfs:|(?!file|local|mem|rocksdb|sqlite)(?:[a-z0-9+:]+|\$\(\w+\))://[^/.]", re.IGNORECASE
+)
 _SCRAPERS = ("opentelemetry-collector", "otel-collector", "otelcol", "telegraf", "alloy", "vmagent")
 """Whether these poll or only receive is in a configuration file, which is not read."""
 _SCRAPER_FLAGS = ("promscrape-config",)
@@ -289,7 +291,7 @@ def _sign_in_settings(container: Container) -> str | None:
     for name, value in list_settings(container):
         if _is_local_storage(name, value):
             return f"its setting {name} suggests data in the pod"
-        if value.lower() in _SINGLE_ROLES and _is_own_role(name, container):
+        if value.lower() in _SINGLE_ROLES and _may_be_own_role(name):
             return f"its setting {name} suggests that there must be only one"
         if _sends_metrics(name):
             return f"its setting {name} suggests that a second pod would send every metric again"
@@ -300,10 +302,9 @@ def _sends_metrics(setting: str) -> bool:
     return setting.endswith(_SCRAPER_FLAGS) or setting == "sink"
 
 
-def _is_own_role(setting: str, container: Container) -> bool:
-    """``SPARK_MODE`` is Spark's own role. ``DB_ROLE`` is that of the server it connects to."""
-    whose, _, what = setting.rpartition("-")
-    return what in ("mode", "role") and whose in ("", *container.image_words)
+def _may_be_own_role(setting: str) -> bool:
+    """``SPARK_MODE`` may be its own role. ``DB_ROLE`` is that of the server it connects to."""
+    return setting.endswith(("mode", "role")) and not setting.startswith(("db-", "database-"))
 
 
 def _is_local_storage(name: str, value: str) -> bool:

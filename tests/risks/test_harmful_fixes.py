@@ -59,7 +59,10 @@ def variable(name: str, value: str) -> Json:
         ({"args": ["--db-path=sqlite://a.db"]}, "db-path"),
         (variable("STORAGE_PATH", "rocksdb:///srv"), "storage-path"),
         (variable("STORAGE_PATH", "memory://"), "storage-path"),
-        (variable("SPARK_MODE", "master") | {"image": "x/spark:3"}, "only one"),
+        (variable("STORAGE_PATH", "memfs://a"), "storage-path"),
+        (variable("STORAGE_PATH", "${URL:-file://data}"), "storage-path"),
+        (variable("SPARK_MODE", "master"), "only one"),
+        (variable("TRINO_NODE_ROLE", "coordinator"), "only one"),
         (variable("SINK", "influxdb"), "every metric again"),
         ({"image": "x/backup-operator-v2:1"}, "controller"),
     ],
@@ -327,3 +330,21 @@ def test_a_workloads_name_may_be_its_role_or_its_branch(name: str, is_patched: b
     change = {"metadata": {"name": name}, "spec": {"replicas": 1}}
     (finding,) = findings(read(shop({"Deployment": change})))
     assert (finding.rule, bool(finding.change)) == ("one-replica", is_patched)
+
+
+@pytest.mark.parametrize(
+    ("name", "flag", "is_patched"),
+    [
+        ("grpc", "--http-port=9000", True),
+        ("grpc", "--listen-addr=:9000", False),
+        ("http-grpc", "--http-port=9000", False),
+    ],
+)
+def test_a_grpc_port_that_a_flag_may_have_moved(name: str, flag: str, is_patched: bool) -> None:
+    manifests = shop({})
+    ports = [{"name": name, "containerPort": 8080}]
+    container = listening("main", "x/own:1", 8080) | {"ports": ports, "args": [flag]}
+    manifests["Deployment"]["spec"]["template"]["spec"]["containers"] = [container]
+    manifests["Service"]["spec"]["ports"] = [{"port": 8080}]
+    (finding,) = findings(read(manifests))
+    assert (finding.rule, bool(finding.change)) == ("no-readiness", is_patched)

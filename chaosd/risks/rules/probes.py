@@ -34,7 +34,9 @@ _USUAL_PORTS = _WEB_PORTS | {3000, 4317, 4318, 5000, 8000, 8081, 9000, 50051}
 _TLS_PORTS = frozenset({443, 8443, 9443})
 """They are open only with a certificate. Project generators add Services for them in any case."""
 _MAIN_SETTINGS = ("port", "server-port", "app-port", "listen-port")
-_WEB_SETTINGS = (*_MAIN_SETTINGS, "http-port", "listen", "listen-addr", "listen-address")
+_ADDRESS_SETTINGS = ("listen", "listen-addr", "listen-address")
+_WEB_SETTINGS = (*_MAIN_SETTINGS, "http-port", *_ADDRESS_SETTINGS)
+_GRPC_SETTINGS = (*_MAIN_SETTINGS, *_ADDRESS_SETTINGS)
 _SIDE_SETTINGS = ("metrics", "health", "admin", "probe")
 """These name a further port, and say nothing about the main one."""
 _WEB_WORDS = frozenset({"http", "web", "grpc"})
@@ -187,8 +189,9 @@ def _doubt_from(
     if number in configured.values():
         return None
     if container.port(target):
-        is_web = number in _WEB_PORTS and "grpc" not in _words_for(service, container, target)
-        names = _WEB_SETTINGS if is_web else _MAIN_SETTINGS
+        is_grpc = _WEB_WORDS.intersection(_words_for(service, container, target)) == {"grpc"}
+        for_protocol = _GRPC_SETTINGS if is_grpc else _WEB_SETTINGS
+        names = for_protocol if number in _WEB_PORTS else _MAIN_SETTINGS
         main = next((configured[name] for name in names if name in configured), None)
         is_moved = main is not None and not container.port(main)
         return f"It is configured for port {main}, not {target}. {advice}" if is_moved else None
