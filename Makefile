@@ -117,7 +117,7 @@ bench: $(READY) ## Measure what chaosd costs to run (docs/performance.md)
 bench-page: $(READY) ## Measure the status page of 15,000 workloads in your Chromium
 	$(BIN)/python -m tools.benchmarks page
 
-bench-largest: $(READY) ## Measure the daemon's memory with 150,000 simulated pods (5 minutes)
+bench-largest: $(READY) ## Measure the daemon's memory with 150,000 simulated pods (10 minutes)
 	$(BIN)/python -m tools.benchmarks largest
 
 bench-real: $(READY) ## Measure on a real API server with 50,000 pods (needs Go, 25 minutes, 10 GB)
