@@ -85,7 +85,9 @@ class Outcome:
 
     def _mentions_requests_in_flight(self) -> bool:
         blind_spots = [spot["code"] for spot in self.kill["blindSpots"]]
-        return bool(self.weaknesses & IN_FLIGHT) or "inFlight" in blind_spots
+        # Without a measurement, one blind spot stands for all that callers may have met.
+        expected = "callers" if self.said == "notMeasured" else "inFlight"
+        return bool(self.weaknesses & IN_FLIGHT) or expected in blind_spots
 
     def _check_route(self) -> Iterator[str]:
         workload = self.case.workload
