@@ -16,11 +16,11 @@ from tests.e2e.stores.scenes import SCENES, SYNCHRONOUS_SCENES, Scene
 from tests.e2e.stores.stage import Stage, policies
 
 pytestmark = pytest.mark.full
-_SCENES_AT_ONCE = int(os.environ.get("E2E_SCENES_AT_ONCE", "7"))
+_SCENES_AT_ONCE = int(os.environ.get("E2E_SCENES_AT_ONCE", "6"))
 
 
 def play(stage: Stage) -> list[str]:
-    """Play a scene, remove its store, and return what went wrong."""
+    """Play a scene, and return what went wrong."""
     errors = []
     try:
         for outcome in stage.play():
@@ -32,17 +32,35 @@ def play(stage: Stage) -> list[str]:
                 errors.append(f"{'; '.join(found)}\n{outcome}\n{stage.logs()}")
     except AssertionError as error:
         errors.append(f"{error}\n{stage.logs()}")
-    finally:
-        stage.place.remove()
     return errors
 
 
+class Rounds:
+    """Plays scenes in rounds: a store that starts or ends would take CPU from measured ones."""
+
+    def __init__(self, stages: dict[Scene, Stage]) -> None:
+        self._stages = stages
+        self._results: dict[Scene, Future[list[str]]] = {}
+
+    def errors_of(self, scene: Scene) -> list[str]:
+        while scene not in self._results:
+            self._play_next()
+        return self._results[scene].result()
+
+    def _play_next(self) -> None:
+        scenes = [scene for scene in self._stages if scene not in self._results][:_SCENES_AT_ONCE]
+        with ThreadPoolExecutor(len(scenes)) as pool:
+            self._results |= {scene: pool.submit(play, self._stages[scene]) for scene in scenes}
+        for scene in scenes:
+            self._stages[scene].place.remove()
+
+
 @pytest.fixture(scope="module")
-def played(
+def rounds(
     cluster: Cluster, request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[dict[Scene, Future[list[str]]]]:
-    """Play the scenes of all selected tests side by side, under one chaosd."""
-    tests = [item for item in request.session.items if "played" in item.fixturenames]
+) -> Iterator[Rounds]:
+    """The scenes of all selected tests, under one chaosd."""
+    tests = [item for item in request.session.items if "rounds" in item.fixturenames]
     scenes = [test.callspec.params["scene"] for test in tests]
     with ExitStack() as stack:
         chaosd = stack.enter_context(new_release(cluster, tmp_path_factory.mktemp("stores")))
@@ -52,12 +70,10 @@ def played(
             stack.callback(stage.place.remove)
         namespaces = [stage.place.namespace for stage in stages.values()]
         chaosd.install(chaosd.live(*policies(chaosd, namespaces)))
-        pool = ThreadPoolExecutor(_SCENES_AT_ONCE)
-        stack.callback(pool.shutdown, cancel_futures=True)
-        yield {scene: pool.submit(play, stage) for scene, stage in stages.items()}
+        yield Rounds(stages)
 
 
 @pytest.mark.parametrize("scene", [*SYNCHRONOUS_SCENES, *SCENES], ids=lambda scene: scene.name)
-def test_scene(played: dict[Scene, Future[list[str]]], scene: Scene) -> None:
-    errors = played[scene].result()
+def test_scene(rounds: Rounds, scene: Scene) -> None:
+    errors = rounds.errors_of(scene)
     assert not errors, "\n\n".join(errors)
