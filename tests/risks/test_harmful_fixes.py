@@ -336,6 +336,7 @@ def test_a_workloads_name_may_be_its_role_or_its_branch(name: str, is_patched: b
     ("name", "flag", "is_patched"),
     [
         ("grpc", "--http-port=9000", True),
+        ("grpc", "--grpc-port=9000", False),
         ("grpc", "--listen-addr=:9000", False),
         ("http-grpc", "--http-port=9000", False),
     ],

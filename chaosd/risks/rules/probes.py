@@ -36,7 +36,7 @@ _TLS_PORTS = frozenset({443, 8443, 9443})
 _MAIN_SETTINGS = ("port", "server-port", "app-port", "listen-port")
 _ADDRESS_SETTINGS = ("listen", "listen-addr", "listen-address")
 _WEB_SETTINGS = (*_MAIN_SETTINGS, "http-port", *_ADDRESS_SETTINGS)
-_GRPC_SETTINGS = (*_MAIN_SETTINGS, *_ADDRESS_SETTINGS)
+_GRPC_SETTINGS = (*_MAIN_SETTINGS, "grpc-port", *_ADDRESS_SETTINGS)
 _SIDE_SETTINGS = ("metrics", "health", "admin", "probe")
 """These name a further port, and say nothing about the main one."""
 _WEB_WORDS = frozenset({"http", "web", "grpc"})
