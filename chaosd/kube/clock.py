@@ -37,14 +37,16 @@ class ServerClock:
     ) -> None:
         self._boot = boot
         self._speed = speed
-        self._zero = machine() - timedelta(seconds=self.boot())  # the time when boot() was 0
+        # Not counted from the boot: at a high speed, that may be before the earliest datetime.
+        self._origin = self.boot()
+        self._zero = machine()  # the time at the origin
         self._agreed: float | None = None
         self._disagreed: tuple[float, timedelta] | None = None
         self._lock = Lock()
 
     def now(self) -> datetime:
         """The API server's time, in UTC."""
-        return self._zero + timedelta(seconds=self.boot())
+        return self._zero + timedelta(seconds=self.boot() - self._origin)
 
     def stamp(self) -> datetime:
         """The API server's time in whole seconds, for people to read."""
@@ -80,8 +82,8 @@ class ServerClock:
         slow = received - sent > _MAX_ROUND_TRIP
         if slow and self._agreed is not None:
             return
-        earliest = date - timedelta(seconds=received)
-        latest = date + _SECOND - timedelta(seconds=sent)
+        earliest = date - timedelta(seconds=received - self._origin)
+        latest = date + _SECOND - timedelta(seconds=sent - self._origin)
         with self._lock:
             error = max(earliest - self._zero, self._zero - latest)
             if self._agreed is not None and error > _MAX_DISAGREEMENT:

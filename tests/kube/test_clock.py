@@ -162,3 +162,14 @@ def test_a_sped_up_clock_keeps_all_proportions() -> None:
     clock = ServerClock(lambda: start, lambda: passed[0], speed=10)
     passed[0] = clock.real(60)
     assert (clock.now() - start, clock.boot()) == (timedelta(seconds=60), 60)
+
+
+def test_a_sped_up_clock_works_on_a_machine_that_has_been_up_for_years() -> None:
+    """At this speed, the boot was before the year 1."""
+    uptime = [timedelta(days=1000).total_seconds()]
+    start = datetime(2026, 3, 4, tzinfo=UTC)
+    clock = ServerClock(lambda: start, lambda: uptime[0], speed=1000)
+    uptime[0] += 1
+    assert clock.now() == start + 1000 * SECOND
+    clock.synchronize(start + 1003 * SECOND, clock.boot(), clock.boot())
+    assert (clock.now(), clock.doubt()) == (start + 1003 * SECOND, None)
