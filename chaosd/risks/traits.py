@@ -105,8 +105,11 @@ _BACKENDS = (
 )
 _LOCAL_BACKENDS = frozenset({"memory", "inmemory", "in-memory", "inmem", "badger", "boltdb", "h2"})
 _REMOTE_URL = re.compile(
-    r"hdfs:|(?!file|local|mem|rocksdb|sqlite)(?:[a-z0-9+:]+|\$\(\w+\))://[^/.]", re.IGNORECASE
+    r"hdfs:|(?:jdbc:)?(?:s3[an]?|gc?s|az(?:ure|blob)?|abfss?|wasbs?|oss|https?|rediss?"
+    r"|postgres(?:ql)?|mysql|mariadb|mongodb|\$\(\w+\))(?:\+\w+)?://[^/.]",
+    re.IGNORECASE,
 )
+"""Any other scheme may be that of an embedded store."""
 _SCRAPERS = ("opentelemetry-collector", "otel-collector", "otelcol", "telegraf", "alloy", "vmagent")
 """Whether these poll or only receive is in a configuration file, which is not read."""
 _SCRAPER_FLAGS = ("promscrape-config",)
@@ -291,7 +294,7 @@ def _sign_in_settings(container: Container) -> str | None:
     for name, value in list_settings(container):
         if _is_local_storage(name, value):
             return f"its setting {name} suggests data in the pod"
-        if value.lower() in _SINGLE_ROLES and _may_be_own_role(name):
+        if value.lower() in _SINGLE_ROLES and _may_be_own_role(name, container):
             return f"its setting {name} suggests that there must be only one"
         if _sends_metrics(name):
             return f"its setting {name} suggests that a second pod would send every metric again"
@@ -302,9 +305,11 @@ def _sends_metrics(setting: str) -> bool:
     return setting.endswith(_SCRAPER_FLAGS) or setting == "sink"
 
 
-def _may_be_own_role(setting: str) -> bool:
+def _may_be_own_role(setting: str, container: Container) -> bool:
     """``SPARK_MODE`` may be its own role. ``DB_ROLE`` is that of the server it connects to."""
-    return setting.endswith(("mode", "role")) and not setting.startswith(("db-", "database-"))
+    is_database = bool({"db", "database"}.intersection(container.image_words))
+    is_about_another = setting.startswith(("db-", "database-")) and not is_database
+    return setting.endswith(("mode", "role")) and not is_about_another
 
 
 def _is_local_storage(name: str, value: str) -> bool:

@@ -61,6 +61,9 @@ def variable(name: str, value: str) -> Json:
         (variable("STORAGE_PATH", "memory://"), "storage-path"),
         (variable("STORAGE_PATH", "memfs://a"), "storage-path"),
         (variable("STORAGE_PATH", "${URL:-file://data}"), "storage-path"),
+        (variable("DB_PATH", "inmemory://a"), "db-path"),
+        (variable("DB_PATH", "duckdb://a.db"), "db-path"),
+        (variable("DATABASE_MODE", "master") | {"image": "x/database-node:1"}, "only one"),
         (variable("SPARK_MODE", "master"), "only one"),
         (variable("TRINO_NODE_ROLE", "coordinator"), "only one"),
         (variable("SINK", "influxdb"), "every metric again"),
@@ -181,6 +184,7 @@ def test_an_object_that_was_not_judged_is_a_gap(tmp_path: Path, text: str, gap: 
         variable("GIT_BRANCH", "master"),
         variable("DB_ROLE", "master"),
         variable("STORAGE_PATH", "hdfs:///x"),
+        variable("DB_PATH", "postgresql+asyncpg://db/shop"),
         variable("STORAGE_PATH", "$(SCHEME)://bucket"),
         variable("SESSION_STORE", "redis"),
         {"ports": [*CONTAINER["ports"], {"name": "metrics", "containerPort": 9092}]},
@@ -333,19 +337,26 @@ def test_a_workloads_name_may_be_its_role_or_its_branch(name: str, is_patched: b
 
 
 @pytest.mark.parametrize(
-    ("name", "flag", "is_patched"),
+    ("name", "port", "flags", "is_patched"),
     [
-        ("grpc", "--http-port=9000", True),
-        ("grpc", "--grpc-port=9000", False),
-        ("grpc", "--listen-addr=:9000", False),
-        ("http-grpc", "--http-port=9000", False),
+        ("grpc", 8080, "--http-port=9000", True),
+        ("grpc", 8080, "--grpc-port=9000", False),
+        ("grpc", 8080, "--listen-addr=:9000", False),
+        ("grpc", 8080, "--port=8081 --grpc-port=9000", False),
+        ("grpc", 50051, "--grpc-port=9000", False),
+        ("grpc", 50051, "--grpc-port=50051", True),
+        ("http", 8080, "--grpc-port=9000", True),
+        ("http-grpc", 8080, "--http-port=9000", False),
+        ("http-grpc", 8080, "--grpc-port=9000", False),
     ],
 )
-def test_a_grpc_port_that_a_flag_may_have_moved(name: str, flag: str, is_patched: bool) -> None:
+def test_a_grpc_port_that_a_flag_may_have_moved(
+    name: str, port: int, flags: str, is_patched: bool
+) -> None:
     manifests = shop({})
-    ports = [{"name": name, "containerPort": 8080}]
-    container = listening("main", "x/own:1", 8080) | {"ports": ports, "args": [flag]}
+    ports = [{"name": name, "containerPort": port}, {"containerPort": 8081}]
+    container = listening("main", "x/own:1", port) | {"ports": ports, "args": flags.split()}
     manifests["Deployment"]["spec"]["template"]["spec"]["containers"] = [container]
-    manifests["Service"]["spec"]["ports"] = [{"port": 8080}]
+    manifests["Service"]["spec"]["ports"] = [{"port": port}]
     (finding,) = findings(read(manifests))
     assert (finding.rule, bool(finding.change)) == ("no-readiness", is_patched)

@@ -36,7 +36,7 @@ _TLS_PORTS = frozenset({443, 8443, 9443})
 _MAIN_SETTINGS = ("port", "server-port", "app-port", "listen-port")
 _ADDRESS_SETTINGS = ("listen", "listen-addr", "listen-address")
 _WEB_SETTINGS = (*_MAIN_SETTINGS, "http-port", *_ADDRESS_SETTINGS)
-_GRPC_SETTINGS = (*_MAIN_SETTINGS, "grpc-port", *_ADDRESS_SETTINGS)
+_GRPC_SETTINGS = (*_MAIN_SETTINGS, *_ADDRESS_SETTINGS)
 _SIDE_SETTINGS = ("metrics", "health", "admin", "probe")
 """These name a further port, and say nothing about the main one."""
 _WEB_WORDS = frozenset({"http", "web", "grpc"})
@@ -189,12 +189,13 @@ def _doubt_from(
     if number in configured.values():
         return None
     if container.port(target):
-        is_grpc = _WEB_WORDS.intersection(_words_for(service, container, target)) == {"grpc"}
-        for_protocol = _GRPC_SETTINGS if is_grpc else _WEB_SETTINGS
+        protocols = _WEB_WORDS.intersection(_words_for(service, container, target))
+        for_protocol = _GRPC_SETTINGS if protocols == {"grpc"} else _WEB_SETTINGS
         names = for_protocol if number in _WEB_PORTS else _MAIN_SETTINGS
         main = next((configured[name] for name in names if name in configured), None)
-        is_moved = main is not None and not container.port(main)
-        return f"It is configured for port {main}, not {target}. {advice}" if is_moved else None
+        grpc = configured.get("grpc-port") if "grpc" in protocols else None
+        moved = [other for other in (grpc, main) if other is not None and not container.port(other)]
+        return f"It is configured for port {moved[0]}, not {target}. {advice}" if moved else None
     is_likely = target in _USUAL_PORTS or target != port.port or is_named_as_store(container)
     is_elsewhere = any(not name.startswith(_SIDE_SETTINGS) for name in configured)
     if is_elsewhere or target in _TLS_PORTS or may_be_controller(container) or not is_likely:
