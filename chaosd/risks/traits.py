@@ -105,8 +105,9 @@ _BACKENDS = (
 )
 _LOCAL_BACKENDS = frozenset({"memory", "inmemory", "in-memory", "inmem", "badger", "boltdb", "h2"})
 _REMOTE_URL = re.compile(
-    r"hdfs:|(?:jdbc:)?(?:s3[an]?|gc?s|az(?:ure|blob)?|abfss?|wasbs?|oss|https?|rediss?"
-    r"|postgres(?:ql)?|mysql|mariadb|mongodb|\$\(\w+\))(?:\+\w+)?://[^/.]",
+    r"hdfs:|\$\(\w+\)://[^/.]|(?:jdbc:)?(?:s3[an]?|gc?s|az(?:ure|blob)?|abfss?|wasbs?|oss|https?"
+    r"|rediss?|postgres(?:ql)?|mysql|mariadb|mssql|sqlserver|mongodb|clickhouse|etcd|sftp)"
+    r"(?:\+\w+)?://[^/.]",
     re.IGNORECASE,
 )
 """Any other scheme may be that of an embedded store."""
@@ -291,10 +292,11 @@ def _sign_in_names(workload: Workload, container: Container) -> str | None:
 
 
 def _sign_in_settings(container: Container) -> str | None:
+    is_database = bool({"db", "database"}.intersection(container.image_words))
     for name, value in list_settings(container):
         if _is_local_storage(name, value):
             return f"its setting {name} suggests data in the pod"
-        if value.lower() in _SINGLE_ROLES and _may_be_own_role(name, container):
+        if value.lower() in _SINGLE_ROLES and _may_be_own_role(name, is_database=is_database):
             return f"its setting {name} suggests that there must be only one"
         if _sends_metrics(name):
             return f"its setting {name} suggests that a second pod would send every metric again"
@@ -305,9 +307,8 @@ def _sends_metrics(setting: str) -> bool:
     return setting.endswith(_SCRAPER_FLAGS) or setting == "sink"
 
 
-def _may_be_own_role(setting: str, container: Container) -> bool:
+def _may_be_own_role(setting: str, *, is_database: bool) -> bool:
     """``SPARK_MODE`` may be its own role. ``DB_ROLE`` is that of the server it connects to."""
-    is_database = bool({"db", "database"}.intersection(container.image_words))
     is_about_another = setting.startswith(("db-", "database-")) and not is_database
     return setting.endswith(("mode", "role")) and not is_about_another
 

@@ -62,6 +62,7 @@ def variable(name: str, value: str) -> Json:
         (variable("STORAGE_PATH", "memfs://a"), "storage-path"),
         (variable("STORAGE_PATH", "${URL:-file://data}"), "storage-path"),
         (variable("DB_PATH", "inmemory://a"), "db-path"),
+        (variable("DB_PATH", "jdbc:$(DRIVER)://a"), "db-path"),
         (variable("DB_PATH", "duckdb://a.db"), "db-path"),
         (variable("DATABASE_MODE", "master") | {"image": "x/database-node:1"}, "only one"),
         (variable("SPARK_MODE", "master"), "only one"),
