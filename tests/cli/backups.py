@@ -42,22 +42,29 @@ class Desk:
         path.write_text(f"#!/bin/sh\necho $$ > {path}.pid\necho {SECRET} >&2\n{script}\n")
         path.chmod(0o755)
 
-    def run(self, *options: str, path: Path | None = None, uid: str | None = UID) -> Result:
-        """Whatever happens, no copy and no process is left, and nothing is quoted."""
+    def command(self, *options: str, path: Path | None = None, uid: str | None = UID) -> list[str]:
         words = ["check-backup", str(path or self.backups), f"--etcd-dir={self.programs}"]
-        words += [f"--work-dir={self.work}", *([f"--cluster-uid={uid}"] if uid else []), *options]
+        words += [f"--work-dir={self.work}", *([f"--cluster-uid={uid}"] if uid else [])]
+        return [*words, *options]
+
+    def run(self, *options: str, path: Path | None = None, uid: str | None = UID) -> Result:
+        words = self.command(*options, path=path, uid=uid)
         environ = {"ETCD_DATA_DIR": "/var/lib/etcd", "KUBECONFIG": str(self.work / "none")}
         environ |= {"KUBERNETES_SERVICE_HOST": "", "HOME": str(self.work)}
         done = CliRunner().invoke(app, words, env=environ, catch_exceptions=False)
+        self.assert_clean(done.output)
+        return done
+
+    def assert_clean(self, output: str) -> None:
+        """Whatever happens, no copy and no process is left, and nothing is quoted."""
         assert list(self.work.iterdir()) == []
-        assert SECRET not in done.output
+        assert SECRET not in output
         for file in self.programs.glob("*.pid"):
             with pytest.raises(ProcessLookupError):
                 os.kill(int(file.read_text() or 2**22), 0)
-        return done
 
-    def fail(self, *options: str, code: int = 1, **more: Any) -> dict[str, Any]:
+    def fail(self, *options: str, **more: Any) -> dict[str, Any]:
         done = self.run("--output=json", *options, **more)
         answer: dict[str, Any] = json.loads(done.stdout)
-        assert (done.exit_code, answer["passed"]) == (code, False)
+        assert (done.exit_code, answer["passed"]) == (1, False)
         return answer

@@ -23,6 +23,7 @@ from chaosd.restore.check import Request, judge_contents
 from chaosd.restore.contents import Contents
 from chaosd.restore.stored import read_renew_time, read_uid
 from tests.cli.backups import DATABASE, SECRET, SNAPSHOT, UID, Desk
+from tests.cli.support import in_a_process
 
 NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
 HANG = "exec sleep 600"
@@ -66,7 +67,10 @@ def test_a_program_fails(desk: Desk, program: str, script: str, outcome: str, wo
 @pytest.mark.parametrize("program", ["etcdutl", "etcd"])
 def test_a_signal_ends_it_cleanly(desk: Desk, program: str, number: signal.Signals) -> None:
     desk.install(program, f"kill -{int(number)} $PPID; {HANG}")
-    assert desk.fail(code=130)["outcome"] == "interrupted"
+    # A signal during connect() leaves the socket open. In this process, a later test would fail.
+    done = in_a_process(*desk.command("--output=json"))
+    assert (done.code, done.json["passed"], done.json["outcome"]) == (130, False, "interrupted")
+    desk.assert_clean(done.out + done.err)
 
 
 def test_a_full_disk_is_not_reported_as_a_bad_backup(desk: Desk) -> None:
