@@ -77,11 +77,12 @@ e2e-truth e2e-stores: e2e-%: $(READY)
 	E2E_RELEASES= E2E_EXTRA_IMAGES=$* tools/cluster/run.sh \
 		$(BIN)/pytest -q --e2e --durations 5 -m full tests/e2e/$*
 
-# Patroni's tests run alone. A starved PostgreSQL is slow to accept connections, which is an outage
-# for the witness, but not for the client that it is compared with: that one keeps its connection.
+# The tests that cut Patroni run alone. A starved PostgreSQL is slow to accept connections, which is
+# an outage for the witness, but not for the test's client, which keeps its connection.
 e2e-cuts: $(READY)
 	E2E_RELEASES=657edd85 E2E_EXTRA_IMAGES="truth stores" tools/cluster/run.sh sh -c \
-		'$(E2E)/cuts -k "not patroni" && $(BIN)/pytest -q --e2e tests/e2e/cuts -k patroni'
+		'$(E2E)/cuts -k "not patroni" && \
+		$(BIN)/pytest -q --e2e --durations 5 tests/e2e/cuts -k patroni'
 
 truth-table: $(READY) ## Compare what chaosd says of kills with what a client met (RUNS=5 repeats it)
 	@rm -f $(OUTCOMES)
