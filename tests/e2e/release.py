@@ -124,17 +124,22 @@ class Release:
         """What ``chaosd history`` lists, newest first."""
         return self.ask("history")["kills"]
 
-    def log(self) -> list[Json]:
-        """The log of all its pods."""
-        text = self.kubectl("logs", "--selector", SELECTOR, "--tail=-1")
-        return [json.loads(line) for line in text.splitlines() if line.startswith("{")]
+    def log(self, tail: int = -1) -> str:
+        """What can be read of its pods' logs. It can't show that a line was never logged."""
+        # kubectl lists the pods first, and fails if one goes away before its log is read.
+        logs = ("kubectl", "-n", self.namespace, "logs", "--selector", SELECTOR, f"--tail={tail}")
+        done = self.cluster.run(*logs, check=False)
+        if done.returncode:
+            print(done.stderr)
+        return done.stdout
 
     def wait_for_log(self, event: str, count: int = 1, **fields: object) -> list[Json]:
         """Wait until so many lines of the log have this event and these fields."""
         wanted = {"event": event, **fields}.items()
 
         def read() -> list[Json] | None:
-            lines = [line for line in self.log() if wanted <= line.items()]
+            logged = (json.loads(line) for line in self.log().splitlines() if line.startswith("{"))
+            lines = [line for line in logged if wanted <= line.items()]
             return lines if len(lines) >= count else None
 
         return until(read, f"{count} x {dict(wanted)} in the log", PATIENCE)
@@ -156,7 +161,7 @@ def new_release(cluster: Cluster, folder: Path) -> Iterator[Release]:
     ]
     cluster.apply("default", namespaces)
     yield release
-    print(release.kubectl("logs", "--selector", SELECTOR, "--tail=300"))
+    print(release.log(tail=300))
     release.helm("uninstall", "chaosd", "--no-hooks", "--ignore-not-found")
     cluster.kubectl(
         *("delete", "namespace", release.namespace, release.shop, release.helpers),
