@@ -9,6 +9,8 @@ from itertools import pairwise
 from chaosd.risks.objects import is_metrics_name
 from chaosd.risks.pod_template import Container, Mount, TemplateSpec
 
+CONTROLLER_METRICS_PORT = 8080
+"""Where controller-runtime serves metrics by default."""
 _LISTEN_SETTING = re.compile(
     r"(?:(?:admin|api|app|bind|grpc|health|https?|listen|metrics|probe|secure|server|service|tls"
     r"|web|webhook)-?){0,3}(?:port|addr|address|listen|bind)"
@@ -67,6 +69,21 @@ def configured_ports(container: Container) -> dict[str, int]:
         for name, value in list_settings(container)
         if _LISTEN_SETTING.fullmatch(name) and (match := _LISTEN_VALUE.fullmatch(value))
     }
+
+
+def loopback_settings(container: Container) -> set[str]:
+    """The names of its settings with an address that only its own pod can reach."""
+    loopback = ("127.0.0.1:", "localhost:")
+    return {name for name, value in list_settings(container) if value.startswith(loopback)}
+
+
+def moves_controller_metrics(container: Container) -> bool:
+    """Whether it takes controller-runtime's metrics off their default port, or turns them off."""
+    return any(
+        value and not value.endswith(f":{CONTROLLER_METRICS_PORT}")
+        for name, value in list_settings(container)
+        if name == "metrics-bind-address"
+    )
 
 
 def peer_names(container: Container) -> set[str]:

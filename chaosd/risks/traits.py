@@ -111,6 +111,10 @@ _REMOTE_URL = re.compile(
     re.IGNORECASE,
 )
 """Any other scheme may be that of an embedded store."""
+_LOOPBACK_URL = re.compile(
+    r"[^/]*//(?:[^/@]*@)?(?:localhost|127\.0\.0\.1|\[::1\])(?::[^/@?;]*)?(?:[/?;]|\Z)",
+    re.IGNORECASE,
+)
 _SCRAPERS = ("opentelemetry-collector", "otel-collector", "otelcol", "telegraf", "alloy", "vmagent")
 """Whether these poll or only receive is in a configuration file, which is not read."""
 _SCRAPER_FLAGS = ("promscrape-config",)
@@ -315,7 +319,8 @@ def _may_be_own_role(setting: str, *, is_database: bool) -> bool:
 
 def _is_local_storage(name: str, value: str) -> bool:
     if name.endswith(_DATA_SETTINGS):
-        return value.lower() not in _FALSE and not _REMOTE_URL.match(value)
+        is_remote = _REMOTE_URL.match(value) and not _LOOPBACK_URL.match(value)
+        return value.lower() not in _FALSE and not is_remote
     return value.lower() in _LOCAL_BACKENDS and "cache" not in name and name.endswith(_BACKENDS)
 
 

@@ -64,6 +64,9 @@ def variable(name: str, value: str) -> Json:
         (variable("DB_PATH", "inmemory://a"), "db-path"),
         (variable("DB_PATH", "jdbc:$(DRIVER)://a"), "db-path"),
         (variable("DB_PATH", "duckdb://a.db"), "db-path"),
+        (variable("DB_PATH", "redis://localhost"), "db-path"),
+        (variable("DB_PATH", "postgres://shop:word@127.0.0.1:5432/shop"), "db-path"),
+        (variable("STORAGE_PATH", "http://[::1]:9000/x"), "storage-path"),
         (variable("DATABASE_MODE", "master") | {"image": "x/database-node:1"}, "only one"),
         (variable("SPARK_MODE", "master"), "only one"),
         (variable("TRINO_NODE_ROLE", "coordinator"), "only one"),
@@ -185,6 +188,8 @@ def test_an_object_that_was_not_judged_is_a_gap(tmp_path: Path, text: str, gap: 
         variable("GIT_BRANCH", "master"),
         variable("DB_ROLE", "master"),
         variable("STORAGE_PATH", "hdfs:///x"),
+        variable("STORAGE_PATH", "s3://localhost-backups/x"),
+        variable("DB_PATH", "postgres://localhost:word@db/shop"),
         variable("DB_PATH", "postgresql+asyncpg://db/shop"),
         variable("STORAGE_PATH", "$(SCHEME)://bucket"),
         variable("SESSION_STORE", "redis"),
@@ -217,6 +222,17 @@ def listening(name: str, image: str, port: int, *args: str) -> Json:
         ({"image": "nginx:1", "ports": [{"containerPort": 8080}]}, 8080, False),
         (variable("SERVER_PORT", "9000") | {"ports": [{"containerPort": 80}]}, 80, False),
         (variable("METRICS_PORT", "9090"), 8080, True),
+        ({"args": ["--metrics-bind-address=:8443"]}, 8080, False),
+        ({"args": ["--metrics-bind-address", "0"]}, 8080, False),
+        ({"args": ["--metrics-bind-address=:8080"]}, 8080, True),
+        ({"args": ["--metrics-bind-address=$(POD_IP):8080"]}, 8080, True),
+        (variable("METRICS_BIND_ADDRESS", ""), 8080, True),
+        ({"args": ["--metrics-bind-address=:8443", "--port=8080"]}, 8080, True),
+        ({"args": ["--metrics-bind-address=:8443"]}, 3000, True),
+        (variable("LISTEN_ADDR", "127.0.0.1:8080"), 8080, False),
+        (variable("LISTEN_ADDR", "0.0.0.0:8080"), 8080, True),
+        (variable("API_ADDR", "localhost:8080"), 8080, True),
+        ({"command": ["sh", "-c", "serve --bind localhost:8080 --quiet"]}, 8080, False),
         ({"image": "nginx:1"}, 80, True),
         (variable("PORT", "8080") | {"image": "nginx:1"}, 8080, False),
         ({"image": "nginx:1", "volumeMounts": [PAGES]}, 8080, False),
@@ -346,6 +362,10 @@ def test_a_workloads_name_may_be_its_role_or_its_branch(name: str, is_patched: b
         ("grpc", 8080, "--port=8081 --grpc-port=9000", False),
         ("grpc", 50051, "--grpc-port=9000", False),
         ("grpc", 50051, "--grpc-port=50051", True),
+        ("grpc", 50051, "--listen-addr=:9000", False),
+        ("grpc", 50051, "--listen-addr=:8081", True),
+        ("api", 50051, "--grpc-port=9000", False),
+        ("api", 50051, "--http-port=9000", True),
         ("http", 8080, "--grpc-port=9000", True),
         ("http-grpc", 8080, "--http-port=9000", False),
         ("http-grpc", 8080, "--grpc-port=9000", False),
@@ -360,4 +380,35 @@ def test_a_grpc_port_that_a_flag_may_have_moved(
     manifests["Deployment"]["spec"]["template"]["spec"]["containers"] = [container]
     manifests["Service"]["spec"]["ports"] = [{"port": port}]
     (finding,) = findings(read(manifests))
+    assert (finding.rule, bool(finding.change)) == ("no-readiness", is_patched)
+
+
+@pytest.mark.parametrize(
+    ("name", "port", "change", "is_patched"),
+    [
+        ("api", 50051, variable("GRPC_PORT", "9000"), False),
+        ("http", 8080, variable("LISTEN_ADDR", "127.0.0.1:8080"), False),
+        (
+            "http",
+            8080,
+            variable("PORT", "90") | {"livenessProbe": {"httpGet": {"port": 8443}}},
+            True,
+        ),
+        ("debug", 8080, {}, True),
+        ("http", 3000, variable("LISTEN_ADDR", "127.0.0.1:3000"), False),
+        (
+            "api",
+            50051,
+            variable("ADMIN_ADDR", "localhost:8443") | {"args": ["--listen=:90"]},
+            False,
+        ),
+        ("api", 50051, {"args": ["--grpc-port=9000", "--port=8443"]}, True),
+    ],
+)
+def test_a_side_port_does_not_stand_in_for_a_main_port_in_doubt(
+    name: str, port: int, change: Json, is_patched: bool
+) -> None:
+    ports = [{"name": name, "containerPort": port}, {"name": "https", "containerPort": 8443}]
+    container = {"name": "main", "image": "x/own:1", "ports": ports, **change}
+    (finding,) = judged(container, replicas=2, ports=[{"port": port}, {"port": 8443}])
     assert (finding.rule, bool(finding.change)) == ("no-readiness", is_patched)

@@ -11,11 +11,14 @@ from chaosd.risks.advice import Advice
 from chaosd.risks.objects import Service, ServicePort, StatefulSet
 from chaosd.risks.pod_template import Container, PortCheck, Probe
 from chaosd.risks.ports import (
+    CONTROLLER_METRICS_PORT,
     configured_ports,
     is_stock_web_server,
+    loopback_settings,
     may_configure_web_server,
     may_look_up_peers,
     monitoring_ports,
+    moves_controller_metrics,
     peer_names,
 )
 from chaosd.risks.rules.subject import Subject
@@ -29,7 +32,9 @@ _DEBUG_PORTS = frozenset({2345, 5005, 5678, 6060, 9229})
 """Those of Delve, Java, debugpy, pprof and Node.js. They are usually closed in production."""
 _DEBUG_WORDS = frozenset({"debug", "debugger", "jdwp", "jmx", "pprof"})
 _WEB_PORTS = frozenset({80, 8080})
-_USUAL_PORTS = _WEB_PORTS | {3000, 4317, 4318, 5000, 8000, 8081, 9000, 50051}
+_GRPC_PORT = 50051
+_MAIN_PORTS = _WEB_PORTS | {_GRPC_PORT}
+_USUAL_PORTS = _MAIN_PORTS | {3000, 4317, 4318, 5000, 8000, 8081, 9000}
 """The defaults of web and gRPC frameworks, and of OpenTelemetry."""
 _TLS_PORTS = frozenset({443, 8443, 9443})
 """They are open only with a certificate. Project generators add Services for them in any case."""
@@ -50,6 +55,16 @@ class _Route(NamedTuple):
     listed_in: str
     container: Container
     doubt: str | None
+    is_configured: bool
+
+
+class _Settings(NamedTuple):
+    """What a container's flags and variables say about its ports."""
+
+    ports: Mapping[str, int]
+    reachable: set[int]
+    on_loopback: set[int]
+    moves_metrics: bool
 
 
 def no_readiness(subject: Subject) -> Advice | None:
@@ -60,7 +75,9 @@ def no_readiness(subject: Subject) -> Advice | None:
     """
     routes: dict[str, _Route] = {}
     for route in sorted(_unprobed_routes(subject), key=_rank):
-        routes.setdefault(route.container.name, route)
+        best = routes.setdefault(route.container.name, route)
+        if _is_main_port_in_doubt(route) and not _may_stand_in(best):
+            routes[route.container.name] = route
     if not routes:
         return None
     first = next(iter(routes.values()))
@@ -88,10 +105,27 @@ def _rank(route: _Route) -> tuple[bool, bool, bool]:
 
     Of the others, one for TLS or for administration may be declared although it is turned off.
     """
-    service, port, _, container, doubt = route
-    words = _words_for(service, container, port)
-    is_main = _number(container, port) in _WEB_PORTS or (bool(words) and words <= _WEB_WORDS)
-    return doubt is not None, not _is_checked_for_liveness(container, port), not is_main
+    is_open = _is_checked_for_liveness(route.container, route.port)
+    return route.doubt is not None, not is_open, not _is_web_port(route)
+
+
+def _is_web_port(route: _Route) -> bool:
+    words = _words_for(route.service, route.container, route.port)
+    has_web_name = bool(words) and words <= _WEB_WORDS
+    return has_web_name or _number(route.container, route.port) in _WEB_PORTS
+
+
+def _is_main_port_in_doubt(route: _Route) -> bool:
+    number = route.container.port(route.port)
+    if not (route.doubt and number and (number == _GRPC_PORT or _is_web_port(route))):
+        return False
+    return _DEBUG_WORDS.isdisjoint(_words_for(route.service, route.container, route.port))
+
+
+def _may_stand_in(route: _Route) -> bool:
+    """Whether it is likely to be open although the container's main port may not be."""
+    is_open = _is_checked_for_liveness(route.container, route.port)
+    return is_open or route.is_configured or _is_web_port(route)
 
 
 def _words_for(service: Service, container: Container, port: int | str) -> set[str]:
@@ -107,7 +141,7 @@ def _unprobed_routes(subject: Subject) -> Iterator[_Route]:
     if all(container.readiness_probe for _, container in serving):
         return
     monitoring = monitoring_ports(subject.spec)
-    settings = {it.name: configured_ports(it) for _, it in serving}
+    settings = {it.name: _read_settings(it) for _, it in serving}
     for service in subject.services:
         if service.spec.publish_not_ready_addresses:
             continue
@@ -120,9 +154,23 @@ def _unprobed_routes(subject: Subject) -> Iterator[_Route]:
                 targets = serving
             for listed_in, container in targets[:1]:
                 if container.readiness_probe is None:
-                    doubt = _doubt(subject, service, container, port.target)
-                    doubt = doubt or _doubt_from(settings[container.name], service, container, port)
-                    yield _Route(service, port.target, listed_in, container, doubt)
+                    own = settings[container.name]
+                    doubt = _doubt(subject, own, service, container, port.target)
+                    doubt = doubt or _doubt_from(own, service, container, port)
+                    is_configured = _number(container, port.target) in own.reachable
+                    yield _Route(service, port.target, listed_in, container, doubt, is_configured)
+
+
+def _read_settings(container: Container) -> _Settings:
+    ports = configured_ports(container)
+    local = loopback_settings(container).intersection(ports)
+    return _Settings(
+        ports,
+        reachable={port for name, port in ports.items() if name not in local},
+        # A setting such as ``api-addr`` may be a client's, which calls its own pod.
+        on_loopback={ports[name] for name in local if "listen" in name or "bind" in name},
+        moves_metrics=moves_controller_metrics(container),
+    )
 
 
 def _doubt_about_peers(subject: Subject) -> str | None:
@@ -154,7 +202,9 @@ def _doubt_about_peers(subject: Subject) -> str | None:
     return None
 
 
-def _doubt(subject: Subject, service: Service, container: Container, port: int | str) -> str | None:
+def _doubt(
+    subject: Subject, settings: _Settings, service: Service, container: Container, port: int | str
+) -> str | None:
     if _is_checked_for_liveness(container, port):
         return None
     number = _number(container, port)
@@ -163,7 +213,8 @@ def _doubt(subject: Subject, service: Service, container: Container, port: int |
     if has_debug_name or (is_one_of_several and number in _DEBUG_PORTS):
         return f"Port {port} seems to be for debugging. Add a probe of a port that is always open."
     loopback = (f"127.0.0.1:{number}", f"localhost:{number}")
-    if any(word.rpartition("=")[2] in loopback for word in container.command_line):
+    is_argument = any(word.rpartition("=")[2] in loopback for word in container.command_line)
+    if is_argument or number in settings.on_loopback:
         return f"It seems to listen on {loopback[0]} only, where a probe can't reach it."
     if container.port(port):
         return None
@@ -174,9 +225,10 @@ def _doubt(subject: Subject, service: Service, container: Container, port: int |
 
 
 def _doubt_from(
-    configured: Mapping[str, int], service: Service, container: Container, port: ServicePort
+    settings: _Settings, service: Service, container: Container, port: ServicePort
 ) -> str | None:
     """Why a probe may never pass, although the Service and the declared ports agree."""
+    configured = settings.ports
     target = port.target
     number = _number(container, target)
     if _is_checked_for_liveness(container, target):
@@ -190,14 +242,17 @@ def _doubt_from(
         return None
     if container.port(target):
         protocols = _WEB_WORDS.intersection(_words_for(service, container, target))
+        if number == _GRPC_PORT:
+            protocols |= {"grpc"}
         for_protocol = _GRPC_SETTINGS if protocols == {"grpc"} else _WEB_SETTINGS
-        names = for_protocol if number in _WEB_PORTS else _MAIN_SETTINGS
+        names = for_protocol if number in _MAIN_PORTS else _MAIN_SETTINGS
         main = next((configured[name] for name in names if name in configured), None)
         grpc = configured.get("grpc-port") if "grpc" in protocols else None
         moved = [other for other in (grpc, main) if other is not None and not container.port(other)]
-        return f"It is configured for port {moved[0]}, not {target}. {advice}" if moved else None
+        return f"It seems to use port {moved[0]}, not {target}. {advice}" if moved else None
     is_likely = target in _USUAL_PORTS or target != port.port or is_named_as_store(container)
     is_elsewhere = any(not name.startswith(_SIDE_SETTINGS) for name in configured)
+    is_elsewhere |= settings.moves_metrics and target == CONTROLLER_METRICS_PORT
     if is_elsewhere or target in _TLS_PORTS or may_be_controller(container) or not is_likely:
         return f"Only Service {service.name} names port {target}, so it may be closed. {advice}"
     return None
