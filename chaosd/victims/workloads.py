@@ -17,6 +17,7 @@ from chaosd.k8s.seen import Seen
 from chaosd.k8s.workloads import Workload, WorkloadSpec, known_by_name, template_of
 from chaosd.kube.cluster import ClusterClient
 from chaosd.reasons import Code, Reason, Reasons
+from chaosd.text import listed
 from chaosd.victims.eligibility import SYSTEM_NAMESPACE, Filter, label_left_to_pods
 from chaosd.victims.opt_in import (
     UNMARKED,
@@ -124,10 +125,7 @@ def _read_indirect_owner(reads: ClusterClient, key: WorkloadKey) -> WorkloadPods
 
     While several of its ReplicaSets want pods, a rollout is under way. Of Jobs, the newest counts.
     """
-    all_parts = (part for kind in sorted(PARTS) for part in reads.parts(kind, key.namespace))
-    parts = sorted(
-        (part for part in all_parts if _is_controlled_by(part, key)), key=lambda part: part.name
-    )
+    parts = _read_parts(reads, key, sorted(PARTS))
     active = [part for part in parts if part.desired and not part.finished]
     part = max(active or parts, key=lambda part: (part.created, part.name), default=None)
     is_rolling_out = part is not None and part.kind == "ReplicaSet" and len(active) > 1
@@ -148,14 +146,28 @@ def _read_indirect_owner(reads: ClusterClient, key: WorkloadKey) -> WorkloadPods
     if workload is None:
         return None
     if is_rolling_out:
-        counts = (f"{rs.name} ({rs.counts.ready} of {rs.desired} Ready)" for rs in active)
-        rollout = Reason(Code.ROLLOUT, f"several ReplicaSets want pods: {', '.join(counts)}")
-        workload = replace(workload, against=(*workload.against, rollout))
+        workload = replace(workload, against=(*workload.against, _rollout_reason(active)))
     if part is None or is_rolling_out:
         return WorkloadPods(workload, pods)
     meta = replace(workload.metadata, generation=part.generation)
     stand_in = replace(part, metadata=meta, known_as=key, against=workload.against)
     return WorkloadPods(stand_in, pods, part)
+
+
+def read_custom_rollout(reads: ClusterClient, key: WorkloadKey) -> Reasons:
+    """A reason if several ReplicaSets of a custom object want pods. No pod is read."""
+    active = [part for part in _read_parts(reads, key, ["ReplicaSet"]) if part.desired]
+    return (_rollout_reason(active),) if len(active) > 1 else ()
+
+
+def _rollout_reason(active: Iterable[Workload]) -> Reason:
+    counts = [f"{rs.name} ({rs.counts.ready} of {rs.desired} Ready)" for rs in active]
+    return Reason(Code.ROLLOUT, f"several ReplicaSets want pods: {listed(counts)}")
+
+
+def _read_parts(reads: ClusterClient, key: WorkloadKey, kinds: Iterable[str]) -> list[Workload]:
+    parts = (part for kind in kinds for part in reads.parts(kind, key.namespace))
+    return sorted((part for part in parts if _is_controlled_by(part, key)), key=lambda it: it.name)
 
 
 def _is_controlled_by(obj: Pod | Workload, key: WorkloadKey) -> bool:

@@ -431,3 +431,21 @@ def test_a_veto_ends_a_freeze_that_cannot_be_recorded(veto: Change) -> None:
     veto(scene)
     scene.run(4)
     assert not is_frozen(scene)
+
+
+@pytest.mark.parametrize("chosen", [CRASH, FREEZE], ids=["crash", "freeze"])
+def test_scaling_stops_a_helper_that_has_yet_to_start(chosen):
+    scene = shop(chosen)
+    pending(scene)
+    on.scale_up(scene)
+    scene.run(60)
+    assert not was_hit(scene)
+    assert helpers(scene) == []
+
+
+def test_a_freeze_goes_on_if_it_makes_an_autoscaler_add_a_pod():
+    scene = shop(FREEZE)
+    frozen(scene)
+    on.scale_up(scene)
+    scene.run(10)
+    assert is_frozen(scene)

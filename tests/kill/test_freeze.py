@@ -41,6 +41,7 @@ from tests.kill.helper_side import HELPER, HELPERS, MAKES_HELPER, helpers, lost
 from tests.kill.probe_scene import Watched, probed
 from tests.kill.process import Hook, Process, die
 from tests.kill.scene import LEDGER, Scene, changed, codes, configured, only, policy
+from tests.kill.troubles import scale_up
 from tests.support import scenarios
 from tests.support.sandbox import Denial
 from tests.years.world import Died
@@ -156,6 +157,16 @@ def test_a_container_that_restarts_while_it_is_frozen() -> None:
     scene, _ = frozen_scene(long, container={"livenessProbe": HTTP})
     scene.run(60)
     assert (ended(scene), only(scene).verdict) == (Thaw.GONE, Verdict.RECOVERED)
+
+
+def test_scaling_does_not_stop_the_last_resort() -> None:
+    scene, _ = frozen_scene()
+    refuse_helpers(scene)
+    kill_the_helper(scene)
+    scale_up(scene)
+    scene.run(180)
+    assert only(scene).steps[-1].action is StepAction.EVICT
+    assert not is_frozen(scene)
 
 
 def test_a_pod_that_is_deleted_is_thawed_so_that_it_can_shut_down() -> None:

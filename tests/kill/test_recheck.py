@@ -1,4 +1,4 @@
-"""Vetoes are checked again between the reservation and the kill."""
+"""Vetoes and rollouts are checked again between the reservation and the kill."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from tests.kill.drains import drains, pods_on, shop, taints, with_helpers
 from tests.kill.helper_side import HELPER, HELPERS, helpers
 from tests.kill.process import Hook
 from tests.kill.scene import LEDGER, Scene, configured, only, policy
+from tests.kill.troubles import roll_out, scale_up
 from tests.support import scenarios
 
 LABEL = "chaosd.io/enabled"
@@ -191,3 +192,41 @@ def test_an_api_server_that_is_too_slow_for_the_recheck() -> None:
     assert process.attempt().result == str(Result.REFUSED)
     assert scene.victims() == []
     assert only(scene).detail.endswith("[tooSlow]")
+
+
+def add_label(scene):
+    with scene.cluster.edit("deployments.apps", "shop", "web") as item:
+        item["metadata"]["labels"]["team"] = "checkout"
+
+
+def attempt_with(chosen, change):
+    scene = Scene(configured(chosen, helper=HELPER), web)
+    hook = Hook(f"PATCH {LEDGER}", lambda: change(scene), on_request=None)
+    process = scene.leader(through=hook)
+    hook.arm(on_request=1)
+    process.attempt()
+    assert hook.left == 0
+    return scene
+
+
+@pytest.mark.parametrize("change", [roll_out, scale_up])
+@pytest.mark.parametrize(
+    "chosen",
+    [
+        policy(),
+        policy(pdb=BudgetMode.BYPASS),
+        policy(action=Action.CRASH),
+        policy(action=Action.FREEZE),
+    ],
+    ids=["evict", "delete", "crash", "freeze"],
+)
+def test_nothing_is_sent_after_a_change_of_the_spec(chosen, change):
+    scene = attempt_with(chosen, change)
+    (step,) = only(scene).steps
+    assert step.was_not_sent
+    assert "as by a rollout or scaling [changed]" in step.detail
+    assert (scene.victims(), helpers(scene)) == ([], [])
+
+
+def test_a_new_label_stops_nothing():
+    assert only(attempt_with(policy(), add_label)).result is Result.KILLED

@@ -157,3 +157,15 @@ class Undated:
         reply: Reply = self._transport.send(*args)
         left = {key: text for key, text in reply.headers.items() if key != "date"}
         return Reply(reply.status, left, reply.body)
+
+
+def roll_out(scene: Scene) -> None:
+    with scene.cluster.edit("deployments.apps", "shop", "web") as item:
+        item["spec"]["template"]["spec"]["containers"][0]["image"] = "web:next"
+        item["metadata"]["generation"] += 1
+
+
+def scale_up(scene: Scene) -> None:
+    with scene.cluster.edit("deployments.apps", "shop", "web") as item:
+        item["spec"]["replicas"] += 1
+        item["metadata"]["generation"] += 1

@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
 import pytest
 
-from chaosd.ledger import store
-from chaosd.ledger.ledger import Ledger, Result
+from chaosd.ledger.ledger import Result
 from tests.contract.site import Site
 from tests.real.control_plane import ControlPlane
 from tests.real.daemon import Daemon
+from tests.real.ledger_writes import reserves, settles
 from tests.real.proxy import DELAY, EVICTION, LEASE, LEDGER, LISTS, Fault
 from tests.real.scene import Scene, at_once, ends
-from tests.real.shop import Shop
 from tests.support.waiting import until
 
 SLOTS = 20
@@ -43,31 +41,6 @@ def goes_wrong(
 ) -> None:
     """Let one request go wrong."""
     until(scene.proxy.arrange(fault, method, path, body=body), (fault, daemon), PATIENCE)
-
-
-def reserves(shop: Shop, ids: list[str]) -> Callable[[bytes], bool]:
-    """Whether a swap of the ledger writes an intent down that is not there; adds its id."""
-
-    def asked(body: bytes) -> bool:
-        now = shop.ledger()
-        ids.extend(item.id for item in _swapped(body).unsettled() if now.find(item.id) is None)
-        return bool(ids)
-
-    return asked
-
-
-def settles(shop: Shop) -> Callable[[bytes], bool]:
-    """Whether a swap of the ledger writes an outcome down that is not there."""
-
-    def asked(body: bytes) -> bool:
-        open_ = {item.id for item in _swapped(body).unsettled()}
-        return any(item.id not in open_ for item in shop.ledger().unsettled())
-
-    return asked
-
-
-def _swapped(body: bytes) -> Ledger:
-    return store.decode(json.loads(body)["data"]["ledger.json"])
 
 
 def evictions(scene: Scene, daemon: Daemon) -> None:

@@ -16,6 +16,8 @@ from chaosd.ledger.ledger import Intent, Result, Verdict
 from tests.contract.manifests import OPT_IN, Json, deployment
 from tests.contract.site import Site
 from tests.real.control_plane import ControlPlane
+from tests.real.ledger_writes import reserves
+from tests.real.proxy import LEDGER
 from tests.real.scene import ROOMY, Scene, at_once, ends
 from tests.real.shop import Shop
 from tests.support.waiting import until
@@ -160,6 +162,26 @@ def test_workloads_change_while_they_are_killed(
     assert closed <= {"api", "cart"}
     assert people.rollouts
     assert list(struck_in_rollouts(shop, people.rollouts)) == []
+
+
+def test_a_rollout_begins_between_the_reservation_and_the_eviction(
+    real: Site, control_plane: ControlPlane, tmp_path: Path
+) -> None:
+    """The chosen pod is unchanged, so only its Deployment shows the rollout."""
+    only_web = ROOMY.replace("minAge: 0s", "minAge: 0s, names: ^web$")
+    scene = Scene(real, control_plane, tmp_path, only_web, budgets=False)
+    shop, proxy = scene.shop, scene.proxy
+    held = proxy.hold("PATCH", LEDGER, answer=True, body=reserves(shop, []))
+    with proxy, shop.daemon(proxy.url) as daemon:
+        until(held.met, daemon)
+        (intent,) = shop.ledger().unsettled()
+        fits_nowhere = {"template": {"spec": {"nodeSelector": {"pool": "none"}}}}
+        shop.place.patch("deployments", "web", {"spec": fits_nowhere})
+        held.release()
+        assert scene.settles(intent.id, daemon) is Result.REFUSED
+        assert "as by a rollout" in shop.ledger().find(intent.id).detail
+        ends(shop, daemon)
+    assert not [item for item in shop.audited() if "/eviction" in item["requestURI"]]
 
 
 def test_a_user_deletes_the_pod_while_its_eviction_is_on_its_way(

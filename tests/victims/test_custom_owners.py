@@ -97,6 +97,21 @@ def test_the_recheck_before_a_kill_sees_its_veto(said: str) -> None:
     assert codes(looked.reasons) == (set() if said == "true" else {"vetoed"})
 
 
+def test_the_recheck_before_a_kill_sees_a_rollout_that_has_just_begun() -> None:
+    lab = lab_of(old=2, new=0)
+    target, asked = PodTarget(lab.reads), scope(lab, select=ROLLOUTS)
+    with lab.cluster.edit("rollouts.argoproj.io", "shop", "pay") as item:
+        item["metadata"]["generation"] = 7  # unrelated to that of its ReplicaSet
+    seen = target.examine(asked, inside(PAY, pods_of(lab, "shop", "old")[0]))
+    intent, step = reserved(
+        seen.victim, lab.clock.now(), workload=PAY, uids=seen.uids, generation=seen.generation
+    )
+    assert target.recheck(asked, intent, step).reasons == ()
+    with lab.cluster.edit("replicasets.apps", "shop", "new") as item:
+        item["spec"]["replicas"] = 1
+    assert codes(target.recheck(asked, intent, step).reasons) == {"rollout"}
+
+
 @pytest.mark.parametrize("limit", [0, 3])
 def test_its_pods_may_be_those_of_its_jobs(limit: int) -> None:
     """They are found, and spared if their Job might fail for good."""

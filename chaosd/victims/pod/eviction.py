@@ -28,7 +28,7 @@ from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import AHEAD, NOT_SENT, Intent, Step, StepAction, StepState, Victim
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims import helper
-from chaosd.victims.eligibility import etcd_signs
+from chaosd.victims.eligibility import etcd_signs, unhealthy_reasons
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.opt_in import (
     UNMARKED,
@@ -60,6 +60,11 @@ def asks_budgets(step: Step) -> bool:
     return step.action is StepAction.EVICT
 
 
+def is_last_resort(intent: Intent, step: Step) -> bool:
+    """Whether the step removes a pod that could not be thawed."""
+    return intent.owes_thaw and step.number > 1
+
+
 def recheck_pod(
     reads: ClusterClient, scope: Scope, intent: Intent, step: Step, *, is_member: bool = False
 ) -> Reasons:
@@ -82,12 +87,13 @@ def recheck_pod(
     key = read_workload_key(reads, pod)
     workload = read_workload_object(reads, key, pod)
     claims = claims_of(key, workload, is_abrupt=not facts_of_step(step.action).is_graceful)
-    is_last_resort = intent.owes_thaw and step.number > 1
     return (
         *_read_vetoes(reads, scope, pod, workload),
-        *(() if is_last_resort else recheck_claims(intent, claims)),
+        *(() if is_last_resort(intent, step) else recheck_claims(intent, claims)),
         *eviction_opt_outs("the pod", pod.annotations),
         *(_read_node_vetoes(reads, scope, pod) if is_for_container else ()),
+        # A rollout that has just begun is about to take down a member that is still healthy.
+        *(unhealthy_reasons(workload) if is_member and workload and workload.reports else ()),
     )
 
 

@@ -25,9 +25,10 @@ from chaosd.victims.pod.drawn import (
     read_node,
     read_placed_pod_reasons,
 )
-from chaosd.victims.pod.eviction import fence_unknown, recheck_pod, refuse_unknown
+from chaosd.victims.pod.eviction import fence_unknown, is_last_resort, recheck_pod, refuse_unknown
 from chaosd.victims.pod.hold import recheck_hold
 from chaosd.victims.pod.roles import read_roles, recheck_role
+from chaosd.victims.pod.rollout import recheck_spec
 from chaosd.victims.pod.strays import end_strays
 from chaosd.victims.pod.take import next_pod, recheck_consent
 from chaosd.victims.recovery import read_recovery
@@ -153,6 +154,8 @@ class PodTarget(Target):
         if (intent.group or intent.drill > 1) and not reasons:
             workload = read_workload(self._reads, WorkloadKey.parse(intent.workload))
             reasons = recheck_consent(self._reads, scope, intent, step, workload)
+        if not (reasons or is_last_resort(intent, step)):
+            reasons = recheck_spec(self._reads, intent)
         return Examined(reasons, step.victim)
 
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:

@@ -19,6 +19,7 @@ from chaosd.config.model import (
 from chaosd.k8s.selector import Selector
 from chaosd.kube.cluster import ClusterClient
 from chaosd.sandbox.cluster import Cluster
+from chaosd.sandbox.objects import owner_reference
 from chaosd.schedule.times import Every
 from chaosd.schedule.windows import Windows
 from chaosd.victims.etcd.clusters import EtcdClusters, EtcdGuard
@@ -133,4 +134,6 @@ def static_pod(cluster: Cluster, name: str, node: str, ip: str, image: str = "")
     )
     scenarios.settle(cluster)
     with cluster.edit("pods", "kube-system", name) as item:
+        owner = owner_reference("v1", "Node", cluster.get("nodes", "", node))
+        item["metadata"]["ownerReferences"] = [owner]
         item["status"] |= {"podIP": ip, "podIPs": [{"ip": ip}], "hostIP": ip, "phase": "Running"}

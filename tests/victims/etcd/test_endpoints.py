@@ -138,6 +138,7 @@ def test_an_ordinary_pod_in_its_nodes_network_is_not_killed_as_a_process() -> No
     lab = by_endpoints(static=True)
     with lab.cluster.edit("pods", "kube-system", "etcd-cp-1") as pod:
         pod["metadata"]["annotations"] = {}
+        del pod["metadata"]["ownerReferences"]
     assert "declare the cluster by pods" in str(kill(lab).reasons)
 
 

@@ -225,3 +225,12 @@ def test_a_member_that_fails_in_the_last_moment() -> None:
     seen = examined(lab, "etcd-1")
     lab.etcd.members["etcd-2"].up = False
     assert "etcdUnhealthy" in rechecked(lab, seen)
+
+
+def test_a_rollout_that_begins_in_the_last_moment() -> None:
+    """It is about to take down another member, although all are still healthy."""
+    lab = pods_lab()
+    seen = examined(lab, "etcd-1")
+    assert rechecked(lab, seen) == set()
+    rollout(lab)
+    assert rechecked(lab, seen) == {"statusStale"}
