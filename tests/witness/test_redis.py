@@ -6,6 +6,7 @@ Set REDIS_SERVER to the path of valkey-server to run them against Valkey.
 from __future__ import annotations
 
 import asyncio
+import os
 import signal
 from dataclasses import replace
 
@@ -39,7 +40,18 @@ def ask_status(database: Redis) -> Status:
         finally:
             await link.close()
 
-    return asyncio.run(ask())
+    with asyncio.Runner() as runner:
+        before = set(os.listdir("/dev/fd"))
+
+        def is_closed() -> bool:
+            runner.run(asyncio.sleep(0))
+            return before.issuperset(os.listdir("/dev/fd"))
+
+        try:
+            return runner.run(ask())
+        finally:
+            # With TLS, the loop closes the socket only when the server has answered close_notify.
+            until(is_closed, "the connection is closed")
 
 
 def test_a_restart_without_persistence_loses_every_write(servers: Servers) -> None:
