@@ -68,6 +68,11 @@ def test_two_replica_sets_that_want_pods_are_a_rollout() -> None:
     ]
 
 
+def test_the_reason_names_at_most_five_replica_sets() -> None:
+    [reason] = against(lab_of(new=1, **{f"old{number}": 1 for number in range(1, 7)}))
+    assert reason.endswith("old4 (1 of 1 Ready) and 2 more")
+
+
 def test_a_veto_on_the_object_counts() -> None:
     """As one on a Deployment does."""
     lab = lab_of(new=2, labels={"chaosd.io/enabled": "disabled"})
