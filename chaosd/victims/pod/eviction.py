@@ -93,6 +93,7 @@ def recheck_pod(
         *eviction_opt_outs("the pod", pod.annotations),
         *(_read_node_vetoes(reads, scope, pod) if is_for_container else ()),
         # A rollout that has just begun is about to take down a member that is still healthy.
+        # Static pods and custom kinds have no status to tell that from.
         *(unhealthy_reasons(workload) if is_member and workload and workload.reports else ()),
     )
 
