@@ -32,7 +32,7 @@ from chaosd.calls import (
     TooManyRequests,
     Unanswered,
 )
-from chaosd.http import Reply
+from chaosd.http import UNREADABLE, Reply
 from chaosd.k8s.meta import Object
 from chaosd.kube.clock import ServerClock
 from chaosd.kube.errors import error_decoder, error_of
@@ -230,7 +230,7 @@ class Api:
                 status = error_decoder.decode(error.object)
                 raise error_of(Reply(status.code, {}, bytes(error.object)))
             return [decode(bytes(event.object), into) for event in events]
-        except msgspec.MsgspecError as unreadable:
+        except UNREADABLE as unreadable:
             raise Unanswered(f"can't read a watch of {resource.plural}: {unreadable}") from None
 
     def ask(
@@ -454,9 +454,12 @@ def decode(body: bytes, into: type[T]) -> T:
     """
     decoder = decoder_of(cast(Hashable, into))
     try:
-        return cast(T, decoder.decode(body))
-    except msgspec.ValidationError:
-        return cast(T, decoder.decode(_TIME_OUT_OF_RANGE.sub(_nearest_time, body)))
+        try:
+            return cast(T, decoder.decode(body))
+        except msgspec.ValidationError:
+            return cast(T, decoder.decode(_TIME_OUT_OF_RANGE.sub(_nearest_time, body)))
+    except (RecursionError, UnicodeError) as error:
+        raise msgspec.ValidationError(str(error)) from None
 
 
 def _nearest_time(match: re.Match[bytes]) -> bytes:

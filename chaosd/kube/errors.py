@@ -17,7 +17,7 @@ from chaosd.calls import (
     ServerFault,
     TooManyRequests,
 )
-from chaosd.http import Reply, printable_line
+from chaosd.http import UNREADABLE, Reply, printable_line
 
 _BY_STATUS: dict[int, type[Answered]] = {
     400: Invalid,
@@ -68,7 +68,7 @@ def error_of(reply: Reply) -> Answered:
     """
     try:
         status = error_decoder.decode(reply.body)
-    except msgspec.MsgspecError:
+    except UNREADABLE:
         status = _Status(
             kind="", message=printable_line(reply.body[:1000].decode(errors="replace"))
         )

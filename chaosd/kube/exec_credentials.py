@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
+from chaosd.http import UNREADABLE
 from chaosd.kube.kubeconfig import (
     ClusterEntry,
     ExecConfig,
@@ -72,9 +73,10 @@ def run_plugin(entry: ResolvedContext, environ: Mapping[str, str], timeout: floa
     if process.returncode:
         raise KubeconfigError(f"{name} failed with exit code {process.returncode}")
     try:
-        answer = convert_to(msgspec.json.decode(process.stdout), _Answer, name)
-    except msgspec.DecodeError:
+        printed = msgspec.json.decode(process.stdout)
+    except UNREADABLE:
         raise KubeconfigError(f"{name} answered with something other than JSON") from None
+    answer = convert_to(printed, _Answer, name)
     status = answer.status
     certificate = status.client_certificate_data
     key = status.client_key_data

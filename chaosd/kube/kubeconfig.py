@@ -152,8 +152,22 @@ class _File(Struct, rename="kebab"):
     users: list[_Named] = []
 
 
+_MAX_DEPTH = 100
+_NOT_YAML = (yaml.YAMLError, AttributeError, LookupError, RecursionError, ValueError)
+"""PyYAML doesn't wrap the errors for a value that doesn't fit its tag."""
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 """Ten times as fast if libyaml is installed: some kubeconfigs name hundreds of clusters."""
+
+
+def _load_yaml(content: bytes) -> Any:
+    """Check the depth first: the loader in C crashes the process when its stack overflows."""
+    depth = 0
+    for event in yaml.parse(content, _LOADER):
+        depth += isinstance(event, yaml.CollectionStartEvent)
+        depth -= isinstance(event, yaml.CollectionEndEvent)
+        if depth > _MAX_DEPTH:
+            raise RecursionError
+    return yaml.load(content, _LOADER)  # noqa: S506 - it is a safe one
 
 
 class Kubeconfig:
@@ -168,9 +182,10 @@ class Kubeconfig:
 
     def add(self, path: str) -> None:
         """Read one more file. Paths in it are relative to its folder."""
+        content = Path(path).read_bytes()
         try:
-            loaded = yaml.load(Path(path).read_bytes(), _LOADER)  # noqa: S506 - it is a safe one
-        except yaml.YAMLError as error:
+            loaded = _load_yaml(content)
+        except _NOT_YAML as error:
             mark = getattr(error, "problem_mark", None)
             where = f" at line {mark.line + 1}" if mark else ""
             raise KubeconfigError(f"not valid YAML{where}") from None

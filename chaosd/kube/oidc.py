@@ -55,7 +55,7 @@ class OidcConfig(Struct, rename="kebab"):
 
 def claims_of(token: str) -> dict[str, Any]:
     """The claims of a JSON Web Token, unverified; empty if it isn't one."""
-    with suppress(ValueError, LookupError, msgspec.MsgspecError):
+    with suppress(LookupError, *UNREADABLE):
         claims = token.split(".")[1]
         padded = claims + "=" * (-len(claims) % 4)
         return msgspec.json.decode(base64.urlsafe_b64decode(padded), type=dict[str, Any])
@@ -157,6 +157,6 @@ def _with_tokens(content: bytes, user: str, config: OidcConfig) -> str:
         stored = entry["user"]["auth-provider"]["config"]
         stored["id-token"] = config.id_token
         stored["refresh-token"] = config.refresh_token
-    except (yaml.YAMLError, LookupError, TypeError, ValueError):
+    except (yaml.YAMLError, AttributeError, LookupError, TypeError, *UNREADABLE):
         raise OSError("the kubeconfig has changed") from None
     return yaml.safe_dump(document, sort_keys=False, allow_unicode=True)

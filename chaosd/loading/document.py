@@ -148,7 +148,7 @@ def read(content: str | bytes) -> Document:
         message = f"not YAML: {yaml_error}{''.join(hints[:1])}"
     except (OverflowError, RecursionError):
         message = _TOO_LARGE
-    except (KeyError, ValueError):
+    except (AttributeError, LookupError, ValueError):
         message = "a tag such as !!int doesn't fit its value: remove the tag"
     document.problems.append(Problem("", line, message))
     return document

@@ -113,7 +113,7 @@ class SentLog(Struct, frozen=True):
         """Decode what :meth:`encode` wrote. Anything else gives an empty log."""
         try:
             return _SENT_LOG_DECODER.decode(unpack(text))
-        except ValueError:
+        except (ValueError, RecursionError):
             return cls()
 
 

@@ -146,7 +146,7 @@ class Night(Struct, frozen=True):
         """Decode what :meth:`encode` wrote. Anything else means that there was no scan yet."""
         try:
             night = _NIGHT_DECODER.decode(unpack(text))
-        except ValueError:
+        except (ValueError, RecursionError):
             return cls()
         worst = tuple(map(_with_corrected_proof, night.found.worst))
         return replace(night, found=replace(night.found, worst=worst))

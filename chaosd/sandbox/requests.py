@@ -109,7 +109,7 @@ class Request:
             raise ApiError(415, "UnsupportedMediaType", message)
         try:
             return msgspec.json.decode(body, type=form)
-        except (msgspec.DecodeError, UnicodeDecodeError) as error:
+        except (msgspec.DecodeError, RecursionError, UnicodeDecodeError) as error:
             raise bad_request(f"couldn't decode the request body: {error}") from error
 
     def verb(self, target: Target | None) -> str:

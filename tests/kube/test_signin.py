@@ -169,6 +169,8 @@ def test_a_plugin_runs_again_when_its_token_has_expired_or_was_refused(tmp_path:
         ({"command": "aws", "installHint": "brew\ninstall"}, "aws is not installed: brew install"),
         ({"args": ["-c", "exit 3"]}, "the credential plugin sh failed with exit code 3"),
         ({"args": ["-c", "echo hello"]}, "something other than JSON"),
+        ({"args": ["-c", r"""printf '"\377"'"""]}, "something other than JSON"),
+        ({"args": ["-c", "printf %200000s | tr ' ' '['"]}, "something other than JSON"),
         ({"args": ["-c", "echo '{}'"]}, "answered without a token, or a certificate"),
     ],
 )

@@ -20,6 +20,7 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from chaosd.config.model import MAX_FREEZE, Helper
+from chaosd.http import UNREADABLE
 from chaosd.k8s.pods import HELPER_LABEL, Pod
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.action_state import Freeze
@@ -63,7 +64,7 @@ def report_of(pod: Pod | None) -> Report:
     text = ended.message.strip() if ended else ""
     try:
         return msgspec.json.decode(text, type=Report)
-    except msgspec.DecodeError:
+    except UNREADABLE:
         return Report(message=text)
 
 
