@@ -49,9 +49,12 @@ def _has_failed(session: Session, workload: str, changed: Ledger | Refusal) -> b
     """Whether the workload still has a failed kill to forgive after the first change."""
     if isinstance(changed, Refusal) and changed.reasons[0].code is not Code.GONE:
         return False
+    ledger = session.store.read().ledger
+    if workload in ledger.broken:
+        return True
     failures = KnownFailures(session.connection.history, session.clock)
     try:
-        failed = failures.open(session.store.read().ledger, session.zone)
+        failed = failures.open(ledger, session.zone)
     except CallFailed as error:
         note(f"can't check whether it failed earlier kills: {describe_error(error)}")
         return False

@@ -9,6 +9,7 @@ from typing import Protocol
 
 from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration, Policy, TargetKind
+from chaosd.evidence.broken_pods import note_broken_pods
 from chaosd.evidence.placebo import note_placebo
 from chaosd.history.store import HistoryStore
 from chaosd.kill.admission import Conditions
@@ -115,7 +116,13 @@ class Context:
 
     def change(self, change: Change) -> Ledger | Refusal:
         """Change the ledger as its leader, as :meth:`LedgerStore.change` does."""
-        return self.store.change(by_leader(self.leader.entry, change))
+
+        def with_broken_pods(ledger: Ledger) -> Ledger | Refusal:
+            # A sampler, a witness or a helper's report can each be the last piece of that result.
+            changed = change(ledger)
+            return changed if isinstance(changed, Refusal) else note_broken_pods(changed)
+
+        return self.store.change(by_leader(self.leader.entry, with_broken_pods))
 
     def try_change(self, doing: str | Operation, change: Change) -> Ledger | None:
         """Change the ledger. Returns None if that is refused or fails.

@@ -53,6 +53,7 @@ def bound_ledger(ledger: Ledger, known: Ledger | None = None) -> Ledger:
         outcomes=_bound_intents(ledger.outcomes, known.outcomes),
         placebos=_bound_placebos(ledger.placebos),
         losses=_by_valid_key(ledger.losses, ""),
+        broken=_by_valid_key(ledger.broken, ""),
     )
 
 

@@ -18,6 +18,7 @@ from chaosd.config.model import Action, BudgetMode, Helper, TargetKind
 from chaosd.k8s.data import keeps_data
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.action_state import Cut, Freeze, Group, Role
+from chaosd.ledger.broken import BrokenPod
 from chaosd.ledger.cascades import CascadePlacebos
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.witnessed import Baseline, Loss
@@ -631,6 +632,8 @@ class Ledger(Struct, frozen=True, rename="camel"):
     """The long gaps that workloads with a last kill were seen to ask for, by the same key."""
     losses: dict[str, Loss] = field(default_factory=dict)
     """The workloads that lost data, by ``namespace/Kind/name``. All policies spare them."""
+    broken: dict[str, BrokenPod] = field(default_factory=dict)
+    """The pods that stayed broken, by their workload's key. They don't count as serving."""
     packed_outcomes: str = ""
     """Only in the stored text of a large ledger: see :mod:`chaosd.ledger.packing`."""
 

@@ -516,8 +516,10 @@ def forgive(ledger: Ledger, workload: str, who: str, now: datetime) -> Ledger | 
 
 
 def note_forgiven(ledger: Ledger, workload: str, now: datetime) -> Ledger:
-    """Remember when a person forgave a workload."""
-    return replace(ledger, forgiven=ledger.forgiven | {workload_hash(workload): _unix_seconds(now)})
+    """Remember when a person forgave a workload, and forget its broken pod."""
+    forgiven = ledger.forgiven | {workload_hash(workload): _unix_seconds(now)}
+    broken = {key: pod for key, pod in ledger.broken.items() if key != workload}
+    return replace(ledger, forgiven=forgiven, broken=broken)
 
 
 def call_off(ledger: Ledger, intent_id: str, who: str) -> Ledger:

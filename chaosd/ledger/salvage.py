@@ -21,6 +21,7 @@ from msgspec.structs import replace
 
 from chaosd.ledger import rules
 from chaosd.ledger.bounds import bound_ledger
+from chaosd.ledger.broken import BrokenPod
 from chaosd.ledger.ledger import (
     VERSION,
     Halt,
@@ -82,6 +83,7 @@ def salvage(text: str) -> Salvage:
         days=reader.read_days(),
     )
     ledger = replace(ledger, losses=reader.read_section("losses", dict[str, Loss]) or {})
+    ledger = replace(ledger, broken=reader.read_section("broken", dict[str, BrokenPod]) or {})
     forgiven = reader.read_section("forgiven", dict[str, int]) or {}
     with suppress(ValueError):
         ledger = replace(ledger, forgiven=msgspec.convert({"forgiven": forgiven}, Ledger).forgiven)
@@ -113,6 +115,7 @@ def merge(ledger: Ledger, earlier: Ledger) -> Ledger:
         forgiven=earlier.forgiven | ledger.forgiven,
         days=earlier.days | ledger.days,
         losses=earlier.losses | ledger.losses,
+        broken=earlier.broken | ledger.broken,
     )
 
 

@@ -1,0 +1,28 @@
+"""Bound what the ledger remembers of workloads, so that no tenant pushes others out."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from datetime import datetime
+from typing import Protocol, TypeVar
+
+
+class _Dated(Protocol):
+    @property
+    def at(self) -> datetime: ...
+
+
+T = TypeVar("T", bound=_Dated)
+
+
+def bound_fairly(by_workload: Mapping[str, T], most: int) -> dict[str, T]:
+    """Keep ``most`` entries. The oldest of the namespace that has the most goes first."""
+    entries = dict(by_workload)
+    while len(entries) > most:
+        counts = Counter(name.partition("/")[0] for name in entries)
+        _, _, oldest = min(
+            (-counts[name.partition("/")[0]], entry.at, name) for name, entry in entries.items()
+        )
+        del entries[oldest]
+    return entries
