@@ -6,12 +6,19 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
-from chaosd.sandbox.objects import Json, annotations_of
+from chaosd.sandbox.objects import BUILTIN, Json, annotations_of
 
 WITNESS = "chaosd.io/witness"
 WITNESS_FOR = "chaosd.io/witness-for"
 _WRITES_PER_SECOND = 5
 _READ_BACK_SECONDS = 2
+_KINDS = {
+    f"{name}{group}": resource.kind
+    for resource in BUILTIN
+    for name in filter(None, (resource.kind.lower(), resource.plural, resource.short_name))
+    for group in ("", f".{resource.group}", f".v1.{resource.group}")
+}
+"""The built-in kinds, by each spelling that kubectl accepts."""
 
 
 @dataclass
@@ -107,7 +114,9 @@ class Witness:
 
 def witness_key(pod: Json) -> str:
     """The workload that a pod says it is the witness of, as ``namespace/Kind/name``."""
-    return f"{pod['metadata']['namespace']}/{annotations_of(pod).get(WITNESS_FOR, '')}"
+    kind, _, name = annotations_of(pod).get(WITNESS_FOR, "").partition("/")
+    kind = kind.strip()
+    return f"{pod['metadata']['namespace']}/{_KINDS.get(kind.lower(), kind)}/{name.strip().lower()}"
 
 
 def _started(pod: Json) -> datetime:
