@@ -11,14 +11,25 @@ from chaosd.ledger.witnessed import DEFAULT_TOLERANCE, MAX_NUMBER, Counters
 MAX_PAGE_BYTES = 256 << 10
 _MAX_SERIES = 50
 _MAX_LINE_BYTES = 500
-"""The parser's time grows with the square of a line's length, so it sees only our own lines."""
 _PREFIX = "chaosd_witness_"
 _STARTED = "process_start_time_seconds"
-_OWN_LINE = re.compile(
-    rb"^(?:chaosd_witness_(?:(?:operations|outage_seconds|lost|checks)_total|safe|synchronous"
-    rb"|tolerance_seconds)|process_start_time_seconds)[{ \t].*",
-    re.MULTILINE,
+_OWN_NAME = (
+    rf"(?:{_PREFIX}(?:(?:operations|outage_seconds|lost|checks)_total|safe|synchronous"
+    rf"|tolerance_seconds)|{_STARTED})"
 )
+_OWN_LINE = re.compile(
+    rf'^(?:[^\w#:\n]*+{_OWN_NAME}(?!:?\w)|[ \t]*+\{{.*"{_OWN_NAME}").*'.encode(), re.MULTILINE
+)
+"""Also matches what is only meant to be such a line: a guard must not vanish with a typing error.
+Since Prometheus 3, the name may stand in quotes among the labels."""
+_QUOTED = r'"(?:[^"\\]|\\.)*+"'
+_LABEL = re.compile(rf"\s*+(?:(\w++|{_QUOTED})\s*+=\s*+)?({_QUOTED})\s*+,?", re.ASCII)
+_SAMPLE = re.compile(
+    rf"\s*+(?P<name>\w*+)\s*+(?:\{{(?P<labels>(?:{_LABEL.pattern})*)\s*+\}})?"
+    r"\s*+(?P<value>[!-~]++)(?:\s++[-+.\de]++)?\s*+(?:#.*)?",  # timestamp and exemplar
+    re.ASCII,
+)
+_NAME_LABEL = "__name__"
 _OK = 'operations_total{result="ok"}'
 _OUTAGE = "outage_seconds_total"
 
@@ -55,27 +66,40 @@ def parse_counters(page: bytes) -> Counters:
 
 
 def _read_series(page: bytes) -> _Series:
-    # Every command loads this module, and `halt` has to start quickly.
-    from prometheus_client.parser import text_string_to_metric_families  # noqa: PLC0415
-
     lines = _OWN_LINE.findall(page)
     if len(lines) > _MAX_SERIES or any(len(line) > _MAX_LINE_BYTES for line in lines):
         raise GarbledError(
             f"it has over {_MAX_SERIES} series, or one of over {_MAX_LINE_BYTES} bytes"
         )
     try:
-        families = list(text_string_to_metric_families(b"\n".join(lines).decode()))
-    except (ValueError, IndexError, OverflowError):
+        samples = [_read_sample(line.decode()) for line in lines]
+    except ValueError:
         raise GarbledError("its answer is not in Prometheus' text format") from None
     series = defaultdict[str, list[float]](list)
-    for sample in (sample for family in families for sample in family.samples):
-        name = sample.name.removeprefix(_PREFIX)
-        if not 0 <= sample.value <= MAX_NUMBER / _MAX_SERIES:  # also if it is NaN
+    for labels, value in samples:
+        if not re.fullmatch(_OWN_NAME, labels[_NAME_LABEL]):
+            continue
+        name = labels[_NAME_LABEL].removeprefix(_PREFIX)
+        if not 0 <= value <= MAX_NUMBER / _MAX_SERIES:  # also if it is NaN
             raise GarbledError("one of its metrics is negative, too large, or not a number")
         if name == "operations_total":
-            name += f'{{result="{sample.labels.get("result")}"}}'
-        series[name].append(float(sample.value))
+            name += f'{{result="{labels.get("result")}"}}'
+        series[name].append(value)
     return dict(series)
+
+
+def _read_sample(line: str) -> tuple[dict[str, str], float]:
+    """The labels of a line, with the metric's name among them, and its value. Raises ValueError."""
+    sample = _SAMPLE.fullmatch(line)
+    if sample is None:
+        raise ValueError("not a sample")
+    pairs = [(_NAME_LABEL, sample["name"])] if sample["name"] else []
+    for key, quoted in _LABEL.findall(sample["labels"] or ""):
+        pairs.append((key.strip('"') or _NAME_LABEL, quoted[1:-1]))
+    labels = dict(pairs)
+    if len(labels) < len(pairs) or _NAME_LABEL not in labels:
+        raise ValueError("no name, or a label twice")
+    return labels, float(sample["value"])
 
 
 def _count(series: _Series, name: str) -> int | None:

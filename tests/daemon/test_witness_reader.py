@@ -73,6 +73,59 @@ def test_a_page_that_breaks_the_contract_is_refused_without_a_quote(page: bytes)
     assert "secret" not in str(raised.value)
 
 
+@pytest.mark.parametrize(
+    "line",
+    [
+        "  chaosd_witness_safe 0",
+        "\tchaosd_witness_safe\t0\t",
+        "chaosd_witness_safe 0\r",
+        "chaosd_witness_safe{}0",
+        "chaosd_witness_safe +0e0 -1700000000000",
+        'chaosd_witness_safe { a = "} 1" , b="\\"#\\\\", } 0',
+        '{"chaosd_witness_safe"} 0',
+        ' { "a.b"="é", "chaosd_witness_safe" } 0',
+        '{__name__="chaosd_witness_safe"} 0',
+    ],
+)
+def test_no_spelling_of_a_line_is_dropped(line: str) -> None:
+    assert parse_counters(LEAST + line.encode()).safe is False
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "chaosd_witness_safe",
+        "chaosd_witness_safe=0",
+        "chaosd_witness_safe: 0",
+        "chaosd_witness_safe false",
+        "chaosd_witness_safe\u00a00",
+        "\ufeffchaosd_witness_safe 0",
+        '"chaosd_witness_safe" 0',
+        '{"chaosd_witness_safe" 0',
+        'chaosd_witness_safe{"other"} 0',
+        "chaosd_witness_safe 1 chaosd_witness_safe 0",
+        'chaosd_witness_operations_total{result="failed",result="ok"} 1',
+    ],
+)
+def test_a_line_of_ours_that_cannot_be_read_refuses_the_page(line: str) -> None:
+    with pytest.raises(GarbledError):
+        parse_counters(LEAST + line.encode())
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "  # chaosd_witness_safe 0",
+        "chaosd_witness_safe:min5m NaN",
+        "my_chaosd_witness_safe 0",
+        'other{metric="chaosd_witness_safe"} NaN',
+        '{"other",metric="chaosd_witness_safe"} NaN',
+    ],
+)
+def test_a_line_that_only_mentions_our_metric_is_ignored(line: str) -> None:
+    assert parse_counters(LEAST + line.encode()) == parse_counters(LEAST)
+
+
 @settings(max_examples=300, deadline=None)
 @given(st.text('{}",=\\ \t#_.e1-a\r', max_size=20))
 def test_an_odd_line_is_ignored_read_or_refused(tail: str) -> None:
