@@ -23,6 +23,8 @@ from chaosd.config.headers import Header, check_headers
 from chaosd.config.take import Pods
 from chaosd.config.types import Keys, Mistakes, OrWord, Word, WrittenAs, one_of, schema
 from chaosd.duration import render
+from chaosd.k8s.owner_keys import ALLOW_OUTAGE as ALLOW_OUTAGE  # noqa: PLC0414
+from chaosd.k8s.owner_keys import ENABLED
 from chaosd.k8s.selector import Selector
 from chaosd.schedule.times import Every, MeanTime, Schedule
 from chaosd.schedule.windows import (
@@ -37,9 +39,6 @@ from chaosd.schedule.windows import (
 )
 from chaosd.text import OpenEnum
 
-ENABLED = "chaosd.io/enabled"
-ALLOW_OUTAGE = "chaosd.io/allow-outage"
-"""With the value ``true`` on a workload, its owner allows `take` to go beyond its budget."""
 DEFAULT_FREEZE = timedelta(seconds=60)
 MAX_FREEZE = timedelta(minutes=5)
 ETCD = "Etcd"

@@ -23,6 +23,7 @@ from chaosd.daemon.wiring import Connection
 from chaosd.history.answer import Answer, Place, Question, look_up
 from chaosd.k8s.data import keeps_data
 from chaosd.k8s.meta import NODE, WorkloadKey
+from chaosd.k8s.owner_keys import WITNESS, read_keys
 from chaosd.k8s.pods import Pod
 from chaosd.kill.cooldown import cooldown_reasons, impact_cooldown_reasons
 from chaosd.kill.executor import failed_call_reason
@@ -41,14 +42,15 @@ from chaosd.victims.eligibility import SYSTEM_NAMESPACE
 from chaosd.victims.etcd.health import ClusterHealth
 from chaosd.victims.etcd.placement import is_declared_member
 from chaosd.victims.kinds import KINDS, kind_of
+from chaosd.victims.opt_in import ignored_keys
 from chaosd.victims.target import Candidate, Guard, Scope, Target
-from chaosd.victims.witness.claims import WITNESS
 from chaosd.victims.witness.samples import NoWitnesses, WitnessSource
-from chaosd.victims.workloads import pods_on, read_workload, read_workload_key
+from chaosd.victims.workloads import WorkloadPods, pods_on, read_workload, read_workload_key
 
 DEFAULT_DEPTH = 50
 """How many workloads are checked pod by pod, unless one is named."""
 _MAX_CHOICES = 10
+_MAX_IGNORED_KEYS = 10
 
 
 class PodExplained(Struct, frozen=True, rename="camel"):
@@ -64,7 +66,8 @@ class WorkloadExplained(Struct, frozen=True, rename="camel"):
     ``eligible`` is true if it has no ``reasons``. ``victims`` are the pods (or the node) that were
     found to be killable now. ``looked`` says whether its pods were checked one by one, and ``more``
     is how many were left out. ``lacks_witness``: it is known to keep data, and names no witness.
-    ``dependencies`` are those that a cut would draw from.
+    ``dependencies`` are those that a cut would draw from. ``notes`` say what chaosd ignores or
+    can't see of it.
     """
 
     workload: str
@@ -76,6 +79,7 @@ class WorkloadExplained(Struct, frozen=True, rename="camel"):
     eligible: bool = False
     lacks_witness: bool = False
     dependencies: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         msgspec.structs.force_setattr(self, "eligible", not self.reasons)
@@ -253,6 +257,9 @@ class Explainer:
         keys = [pod.key for pod in all_pods]
         is_own_victim = len(keys) == 1 and keys[0] in (workload.key, workload.workload.name)
         listed = [] if is_own_victim else pods
+        drawn = all_pods[0].seen if all_pods else None
+        if isinstance(drawn, WorkloadPods):  # a survey sees only a part of a custom object
+            workload = msgspec.structs.replace(workload, annotations=read_keys(drawn.workload))
         return WorkloadExplained(
             workload=workload.key,
             reasons=reasons,
@@ -262,7 +269,14 @@ class Explainer:
             more=len(all_pods) - len(chosen) if only and not named_pods else 0,
             lacks_witness=policy.target is TargetKind.POD and self._lacks_witness(workload),
             dependencies=_dependencies(policy, workload),
+            notes=tuple(self._notes(drawn)) if isinstance(drawn, WorkloadPods) else (),
         )
+
+    def _notes(self, drawn: WorkloadPods) -> Iterator[str]:
+        ignored = ignored_keys(drawn.workload, self.configuration.opt_in)
+        yield from (error.text for error in ignored[:_MAX_IGNORED_KEYS])
+        if more := len(ignored[_MAX_IGNORED_KEYS:]):
+            yield f"{more} more of its labels and annotations have no effect"
 
     def _lacks_witness(self, candidate: Candidate) -> bool:
         has_data = keeps_data(candidate.workload) or str(candidate.workload) in self._with_data

@@ -6,7 +6,7 @@ docs/annotations.md.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from enum import Enum, IntEnum, auto
 
 from msgspec import Struct
@@ -32,8 +32,25 @@ SLOW_PATH = "chaosd.io/slow-path"
 CHECK_SERVICE = "chaosd.io/check-service"
 IGNORE_RISKS = "chaosd.io/ignore-risks"
 
+OWN_KEYS = frozenset(
+    {
+        "chaosd.io/activity",
+        "chaosd.io/drain",
+        "chaosd.io/fenced",
+        "chaosd.io/halt",
+        "chaosd.io/helper",
+        "chaosd.io/intent",
+        "chaosd.io/ledger-uid",
+        "chaosd.io/set-aside",
+        "chaosd.io/struck",
+        "chaosd.io/victim",
+    }
+)
+"""The keys that chaosd writes itself, and the halt on its ledger."""
+
 MAX_LENGTH = 1024
 """Characters in a value that chaosd parses. Kubernetes allows 256 KiB."""
+TOO_LONG = f"too long: write at most {MAX_LENGTH:,} characters"
 
 
 class Place(IntEnum):
@@ -70,20 +87,24 @@ class Row(Struct, frozen=True):
     """Markdown, with links relative to docs/."""
     is_exact: bool = False
     """Whether even white space around the value makes it another value."""
+    is_cumulative: bool = False
+    """Whether it counts in all of its places at once, so that none can lift another's veto."""
     is_for_namespaces: bool = False
     max_length: int = MAX_LENGTH
 
 
+LABELS = (Place.LABEL, Place.POD_LABEL)
 _ANYWHERE = tuple(Place)
-_ANNOTATIONS = (Place.ANNOTATION, Place.POD_ANNOTATION)
+ANNOTATIONS = (Place.ANNOTATION, Place.POD_ANNOTATION)
 
 TABLE: Mapping[str, Row] = {
     ENABLED: Row(
         Effect.RESTRICTS,
-        (Place.LABEL, Place.POD_LABEL),
+        LABELS,
         "true",
         "`true` opts in. Any other value is a veto, which wins over every opt-in. Nodes take it"
         " too. [`optIn`](configuration.md) can name another label for the opt-in.",
+        is_cumulative=True,
         is_exact=True,
         is_for_namespaces=True,
     ),
@@ -115,13 +136,15 @@ TABLE: Mapping[str, Row] = {
         "2026-12-24",
         "Nothing is killed before this date, or a time such as `2026-12-24T18:00:00Z`. Nodes take"
         " it as a label.",
+        is_cumulative=True,
         is_for_namespaces=True,
     ),
     WINDOWS: Row(
         Effect.RESTRICTS,
-        _ANNOTATIONS,
+        ANNOTATIONS,
         "Tue-Thu 10:00-15:00",
         "Kills happen only while both these windows and the policy's are open.",
+        is_cumulative=True,
         is_for_namespaces=True,
     ),
     MEAN_TIME: Row(
@@ -140,7 +163,7 @@ TABLE: Mapping[str, Row] = {
     ),
     WITNESS: Row(
         Effect.RESTRICTS,
-        _ANNOTATIONS,
+        ANNOTATIONS,
         "db-witness:9090",
         "The Service and port of its [witness](witness.md), in the same namespace.",
     ),
@@ -158,30 +181,31 @@ TABLE: Mapping[str, Row] = {
     ),
     CHECK_PATH: Row(
         Effect.INFORMS,
-        _ANNOTATIONS,
+        ANNOTATIONS,
         "/healthz",
         "The path that the [Service check](service-check.md) requests.",
     ),
     SLOW_PATH: Row(
         Effect.INFORMS,
-        _ANNOTATIONS,
+        ANNOTATIONS,
         "/report",
         "A path that takes a few seconds, to keep [in flight](shutdown.md) while a pod stops.",
     ),
     CHECK_SERVICE: Row(
         Effect.INFORMS,
-        _ANNOTATIONS,
+        ANNOTATIONS,
         "web:http",
         "The Service and port that the [Service check](service-check.md) uses, in the same"
         " namespace.",
     ),
     IGNORE_RISKS: Row(
         Effect.INFORMS,
-        _ANNOTATIONS,
+        ANNOTATIONS,
         "one-replica",
         "The rules that [`chaosd risks`](risks.md) skips for it.",
     ),
 }
+_SETTINGS = frozenset(TABLE) - {ENABLED}
 
 
 def written_on(obj: Object) -> Written:
@@ -200,11 +224,32 @@ def read_key(obj: Object, key: str) -> str | None:
 
     A value that is too long is cut, and stays one character too long.
     """
-    written = written_on(obj)
+    return read_written(written_on(obj), key)
+
+
+def read_written(written: Written, key: str) -> str | None:
+    """Like :func:`read_key`, for what was already taken from an object."""
     for place in TABLE[key].places:
         if (texts := written[place]) and key in texts:
             return trimmed(key, texts[key])
     return None
+
+
+def read_each(written: Written, key: str, places: Iterable[Place]) -> list[str]:
+    """The values of a cumulative key in these places."""
+    return [trimmed(key, texts[key]) for at in places if (texts := written[at]) and key in texts]
+
+
+def read_keys(obj: Object) -> dict[str, str]:
+    """What :func:`read_key` returns for each key that the object has, apart from the opt-in."""
+    written = written_on(obj)
+    values = {}
+    for texts in written:
+        if texts and not _SETTINGS.isdisjoint(texts):
+            for key in sorted(_SETTINGS.intersection(texts)):
+                if (value := read_written(written, key)) is not None:
+                    values[key] = value
+    return values
 
 
 def trimmed(key: str, text: str) -> str:

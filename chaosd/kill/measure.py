@@ -14,19 +14,14 @@ from chaosd.actions import facts_of
 from chaosd.config.model import Action, BudgetMode, Policy, Select, TargetKind
 from chaosd.evidence.coverage import NOT_OPTED_IN
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SHUTDOWN_PROBE, SLOW_PATH, read_keys
+from chaosd.k8s.owner_values import parse_switch
 from chaosd.k8s.pods import Pod
 from chaosd.ledger.ledger import Victim
 from chaosd.reasons import Code
+from chaosd.victims.opt_in import ErrorVeto
 from chaosd.victims.target import Candidate, Impact, Scope, Target
 
-SHUTDOWN_PROBE = "chaosd.io/shutdown-probe"
-"""On a workload: `"false"` turns the shutdown probe and the Service check off for it."""
-CHECK_PATH = "chaosd.io/check-path"
-"""On a workload: the path that the Service check may request, such as `/`."""
-SLOW_PATH = "chaosd.io/slow-path"
-"""On a workload: a path whose GET takes a few seconds, to keep in flight while a pod stops."""
-CHECK_SERVICE = "chaosd.io/check-service"
-"""On a workload: the Service and its port that are checked, such as `web:http`."""
 BASELINE = 5.0
 """Seconds of connections before a kill. Failures in that time are not caused by the kill."""
 SHORTEST_BASELINE = 0.5
@@ -109,7 +104,7 @@ def follows_shutdown(policy: Policy) -> bool:
 
 def allows_measuring(annotations: Mapping[str, str]) -> bool:
     """Whether a workload's annotations leave measuring turned on."""
-    return annotations.get(SHUTDOWN_PROBE, "true") == "true"
+    return parse_switch(annotations.get(SHUTDOWN_PROBE, "true")) is True
 
 
 def measured_subject(
@@ -120,23 +115,28 @@ def measured_subject(
     Its Service leads to all its ``pods``, so traffic is sent only if all of them have opted in.
     """
     policy = scope.policy
+    # A survey sees only a part of a custom object, so prefer what was read with the pods.
+    drawn = pods[0].seen if pods else None
+    settings = read_keys(drawn.workload) if drawn else workload.annotations
     return Subject(
         workload.workload,
         pod,
         replicas=len(pods),
         silent=None if all(map(_has_consented, pods)) else NOT_OPTED_IN,
-        path=workload.annotations.get(CHECK_PATH),
-        service=workload.annotations.get(CHECK_SERVICE),
+        path=settings.get(CHECK_PATH),
+        service=settings.get(CHECK_SERVICE),
         requests=policy.service_check == "requests",
         setup=workload.setup,
         freezes=facts_of(policy.action).hangs,
         read_consent=partial(_read_consent, pod_target, scope, workload.workload),
-        slow_path=workload.annotations.get(SLOW_PATH),
+        slow_path=settings.get(SLOW_PATH),
     )
 
 
 def _has_consented(pod: Candidate) -> bool:
-    return all(reason.code not in _NO_CONSENT for reason in pod.reasons)
+    return not any(
+        reason.code in _NO_CONSENT or isinstance(reason, ErrorVeto) for reason in pod.reasons
+    )
 
 
 def _read_consent(pod_target: Target, scope: Scope, key: WorkloadKey) -> Consent:

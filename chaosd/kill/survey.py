@@ -9,13 +9,13 @@ from datetime import datetime
 from msgspec import Struct
 
 from chaosd.config.model import Configuration, TargetKind
+from chaosd.k8s.owner_keys import WITNESS
 from chaosd.k8s.seen import Seen
 from chaosd.reasons import Code
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.victims.opt_in import is_vetoed_by_other_value
 from chaosd.victims.rate import rate_of
 from chaosd.victims.target import Candidate, Scope, Target
-from chaosd.victims.witness.claims import WITNESS
 
 ELIGIBLE = "eligible"
 """The code of candidates with nothing against them."""

@@ -181,9 +181,14 @@ class ClusterClient:
     def pods(self, namespace: str | None, labels: str) -> PodPages:
         return self._api.pages(resources.PODS, namespace, Pod, labels=labels)
 
-    def pod_metadata(self, namespace: str | None, labels: str) -> PodPages:
+    def pod_metadata(
+        self, namespace: str | None, labels: str, *, only_unfinished: bool = False
+    ) -> PodPages:
         """List pods with only their metadata. Their spec and status are empty."""
-        for page in self._api.pages(resources.PODS, namespace, Object, labels=labels):
+        fields = "status.phase!=Succeeded,status.phase!=Failed" if only_unfinished else ""
+        for page in self._api.pages(
+            resources.PODS, namespace, Object, labels=labels, fields=fields
+        ):
             yield [Pod(pod.metadata) for pod in page]
 
     def pod(self, namespace: str, name: str) -> Pod | None:

@@ -7,18 +7,12 @@ from datetime import timedelta
 from typing import Any
 
 from chaosd.actions import ACTIONS, facts_of
-from chaosd.config.model import (
-    ALLOW_OUTAGE,
-    MAX_FREEZE,
-    BudgetMode,
-    Configuration,
-    Policy,
-    TargetKind,
-)
+from chaosd.config.model import MAX_FREEZE, BudgetMode, Configuration, Policy, TargetKind
 from chaosd.config.take import Take
 from chaosd.config.types import Mistakes
 from chaosd.duration import render
 from chaosd.k8s.leases import is_system_lease
+from chaosd.k8s.owner_keys import ALLOW_OUTAGE
 
 _TIME_AROUND_CUT = timedelta(seconds=80)
 """Besides twice the hold: for the helper to start, the pod to come back, and chaosd to see it."""

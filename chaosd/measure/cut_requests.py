@@ -11,12 +11,13 @@ from http import HTTPStatus
 from threading import Event
 
 from chaosd.evidence.coverage import OWNERS_PATH
+from chaosd.k8s.owner_values import is_path
 from chaosd.kube.clock import ServerClock
 from chaosd.ledger.shown import Method
 from chaosd.measure.containers import HTTP2_ONLY, TLS, ServingPod
 from chaosd.measure.cut import HANG_SECONDS, Try
 from chaosd.measure.dial import dial
-from chaosd.measure.routes import Request, Route, is_path
+from chaosd.measure.routes import Request, Route
 from chaosd.measure.serving import Serving
 
 _EVERY_SECONDS = 1.0

@@ -11,8 +11,9 @@ from msgspec.structs import replace
 from chaosd.calls import CallFailed
 from chaosd.evidence.cut import with_effect
 from chaosd.k8s.meta import Event
+from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.k8s.pods import Pod
-from chaosd.kill.measure import CHECK_PATH, Plan, allows_measuring
+from chaosd.kill.measure import Plan, allows_measuring
 from chaosd.kube.api import Api
 from chaosd.kube.resources import EVENTS, PODS
 from chaosd.ledger.action_state import Thaw

@@ -12,15 +12,9 @@ from contextlib import suppress
 
 from chaosd.calls import CallFailed, Forbidden
 from chaosd.evidence.coverage import NOT_OPTED_IN
+from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SHUTDOWN_PROBE, SLOW_PATH
 from chaosd.k8s.pods import Pod
-from chaosd.kill.measure import (
-    CHECK_PATH,
-    CHECK_SERVICE,
-    SHUTDOWN_PROBE,
-    SLOW_PATH,
-    Subject,
-    allows_measuring,
-)
+from chaosd.kill.measure import Subject, allows_measuring
 from chaosd.kube.api import Api
 from chaosd.kube.resources import ENDPOINT_SLICES, SERVICES
 from chaosd.ledger.shown import Method

@@ -5,7 +5,9 @@ from __future__ import annotations
 from functools import partial
 
 from chaosd.evidence.codes import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS
-from chaosd.kill.measure import SLOW_PATH, Plan
+from chaosd.k8s.owner_keys import SLOW_PATH
+from chaosd.k8s.owner_values import is_path
+from chaosd.kill.measure import Plan
 from chaosd.kube.clock import ServerClock
 from chaosd.ledger.shown import Shown
 from chaosd.measure.containers import HTTP2_ONLY, TLS
@@ -14,7 +16,6 @@ from chaosd.measure.ending import sleep_seconds
 from chaosd.measure.goaway import GoAwayWatch
 from chaosd.measure.holder import Holder, Peer
 from chaosd.measure.in_flight import MAX_TRIAL_SECONDS, Stop
-from chaosd.measure.routes import is_path
 from chaosd.measure.samples import ServiceSamples
 from chaosd.measure.slow_path import QUICK_TIMEOUT, SlowPlan, SlowRequests
 

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from chaosd.evidence.codes import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS
-from chaosd.kill.measure import SLOW_PATH
+from chaosd.k8s.owner_keys import SLOW_PATH
 from chaosd.ledger.shown import Shown, Weakness
 
 MAX_TRIAL_SECONDS = 10.0

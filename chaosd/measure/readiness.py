@@ -6,8 +6,9 @@ import json
 
 from msgspec.structs import replace
 
+from chaosd.k8s.owner_values import is_path
 from chaosd.measure.containers import CheckedPort, Container, HealthCheck
-from chaosd.measure.routes import Request, is_path
+from chaosd.measure.routes import Request
 from chaosd.measure.shutdown import container_snippet
 
 _TIMINGS = ((5, 3), (3, 3), (2, 3), (2, 2), (1, 2))

@@ -7,15 +7,16 @@ from collections.abc import Iterable, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
+from chaosd.k8s.owner_keys import CHECK_PATH
+from chaosd.k8s.owner_values import PATH_RULE, is_path
 from chaosd.k8s.pods import Pod
-from chaosd.kill.measure import CHECK_PATH, Subject
+from chaosd.kill.measure import Subject
 from chaosd.ledger.shown import Method
 from chaosd.measure.containers import HTTP2_ONLY, TLS
 from chaosd.measure.services import Endpoint, Service
 from chaosd.measure.serving import Serving
 
 HEALTH_CALL = "/grpc.health.v1.Health/Check"
-_MAX_PATH_LENGTH = 200
 
 
 class Request(Struct, frozen=True):
@@ -127,15 +128,8 @@ def _choose_request(subject: Subject, served: Serving, host: str) -> tuple[Reque
     if subject.path is not None:
         if is_path(subject.path):
             return Request(subject.path, host, tls, strict=True), ""
-        wanted = f"start with /, and have at most {_MAX_PATH_LENGTH} ASCII characters and no space"
-        return None, f"the annotation {CHECK_PATH} must {wanted}"
+        return None, f"the annotation {CHECK_PATH} must {PATH_RULE}"
     path = "/" + (served.probe_path or "").removeprefix("/")
     if served.probe_path is None or not is_path(path):
         return None, f"container {served.container} has no HTTP probe at port {served.port}"
     return Request(path, host, tls), ""
-
-
-def is_path(text: str) -> bool:
-    """Whether the text is safe to use as the path in an HTTP request line."""
-    is_short = len(text) <= _MAX_PATH_LENGTH
-    return is_short and text.startswith("/") and all("!" <= char <= "~" for char in text)

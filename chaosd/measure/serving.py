@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
@@ -11,7 +10,9 @@ from msgspec.structs import replace
 
 from chaosd.k8s.endpoints import EndpointPort
 from chaosd.k8s.mesh import mesh_proxy, mesh_sidecars
-from chaosd.kill.measure import CHECK_SERVICE, Subject
+from chaosd.k8s.owner_keys import CHECK_SERVICE
+from chaosd.k8s.owner_values import parse_local_service_port, parse_service_port
+from chaosd.kill.measure import Subject
 from chaosd.ledger.shown import MAX_UNCHECKED
 from chaosd.measure.containers import HTTP2_ONLY, Container, ServingPod, parse_protocol
 from chaosd.measure.services import Service, ServicePort, ServiceSlice
@@ -20,7 +21,6 @@ _HEADLESS = "service.kubernetes.io/headless"
 _POD_INDEX = "apps.kubernetes.io/pod-index"
 _MAX_SERVICES = 100
 """Of those that list one pod, only so many are compared. Anybody in its namespace can add more."""
-_SERVICE_AND_PORT = re.compile(r"([a-z0-9-]{1,63}):([a-z0-9-]{1,63})")
 
 
 class Serving(Struct, frozen=True):
@@ -156,15 +156,19 @@ def serving(
     unserved = Serving(grace=pod.spec.termination_grace_period_seconds, proxy=mesh_proxy(pod))
     choice = None
     if subject and subject.service is not None:
-        if not (choice := _SERVICE_AND_PORT.fullmatch(subject.service)):
-            return _with_bad_choice(unserved, "must be SERVICE:PORT, such as web:http or web:80")
-        slices = (part for part in slices if part.service == choice[1])
+        if not (choice := parse_local_service_port(subject.service, pod.namespace)):
+            problem = "must be SERVICE:PORT, such as web:http or web:80"
+            is_foreign = parse_service_port(subject.service) is not None
+            return _with_bad_choice(unserved, "names another namespace" if is_foreign else problem)
+        slices = (part for part in slices if part.service == choice.service)
     listings = _scan(pod, slices)
     if choice and not listings:
-        return _with_bad_choice(unserved, f"names Service {choice[1]}, which doesn't list this pod")
+        return _with_bad_choice(
+            unserved, f"names Service {choice.service}, which doesn't list this pod"
+        )
     if not listings:
         return replace(unserved, blind="it is behind no Service")
-    chooser = _Chooser(pod, unserved, subject, choice[2] if choice else None)
+    chooser = _Chooser(pod, unserved, subject, choice.port if choice else None)
     options = {
         service.name: chooser.consider(listings[service.name], service)
         for service in services

@@ -14,7 +14,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.codes import DROPS_CONNECTIONS, NO_READY_ENDPOINT, READY_TOO_EARLY
-from chaosd.kill.measure import CHECK_PATH
+from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.measure.routes import Request
 from chaosd.measure.serving import Serving

@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.http import Deadline, describe_os_error
-from chaosd.kill.measure import SLOW_PATH
+from chaosd.k8s.owner_keys import SLOW_PATH
 from chaosd.kube.clock import ServerClock
 from chaosd.ledger.shown import Shown
 from chaosd.measure.holder import Holder, Peer

@@ -73,13 +73,15 @@ class Compactor:
             tolerations=self._share(template.spec.tolerations),
             node_selector=self._share_labels(template.spec.node_selector),
         )
+        annotations = self._telling(template.metadata.annotations or {})
+        pod_meta = TemplateMeta(self._share_labels(template.metadata.labels), annotations)
         selector: Any = workload.spec.selector
         if selector and isinstance(selector.get("matchLabels"), dict):
             selector = {**selector, "matchLabels": self._share_labels(selector["matchLabels"])}
         spec = structs.replace(
             workload.spec,
             selector=selector,
-            template=Template(TemplateMeta(self._share_labels(template.metadata.labels)), pod_spec),
+            template=Template(pod_meta, pod_spec),
             strategy=self._share(workload.spec.strategy),
             job_template=None,
         )

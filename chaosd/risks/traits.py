@@ -11,6 +11,8 @@ from functools import lru_cache
 from itertools import pairwise, takewhile
 
 from chaosd.k8s.meta import Object
+from chaosd.k8s.owner_keys import IGNORE_RISKS, read_written
+from chaosd.k8s.owner_values import parse_list
 from chaosd.k8s.pods import NodeTerm
 from chaosd.risks.cluster import HOSTNAME
 from chaosd.risks.objects import Service, Workload, is_metrics_name
@@ -18,8 +20,6 @@ from chaosd.risks.pod_template import Container, Mount, TemplateSpec, Variable
 from chaosd.risks.ports import exports_metrics, is_about_ports, list_settings, setting_name
 from chaosd.text import clipped
 
-IGNORE_ANNOTATION = "chaosd.io/ignore-risks"
-"""An annotation on an object: the rules to skip for it, or ``all``."""
 _CLOUD_MANAGED_LABELS = (
     "addonmanager.kubernetes.io/mode",
     "eks.amazonaws.com/component",
@@ -27,7 +27,7 @@ _CLOUD_MANAGED_LABELS = (
 )
 """Labels of workloads that a cloud provider manages. Changes to them would be reverted."""
 _KUBEBUILDER_LABEL = "control-plane"
-TELLING_KEYS = (IGNORE_ANNOTATION, _KUBEBUILDER_LABEL, *_CLOUD_MANAGED_LABELS)
+TELLING_KEYS = (IGNORE_RISKS, _KUBEBUILDER_LABEL, *_CLOUD_MANAGED_LABELS)
 """The labels and annotations of an object that anything here reads."""
 
 _STORES = frozenset(
@@ -123,10 +123,16 @@ _FALSE = frozenset({"false", "f", "0", "no", "off"})
 _MAX_NAME_LENGTH = 100
 
 
+def ignored_rules(item: Object) -> list[str]:
+    """The rules whose risks the annotation of an object, or of its pod template, accepts."""
+    of_pods = item.template.metadata.annotations if isinstance(item, Workload) else None
+    text = read_written((item.metadata.annotations, None, of_pods, None), IGNORE_RISKS)
+    return parse_list(text) if text else []
+
+
 def is_ignored(item: Object, rule: str) -> bool:
     """Whether an object's annotation accepts the risk of this rule."""
-    text = item.annotations.get(IGNORE_ANNOTATION)
-    return text is not None and not {rule, "all"}.isdisjoint(text.replace(",", " ").split())
+    return not {rule, "all"}.isdisjoint(ignored_rules(item))
 
 
 def is_cloud_managed(item: Object) -> bool:

@@ -9,15 +9,17 @@ from ipaddress import ip_network
 from msgspec import Struct
 
 from chaosd.k8s.meta import Texts
+from chaosd.k8s.owner_errors import errors_of
+from chaosd.k8s.owner_keys import CUT as CUT  # noqa: PLC0414
+from chaosd.k8s.owner_keys import TABLE, read_keys
+from chaosd.k8s.owner_values import ServicePort as ServicePort  # noqa: PLC0414
+from chaosd.k8s.owner_values import parse_list, parse_service_port
+from chaosd.k8s.workloads import Workload
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped
 
-CUT = "chaosd.io/cut"
-"""On a workload: a list such as ``postgres:5432, dns, apiserver``."""
 MAX_DEPENDENCIES = 10
-_MAX_LENGTH = 2000
-_LABEL = "[a-z0-9][a-z0-9-]{0,62}"
-_SERVICE = re.compile(rf"(?:({_LABEL})/)?({_LABEL}):({_LABEL})")
+_MAX_LENGTH = TABLE[CUT].max_length
 _ADDRESS = re.compile(r"(?:\*|([0-9./]{7,18})|\[([0-9a-f:./]{2,49})\]):([1-9][0-9]{0,4})")
 _FORMS = "dns, apiserver, SERVICE:PORT, NAMESPACE/SERVICE:PORT, CIDR:PORT or *:PORT"
 
@@ -26,14 +28,6 @@ class Addresses(Struct, frozen=True):
     """A dependency that needs no lookup. ``peer`` is as the helper reads it."""
 
     peer: str
-
-
-class ServicePort(Struct, frozen=True):
-    """A Service's port, by name or number. Without a ``namespace``, it is in the workload's."""
-
-    namespace: str | None
-    service: str
-    port: str
 
 
 Dependency = Addresses | ServicePort
@@ -46,7 +40,7 @@ _WELL_KNOWN: dict[str, Dependency] = {
 def parse_dependencies(annotations: Texts) -> dict[str, Dependency] | Reason:
     """Return a workload's dependencies by their entries, or why none may be cut."""
     text = annotations.get(CUT, "")
-    entries = dict.fromkeys(text[:_MAX_LENGTH].lower().replace(",", " ").split())
+    entries = parse_list(text[:_MAX_LENGTH])
     if len(text) > _MAX_LENGTH or len(entries) > MAX_DEPENDENCIES:
         limits = f"{MAX_DEPENDENCIES} entries and {_MAX_LENGTH:,} characters"
         return Reason(Code.BAD_ANNOTATION, f"{CUT} may have {limits} at most")
@@ -58,13 +52,19 @@ def parse_dependencies(annotations: Texts) -> dict[str, Dependency] | Reason:
         if dependency is None:
             advice = f"write {_FORMS}. Host names and loopback can't be cut"
             return Reason(Code.BAD_ANNOTATION, f"{CUT} has {clipped(entry, 60)!r}: {advice}")
-        dependencies[entry] = dependency
+        dependencies[_short_name(entry)] = dependency
     return dependencies
 
 
+def _short_name(entry: str) -> str:
+    """Evidence is kept by this name, so a Service's DNS name must not make a second one."""
+    named = parse_service_port(entry)
+    return f"{named.namespace}/{named.service}:{named.port}" if named and named.namespace else entry
+
+
 def _parse_entry(entry: str) -> Dependency | None:
-    if service := _SERVICE.fullmatch(entry):
-        return ServicePort(*service.groups())
+    if service := parse_service_port(entry):
+        return service
     parts = _ADDRESS.fullmatch(entry)
     if parts is None or int(parts[3]) >= 1 << 16:
         return _WELL_KNOWN.get(entry)
@@ -76,7 +76,13 @@ def _parse_entry(entry: str) -> Dependency | None:
     return None
 
 
-def dependency_reasons(annotations: Texts) -> Reasons:
-    """A reason unless these annotations of a workload list something to cut."""
-    parsed = parse_dependencies(annotations)
-    return (parsed,) if isinstance(parsed, Reason) else ()
+def dependency_reasons(workload: Workload) -> Reasons:
+    """A reason unless the workload lists something to cut."""
+    parsed = parse_dependencies(read_keys(workload))
+    if not isinstance(parsed, Reason):
+        return ()
+    if parsed.code is Code.NO_DEPENDENCY:
+        for error in errors_of(workload):
+            if error.key == CUT:
+                return (Reason(Code.NO_DEPENDENCY, error.text),)
+    return (parsed,)

@@ -25,9 +25,9 @@ from chaosd.victims.opt_in import (
     UNMARKED,
     OptInState,
     eviction_opt_outs,
-    label_state,
     opt_in_reasons,
     opt_in_state,
+    plain_label_state,
 )
 from chaosd.victims.rate import annotation_reasons, rate_settings
 from chaosd.victims.target import Scope
@@ -67,6 +67,15 @@ class Filter:
         self.own = own
         self.members = members
         self.nodes_readable = scope.configuration.namespaces is None
+        self._last_state: tuple[Workload | None, OptInState] = (None, UNMARKED)
+
+    def state_of(self, workload: Workload) -> OptInState:
+        """Evaluate a workload's keys. It may have thousands, and each of its pods asks again."""
+        last, state = self._last_state
+        if last is not workload:
+            state = opt_in_state(workload, self.scope)
+            self._last_state = workload, state
+        return state
 
     def reasons(
         self,
@@ -86,17 +95,16 @@ class Filter:
         if pods is not None:
             pod_labels = (pod.labels for pod in pods)
         template = workload.template
-        policy = self.policy
         return (
             *self.key_reasons(workload, namespace, pods_opted_in=pods_opted_in),
             *self._selection_reasons(workload, pod_labels),
-            *annotation_reasons(policy, rate_settings(workload), (namespace or UNMARKED).rate),
+            *self._rate_reasons(workload, namespace or UNMARKED),
             *age_reasons(workload.created, self.now, self.select.min_age),
             *unhealthy_reasons(workload, self.select.min_replicas, pods),
             *priority_reasons(template.spec.priority_class_name),
             *eviction_opt_outs("its pod template", template.metadata.annotations or NO_LABELS),
             *job_reasons(workload, evicted=not self.facts.keeps_pod),
-            *(dependency_reasons(workload.annotations) if self.facts.isolates else ()),
+            *(dependency_reasons(workload) if self.facts.isolates else ()),
             *(sandbox_reasons(template.spec.runtime_class_name) if self.facts.keeps_pod else ()),
             *workload.against,
         )
@@ -108,12 +116,17 @@ class Filter:
         pod_labels = workload.template.metadata.labels or NO_LABELS
         if pods_opted_in:
             pod_labels = {self.opt_in.label: self.opt_in.value, **pod_labels}
-        workload_state = opt_in_state(workload, self.scope)
-        pod_state = label_state(pod_labels, self.scope)
+        workload_state = self.state_of(workload)
+        pod_state = plain_label_state(pod_labels, self.scope)
         return (
             *opt_in_reasons(self.opt_in, workload_state, pod_state, namespace),
             *self._name_reasons(workload.key, namespace),
         )
+
+    def _rate_reasons(self, workload: Workload, namespace: OptInState) -> Reasons:
+        reasons = annotation_reasons(self.policy, rate_settings(workload), namespace.rate)
+        # A rate that is no duration is a veto already.
+        return () if reasons and (namespace.errors or self.state_of(workload).errors) else reasons
 
     def opted_in(self, pods: Iterable[Pod]) -> bool:
         """Whether one of these pods has the opt-in label itself."""

@@ -6,7 +6,8 @@ consent: ``maxUnavailable: 50%`` is rounded up, and lets two of three pods go.
 
 from __future__ import annotations
 
-from chaosd.config.model import ALLOW_OUTAGE
+from chaosd.k8s import owner_keys
+from chaosd.k8s.owner_keys import ALLOW_OUTAGE
 from chaosd.k8s.workloads import Workload
 from chaosd.reasons import Code, Reason
 
@@ -16,7 +17,7 @@ CONSENT = f'the annotation {ALLOW_OUTAGE}: "true" on the workload'
 
 def has_consent(workload: Workload) -> bool:
     """Whether the owner allows an outage. Only the workload's own annotation counts."""
-    return workload.annotations.get(ALLOW_OUTAGE) == "true"
+    return owner_keys.has_consent(workload, ALLOW_OUTAGE)
 
 
 def majority_reason(workload: Workload, left: int) -> Reason | None:

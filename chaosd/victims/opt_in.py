@@ -2,29 +2,36 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from datetime import datetime, timedelta
 from functools import lru_cache
 from types import MappingProxyType
 from zoneinfo import ZoneInfo
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from chaosd import duration
-from chaosd.config.model import ENABLED, OptIn
+from chaosd.config.model import OptIn
 from chaosd.k8s.meta import Object, Texts
+from chaosd.k8s.owner_errors import OwnerError, errors_of, find_errors, label_typos
+from chaosd.k8s.owner_keys import (
+    ANNOTATIONS,
+    ENABLED,
+    MAX_LENGTH,
+    PAUSED_UNTIL,
+    TOO_LONG,
+    WINDOWS,
+    Written,
+    read_each,
+    written_on,
+)
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.schedule.windows import Windows, parse_windows, strikeable
 from chaosd.text import clipped
 from chaosd.victims.target import Scope
 
-PAUSED_UNTIL = "chaosd.io/paused-until"
-"""On a workload or namespace: nothing in it is killed before this date or time."""
-WINDOWS = "chaosd.io/windows"
-"""On a workload or namespace: it is only killed while these windows and the policy's are open."""
-MAX_ANNOTATION_LENGTH = 1024
-"""Characters in an annotation that chaosd parses. Kubernetes allows 256 KiB."""
-TOO_LONG = f"too long: write at most {MAX_ANNOTATION_LENGTH:,} characters"
-
+_MAX_ERRORS = 3
 _MAY_EVICT = {
     "karpenter.sh/do-not-disrupt": "false",
     "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
@@ -44,6 +51,8 @@ class OptInState(Struct, frozen=True):
     """Its windows annotation as written, whether they are open or not."""
     rate: Texts = NO_LABELS
     """Of a namespace: its settings for the kill rate of each of its workloads."""
+    errors: tuple[str, ...] = ()
+    """What is wrong with keys that guard or restrict. Each is a veto."""
 
 
 UNMARKED = OptInState()
@@ -58,26 +67,56 @@ class OtherValueVeto(Reason, frozen=True):
     """
 
 
+class ErrorVeto(Reason, frozen=True):
+    """A veto by an error in a key that guards or restricts. A subclass for the same reason."""
+
+
 def opt_in_state(obj: Object, scope: Scope) -> OptInState:
-    """Evaluate the labels and annotations of a workload or a namespace."""
-    annotations = obj.annotations
-    state = label_state(obj.labels, scope)
-    if PAUSED_UNTIL not in annotations and WINDOWS not in annotations:
-        return state
-    paused = state.paused
-    closed = state.closed
-    windows = None
-    if PAUSED_UNTIL in annotations:
-        paused = _pause_detail(annotations[PAUSED_UNTIL], scope) or paused
-    if WINDOWS in annotations:
-        windows = truncate_annotation(annotations[WINDOWS])
-        zone = scope.configuration.windows.zone
-        closed = _closed_detail(windows, zone, scope.policy.deadline, scope.now) or closed
-    return OptInState(state.labels, paused=paused, closed=closed, windows=windows)
+    """Evaluate the labels and annotations of a workload with its template, a pod or a namespace."""
+    meta = obj.metadata
+    written = written_on(obj)
+    state = plain_label_state(meta.labels or NO_LABELS, scope)
+    if errors := find_errors(written, meta.namespace, (scope.configuration.opt_in.label,)):
+        state = replace(state, errors=_sparing(errors))
+    for place in ANNOTATIONS:
+        if (texts := written[place]) and (PAUSED_UNTIL in texts or WINDOWS in texts):
+            return _with_times(state, written, scope)
+    return state
+
+
+def _with_times(state: OptInState, written: Written, scope: Scope) -> OptInState:
+    """Add the pauses and the windows that are written as annotations."""
+    zone = scope.configuration.windows.zone
+    windows = read_each(written, WINDOWS, ANNOTATIONS)
+    pauses = (_pause_detail(text, scope) for text in read_each(written, PAUSED_UNTIL, ANNOTATIONS))
+    closures = (_closed_detail(text, zone, scope.policy.deadline, scope.now) for text in windows)
+    return replace(
+        state,
+        paused=next(filter(None, pauses), state.paused),
+        closed=next(filter(None, closures), state.closed),
+        windows=next(iter(windows), None),
+    )
+
+
+def _sparing(errors: Iterable[OwnerError]) -> tuple[str, ...]:
+    return tuple(error.text for error in errors if error.spares)[:_MAX_ERRORS]
+
+
+def ignored_keys(workload: Object, opt_in: OptIn) -> list[OwnerError]:
+    """The errors that don't spare a workload. Those in keys that chaosd knows come first."""
+    errors = (error for error in errors_of(workload, (opt_in.label,)) if not error.spares)
+    return sorted(errors, key=lambda error: error.key is None)
 
 
 def label_state(labels: Texts, scope: Scope) -> OptInState:
-    """Evaluate labels alone, such as those of a pod or a node.
+    """Evaluate labels alone, such as those of a pod or a node."""
+    state = plain_label_state(labels, scope)
+    errors = label_typos(labels, (scope.configuration.opt_in.label,))
+    return replace(state, errors=_sparing(errors)) if errors else state
+
+
+def plain_label_state(labels: Texts, scope: Scope) -> OptInState:
+    """Evaluate labels that are searched for errors elsewhere.
 
     People also write a pause as a label, and it expires just like the annotation. Windows can't be
     a label, because label values have no colons.
@@ -95,12 +134,12 @@ def label_state(labels: Texts, scope: Scope) -> OptInState:
 
 def truncate_annotation(annotation: str) -> str:
     """Truncate an annotation, keeping one extra character so that it still counts as too long."""
-    return annotation[: MAX_ANNOTATION_LENGTH + 1]
+    return annotation[: MAX_LENGTH + 1]
 
 
 def _pause_detail(text: str, scope: Scope) -> str | None:
     """Why this value pauses an object now, or None. A bare date is in the configured time zone."""
-    if len(text) > MAX_ANNOTATION_LENGTH:
+    if len(text) > MAX_LENGTH:
         return f"paused by a value that is {TOO_LONG}"
     try:
         until = datetime.fromisoformat(text.strip())
@@ -127,7 +166,7 @@ def _closed_detail(text: str, zone: str, deadline: timedelta, now: datetime) -> 
 @lru_cache(maxsize=256)
 def _read_windows(text: str, zone: str) -> Windows | str:
     """The windows, or what is wrong with them. An exception would not be cached."""
-    if len(text) > MAX_ANNOTATION_LENGTH:
+    if len(text) > MAX_LENGTH:
         return TOO_LONG
     try:
         return parse_windows(text, zone)
@@ -170,7 +209,8 @@ def vetoes(opt_in: OptIn, subject: str, state: OptInState) -> Reasons:
     """
     labels = state.labels
     label = opt_in.label
-    if ENABLED not in labels and label not in labels and not (state.paused or state.closed):
+    is_held = state.paused or state.closed or state.errors
+    if ENABLED not in labels and label not in labels and not is_held:
         return ()  # the common case
     enabled_value = "true"
     reasons: list[Reason] = []
@@ -187,6 +227,10 @@ def vetoes(opt_in: OptIn, subject: str, state: OptInState) -> Reasons:
         reasons.append(Reason(Code.VETOED, f"{subject} is {state.paused} ({PAUSED_UNTIL})"))
     if state.closed:
         reasons.append(Reason(Code.WINDOW_CLOSED, f"{subject} is {state.closed} ({WINDOWS})"))
+    if state.errors:
+        reasons += (
+            ErrorVeto(Code.BAD_ANNOTATION, f"on {subject}, {text}") for text in state.errors
+        )
     return tuple(reasons)
 
 

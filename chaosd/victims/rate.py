@@ -10,17 +10,25 @@ from datetime import timedelta
 from functools import lru_cache
 
 from chaosd import duration
-from chaosd.config.model import ENABLED, Policy
+from chaosd.config.model import Policy
 from chaosd.k8s.meta import Object, Texts
-from chaosd.k8s.workloads import Workload
+from chaosd.k8s.owner_keys import (
+    MAX_LENGTH,
+    MEAN_TIME,
+    MIN_GAP,
+    TOO_LONG,
+    Place,
+    Written,
+    read_each,
+    read_written,
+    written_on,
+)
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.schedule.times import MeanTime, Rate, check_meantime
 from chaosd.text import clipped
-from chaosd.victims.opt_in import MAX_ANNOTATION_LENGTH, NO_LABELS, TOO_LONG, truncate_annotation
+from chaosd.victims.opt_in import NO_LABELS, truncate_annotation
 from chaosd.victims.target import Candidate
 
-MEAN_ANNOTATION = "chaosd.io/mean-time-between-kills"
-GAP_ANNOTATION = "chaosd.io/min-gap"
 MTBF_LABEL = "kube-monkey/mtbf"
 """The mean time between kills in working days. It counts unless the annotation is set."""
 _WORKING_DAY = timedelta(weeks=1) / 5
@@ -30,24 +38,25 @@ MAX_GAP = timedelta(days=366)
 
 
 def rate_settings(obj: Object) -> Texts:
-    """What an object says about its kill rate, and an opt-out that was written as an annotation.
+    """What an object says about its kill rate.
 
     People also write a rate as a label, or on the pod template. The usual place comes first.
     Only a mean in its usual place replaces kube-monkey's: elsewhere, the longer one counts.
     """
-    meta = obj.metadata
-    template = obj.template.metadata if isinstance(obj, Workload) else meta
-    settings: dict[str, str] = {}
-    for key in (MEAN_ANNOTATION, GAP_ANNOTATION):
-        for texts in (meta.annotations, meta.labels, template.annotations, template.labels):
-            if texts and key in texts:
-                settings.setdefault(key, truncate_annotation(texts[key]))
-    if MEAN_ANNOTATION not in obj.annotations:
-        for texts in (meta.labels, meta.annotations, template.labels, template.annotations):
-            if texts and MTBF_LABEL in texts:
+    written = written_on(obj)
+    for texts in written:
+        if texts and (MEAN_TIME in texts or MIN_GAP in texts or MTBF_LABEL in texts):
+            return _read_rate(written)
+    return NO_LABELS
+
+
+def _read_rate(written: Written) -> Texts:
+    values = ((key, read_written(written, key)) for key in (MEAN_TIME, MIN_GAP))
+    settings = {key: value for key, value in values if value is not None}
+    if not read_each(written, MEAN_TIME, [Place.ANNOTATION]):
+        for place in (Place.LABEL, Place.ANNOTATION, Place.POD_LABEL, Place.POD_ANNOTATION):
+            if (texts := written[place]) and MTBF_LABEL in texts:
                 settings.setdefault(MTBF_LABEL, truncate_annotation(texts[MTBF_LABEL]))
-    if ENABLED in obj.annotations:
-        settings[ENABLED] = truncate_annotation(obj.annotations[ENABLED])
     return settings
 
 
@@ -67,15 +76,10 @@ def annotation_reasons(
 ) -> Reasons:
     """Why the rate settings of a workload or of its namespace are invalid under ``policy``.
 
-    They are checked even if the policy has no mean time, so that a typo is noticed. An opt-out that
-    was written as an annotation instead of a label is honored, and reported.
+    They are checked even if the policy has no mean time, so that a typo is noticed.
     """
     if not annotations and not of_namespace:
         return ()
-    for whose, settings in (("the", annotations), ("the namespace's", of_namespace)):
-        if (enabled := settings.get(ENABLED, "true")) != "true":
-            detail = f"{whose} annotation {ENABLED}={clipped(enabled)} says no: make it a label"
-            return (Reason(Code.BAD_ANNOTATION, detail),)
     schedule = policy.schedule if isinstance(policy.schedule, MeanTime) else None
     highest = schedule or MeanTime(timedelta(0), timedelta(0))
     requested = _lowest_rate(highest, annotations, of_namespace)
@@ -108,9 +112,9 @@ def _lowest_rate(schedule: MeanTime, of_workload: Texts, of_namespace: Texts) ->
 def _requested_rate(schedule: MeanTime, annotations: Texts) -> MeanTime | Reason:
     """Apply the annotations to the policy's mean and gap, or return what is wrong with them."""
     durations = []
-    for name, minimum in ((MEAN_ANNOTATION, schedule.mean), (GAP_ANNOTATION, schedule.min_gap)):
+    for name, minimum in ((MEAN_TIME, schedule.mean), (MIN_GAP, schedule.min_gap)):
         text = annotations.get(name)
-        if text and len(text) > MAX_ANNOTATION_LENGTH:
+        if text and len(text) > MAX_LENGTH:
             return Reason(Code.BAD_ANNOTATION, f"{name}={clipped(text)}: {TOO_LONG}")
         try:
             value = minimum if text is None else duration.parse(text)
@@ -119,7 +123,7 @@ def _requested_rate(schedule: MeanTime, annotations: Texts) -> MeanTime | Reason
         if value < minimum:
             why = f"shorter than the policy's {duration.render(minimum)}, may only be longer"
             return Reason(Code.BAD_ANNOTATION, f"{name}={text}: {why}")
-        if name == GAP_ANNOTATION and schedule.mean and value > max(minimum, MAX_GAP):
+        if name == MIN_GAP and schedule.mean and value > max(minimum, MAX_GAP):
             why = f"too long: write {duration.render(max(minimum, MAX_GAP))} or less"
             return Reason(Code.BAD_ANNOTATION, f"{name}={text}: {why}")
         durations.append(value)

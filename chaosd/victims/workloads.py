@@ -12,6 +12,7 @@ from chaosd.calls import Forbidden
 from chaosd.config.model import Select
 from chaosd.history.revision import release_of
 from chaosd.k8s.meta import PARTS, Object, Texts, WorkloadKey
+from chaosd.k8s.owner_keys import ANNOTATIONS, PREFIX, WINDOWS, read_each, read_keys, written_on
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.seen import Seen
 from chaosd.k8s.workloads import Workload, WorkloadSpec, known_by_name, template_of
@@ -21,7 +22,6 @@ from chaosd.text import listed
 from chaosd.victims.eligibility import SYSTEM_NAMESPACE, Filter, label_left_to_pods
 from chaosd.victims.opt_in import (
     UNMARKED,
-    WINDOWS,
     OptInState,
     opt_in_state,
     parse_own_windows,
@@ -348,7 +348,11 @@ class Survey:
             if not is_selected or key.kind not in self._reads.kinds:
                 self._seen.add(key)
                 namespace = self._namespace_states.get(key.namespace, UNMARKED)
-                workload = known_by_name(key, meta=pod.metadata if key.kind == BARE else None)
+                workload = (
+                    known_by_name(key, pod, pod.metadata)
+                    if key.kind == BARE
+                    else known_by_name(key)
+                )
                 reasons = self._rules.key_reasons(workload, namespace, pods_opted_in=True)
                 yield candidate_of(self._rules, workload, namespace, reasons)
             elif is_labelled:
@@ -406,12 +410,14 @@ def candidate_of(
     """Build a workload's candidate, with the windows that it or its namespace has set."""
     key = workload.key
     zone = rules.scope.configuration.windows.zone
-    windows = (workload.annotations.get(WINDOWS), namespace.windows if namespace else None)
+    annotations = chaosd_annotations(workload)
+    own = read_each(written_on(workload), WINDOWS, ANNOTATIONS) if WINDOWS in annotations else ()
+    windows = (*own, namespace.windows if namespace else None)
     return Candidate(
         str(key),
         key,
         tuple(dict.fromkeys(reasons)),
-        chaosd_annotations(workload),
+        annotations,
         tuple(parse_own_windows(text, zone) for text in windows if text is not None),
         release_of(workload),
         namespace_rate=namespace.rate if namespace else {},
@@ -424,10 +430,10 @@ def _is_namespace_selected(select: Select, name: str) -> bool:
 
 
 def chaosd_annotations(obj: Object) -> Texts:
-    """The object's ``chaosd.io/`` annotations, truncated, and its rate wherever that is written."""
+    """The owner's keys wherever they count, its rate, and other ``chaosd.io/`` annotations."""
     annotations = {
         name: truncate_annotation(text)
         for name, text in obj.annotations.items()
-        if name.startswith("chaosd.io/")
+        if name.startswith(PREFIX)
     }
-    return {**annotations, **rate_settings(obj)}
+    return {**annotations, **read_keys(obj), **rate_settings(obj)}

@@ -10,8 +10,8 @@ import pytest
 from playwright.sync_api import Browser
 
 from chaosd.cli.sandbox import Stage
+from chaosd.k8s.owner_keys import MEAN_TIME
 from chaosd.sandbox.objects import thaw
-from chaosd.victims.rate import MEAN_ANNOTATION
 from tests.browser.stages import annotated, staged, status_of
 from tests.browser.visit import VIEWS, Visitor, still, visiting
 from tests.support.waiting import until
@@ -29,7 +29,7 @@ def hostile() -> Iterator[Stage]:
     answer = stage.cluster.get("deployments.apps", "shop", "web")
     assert answer
     web = thaw(answer)
-    web["metadata"].setdefault("annotations", {})[MEAN_ANNOTATION] = IMAGE
+    web["metadata"].setdefault("annotations", {})[MEAN_TIME] = IMAGE
     stage.cluster.put("deployments.apps", web)
     with stage:
         until(lambda: stage.context.current, "a ledger")

@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+from itertools import combinations
+
 import pytest
 
 from chaosd.k8s import owner_keys as keys
 from chaosd.k8s.meta import LONG_AGO, ObjectMeta
+from chaosd.k8s.owner_errors import MAX_LOOKALIKES, errors_of
 from chaosd.k8s.owner_keys import has_consent, read_key
-from chaosd.k8s.owner_values import ServicePort, parse_local_service_port, parse_service_port
+from chaosd.k8s.owner_values import (
+    ServicePort,
+    parse_list,
+    parse_local_service_port,
+    parse_service_port,
+)
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import PodTemplate, TemplateMeta, Workload, WorkloadSpec
 
@@ -65,3 +73,43 @@ def test_a_service_has_several_spellings(text: str) -> None:
 )
 def test_a_name_that_may_be_something_else_is_no_service(text: str) -> None:
     assert parse_service_port(text) is None
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        '["*:443", "dns", "[fd00::1]:53"]',
+        "[*:443, 'dns', [fd00::1]:53]",
+        '- "*:443"\n- dns\n- [fd00::1]:53\n',
+        "*:443; DNS;[fd00::1]:53, dns",
+    ],
+)
+def test_a_list_has_several_spellings(text: str) -> None:
+    assert parse_list(text) == ["*:443", "dns", "[fd00::1]:53"]
+
+
+@pytest.mark.parametrize("key", keys.TABLE)
+def test_any_two_wrong_or_missing_letters_are_noticed(key: str) -> None:
+    for first, second in combinations(range(len(key)), 2):
+        for letter in ("", "z"):
+            typo = key[:first] + letter + key[first + 1 : second] + letter + key[second + 1 :]
+            [error] = errors_of(annotated({typo: "x"}))
+            assert "typo" in error.text
+            assert error.spares is (keys.TABLE[key].effect is keys.Effect.RESTRICTS)
+
+
+def test_the_keys_of_other_tools_and_of_chaosd_itself_are_no_errors() -> None:
+    others = (
+        "chaoskube.io/enabled",
+        "litmuschaos.io/chaos",
+        "chaos-mesh.org/inject",
+        "dapr.io/enabled",
+        "kube-monkey/enabled",
+        "sandbox.chaosd.io/lease",
+    )
+    assert errors_of(annotated(dict.fromkeys((*others, *keys.OWN_KEYS), "false"))) == []
+
+
+def test_a_flood_of_keys_is_cut_short_and_hides_no_guard() -> None:
+    errors = errors_of(annotated({f"chaosd.io/{number}": "" for number in range(10_000)}))
+    assert [error.spares for error in errors] == [False] * MAX_LOOKALIKES + [True]

@@ -8,6 +8,7 @@ from datetime import timedelta
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
+from chaosd.k8s.owner_keys import MEAN_TIME, MIN_GAP
 from chaosd.ledger import rules
 from chaosd.ledger.ledger import Halt, LastKill, Ledger, Verdict, workload_hash
 from chaosd.ledger.shown import Bystanders, Hurt, Shown
@@ -16,7 +17,6 @@ from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.scenarios import add
 from chaosd.schedule.times import MeanTime
-from chaosd.victims.rate import GAP_ANNOTATION, MEAN_ANNOTATION
 from tests.history.kills import over
 from tests.kill import drains
 from tests.kill.helper_side import HELPER, HELPERS
@@ -118,7 +118,7 @@ def test_a_ledger_full_of_old_last_kills_heals_and_keeps_a_long_gap() -> None:
     def fill(cluster: Cluster) -> None:
         two_tenants(cluster)
         with cluster.edit("deployments.apps", "shop", "web") as web:
-            web["metadata"]["annotations"] = {GAP_ANNOTATION: "300d", MEAN_ANNOTATION: "1000d"}
+            web["metadata"]["annotations"] = {MIN_GAP: "300d", MEAN_TIME: "1000d"}
 
     rarely = policy(schedule=MeanTime(timedelta(days=75), timedelta(days=1)))
     scene = Scene(configured(rarely), fill)

@@ -127,15 +127,17 @@ def test_a_service_that_names_its_pod_is_for_that_pod_alone(selector: dict[str, 
     assert chosen(exposed("web-1", "http", "1", selector=selector)).is_dedicated(3)
 
 
-def test_an_owner_chooses_among_services() -> None:
-    served = chosen(exposed("web", "http"), exposed("admin", "http", "12"), service="admin:http")
+@pytest.mark.parametrize("value", ["admin:http", "admin:http\n", "admin.shop.svc:http"])
+def test_an_owner_chooses_among_services(value: str) -> None:
+    served = chosen(exposed("web", "http"), exposed("admin", "http", "12"), service=value)
     assert served.service == "admin"
 
 
 @pytest.mark.parametrize(
     ("value", "why"),
     [
-        *((value, "must be SERVICE:PORT") for value in ("", "web", "web:", "web:80\n", "a/web:80")),
+        *((value, "must be SERVICE:PORT") for value in ("", "web", "web:", "web:80\nx")),
+        *((value, "names another namespace") for value in ("a/web:80", "web.a.svc:80")),
         ("shop:80", "names Service shop, which doesn't list this pod"),
         ("replicas:80", "names Service replicas, which doesn't list this pod"),
         ("web:8080", "names port 8080, which Service web doesn't have"),

@@ -10,10 +10,10 @@ import pytest
 from cryptography import x509
 
 from chaosd.k8s.meta import LONG_AGO, ObjectMeta
+from chaosd.k8s.owner_keys import IGNORE_RISKS
 from chaosd.risks.certificates import judge_certificates, last_expiry
 from chaosd.risks.cluster import Cluster
 from chaosd.risks.objects import ApiService, ClientConfig
-from chaosd.risks.traits import IGNORE_ANNOTATION
 from tests.support.etcd_members.authority import Authority
 
 
@@ -66,7 +66,7 @@ def test_text_before_a_certificate_hides_nothing(tmp_path: Path, before: str) ->
 )
 def test_an_unreadable_bundle_is_named(bundle: str, ignored: str, is_gap: bool) -> None:
     """A line break is a placeholder, and an ignored object is not checked."""
-    meta = ObjectMeta("v1.example.com", LONG_AGO, annotations={IGNORE_ANNOTATION: ignored})
+    meta = ObjectMeta("v1.example.com", LONG_AGO, annotations={IGNORE_RISKS: ignored})
     cluster = Cluster(live=True, apis=[ApiService(meta, ClientConfig(ca_bundle=bundle))])
     assert list(judge_certificates(cluster, LONG_AGO)) == []
     assert bool(cluster.unjudged) == is_gap

@@ -9,6 +9,7 @@ import pytest
 from msgspec import structs
 
 from chaosd.k8s.meta import Condition
+from chaosd.k8s.owner_keys import IGNORE_RISKS
 from chaosd.k8s.pods import Taint
 from chaosd.risks.census import Census
 from chaosd.risks.cluster import NodeSummary, PodSummary
@@ -16,7 +17,6 @@ from chaosd.risks.files.manifests import LocatedObject, build_census
 from chaosd.risks.objects import Budget
 from chaosd.risks.rules import RULES
 from chaosd.risks.scan import format_remedy
-from chaosd.risks.traits import IGNORE_ANNOTATION
 from tests.risks.shop import (
     NOW,
     SELECTOR,
@@ -102,7 +102,7 @@ def both_probes(**probe: Any) -> dict[str, Json | None]:
 
 
 def ignoring(manifest: Json, rules: str) -> Json:
-    metadata = {**manifest["metadata"], "annotations": {IGNORE_ANNOTATION: rules}}
+    metadata = {**manifest["metadata"], "annotations": {IGNORE_RISKS: rules}}
     return {**manifest, "metadata": metadata}
 
 
@@ -209,7 +209,7 @@ def test_a_weakness_is_found_and_its_advice_fixes_it(
         {**ALONE, "Service": None, "metrics": METRICS},
         {"Deployment": {"metadata": {"labels": {"addonmanager.kubernetes.io/mode": "Reconcile"}}}}
         | {"PodDisruptionBudget": None},
-        {"Deployment": {"metadata": {"annotations": {IGNORE_ANNOTATION: "no-budget, one-replica"}}}}
+        {"Deployment": {"metadata": {"annotations": {IGNORE_RISKS: "no-budget, one-replica"}}}}
         | {"PodDisruptionBudget": None},
         container(image="bitnami/nginx:latest"),
         container(image="bitnami/nginx"),

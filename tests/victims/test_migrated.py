@@ -7,12 +7,13 @@ from datetime import timedelta
 import pytest
 
 from chaosd.config.model import Select
+from chaosd.k8s.owner_keys import MEAN_TIME
 from chaosd.reasons import Code
 from chaosd.sandbox.objects import owner_reference
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.victims.opt_in import UNMARKED
 from chaosd.victims.pod.target import PodTarget
-from chaosd.victims.rate import MEAN_ANNOTATION, MTBF_LABEL, rate_of
+from chaosd.victims.rate import MTBF_LABEL, rate_of
 from chaosd.victims.workloads import candidate_of
 from tests.support import scenarios
 from tests.support.lab import Lab
@@ -24,7 +25,7 @@ WEEKLY = MeanTime(timedelta(days=7), timedelta(days=1))
 
 @pytest.mark.parametrize(
     ("mtbf", "annotations", "days"),
-    [("30", {}, 42), ("5", {}, 7), ("1", {}, 7), ("30", {MEAN_ANNOTATION: "10d"}, 10)],
+    [("30", {}, 42), ("5", {}, 7), ("1", {}, 7), ("30", {MEAN_TIME: "10d"}, 10)],
 )
 def test_mtbf_lowers_the_rate(mtbf: str, annotations: dict[str, str], days: int) -> None:
     """It counts working days. The policy's rate is the highest, and chaosd's annotation wins."""

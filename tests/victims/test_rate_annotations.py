@@ -10,10 +10,11 @@ from hypothesis import strategies as st
 
 from chaosd.duration import render
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.owner_keys import MEAN_TIME, MIN_GAP
 from chaosd.reasons import Reason
 from chaosd.schedule.times import Every, MeanTime, Rate
 from chaosd.victims.opt_in import UNMARKED
-from chaosd.victims.rate import GAP_ANNOTATION, MEAN_ANNOTATION, annotation_reasons, rate_of
+from chaosd.victims.rate import annotation_reasons, rate_of
 from chaosd.victims.target import Candidate
 from tests.victims.subjects import policy, sift, texts, workload
 
@@ -23,7 +24,7 @@ POLICYS = MeanTime(5 * DAY, 12 * HOUR)
 
 
 def annotated(mean: str | None = None, gap: str | None = None) -> dict[str, str]:
-    output = {MEAN_ANNOTATION: mean, GAP_ANNOTATION: gap}
+    output = {MEAN_TIME: mean, MIN_GAP: gap}
     return {name: text for name, text in output.items() if text is not None}
 
 
@@ -48,8 +49,8 @@ def test_annotations_that_lower_the_rate(
     assert annotation_reasons(policy(schedule=POLICYS), annotations) == ()
 
 
-MEAN_TOO_SHORT = f"{MEAN_ANNOTATION}=1d: shorter than the policy's 5d, may only be longer"
-GAP_TOO_SHORT = f"{GAP_ANNOTATION}=1h: shorter than the policy's 12h, may only be longer"
+MEAN_TOO_SHORT = f"{MEAN_TIME}=1d: shorter than the policy's 5d, may only be longer"
+GAP_TOO_SHORT = f"{MIN_GAP}=1h: shorter than the policy's 12h, may only be longer"
 
 
 @pytest.mark.parametrize(
@@ -58,11 +59,11 @@ GAP_TOO_SHORT = f"{GAP_ANNOTATION}=1h: shorter than the policy's 12h, may only b
         (annotated("1d"), MEAN_TOO_SHORT),
         (annotated(gap="1h"), GAP_TOO_SHORT),
         (annotated("10d", "1h"), GAP_TOO_SHORT),
-        (annotated("soon"), f"{MEAN_ANNOTATION}=soon: not a duration: write one such as"),
-        (annotated(""), f"{MEAN_ANNOTATION}=: not a duration"),
-        (annotated(gap="-1d"), f"{GAP_ANNOTATION}=-1d: not a duration"),
-        (annotated(gap="0s"), f"{GAP_ANNOTATION}=0s: zero is too short"),
-        (annotated("x" * 99), f"{MEAN_ANNOTATION}={'x' * 60}...: not a duration"),
+        (annotated("soon"), f"{MEAN_TIME}=soon: not a duration: write one such as"),
+        (annotated(""), f"{MEAN_TIME}=: not a duration"),
+        (annotated(gap="-1d"), f"{MIN_GAP}=-1d: not a duration"),
+        (annotated(gap="0s"), f"{MIN_GAP}=0s: zero is too short"),
+        (annotated("x" * 99), f"{MEAN_TIME}={'x' * 60}...: not a duration"),
     ],
 )
 def test_annotations_that_are_bad(annotations: dict[str, str], detail: str) -> None:
@@ -72,14 +73,20 @@ def test_annotations_that_are_bad(annotations: dict[str, str], detail: str) -> N
     assert result.detail.startswith(detail)
     assert annotation_reasons(policy(schedule=POLICYS), annotations) == (result,)
     facts = workload(annotations=annotations)
-    assert sift(schedule=POLICYS).reasons(facts, UNMARKED) == (result,)
+    [reason] = sift(schedule=POLICYS).reasons(facts, UNMARKED)
+    assert reason.code is result.code
+    assert result.detail.partition("=")[0] in reason.detail
+    assert reason.detail.endswith(result.detail.partition(": ")[2])
 
 
 def test_a_no_in_an_annotation_is_respected() -> None:
     """People who come from annotations mean the same by it."""
     facts = workload(annotations={"chaosd.io/enabled": "false"})
     assert texts(sift().reasons(facts, UNMARKED)) == [
-        "badAnnotation: the annotation chaosd.io/enabled=false says no: make it a label"
+        (
+            "badAnnotation: on the workload, the annotation chaosd.io/enabled='false' is in the"
+            " wrong place: make it a label"
+        )
     ]
     assert sift().reasons(workload(annotations={"chaosd.io/enabled": "true"}), UNMARKED) == ()
 
@@ -100,7 +107,7 @@ def test_without_a_mean_time_only_typos_count() -> None:
     others = policy(schedule=Every(HOUR))
     assert annotation_reasons(others, annotated("1m", "1s")) == ()
     (reason,) = annotation_reasons(others, annotated("1m", "whenever"))
-    assert str(reason).startswith(f"badAnnotation: {GAP_ANNOTATION}=whenever: not a duration")
+    assert str(reason).startswith(f"badAnnotation: {MIN_GAP}=whenever: not a duration")
 
 
 SPANS = st.integers(1, 10**7).map(lambda seconds: timedelta(seconds=seconds))

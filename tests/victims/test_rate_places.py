@@ -7,8 +7,9 @@ from datetime import timedelta
 import pytest
 
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.owner_keys import MEAN_TIME, MIN_GAP
 from chaosd.victims.pod.target import PodTarget
-from chaosd.victims.rate import GAP_ANNOTATION, MEAN_ANNOTATION, MTBF_LABEL, rate_of
+from chaosd.victims.rate import MTBF_LABEL, rate_of
 from tests.support import scenarios
 from tests.support.lab import Lab
 from tests.victims.scopes import MEAN, scope
@@ -33,18 +34,18 @@ def read_web(namespace, only, **workload):
     ("namespace", "workload", "days"),
     [
         ({"labels": {MTBF_LABEL: "30"}}, {}, 42),
-        ({"annotations": {MEAN_ANNOTATION: "20d"}}, {}, 20),
-        ({"labels": {MEAN_ANNOTATION: "20d"}}, {}, 20),
-        ({"labels": {MTBF_LABEL: "30"}}, {"labels": {MEAN_ANNOTATION: "20d"}}, 42),
-        ({"annotations": {MEAN_ANNOTATION: "20d"}}, {"labels": {MTBF_LABEL: "30"}}, 42),
+        ({"annotations": {MEAN_TIME: "20d"}}, {}, 20),
+        ({"labels": {MEAN_TIME: "20d"}}, {}, 20),
+        ({"labels": {MTBF_LABEL: "30"}}, {"labels": {MEAN_TIME: "20d"}}, 42),
+        ({"annotations": {MEAN_TIME: "20d"}}, {"labels": {MTBF_LABEL: "30"}}, 42),
         ({"labels": {MTBF_LABEL: "30"}, "annotations": {MTBF_LABEL: "5"}}, {}, 42),
         ({"labels": {MTBF_LABEL: "1"}}, {}, 5),
-        ({}, {"pod_annotations": {MEAN_ANNOTATION: "20d"}}, 20),
+        ({}, {"pod_annotations": {MEAN_TIME: "20d"}}, 20),
         ({}, {"pod_labels": {MTBF_LABEL: "30"}}, 42),
         ({}, {"pod_annotations": {MTBF_LABEL: "30"}}, 42),
-        ({}, {"labels": {MEAN_ANNOTATION: "60d", MTBF_LABEL: "1"}}, 60),
-        ({}, {"pod_annotations": {MEAN_ANNOTATION: "6d"}, "labels": {MTBF_LABEL: "30"}}, 42),
-        ({}, {"labels": {MEAN_ANNOTATION: "6d", MTBF_LABEL: "30"}}, 42),
+        ({}, {"labels": {MEAN_TIME: "60d", MTBF_LABEL: "1"}}, 60),
+        ({}, {"pod_annotations": {MEAN_TIME: "6d"}, "labels": {MTBF_LABEL: "30"}}, 42),
+        ({}, {"labels": {MEAN_TIME: "6d", MTBF_LABEL: "30"}}, 42),
         ({}, {"pod_labels": {MTBF_LABEL: "30"}, "labels": {MTBF_LABEL: "10"}}, 14),
     ],
 )
@@ -55,13 +56,13 @@ def test_the_mean_time_is_followed(namespace, workload, days, only):
 
 
 def test_the_gap_of_a_namespace_is_followed():
-    web = read_web({"annotations": {GAP_ANNOTATION: "2d"}}, WEB)
+    web = read_web({"annotations": {MIN_GAP: "2d"}}, WEB)
     assert rate_of(MEAN, web).min_gap == timedelta(days=2)
 
 
 @pytest.mark.parametrize(
     "annotations",
-    [{MEAN_ANNOTATION: "soon"}, {GAP_ANNOTATION: "9" * 200_000}, {"chaosd.io/enabled": "false"}],
+    [{MEAN_TIME: "soon"}, {MIN_GAP: "9" * 200_000}, {"chaosd.io/enabled": "false"}],
 )
 def test_an_error_on_a_namespace_spares_only_its_workloads(annotations):
     (reason,) = read_web({"annotations": annotations}, None).reasons

@@ -52,6 +52,7 @@ _STOPPING_KEYS = (
     *("chaosd.io/enabled", "chaosd.io/paused-until", "chaosd.io/windows", "chaosd.io/struck"),
     *("chaosd.io/mean-time-between-kills", "chaosd.io/min-gap", "kube-monkey/mtbf"),
     *("chaosd.io/helper", "chaosd.io/witness", "chaosd.io/cut", "karpenter.sh/do-not-disrupt"),
+    *("chaosd.io/shutdown-probe", "chaosd.io/witness-for", "chaosd.io/witnes"),
     "cluster-autoscaler.kubernetes.io/safe-to-evict",
     "eks.amazonaws.com/fargate-profile",
 )

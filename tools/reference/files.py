@@ -11,7 +11,7 @@ import msgspec
 from chaosd.cli.schema import PAGE_FILES
 from chaosd.loading.schema import json_schema
 from chaosd.victims.rights import TABLE
-from tools.reference import configuration, metrics, platforms, surface
+from tools.reference import configuration, metrics, owner_keys, platforms, surface
 from tools.reference.chart import values_schema
 
 ROOT = Path(__file__).parents[2]
@@ -24,6 +24,7 @@ def wanted() -> dict[Path, str]:
     """Return the text that each generated file should have."""
     permissions = ",\n".join(msgspec.json.encode(row).decode() for row in TABLE)
     pages = {
+        DOCS / "annotations.md": owner_keys.markdown(),
         DOCS / "chaosd.schema.json": _json(json_schema()),
         DOCS / "configuration.md": configuration.markdown(),
         DOCS / "metrics.md": metrics.markdown(),

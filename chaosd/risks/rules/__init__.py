@@ -20,7 +20,7 @@ from chaosd.risks.cluster import Cluster
 from chaosd.risks.objects import Role
 from chaosd.risks.rules import budgets, images, placement, probes, replicas, webhooks
 from chaosd.risks.rules.subject import Plan, Scan, Subject
-from chaosd.risks.traits import IGNORE_ANNOTATION, is_ignored
+from chaosd.risks.traits import ignored_rules, is_ignored
 
 _PODS = "pods"
 _NODES = "nodes"
@@ -141,7 +141,7 @@ def _judge_workload(subject: Subject) -> Iterator[Finding]:
     role = subject.role
     is_read = subject.key in cluster.workloads
     about = str(subject.key)  # one copy for all its findings
-    is_annotated = IGNORE_ANNOTATION in workload.annotations
+    is_annotated = bool(ignored_rules(workload))
     for name, rule in RULES.items():
         if rule.check is None or role not in rule.roles:
             continue

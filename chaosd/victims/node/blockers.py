@@ -15,6 +15,7 @@ from msgspec import Struct, field
 from chaosd.config.model import Action, NodeRules, OptIn
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.meta import Object, WorkloadKey
+from chaosd.k8s.owner_keys import PAUSED_UNTIL, WINDOWS, read_key
 from chaosd.k8s.pods import HELPER_LABEL, Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.reasons import Code, Reason, Reasons
@@ -22,15 +23,7 @@ from chaosd.text import listed
 from chaosd.victims.budgets import budget_reasons, budgets_of
 from chaosd.victims.eligibility import CHAOSD_LABEL, etcd_signs, job_reasons
 from chaosd.victims.majority import majority_reason
-from chaosd.victims.opt_in import (
-    PAUSED_UNTIL,
-    UNMARKED,
-    WINDOWS,
-    OptInState,
-    eviction_opt_outs,
-    label_state,
-    vetoes,
-)
+from chaosd.victims.opt_in import UNMARKED, OptInState, eviction_opt_outs, opt_in_state, vetoes
 from chaosd.victims.target import Scope
 
 _MAX_DETAILS_PER_CODE = 3
@@ -63,11 +56,10 @@ class Surroundings(Struct, frozen=True, kw_only=True):
     """Needed to tell whether a pause label has expired. Without it, none has."""
 
     def state_of(self, obj: Object) -> OptInState:
-        """Evaluate an object's labels."""
-        labels = obj.labels
+        """Evaluate the labels and annotations of a pod or a Job."""
         if self.scope:
-            return label_state(labels, self.scope)
-        return OptInState(labels, paused=labels.get(PAUSED_UNTIL), closed=labels.get(WINDOWS))
+            return opt_in_state(obj, self.scope)
+        return OptInState(obj.labels, read_key(obj, PAUSED_UNTIL), read_key(obj, WINDOWS))
 
 
 def is_left_by_drain(pod: Pod) -> bool:
