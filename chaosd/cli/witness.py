@@ -53,7 +53,8 @@ def postgresql(
     url: Annotated[
         str | None,
         typer.Option(
-            help="The primary, as postgresql://USER@HOST/DATABASE. "
+            help="The primary, as postgresql://USER@HOST/DATABASE, a JDBC URL, "
+            "or 'host=HOST dbname=DATABASE'. "
             "Variables such as PGHOST, PGPASSWORD and PGSSLMODE fill in the rest."
         ),
     ] = None,
@@ -88,7 +89,7 @@ def redis(
     password_file: PasswordFileOption = None,
     sentinel: Annotated[
         list[str] | None,
-        typer.Option(metavar="URL", help="A Sentinel, as redis://HOST:26379. Repeat it for each."),
+        typer.Option(metavar="URL", help="A Sentinel, as HOST:26379 or a URL. Repeat it for each."),
     ] = None,
     sentinel_password_file: PasswordFileOption = None,
     cache: Annotated[
@@ -108,7 +109,7 @@ def redis(
 
         server = Server(url, Password(password_file, os.environ.get("REDISCLI_AUTH")), "--url")
         password = Password(sentinel_password_file)
-        sentinels = [Server(address, password, "--sentinel") for address in sentinel or ()]
+        sentinels = [server.sentinel_at(address, password) for address in sentinel or ()]
         _run(Redis(server, sentinels), options, secrets.randbelow(RUNS), listen)
 
 

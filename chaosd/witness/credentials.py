@@ -5,12 +5,17 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 from pathlib import Path
-from urllib.parse import parse_qs, urlsplit
+from urllib.parse import unquote, urlsplit
 
 from chaosd.witness.store import Unusable
 
 _HAS_PASSWORD = re.compile(r"\w+://[^/?@:\[]*:(?!\d+[/?,])[^@]*@")
 """Unlike a URL parser, this also finds a password with an unescaped / or ? in it."""
+_SECRET_OPTION = re.compile(r"(password|pwd|client_secret|scram_\w+_key)\s*=", re.IGNORECASE)
+_TOLERATED_OPTION = re.compile(r"[?&](ssl_?password=[^&]*|password=(?=&|$))")
+"""The passphrase of a TLS key, and an empty password. Releases took them in the drivers' URLs."""
+_DRIVERS_SCHEMES = ("postgresql", "postgres", "redis", "rediss")
+_VISIBLE = "anybody who can list pods would see its password: use a file"
 
 
 class Password:
@@ -54,11 +59,21 @@ def _read_password(file: Path) -> str:
 
 def check_url(url: str, flag: str, schemes: tuple[str, ...]) -> None:
     """Raise Unusable for a URL of another kind or with a password. Errors never repeat the URL."""
+    url = re.sub(r"[\t\r\n]", "", url)  # as the drivers' parser does
     try:
-        parts = urlsplit(url)
+        parts = urlsplit(url.removeprefix("jdbc:"))
     except ValueError:
         raise Unusable(f"{flag}: not a URL") from None
     if not url.startswith(tuple(f"{scheme}://" for scheme in schemes)):
         raise Unusable(f"{flag}: must begin with {' or '.join(f'{s}://' for s in schemes)}")
-    if parts.password or _HAS_PASSWORD.match(url) or "password" in parse_qs(parts.query):
-        raise Unusable(f"{flag}: anybody who can list pods would see its password: use a file")
+    if parts.password:
+        raise Unusable(f"{flag}: {_VISIBLE}")
+    refuse_password(
+        _TOLERATED_OPTION.sub("?", url) if url.startswith(_DRIVERS_SCHEMES) else url, flag
+    )
+
+
+def refuse_password(address: str, flag: str) -> None:
+    """Raise Unusable if an address of any form has a password in it."""
+    if _HAS_PASSWORD.search(address) or _SECRET_OPTION.search(unquote(address)):
+        raise Unusable(f"{flag}: {_VISIBLE}")

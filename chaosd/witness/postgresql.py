@@ -1,4 +1,4 @@
-"""PostgreSQL, also behind PgBouncer in transaction mode.
+"""PostgreSQL, also behind Pgpool, or PgBouncer in transaction mode.
 
 Each call is one statement, with no parameters, no name and no state in the session. Only integers
 are put into SQL. deploy/witnesses/postgresql.sql creates the table.
@@ -7,12 +7,14 @@ are put into SQL. deploy/witnesses/postgresql.sql creates the table.
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Sequence
 from typing import Any
 
 import asyncpg
 
-from chaosd.witness.credentials import Password, check_url
+from chaosd.witness.credentials import Password
+from chaosd.witness.postgresql_url import to_driver_url
 from chaosd.witness.store import Rejected, Status, StoreError, Unusable
 
 # A commit that waits for a standby keeps its backend after the client has left. It also keeps this
@@ -22,12 +24,13 @@ INSERT INTO chaosd_witness AS old (slot, stamp)
 SELECT {slot:d}, {stamp:d} WHERE pg_try_advisory_xact_lock({lock:d})
 ON CONFLICT (slot) DO UPDATE SET stamp = greatest(old.stamp, excluded.stamp)
 """
-_READ = """
+# Without the comment at its very start, Pgpool may send a query to a standby.
+_READ = """/*NO LOAD BALANCE*/
 SELECT pg_is_in_recovery(), coalesce(json_object_agg(slot, stamp)::text, '{{}}')
 FROM chaosd_witness WHERE slot = ANY ('{{{slots}}}'::integer[])
 """
 # Backups and pg_receivewal replay nothing, and Debezium and subscribers have a logical slot.
-_STATUS = """
+_STATUS = """/*NO LOAD BALANCE*/
 SELECT CASE WHEN NOT pg_is_in_recovery() THEN json_build_object(
   'started', pg_postmaster_start_time(),
   'position', pg_current_wal_flush_lsn() - '0/0',
@@ -57,9 +60,7 @@ class PostgreSQL:
     )
 
     def __init__(self, url: str | None, password: Password, run: int) -> None:
-        if url is not None:
-            check_url(url, "--url", ("postgresql", "postgres"))
-        self._url = url
+        self._url = to_driver_url(url, os.environ)
         self._password = password
         self._run = run
 
@@ -73,7 +74,8 @@ class PostgreSQL:
             )
         except OSError:  # a certificate that can't be verified is a ValueError too
             raise
-        except (ValueError, OverflowError) as error:
+        except (ValueError, OverflowError, IndexError, asyncpg.UndefinedObjectError) as error:
+            # The last is the server's answer to an option that nobody knows.
             raise Unusable(f"--url or a PG variable: {self._password.hide(str(error))}") from None
         return _Connection(connection, lock=self._run)
 
@@ -129,6 +131,10 @@ class _Connection:
         )
 
     async def close(self) -> None:
-        # `close`, or a timeout of asyncpg's own, would send a cancel request. The server would
+        # After a goodbye, each of Pgpool's processes would keep its connection to the server, until
+        # the role has none left. asyncpg has no public way to leave without one.
+        if not self._connection.is_closed():
+            self._connection._transport.close()
+        # Its `close`, or a timeout of its own, would send a cancel request. The server would
         # then stop waiting for its standby, and show other clients a write that may yet be lost.
         self._connection.terminate()

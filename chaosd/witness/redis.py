@@ -20,6 +20,7 @@ from chaosd.witness.writes import MAX_STAMP
 
 KEY = "chaosd:witness"
 _ASK_FOR_MASTER = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME")
+_HOST_AND_PORT = re.compile(r"([\w.-]+|\[[0-9a-fA-F:.]+\]):\d+")
 _REPLICA_LINE = re.compile(r"ip=(?P<name>.+,port=\d+),state=online,offset=(?P<offset>\d+)")
 
 
@@ -27,7 +28,10 @@ class Server:
     """A URL as redis-py reads it, and a password. Raises Unusable for a wrong URL."""
 
     def __init__(self, url: str, password: Password, flag: str) -> None:
-        check_url(url, flag, ("redis", "rediss"))
+        url = url.strip()
+        check_url(url, flag, ("redis", "rediss", "valkey", "valkeys"))
+        url = re.sub(r"^valkey", "redis", url)
+        self._has_tls = url.startswith("rediss:")
         self.password = password
         # Unlike the driver's host, this keeps its case, as the name of a master must.
         self.name = re.split(r"[/?]", url.partition("://")[2])[0].rpartition("@")[2]
@@ -38,6 +42,14 @@ class Server:
             self._build()
         except (TypeError, ValueError, exceptions.RedisError) as error:
             raise Unusable(f"{flag}: {error}") from None
+
+    def sentinel_at(self, address: str, password: Password) -> Server:
+        """Return a Sentinel of this master, from a URL or ``HOST:PORT``. Raises Unusable."""
+        if _HOST_AND_PORT.fullmatch(address := address.strip()):
+            if self._has_tls:  # a guess could send the Sentinel's password in the clear
+                raise Unusable("--sentinel: --url has TLS, so write rediss:// or redis:// here")
+            address = f"redis://{address}"
+        return Server(address, password, "--sentinel")
 
     def _build(self, **address: Any) -> Any:
         settings = {**self._settings, **address, "password": self.password.read()}

@@ -42,9 +42,8 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: redis # CHANGE: the database's pods
       securityContext:
+        # No runAsUser: the image has its own user, and OpenShift assigns another.
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       containers:
@@ -134,4 +133,14 @@ spec:
         - port: 53
           protocol: UDP
         - port: 53
+          protocol: TCP
+    # OpenShift's DNS pods listen on 5353, and network plugins match the pod's port.
+    - to:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: openshift-dns
+      ports:
+        - port: 5353
+          protocol: UDP
+        - port: 5353
           protocol: TCP

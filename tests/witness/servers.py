@@ -1,4 +1,4 @@
-"""Real PostgreSQL, PgBouncer, Redis and NATS servers on loopback, each with a folder of its own."""
+"""Real PostgreSQL, its poolers, Redis and NATS on loopback, each with a folder of its own."""
 
 from __future__ import annotations
 
@@ -166,6 +166,36 @@ server_reset_query_always = 1
         folder = self.folder({"ini": settings, "users": f'"chaosd_witness" "{PASSWORD}"\n'})
         pooler = Process(folder, port, [find_program("pgbouncer", "pgbouncer"), "ini"])
         self._stack.callback(pooler.kill)
+        return pooler
+
+    def pgpool(self, primary: Postgres) -> Process:
+        """Start a Pgpool that sends every query that it may to a new standby."""
+        standby = self.copy(primary, standby=True)
+        port, admin_port = steady_ports(2)
+        folder = self.folder({"pool_passwd": f"chaosd_witness:TEXT{PASSWORD}\n", "pcp": ""})
+        settings = f"""backend_clustering_mode = 'streaming_replication'
+listen_addresses = '127.0.0.1'
+port = {port}
+pcp_listen_addresses = '127.0.0.1'
+pcp_port = {admin_port}
+socket_dir = '{folder}'
+unix_socket_directories = '{folder}'
+pcp_socket_dir = '{folder}'
+logdir = '{folder}'
+pid_file_name = '{folder}/pid'
+sr_check_user = 'postgres'
+serialize_accept = on
+child_life_time = 0
+write_function_list = 'nextval,setval'
+"""
+        for number, server in enumerate((primary, standby)):
+            settings += f"backend_hostname{number} = '127.0.0.1'\n"
+            settings += f"backend_port{number} = {server.port}\n"
+            settings += f"backend_weight{number} = {number}\n"
+        (folder / "conf").write_text(settings)
+        command = [find_program("pgpool", "pgpool2"), "-n", f"-f{folder}/conf", f"-F{folder}/pcp"]
+        pooler = Process(folder, port, command)
+        self._stack.callback(pooler.kill, signal.SIGINT)  # which ends its children too
         return pooler
 
     def redis(self, *settings: str) -> RedisServer:

@@ -54,3 +54,13 @@ def test_both_sides_allow_the_way_to_the_database(kind: str) -> None:
     assert incoming["ingress"][0]["from"] == [{"podSelector": outgoing["podSelector"]}]
     assert outgoing["egress"][0]["to"] == [{"podSelector": incoming["podSelector"]}]
     assert outgoing["egress"][0]["ports"] == incoming["ingress"][0]["ports"]
+
+
+def test_it_fits_openshift(kind: str) -> None:
+    objects = read(DEPLOY / f"{kind}.yaml")
+    context = objects["Deployment"]["spec"]["template"]["spec"]["securityContext"]
+    assert context.keys() == {"runAsNonRoot", "seccompProfile"}
+    # Without runAsUser, a kubelet starts only an image whose user is a number.
+    assert "\nUSER 65532:65532\n" in (DEPLOY.parents[1] / "Dockerfile").read_text()
+    dns = objects["NetworkPolicy"]["spec"]["egress"][-1]
+    assert dns["ports"] == [{"port": 5353, "protocol": name} for name in ("UDP", "TCP")]

@@ -14,7 +14,7 @@ import pytest
 from chaosd.witness.credentials import Password
 from chaosd.witness.link import Link
 from chaosd.witness.postgresql import PostgreSQL
-from chaosd.witness.store import Rejected, Status, StoreError
+from chaosd.witness.store import Rejected, Status, StoreError, Unusable
 from chaosd.witness.writes import Write
 from tests.support.waiting import until
 from tests.witness.running import QUICK, witnessing
@@ -28,6 +28,7 @@ from tests.witness.servers import (
 )
 
 WAITING = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'chaosd_witness'"
 BLOCKED = "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
 
 
@@ -87,11 +88,29 @@ def test_a_synchronous_failover_loses_nothing(servers: Servers, primary: Postgre
     assert (numbers.lost, numbers.safe, numbers.synchronous) == (0, False, False)
 
 
-@pytest.mark.parametrize("is_pooled", [False, True], ids=["direct", "pgbouncer"])
-def test_a_commit_that_hangs_is_unknown_and_never_cancelled(
-    servers: Servers, primary: Postgres, is_pooled: bool
+def test_pgpool_neither_uses_up_its_connections_nor_sends_it_to_a_standby(
+    servers: Servers, primary: Postgres
 ) -> None:
-    with witnessing(store(servers.pgbouncer(primary) if is_pooled else primary)) as witness:
+    async def reconnect(link: Link) -> None:
+        for stamp in range(1, 13):  # more often than the role's CONNECTION LIMIT
+            await link.open()
+            await link.write(Write(1, stamp))
+            assert await link.read([1]) == {1: stamp}
+        await link.close()
+
+    asyncio.run(reconnect(Link(store(servers.pgpool(primary)), timeout=30)))
+
+
+def test_an_option_that_nobody_knows_ends_it(template: Postgres) -> None:
+    with pytest.raises(Unusable, match="colour"):
+        ask_status(store(template, query="colour=red"))
+
+
+@pytest.mark.parametrize("pooler", [None, "pgbouncer", "pgpool"])
+def test_a_commit_that_hangs_is_unknown_and_never_cancelled(
+    servers: Servers, primary: Postgres, pooler: str | None
+) -> None:
+    with witnessing(store(getattr(servers, pooler)(primary) if pooler else primary)) as witness:
         before = witness.check()
         primary.set("synchronous_standby_names", "absent")
         until(lambda: primary.sql(WAITING) == "1")
@@ -194,5 +213,9 @@ def test_tls_is_verified_as_the_url_says(servers: Servers, primary: Postgres) ->
     primary.set("ssl", "on")
     until(lambda: primary.sql("SHOW ssl") == "on")
     assert ask_status(store(primary, query=f"sslmode=verify-full&sslrootcert={folder}/ca"))
+    until(lambda: primary.sql(SESSIONS) == "0")
+    assert "from client" not in (primary.folder / "log").read_text(), "leaving fills the log"
+    with pytest.raises((StoreError, Unusable), match=r"certificate verify failed|no file of CAs"):
+        ask_status(store(primary, query="sslrootcert=system"))
     with pytest.raises(StoreError, match="certificate verify failed"):
         ask_status(store(primary, query=f"sslmode=verify-full&sslrootcert={folder}/other"))

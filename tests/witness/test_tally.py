@@ -92,6 +92,22 @@ def test_nothing_is_checked_or_safe_while_a_loss_is_unconfirmed() -> None:
     assert scene.check().safe is None
 
 
+@pytest.mark.parametrize("seconds", [1, 55, 600])
+def test_the_first_check_after_a_failover_includes_its_loss(seconds: int) -> None:
+    scene = Scene()
+    scene.check()
+    standby = dict(scene.primary)
+    scene.write(10)
+    for _ in range(seconds):
+        scene.wait(1)
+        scene.tally.fail("failed", scene.now)
+        if scene.tally.writes.plan(scene.now):
+            scene.read_back(standby)
+    scene.primary = standby
+    numbers = scene.check()
+    assert (numbers.checks, numbers.lost) == (2, 10)
+
+
 def test_a_thawed_primary_that_takes_no_writes_is_no_check() -> None:
     scene = Scene()
     scene.write(10)
