@@ -31,7 +31,7 @@ from tests.kill.freezes import scene_of
 from tests.kill.helper_side import HELPERS
 from tests.real.control_plane import ControlPlane, binary, require_binaries
 from tests.real.kubeconfig import write_kubeconfig
-from tests.support.releases import FIRST, PREVIOUS, check_out
+from tests.support.releases import FIRST, SECOND, check_out
 from tests.support.waiting import until
 
 OPERATOR = "github.com/prometheus-operator/prometheus-operator@v0.85.0"
@@ -565,7 +565,7 @@ def test_one_release_in_a_namespace(cluster: Cluster, releases: Releases) -> Non
     cluster.run("delete", "--wait=false", "namespace", "twice-a", "twice-b")
 
 
-@pytest.mark.parametrize(("release", "name"), [(FIRST, "monkey"), (PREVIOUS, "monkey-chaosd")])
+@pytest.mark.parametrize(("release", "name"), [(FIRST, "monkey"), (SECOND, "monkey-chaosd")])
 @pytest.mark.parametrize("reuse", ["--reuse-values", "--reset-then-reuse-values"])
 def test_an_upgrade_keeps_the_objects_of_a_release(
     cluster, releases, release, name, reuse, tmp_path

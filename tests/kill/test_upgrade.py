@@ -15,6 +15,7 @@ import pytest
 from msgspec.structs import replace as replace_fields
 
 from chaosd.config.model import Action
+from chaosd.evidence.assessment import assess_intent
 from chaosd.history.records import PIECES, read_piece
 from chaosd.history.store import NAMES
 from chaosd.ledger.action_state import Thaw
@@ -24,6 +25,7 @@ from chaosd.ledger.store import decode
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.scenarios import add
+from tests.kill import cuts
 from tests.kill.cluster_side import NAMESPACE, cordon
 from tests.kill.drains import drains, held, pods_on, taints
 from tests.kill.helper_side import HELPER, HELPERS, helpers, lost
@@ -31,9 +33,9 @@ from tests.kill.scene import Scene, codes, configured, policy
 from tests.kill.troubles import STOP
 from tests.kill.witnesses import DB, scene_of
 from tests.measure.aftermath import SELDOM
-from tests.stored import RELEASES, stored
+from tests.stored import stored
 from tests.support import scenarios
-from tests.support.releases import check_out
+from tests.support.releases import FIRST, LATEST, SECOND, THIRD, check_out
 
 NODE = "general-1"
 
@@ -47,7 +49,7 @@ def pool(cluster: Cluster) -> None:
         scenarios.node(cluster, name, zone="a")
 
 
-def upgraded(version: int, **step: Any) -> tuple[Scene, str]:
+def upgraded(version: str, **step: Any) -> tuple[Scene, str]:
     """A new daemon right after a release began a drain, and the id of that drain. ``step`` changes
     the last step that the release wrote."""
     document = json.loads(stored(f"ledger-{version}-draining.json"))
@@ -66,12 +68,12 @@ def upgraded(version: int, **step: Any) -> tuple[Scene, str]:
     return scene, drain["id"]
 
 
-@pytest.mark.parametrize("version", RELEASES)
-def test_a_drain_that_a_release_began_is_finished(version: int) -> None:
+@pytest.mark.parametrize("version", ["2", "3", "4", "4-61055ed7"])
+def test_a_drain_that_a_release_began_is_finished(version: str) -> None:
     scene, drain = upgraded(version)
     scene.run(20)
     assert (pods_on(scene, NODE), taints(scene, NODE)) == ([], [drain])
-    scene.run(40)
+    scene.run(max(40, scene.ledger().intents[drain].hold))
     ledger = scene.ledger()
     assert taints(scene, NODE) == []
     assert ledger.outcomes[drain].verdict is Verdict.RECOVERED
@@ -79,7 +81,7 @@ def test_a_drain_that_a_release_began_is_finished(version: int) -> None:
 
 
 def test_an_unknown_step_blocks_until_a_helper_would_be_too_late() -> None:
-    scene, drain = upgraded(3, action="unplug", state="reserved", settledAt=None)
+    scene, drain = upgraded("3", action="unplug", state="reserved", settledAt=None)
     scene.run(50)
     assert scene.ledger().intents[drain].unsettled
     assert scene.victims() == []
@@ -172,12 +174,65 @@ def test_the_history_of_a_release_opens_without_loss_and_is_added_to() -> None:
     assert (new.workload, new.verdict) == ("shop/Deployment/web", "recovered")
 
 
+@pytest.mark.parametrize("name", ["loss", "cut"])
+def test_the_history_of_witnesses_and_cuts_opens_without_loss(name: str) -> None:
+    piece = read_piece(stored(f"history-1-61055ed7-{name}.txt"))
+    (kill,) = piece.kills()
+    assert [msgspec.json.encode(kill).decode()] == list(piece.lines)
+
+
+def test_a_loss_that_a_release_recorded_still_spares_its_workload() -> None:
+    scene, old, _ = scene_of()
+    old.stop()
+    scene.clock.advance(1300)
+    scene.write(stored("ledger-4-61055ed7-loss.json"))
+    new = scene.process("new", without=["plan"])
+    scene.run(20)
+    assert Code.DATA_LOST in str(new.attempt().reasons)
+    assert scene.victims() == []
+
+
+def test_a_pod_that_a_release_saw_stay_broken_is_still_a_weakness() -> None:
+    (cut,) = decode(stored("ledger-4-61055ed7-broken.json")).all_intents()
+    assert [weakness.code for _, weakness in assess_intent(cut).weaknesses] == ["staysBroken"]
+
+
+def test_a_cut_that_a_release_began_is_held_to_its_end_and_judged() -> None:
+    text, helper = stored("ledger-4-61055ed7-cut.json"), stored("helper-4-61055ed7-cut.json")
+    (began,) = decode(text).intents.values()
+    assert began.cut
+    scene, old = cuts.scene_of()
+    old.stop()
+    pod = scene.cluster.all("pods")[0]
+    (web,) = scene.cluster.all("deployments.apps")
+    for then, now in {
+        began.victim.name: pod["metadata"]["name"],
+        began.victim.uid: pod["metadata"]["uid"],
+        began.victim.node: pod["spec"]["nodeName"],
+        began.cut.aim.container_id: pod["status"]["containerStatuses"][0]["containerID"],
+        began.cut.aim.pod_ip: pod["status"]["podIP"],
+        began.uids[began.workload]: web["metadata"]["uid"],
+    }.items():
+        text, helper = text.replace(then, now), helper.replace(then, now)
+    scene.cluster.add("pods", json.loads(helper))
+    scene.run(8)
+    scene.write(text)
+    scene.process("new", without=["timetable"])
+    scene.run(22)
+    assert cuts.is_cut(scene)
+    scene.run(150)
+    intent = scene.ledger().outcomes[began.id]
+    assert intent.cut
+    assert (intent.verdict, intent.cut.thaw) == (Verdict.RECOVERED, Thaw.HELD)
+    assert (cuts.is_cut(scene), helpers(scene), lost(scene)) == (False, [], [])
+
+
 # ---- rollbacks
 
 
-def run_release(version: int, program: str, text: str, folder: Path) -> Any:
+def run_release(release: str, program: str, text: str, folder: Path) -> Any:
     """Run a program on the code of a release, with ``text`` as its input; the JSON it prints."""
-    check_out(RELEASES[version], folder, "chaosd", "tests")
+    check_out(release, folder, "chaosd", "tests")
     ran = subprocess.run(
         [sys.executable, "-c", program],
         cwd=folder,
@@ -228,13 +283,13 @@ def ledger_with_a_held_node() -> str:
 
 
 def test_after_a_rollback_to_format_2_nothing_is_killed_and_nodes_return(tmp_path: Path) -> None:
-    seen = run_release(2, DAEMON_OF_FORMAT_2, ledger_with_a_held_node(), tmp_path)
+    seen = run_release(SECOND, DAEMON_OF_FORMAT_2, ledger_with_a_held_node(), tmp_path)
     assert seen == {"attempt": "skipped", "victims": [], "taints": [], "unchanged": True}
 
 
 def test_the_release_of_format_3_recognizes_a_newer_ledger(tmp_path: Path) -> None:
     """So it neither uses nor repairs it."""
-    refusal = run_release(3, READER_OF_FORMAT_3, ledger_with_a_held_node(), tmp_path)
+    refusal = run_release(FIRST, READER_OF_FORMAT_3, ledger_with_a_held_node(), tmp_path)
     assert "made by a newer chaosd" in refusal
 
 
@@ -249,7 +304,10 @@ print(json.dumps([record.workload for record in (*decode(ledger).all_intents(), 
 """
 
 
-def test_the_last_release_reads_the_ledger_and_history_of_a_witnessed_kill(tmp_path: Path) -> None:
+@pytest.mark.parametrize("release", [THIRD, LATEST])
+def test_a_release_reads_the_ledger_and_history_of_a_witnessed_kill(
+    release: str, tmp_path: Path
+) -> None:
     scene, process, script = scene_of()
     process.attempt()
     script.lose(2, after=1)
@@ -262,4 +320,25 @@ def test_the_last_release_reads_the_ledger_and_history_of_a_witnessed_kill(tmp_p
     )
     pieces = [item["binaryData"]["history.zlib"] for item in items]
     text = json.dumps([process.context.store.read().document.text, *pieces])
-    assert run_release(4, READER_OF_FORMAT_4, text, tmp_path) == [DB, DB]
+    assert run_release(release, READER_OF_FORMAT_4, text, tmp_path) == [DB, DB]
+
+
+STORED_ENUMS = """
+import json
+import msgspec
+from chaosd.history.records import Kill, Sums
+from chaosd.ledger.ledger import Ledger
+from chaosd.text import OpenEnum
+
+_, types = msgspec.json.schema_components([Ledger, Kill, Sums], schema_hook=lambda _: {})
+for kind in OpenEnum.__subclasses__():
+    types.pop(kind.__name__, None)
+print(json.dumps({name: schema["enum"] for name, schema in types.items() if "enum" in schema}))
+"""
+
+
+def test_no_closed_enum_has_a_value_that_the_last_release_takes_for_damage(tmp_path: Path) -> None:
+    known = run_release(LATEST, STORED_ENUMS, "", tmp_path)
+    today = json.loads(subprocess.check_output([sys.executable, "-c", STORED_ENUMS]))
+    assert "Verdict" in known
+    assert {name: today[name] for name in known} == known

@@ -21,6 +21,7 @@ from tests.stored import stored
 
 LEDGERS = ["2-draining", "2-halted", "3-draining", "3-halted", "3-days"]
 LEDGERS += ["4-draining", "4-frozen", "4-halted"]
+LEDGERS += [f"4-61055ed7-{state}" for state in ("draining", "halted", "loss", "cut", "broken")]
 WRITTEN = datetime(2026, 12, 26, 1, 40, tzinfo=UTC)
 NAMES_OF_PROCESSES = {"holder", "term", "told", "verdictTold", "takenBy"}
 

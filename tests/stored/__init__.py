@@ -2,7 +2,8 @@
 
 | Files | Release | State |
 | --- | --- | --- |
-| ledger-4-*, helper-4-*, history-1-657edd85-* | 657edd85 | see below; on a simulated cluster |
+| *-61055ed7-* | 61055ed7 | see below; on a simulated cluster |
+| other ledger-4-*, helper-4-*, history-1-657edd85-* | 657edd85 | likewise |
 | ledger-3-* | 8e440519 | see below; `days` is `halted`, pruned by it two days later |
 | ledger-2-*, history-1-kills, history-1-sums | 0b362c58 | see below |
 
@@ -12,14 +13,15 @@ drained. `halted`: the drain is over, policy strict is paused, and everything is
 Format 4. `draining`: node general-1 was just tainted. `frozen`: in namespace shop, a kill of db
 hurt api, two pods of cart were taken, a freeze of cache is over, and the helper pod holds one of
 web. `halted`, and the history: that freeze is over too, cart is paused, and everything is halted.
+
+Release 61055ed7. `draining` and `halted`: as in formats 2 and 3. `loss`: the witness of db lost two
+writes in an eviction. `cut`: the helper pod cuts a pod of web off from DNS; in the history, that is
+over. `broken`: a pod of web stayed broken after a cut.
 """
 
 from __future__ import annotations
 
 from pathlib import Path
-
-RELEASES = {4: "657edd85", 3: "8e440519", 2: "0b362c58"}
-"""The commit of the release that wrote each format of the ledger."""
 
 
 def stored(name: str) -> str:

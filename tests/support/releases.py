@@ -10,9 +10,10 @@ from pathlib import Path
 from tests.deploy.tools import lacks
 
 FIRST = "8e440519"
-PREVIOUS = "0b362c58"
-LATEST = "657edd85"
-RELEASES = (FIRST, PREVIOUS, LATEST)
+SECOND = "0b362c58"
+THIRD = "657edd85"
+LATEST = "61055ed7"
+RELEASES = (FIRST, SECOND, THIRD, LATEST)
 
 
 def check_out(commit: str, folder: Path, *paths: str) -> Path:
