@@ -273,6 +273,8 @@ class Explainer:
         )
 
     def _notes(self, drawn: WorkloadPods) -> Iterator[str]:
+        if drawn.uncounted:
+            yield drawn.uncounted
         ignored = ignored_keys(drawn.workload, self.configuration.opt_in)
         yield from (error.text for error in ignored[:_MAX_IGNORED_KEYS])
         if more := len(ignored[_MAX_IGNORED_KEYS:]):

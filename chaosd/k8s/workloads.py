@@ -177,7 +177,7 @@ class Workload(Object, frozen=True):
             )
         if self.kind == "Job":
             return Counts(self._desired_job_pods(), status.active or 0, status.ready)
-        return Counts()
+        return Counts(desired=self.spec.replicas)  # only a custom kind has any
 
     def _desired_job_pods(self) -> int:
         """Its parallelism, but no more than the completions that are left; without ``completions``

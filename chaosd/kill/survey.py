@@ -16,6 +16,7 @@ from chaosd.schedule.times import MeanTime, Rate
 from chaosd.victims.opt_in import is_vetoed_by_other_value
 from chaosd.victims.rate import rate_of
 from chaosd.victims.target import Candidate, Scope, Target
+from chaosd.victims.unlisted import UnlistedKind
 
 ELIGIBLE = "eligible"
 """The code of candidates with nothing against them."""
@@ -76,6 +77,9 @@ def survey(scope: Scope, target: Target, read: ReadCandidates = read_candidates)
     rates: list[Rate] = []
     seen = Seen()
     for candidate in read(scope, target):
+        if isinstance(candidate, UnlistedKind):  # no workload, so nothing to plan a kill for
+            counts.update({str(reason.code) for reason in candidate.reasons})
+            continue
         if not seen.add(candidate.key):  # a list had to be started again
             continue
         codes = {reason.code for reason in candidate.reasons}

@@ -152,6 +152,10 @@ class Api:
         call = _Call("get", "version", "GET", "/version", self._timeout)
         return str(self._read(call, dict[str, Any]).get("gitVersion", ""))
 
+    def discover(self, path: str, into: type[T], accept: str = JSON) -> T:
+        """Read a discovery document, such as ``/apis``. Every account may."""
+        return self._read(_Call("get", "discovery", "GET", path, self._timeout, (), accept), into)
+
     def get(
         self,
         resource: Resource,

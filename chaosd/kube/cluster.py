@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from http import HTTPStatus
-from itertools import chain, islice
+from itertools import chain, islice, product
 from typing import Any, TypeVar
 
 import msgspec
@@ -13,6 +13,7 @@ import msgspec
 from chaosd.calls import Answered, Conflict, Invalid, NotFound
 from chaosd.history.revision import FULL_WORKLOAD_TYPES
 from chaosd.k8s.budgets import Budget
+from chaosd.k8s.custom import CustomObject
 from chaosd.k8s.endpoints import EndpointSlice
 from chaosd.k8s.leases import Lease
 from chaosd.k8s.meta import LONG_AGO, Event, Object, ObjectMeta, Owner, Record, WorkloadKey
@@ -20,9 +21,10 @@ from chaosd.k8s.nodes import DRAIN_TAINT, DRAIN_TAINTS, Node, NodeSpec
 from chaosd.k8s.pods import Pod, RuntimeClass
 from chaosd.k8s.services import SelectingService
 from chaosd.k8s.volumes import PersistentVolume, VolumeAttachment
-from chaosd.k8s.workloads import WORKLOADS, Workload
+from chaosd.k8s.workloads import WORKLOADS, Workload, WorkloadSpec
 from chaosd.kube import resources
-from chaosd.kube.api import OPERATIONS, SMALL_PAGE_SIZE, STRATEGIC, Api
+from chaosd.kube.api import OPERATIONS, SMALL_PAGE_SIZE, STRATEGIC, Api, decode
+from chaosd.kube.discovery import Discovery
 from chaosd.ledger.ledger import Victim
 from chaosd.reasons import Code, Reason
 
@@ -62,6 +64,7 @@ class ClusterClient:
 
     def __init__(self, api: Api) -> None:
         self._api = api
+        self._discovery = Discovery(api)
 
     def _get(
         self, resource: resources.Resource, namespace: str | None, name: str, into: type[A]
@@ -151,17 +154,15 @@ class ClusterClient:
             ]
 
     def custom(self, namespace: str, owner: Owner) -> Workload:
-        """Read the metadata of an owner of a custom kind.
+        """Read the metadata of an owner of a custom kind, and how many pods it wants.
 
         An unreadable owner may have opted out, so the result's ``against`` then has a reason.
         """
         key = owner.key(namespace)
-        group, _, version = owner.api_version.rpartition("/")
-        resource = resources.resource_of(owner.kind, group, version)
+        resource = _resource_of(owner)
         known_metadata = ObjectMeta(owner.name, LONG_AGO, namespace, owner.uid)
         try:
-            obj = self._api.get(resource, namespace, owner.name, Object)
-            return Workload(obj.metadata, known_as=key)
+            return self._read_custom(resource, key)
         except NotFound:
             gone = msgspec.structs.replace(known_metadata, deletion_timestamp=LONG_AGO)
             return Workload(gone, known_as=key)
@@ -170,13 +171,50 @@ class ClusterClient:
                 detail = f"{_OWNER_UNREADABLE}: the API server has no {resource.full_name}"
                 reason = Reason(Code.UNREADABLE, detail)
             elif error.status == HTTPStatus.FORBIDDEN:
-                groups = group or '""'
-                rule = f"{{apiGroups: [{groups}], resources: [{resource.plural}], verbs: [get]}}"
-                detail = f"{_OWNER_UNREADABLE}: {error.message}; to allow it, grant chaosd {rule}"
+                detail = f"{_OWNER_UNREADABLE}: {error.message}; {_advise_rule(resource, 'get')}"
                 reason = Reason(Code.FORBIDDEN, detail)
             else:
                 raise
             return Workload(known_metadata, known_as=key, against=(reason,))
+
+    def _read_custom(self, resource: resources.Resource, key: WorkloadKey) -> Workload:
+        body = self._api.get(resource, key.namespace, key.name, msgspec.Raw)
+        try:
+            obj = decode(bytes(body), CustomObject)
+        except msgspec.MsgspecError:
+            # A tenant can nest its spec deeper than Python reads. That spares only its own object.
+            meta = self._api.get(resource, key.namespace, key.name, Object).metadata
+            reason = Reason(Code.UNREADABLE, "can't read from its spec how many pods it wants")
+            return Workload(meta, known_as=key, against=(reason,))
+        return Workload(obj.metadata, WorkloadSpec(replicas=obj.desired), known_as=key)
+
+    def customs(
+        self, kind: str, namespaces: Sequence[str | None], labels: str
+    ) -> Iterator[Workload | Reason]:
+        """List the metadata of a custom kind's objects, with a Reason for each refused list."""
+        try:
+            served = self._discovery.find(kind)
+        except Answered as error:
+            yield Reason(Code.UNREADABLE, f"can't look up the kind {kind}: {error.message}")
+            return
+        for resource, namespace in product(served, namespaces):
+            try:
+                for page in self._api.pages(resource, namespace, Object, labels=labels):
+                    for obj in page:
+                        yield Workload(
+                            obj.metadata, known_as=WorkloadKey(obj.namespace, kind, obj.name)
+                        )
+            except Answered as error:
+                yield _unlisted_reason(resource, namespace, error)
+
+    def list_refusal(self, owner: Owner, namespace: str | None) -> Reason | None:
+        """The Reason that :meth:`customs` would give for this owner's kind; None if it lists it."""
+        resource = _resource_of(owner)
+        try:
+            next(self._api.pages(resource, namespace, Object, limit=1), None)
+        except Answered as error:
+            return _unlisted_reason(resource, namespace, error)
+        return None
 
     def pods(self, namespace: str | None, labels: str) -> PodPages:
         return self._api.pages(resources.PODS, namespace, Pod, labels=labels)
@@ -432,3 +470,24 @@ def _delete_options(victim: Victim, grace: int | None) -> dict[str, Any]:
     if grace is not None:
         options["gracePeriodSeconds"] = grace
     return options
+
+
+def _resource_of(owner: Owner) -> resources.Resource:
+    group, _, version = owner.api_version.rpartition("/")
+    return resources.resource_of(owner.kind, group, version)
+
+
+def _advise_rule(resource: resources.Resource, verbs: str) -> str:
+    group = resource.group or '""'
+    rule = f"{{apiGroups: [{group}], resources: [{resource.plural}], verbs: [{verbs}]}}"
+    return f"to allow it, grant chaosd {rule}"
+
+
+def _unlisted_reason(
+    resource: resources.Resource, namespace: str | None, error: Answered
+) -> Reason:
+    where = f"namespace {namespace}" if namespace else "all namespaces"
+    problem = f"can't list {resource.full_name} in {where}, so a label on one opts nothing in"
+    if error.status == HTTPStatus.FORBIDDEN:
+        return Reason(Code.FORBIDDEN, f"{problem}; {_advise_rule(resource, 'get, list')}")
+    return Reason(Code.UNREADABLE, f"{problem}: {error.message}")

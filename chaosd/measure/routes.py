@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
+from chaosd.evidence.coverage import OWNERS_PATH
 from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.k8s.owner_values import PATH_RULE, is_path
 from chaosd.k8s.pods import Pod
@@ -128,7 +129,7 @@ def _choose_request(subject: Subject, served: Serving, host: str) -> tuple[Reque
     if subject.path is not None:
         if is_path(subject.path):
             return Request(subject.path, host, tls, strict=True), ""
-        return None, f"the annotation {CHECK_PATH} must {PATH_RULE}"
+        return None, f"{OWNERS_PATH} must {PATH_RULE}"
     path = "/" + (served.probe_path or "").removeprefix("/")
     if served.probe_path is None or not is_path(path):
         return None, f"container {served.container} has no HTTP probe at port {served.port}"

@@ -98,7 +98,7 @@ class Filter:
         return (
             *self.key_reasons(workload, namespace, pods_opted_in=pods_opted_in),
             *self._selection_reasons(workload, pod_labels),
-            *self._rate_reasons(workload, namespace or UNMARKED),
+            *self.rate_reasons(workload, namespace or UNMARKED),
             *age_reasons(workload.created, self.now, self.select.min_age),
             *unhealthy_reasons(workload, self.select.min_replicas, pods),
             *priority_reasons(template.spec.priority_class_name),
@@ -123,7 +123,8 @@ class Filter:
             *self._name_reasons(workload.key, namespace),
         )
 
-    def _rate_reasons(self, workload: Workload, namespace: OptInState) -> Reasons:
+    def rate_reasons(self, workload: Workload, namespace: OptInState) -> Reasons:
+        """Why the policy can't follow the rate that a workload or its namespace asks for."""
         reasons = annotation_reasons(self.policy, rate_settings(workload), namespace.rate)
         # A rate that is no duration is a veto already.
         return () if reasons and (namespace.errors or self.state_of(workload).errors) else reasons

@@ -130,6 +130,8 @@ def judge_recovery(
     counted = (pod for pod in pods if pod is not victim_pod or struck.container)
     serving = {pod.uid for pod in counted if _is_serving(pod, min_ready, now)}
     desired = desired_then if workload.desired is None else workload.desired
+    if not workload.kind:  # a custom kind's count may leave out the victim, such as a pooler
+        desired = desired_then or desired
     desired = min(desired, desired_then or desired)
     ready = len(serving)
     detail = f"{ready} of {desired} pods Ready"

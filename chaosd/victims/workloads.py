@@ -11,11 +11,12 @@ from msgspec.structs import replace
 from chaosd.calls import Forbidden
 from chaosd.config.model import Select
 from chaosd.history.revision import release_of
-from chaosd.k8s.meta import PARTS, Object, Texts, WorkloadKey
+from chaosd.k8s.custom import with_pods
+from chaosd.k8s.meta import PARTS, Object, Owner, Texts, WorkloadKey
 from chaosd.k8s.owner_keys import ANNOTATIONS, PREFIX, WINDOWS, read_each, read_keys, written_on
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.seen import Seen
-from chaosd.k8s.workloads import Workload, WorkloadSpec, known_by_name, template_of
+from chaosd.k8s.workloads import Workload, known_by_name, template_of
 from chaosd.kube.cluster import ClusterClient
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import listed
@@ -29,6 +30,7 @@ from chaosd.victims.opt_in import (
 )
 from chaosd.victims.rate import rate_settings
 from chaosd.victims.target import Candidate, Scope
+from chaosd.victims.unlisted import UnlistedKind
 
 BARE = "Pod"
 """The workload kind of a pod that has no controller."""
@@ -36,6 +38,7 @@ _MANY_NAMESPACES = 100
 """Above this number, one cluster-wide list is cheaper than one list for each namespace."""
 _HASH_LABEL = "pod-template-hash"
 _MAX_LABEL_SETS = 100
+_MAX_REFUSALS = 5
 MAX_SENT_SELECTOR = 2000
 """Characters. A selector can have a megabyte, and proxies refuse a URL of more than 8 KiB."""
 _ONLY_LABELS = frozenset({Code.LABELS_NOT_SELECTED})
@@ -78,7 +81,10 @@ def read_workload_object(reads: ClusterClient, key: WorkloadKey, pod: Pod) -> Wo
     owner = pod.owner
     if owner is not None and (part := owner.key(pod.namespace)).kind in PARTS:
         owner = reads.part_owner(part)
-    return reads.custom(pod.namespace, owner) if owner else None
+    if owner is None:
+        return None
+    custom = reads.custom(pod.namespace, owner)
+    return replace(custom, spec=replace(custom.spec, template=template_of(pod)))
 
 
 class WorkloadPods(Struct, frozen=True):
@@ -88,6 +94,10 @@ class WorkloadPods(Struct, frozen=True):
     pods: tuple[Pod, ...]
     part: Workload | None = None
     """The ReplicaSet or Job that stands in for a workload whose own object has no pod counts."""
+    reference: Owner | None = None
+    """Of a custom kind: how its pods or parts name it, with its API version."""
+    uncounted: str | None = None
+    """Of a custom kind: a note that says why a missing pod can go unseen."""
 
 
 def read_workload(reads: ClusterClient, key: WorkloadKey) -> WorkloadPods | None:
@@ -121,34 +131,76 @@ def read_workload(reads: ClusterClient, key: WorkloadKey) -> WorkloadPods | None
 
 
 def _read_indirect_owner(reads: ClusterClient, key: WorkloadKey) -> WorkloadPods | None:
-    """Read a CronJob or custom object, with the pods that it controls directly or indirectly.
-
-    While several of its ReplicaSets want pods, a rollout is under way. Of Jobs, the newest counts.
-    """
+    """Read a CronJob or custom object, with the pods that it controls directly or indirectly."""
     parts = _read_parts(reads, key, sorted(PARTS))
-    active = [part for part in parts if part.desired and not part.finished]
-    part = max(active or parts, key=lambda part: (part.created, part.name), default=None)
-    is_rolling_out = part is not None and part.kind == "ReplicaSet" and len(active) > 1
-    owner_uids = {other.uid for other in parts if other is part or other.kind == "ReplicaSet"}
+    part_uids = {part.uid for part in parts}
     pods = _deduplicate(
         pod
         for page in reads.pods(key.namespace, "")
         for pod in page
-        if _is_controlled_by(pod, key) or (pod.owner is not None and pod.owner.uid in owner_uids)
+        if _is_controlled_by(pod, key) or (pod.owner is not None and pod.owner.uid in part_uids)
     )
-    owner = next((child.owner for child in (*parts, *pods)), None)
-    workload = None
     if key.kind in reads.kinds:
         workload = reads.workload(key)
-    elif owner is not None:
-        spec = WorkloadSpec(template=template_of(next(iter(pods), None)))
-        workload = replace(reads.custom(key.namespace, owner), spec=spec)
-    if workload is None:
+        return _through_parts(workload, parts, pods) if workload else None
+    owner = next((child.owner for child in (*parts, *pods)), None)
+    if owner is None:
         return None
-    if is_rolling_out:
-        workload = replace(workload, against=(*workload.against, _rollout_reason(active)))
-    if part is None or is_rolling_out:
+    return replace(_of_custom(reads.custom(key.namespace, owner), parts, pods), reference=owner)
+
+
+def _of_custom(custom: Workload, parts: Sequence[Workload], pods: Sequence[Pod]) -> WorkloadPods:
+    """Choose the pods that count for a custom object, and what says how many there should be."""
+    count = custom.desired
+    has_own_pods = any(_is_controlled_by(pod, custom.key) and not pod.finished for pod in pods)
+    replica_sets = [part for part in parts if part.kind == "ReplicaSet"]
+    if has_own_pods or replica_sets or count is not None:
+        # Its Jobs only set it up or back it up, like CloudNativePG's initdb and join.
+        parts = replica_sets
+        pods = _pods_under(custom.key, parts, pods)
+    workload = with_pods(custom, pods)
+    result = _through_parts(workload, parts, pods)
+    if result.part and not has_own_pods:
+        stand_in = result.workload
+        if count and count > (stand_in.desired or 0):
+            stand_in = replace(stand_in, spec=replace(stand_in.spec, replicas=count))
+        return replace(result, workload=stand_in)
+    workload = replace(workload, against=result.workload.against)
+    uncounted = None
+    if count is None:
+        uncounted = "a missing pod can't be seen: its spec has no count (replicas, instances, pods)"
+    elif workload.desired != count:
+        uncounted = (
+            f"a missing pod may go unseen: it has other pods besides the {count} in its spec"
+        )
+    return replace(result, workload=workload, uncounted=None if workload.against else uncounted)
+
+
+def _pods_under(
+    key: WorkloadKey, parts: Iterable[Workload], pods: Iterable[Pod]
+) -> tuple[Pod, ...]:
+    uids = {part.uid for part in parts}
+    return tuple(
+        pod for pod in pods if _is_controlled_by(pod, key) or (pod.owner and pod.owner.uid in uids)
+    )
+
+
+def _through_parts(
+    workload: Workload, parts: Sequence[Workload], pods: Sequence[Pod]
+) -> WorkloadPods:
+    """Let a ReplicaSet or Job stand in for the workload that controls it.
+
+    While several ReplicaSets want pods, a rollout is under way. Of Jobs, the newest counts.
+    """
+    key = workload.key
+    active = [part for part in parts if part.desired and not part.finished]
+    part = max(active or parts, key=lambda part: (part.created, part.name), default=None)
+    pods = _pods_under(key, [part] if part and part.kind == "Job" else parts, pods)
+    if part is None:
         return WorkloadPods(workload, pods)
+    if part.kind == "ReplicaSet" and len(active) > 1:
+        against = (*workload.against, _rollout_reason(active))
+        return WorkloadPods(replace(workload, against=against), pods)
     meta = replace(workload.metadata, generation=part.generation)
     stand_in = replace(part, metadata=meta, known_as=key, against=workload.against)
     return WorkloadPods(stand_in, pods, part)
@@ -225,6 +277,35 @@ def read_namespace_states(reads: ClusterClient, scope: Scope) -> dict[str, OptIn
     return {name: state for name, state in states.items() if not isinstance(state, Reason)}
 
 
+def read_unlisted_reasons(
+    reads: ClusterClient, rules: Filter, drawn: WorkloadPods, namespace: OptInState | None
+) -> Reasons:
+    """A reason if only its own label opts a custom object in, and no survey could find it by that.
+
+    Then naming it must not make it eligible either.
+    """
+    key = drawn.workload.key
+    label, value = rules.opt_in.label, rules.opt_in.value
+    if drawn.reference is None or key.kind not in rules.select.kinds:
+        return ()
+    if rules.opted_in(drawn.pods) or (namespace and namespace.labels.get(label) == value):
+        return ()
+    # The labels of an object that couldn't be read are unknown.
+    if drawn.workload.labels.get(label) != value and not drawn.workload.against:
+        return ()
+    place = None if None in _namespaces_to_search(rules) else key.namespace
+    refusal = reads.list_refusal(drawn.reference, place)
+    return (refusal,) if refusal else ()
+
+
+def _namespaces_to_search(rules: Filter) -> Sequence[str | None]:
+    """Where to search for the opt-in label. None means cluster-wide."""
+    configured = rules.scope.configuration.namespaces
+    if configured is not None:
+        return [name for name in configured if _is_namespace_selected(rules.select, name)]
+    return rules.select.named or [None]
+
+
 class Survey:
     """Finds one policy's workloads, each once, however many ways it opted in.
 
@@ -254,7 +335,7 @@ class Survey:
         )
         # Each list is a namespace and a label selector.
         labelled_lists = [
-            (namespace, f"{label}={value}") for namespace in self._namespaces_to_search()
+            (namespace, f"{label}={value}") for namespace in _namespaces_to_search(self._rules)
         ]
         full_lists = [(namespace, "") for namespace in self._namespaces_to_list(opted_in)]
         listable = [kind for kind in self._select.kinds if kind in self._reads.kinds]
@@ -263,9 +344,12 @@ class Survey:
                 for page in self._reads.workloads(kind, namespace, selector):
                     workloads = (item for item in page if selector or item.namespace in opted_in)
                     yield from self._judge_unseen(workloads)
+        for kind in self._select.kinds:
+            if kind not in (*listable, BARE):
+                yield from self._labelled_customs(kind, f"{label}={value}")
         pod_lists = labelled_lists
         if len(listable) < len(self._select.kinds):
-            # Bare pods and custom kinds can only be found through pods.
+            # Bare pods, and custom objects without the label, are found through pods.
             pod_lists = labelled_lists + full_lists
         yield from self._candidates_from_pods(
             pod
@@ -275,11 +359,21 @@ class Survey:
             if selector or pod.namespace in opted_in
         )
 
-    def _namespaces_to_search(self) -> Sequence[str | None]:
-        """Where to search for the opt-in label. None means cluster-wide."""
-        if self._namespaces is not None:
-            return [name for name in self._namespaces if _is_namespace_selected(self._select, name)]
-        return self._select.named or [None]
+    def _labelled_customs(self, kind: str, selector: str) -> Iterator[Candidate]:
+        """Candidates for the objects of a custom kind that have the opt-in label themselves."""
+        rules = self._rules
+        refusals = []
+        for workload in self._reads.customs(kind, _namespaces_to_search(rules), selector):
+            if isinstance(workload, Reason):
+                refusals.append(workload)
+            elif self._seen.add(workload.key):
+                namespace = self._namespace_states.get(workload.namespace, UNMARKED)
+                reasons = rules.key_reasons(workload, namespace, pods_opted_in=False)
+                reasons += rules.rate_reasons(workload, namespace or UNMARKED)
+                yield candidate_of(rules, workload, namespace, reasons)
+        if refusals:
+            key = WorkloadKey("*", kind, "*")
+            yield UnlistedKind(str(key), key, tuple(refusals[:_MAX_REFUSALS]))
 
     def _judge_unseen(
         self, workloads: Iterable[Workload], *, pods_opted_in: bool = False

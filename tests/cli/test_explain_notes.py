@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from chaosd.ledger.ledger import Ledger
 from tests.cli.shop import WEB, Shop
+from tests.support import scenarios
 
 
 def test_each_key_without_an_effect_is_named_once(shop: Shop) -> None:
@@ -27,3 +28,10 @@ def test_each_key_without_an_effect_is_named_once(shop: Shop) -> None:
             "chaosd.io/skip is unknown",
         ):
             assert output.count(note) == 1, output
+
+
+def test_it_says_when_a_missing_pod_cannot_be_seen(shop: Shop) -> None:
+    kind = scenarios.custom_kind(shop.cluster)
+    owner = scenarios.custom(shop.cluster, kind, "shop", "db", opt_in=True)
+    scenarios.pod(shop.cluster, "shop", "db-0", owner=(kind, owner))
+    assert "a missing pod can't be seen" in shop.say("explain", "shop/Foo/db", "-f", shop.file).out

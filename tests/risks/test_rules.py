@@ -211,6 +211,12 @@ def test_a_weakness_is_found_and_its_advice_fixes_it(
         | {"PodDisruptionBudget": None},
         {"Deployment": {"metadata": {"annotations": {IGNORE_RISKS: "no-budget, one-replica"}}}}
         | {"PodDisruptionBudget": None},
+        {
+            "Deployment": {
+                "spec": {"template": {"metadata": {"annotations": {IGNORE_RISKS: "[all]"}}}}
+            }
+        }
+        | {"PodDisruptionBudget": None},
         container(image="bitnami/nginx:latest"),
         container(image="bitnami/nginx"),
         container(image="registry.example/bitnami/nginx:1"),

@@ -205,7 +205,7 @@ def test_custom_kinds_and_bare_pods_are_found_by_their_pods() -> None:
         "some/Foo/f": set(),
         "some/Pod/alone": set(),
     }
-    assert not [line for line in lab.asked() if "foos" in line]
+    assert [line for line in lab.asked() if "foos" in line] == ["list /apis/example.com/v1/foos"]
 
 
 def test_namespaces_named_in_full_are_listed_one_by_one() -> None:

@@ -41,6 +41,8 @@ _ADMINS = "only an administrator can write it"
 DECODED_KINDS: dict[str, tuple[str, ...] | str] = {
     "chaosd.k8s.meta.Event": ("Event",),
     "chaosd.k8s.budgets.Budget": ("PodDisruptionBudget",),
+    "chaosd.k8s.custom.CustomObject": ("Rollout",),
+    "chaosd.k8s.custom._Spec": "its fields take any JSON",
     "chaosd.k8s.endpoints.EndpointSlice": ("EndpointSlice",),
     "chaosd.k8s.leases.Lease": ("Lease",),
     "chaosd.k8s.pods.Pod": ("Pod",),
@@ -67,6 +69,7 @@ DECODED_KINDS: dict[str, tuple[str, ...] | str] = {
     "chaosd.risks.zones.objects.PersistentVolume": _ADMINS,
     "chaosd.kube.documents._Stored": "it is in chaosd's namespace",
     "chaosd.victims.etcd.drill.record._ConfigMap": "it is in chaosd's namespace",
+    "chaosd.kube.discovery._Document": "the API server writes it",
     "chaosd.kube.api._Page": "the API server writes it",
     "chaosd.risks.files.kustomization.Kustomization": "it is a file",
 }
