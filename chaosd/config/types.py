@@ -18,6 +18,7 @@ from urllib.parse import urlsplit
 
 from chaosd import duration as durations
 from chaosd.config import kinds
+from chaosd.k8s.owner_keys import ENABLED
 from chaosd.k8s.selector import Selector, key_problem, value_problem
 from chaosd.schedule.times import Cron
 from chaosd.schedule.week import CLOCK_PATTERN, parse_clock, parse_days
@@ -449,7 +450,7 @@ Container = Annotated[
 Kind = Annotated[str, text("kind", "Deployment", kinds.KIND_PATTERN, read=kind)]
 Regex = Annotated[str, text("regular expression", "^api-", read=_parse_regex)]
 Labels = Annotated[Selector, text("label selector", "app=web,tier in (a, b)", read=Selector.parse)]
-LabelKey = Annotated[str, text("label key", "chaosd.io/enabled", read=_parse_label_key)]
+LabelKey = Annotated[str, text("label key", ENABLED, read=_parse_label_key)]
 PoolLabel = Annotated[
     str, text("label key", "example.com/pool", read=lambda key: key and _parse_label_key(key))
 ]

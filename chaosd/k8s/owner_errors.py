@@ -43,6 +43,15 @@ def errors_of(obj: Object, others: Container[str] = ()) -> list[OwnerError]:
     return find_errors(keys.written_on(obj), obj.metadata.namespace, others)
 
 
+def is_plain(written: Written) -> bool:
+    """Whether nothing but the opt-in label looks like a key of owners, as on most workloads."""
+    for place in _PLACES:
+        for name in written[place] or ():
+            if _is_lookalike(name) and not (name == keys.ENABLED and place in keys.LABELS):
+                return False
+    return True
+
+
 def label_typos(labels: Texts, others: Container[str] = ()) -> list[OwnerError]:
     """The misspelt keys among the labels of any object, such as a node."""
     unknown = {name: labels[name] for name in filter(_is_lookalike, labels) if name not in TABLE}
@@ -55,15 +64,11 @@ def find_errors(written: Written, namespace: str, others: Container[str] = ()) -
     for place in _PLACES:
         if not (texts := written[place]):
             continue
-        count = 0
-        for name in filter(_is_lookalike, texts):
-            count += 1
+        for count, name in enumerate(filter(_is_lookalike, texts), 1):
             if count > MAX_LOOKALIKES:
                 text = f"over {MAX_LOOKALIKES} {_NOUNS[place]}s look like chaosd's: remove some"
                 errors.append(OwnerError(None, text, spares=True))
                 break
-            if name == keys.ENABLED and place in keys.LABELS:
-                continue  # the common case, and each value has a meaning
             if name in TABLE:
                 error = _known_key_error(written, namespace, place, name, texts[name])
             else:

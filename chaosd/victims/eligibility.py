@@ -125,7 +125,10 @@ class Filter:
 
     def rate_reasons(self, workload: Workload, namespace: OptInState) -> Reasons:
         """Why the policy can't follow the rate that a workload or its namespace asks for."""
-        reasons = annotation_reasons(self.policy, rate_settings(workload), namespace.rate)
+        settings = rate_settings(workload)
+        if not (settings or namespace.rate):
+            return ()
+        reasons = annotation_reasons(self.policy, settings, namespace.rate)
         # A rate that is no duration is a veto already.
         return () if reasons and (namespace.errors or self.state_of(workload).errors) else reasons
 

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from chaosd import duration
 from chaosd.config.model import OptIn
 from chaosd.k8s.meta import Object, Texts
-from chaosd.k8s.owner_errors import OwnerError, errors_of, find_errors, label_typos
+from chaosd.k8s.owner_errors import OwnerError, errors_of, find_errors, is_plain, label_typos
 from chaosd.k8s.owner_keys import (
     ANNOTATIONS,
     ENABLED,
@@ -75,13 +75,12 @@ def opt_in_state(obj: Object, scope: Scope) -> OptInState:
     """Evaluate the labels and annotations of a workload with its template, a pod or a namespace."""
     meta = obj.metadata
     written = written_on(obj)
+    if is_plain(written):
+        return OptInState(meta.labels or NO_LABELS)
     state = plain_label_state(meta.labels or NO_LABELS, scope)
     if errors := find_errors(written, meta.namespace, (scope.configuration.opt_in.label,)):
         state = replace(state, errors=_sparing(errors))
-    for place in ANNOTATIONS:
-        if (texts := written[place]) and (PAUSED_UNTIL in texts or WINDOWS in texts):
-            return _with_times(state, written, scope)
-    return state
+    return _with_times(state, written, scope)
 
 
 def _with_times(state: OptInState, written: Written, scope: Scope) -> OptInState:
