@@ -14,8 +14,10 @@ from chaosd.kill.spare import KnownFailures
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.rules import Refusal, note_forgiven
 from chaosd.ledger.rules import forgive as forgive_in_ledger
-from chaosd.ledger.witness_rules import forgive_loss
+from chaosd.ledger.witness_rules import forgive_loss, loss_reasons
 from chaosd.reasons import Code
+from chaosd.victims.witness.lost_counts import note_counts
+from chaosd.victims.witness.samples import Answer, answers_among
 
 WorkloadArgument = Annotated[
     str, typer.Argument(metavar="WORKLOAD", help="namespace/Kind/name or Node/name.")
@@ -37,12 +39,29 @@ def forgive(session: Session, workload: WorkloadArgument) -> None:
     if _has_failed(session, name, changed):
         changed = session.store.change(lambda ledger: note_forgiven(ledger, name, now))
         line = f"chaosd no longer spares {name} from what it didn't survive"
-    if name in session.store.read().ledger.losses:
-        changed = session.store.change(lambda ledger: forgive_loss(ledger, name))
+    stored = session.store.read().ledger
+    # Whoever forgives another failure doesn't mean a loss that nobody has seen yet.
+    means_loss = isinstance(changed, Refusal) or loss_reasons(stored, name)
+    answers = _read_witness(session, stored, name) if means_loss else {}
+    if loss_reasons(note_counts(stored, answers), name):
+        changed = session.store.change(
+            lambda ledger: forgive_loss(note_counts(ledger, answers), name)
+        )
         line = f"chaosd no longer spares {name} for the data that it lost"
     if isinstance(changed, Refusal):
         raise Failed("; ".join(reason.detail for reason in changed.reasons))
     session.print_change({"workload": name, "by": by, "at": now}, line)
+
+
+def _read_witness(session: Session, ledger: Ledger, workload: str) -> dict[str, Answer]:
+    """Read what the witness has lost by now. No attempt reads that of a spared workload."""
+    namespace = workload.partition("/")[0]
+    if not any(name.startswith(f"{namespace}/") for name in ledger.lost_counts):
+        return {}
+    answers = answers_among(session.connection.witnesses.read_recent([workload]))
+    if not answers and workload in ledger.lost_counts:
+        note("can't read its witness from here. If that has lost more writes, it is spared again")
+    return answers
 
 
 def _has_failed(session: Session, workload: str, changed: Ledger | Refusal) -> bool:

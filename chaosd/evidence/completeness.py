@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from chaosd.history.kinds import kind_of_failure
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.ledger import Intent, Verdict
-from chaosd.ledger.witness_rules import awaited_workloads, read_back_due
+from chaosd.ledger.witness_rules import awaited_workloads, read_back_due, revisable_workloads
 
 _SERVICE_CHECK_TIME = timedelta(seconds=90)
 """This long after a verdict, the Service check is stored, if there is one."""
@@ -53,7 +53,9 @@ def has_deciding_measurement(intent: Intent) -> bool:
 
 
 def may_witness_report(intent: Intent, now: datetime) -> bool:
-    """Whether the result of a witness is missing, and may still come."""
+    """Whether the result of a witness may still come, or be revised."""
+    if revisable_workloads(intent, now):
+        return True
     return bool(awaited_workloads(intent)) and now < read_back_due(intent) + _STORE_TIME
 
 

@@ -17,6 +17,7 @@ _FAULTS = {
     WitnessFault.GARBLED: "its witness sent invalid metrics",
     WitnessFault.RESTARTED: "its witness restarted",
     WitnessFault.UNWATCHED: "chaosd was away, and did not read its witness in time",
+    WitnessFault.LATE: "its witness lost writes, but was read too late to tell when",
 }
 _FIX_ASYNCHRONOUS = (
     "Acknowledge a write only when a replica has it, and keep the data on a persistent volume."

@@ -51,6 +51,7 @@ from chaosd.kill.recent_surveys import refresh
 from chaosd.kill.spare import Failures, KnownFailures, spare_reasons
 from chaosd.kill.steps import Steps
 from chaosd.kill.witness_check import WitnessCheck
+from chaosd.kill.witness_losses import store_losses
 from chaosd.ledger.bounds import long_name_reasons
 from chaosd.ledger.ledger import Intent, Ledger, Request, Step, Undo
 from chaosd.ledger.rules import Refusal, action_id, answer_request, not_leading, reserve
@@ -60,6 +61,7 @@ from chaosd.schedule.times import EVERY_WORKLOAD, Slot, intent_id
 from chaosd.schedule.windows import strikeable_until
 from chaosd.victims.draw import lowest
 from chaosd.victims.target import Candidate, Examined, Scope
+from chaosd.victims.witness.lost_counts import note_counts
 
 SKIPPED = "skipped"
 UNKNOWN = "unknown"
@@ -363,7 +365,10 @@ class Attempt:
         if examined.reasons:
             return examined
         examined = replace(examined, reasons=self._spare_reasons(examined.impact.workloads))
-        return self._witnesses.apply(examined, self._context.store.newest().ledger)
+        ledger = self._context.store.newest().ledger
+        examined = self._witnesses.apply(examined, ledger)
+        store_losses(self._context, ledger, self._witnesses.answers)
+        return examined
 
     def _take_baseline(
         self, workload: Candidate, pods: Sequence[Candidate], examined: Examined
@@ -418,7 +423,7 @@ class Attempt:
         for _ in range(MAX_TRIES):
             current = context.store.read()
             self._admit(current)
-            ledger = current.ledger
+            ledger = note_counts(current.ledger, self._witnesses.answers)
             now = context.clock.now()
             if reasons := self._ledger_reasons(ledger, pod, examined):
                 return reasons

@@ -69,9 +69,13 @@ class _Stage(StrEnum):
     BYSTANDERS = "bystanders"
     LOSS = "loss"
     CONCLUSION = "conclusion"
+    REVISION = "revision"
+    """The conclusion again, after a witness has counted a loss late."""
 
 
 _Key = _Stage | Verdict
+_REPEATED_STAGES = (_Stage.LOSS, _Stage.REVISION)
+"""Each workload on a node can bring these about, at a time of its own."""
 
 
 class EventPublisher:
@@ -82,8 +86,8 @@ class EventPublisher:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._counted: set[tuple[str, _Key]] = set()
-        self._published: set[tuple[str, _Key]] = set()
+        self._counted: set[tuple[str, _Key, datetime | None]] = set()
+        self._published: set[tuple[str, _Key, datetime | None]] = set()
         self._term: Leader | None = None  # this process's latest term
         self._again_at = float("-inf")  # boot time of the next try after a failure
 
@@ -99,7 +103,7 @@ class EventPublisher:
         successor = ledger.leader if ledger.leader != term else None
         for intent in ledger.all_intents():
             for stage, at in self._recent_stages(intent, now):
-                key = (intent.id, stage)
+                key = (intent.id, stage, at if stage in _REPEATED_STAGES else None)
                 recent.add(key)
                 is_own_term = term.since <= at and (successor is None or at < successor.since)
                 if is_own_term and key not in self._counted:
@@ -129,7 +133,9 @@ class EventPublisher:
         if intent.verdict in _CLEAR_VERDICTS and is_concluded:
             policy = self._context.policy(intent.policy)
             is_complete = now >= complete_by(intent, is_measured=not policy or is_measured(policy))
-            times[_Stage.CONCLUSION] = intent.verdict_at if is_complete else None
+            revised_at = _revised_at(intent)
+            stage = _Stage.REVISION if revised_at else _Stage.CONCLUSION
+            times[stage] = (revised_at or intent.verdict_at) if is_complete else None
         return ((stage, at) for stage, at in times.items() if at and now - at <= REPORTED)
 
     def _count(self, intent: Intent, stage: _Key, now: datetime) -> None:
@@ -141,7 +147,7 @@ class EventPublisher:
         elif stage is _Stage.LOSS:
             lost = {name: witnessed.lost for name, witnessed in _losses(intent).items()}
             report.stepped(intent, IntentEvent.DATA_LOST, writes=lost)
-        elif stage is _Stage.CONCLUSION:
+        elif stage in (_Stage.CONCLUSION, _Stage.REVISION):
             conclusion = conclude(intent, now)
             report.stepped(
                 intent,
@@ -150,6 +156,7 @@ class EventPublisher:
                 outcome=str(conclusion.ending),
                 proved=str(conclusion.assessment.outcome),
                 summary=conclusion.summary,
+                **({"revised": True} if stage is _Stage.REVISION else {}),
             )
 
     def _publish(self, intent: Intent, stage: _Key, now: datetime) -> bool:
@@ -159,7 +166,7 @@ class EventPublisher:
             # Each step's Event was created with the step, unless a crash or an error prevented it.
             events = [*build_step_events(intent), *build_events(intent, verdict=False)]
             return self.make(intent, events)
-        if stage is _Stage.CONCLUSION:
+        if stage in (_Stage.CONCLUSION, _Stage.REVISION):
             return self.make(intent, build_conclusion_events(intent, now))
         if stage is _Stage.LOSS:
             return self.make(intent, build_loss_events(intent, now))
@@ -252,6 +259,15 @@ def _lost_at(intent: Intent) -> datetime | None:
     return intent.reserved_at + timedelta(seconds=max(seconds)) if seconds else None
 
 
+def _revised_at(intent: Intent) -> datetime | None:
+    """When a late loss last changed the result; None unless that was after the verdict."""
+    seconds = [shown.revised_at for shown in intent.shown.witnesses.values() if shown.revised_at]
+    if not seconds or intent.verdict_at is None:
+        return None
+    at = intent.reserved_at + timedelta(seconds=max(seconds))
+    return at if at > intent.verdict_at else None
+
+
 def build_loss_events(intent: Intent, now: datetime) -> list[KubeEvent]:
     """Build an Event on each workload that lost data. It doesn't wait for a verdict."""
     kill = f"chaosd policy {intent.policy} {verb(intent.performed).past} {describe_victims(intent)}"
@@ -290,12 +306,15 @@ def build_conclusion_events(intent: Intent, now: datetime) -> list[KubeEvent]:
     """Build the Events that say whether the workload survived."""
     conclusion = conclude(intent, now)
     reason = _CONCLUSION_REASONS[conclusion.ending]
-    message = " ".join((f"chaosd policy {intent.policy}:", conclusion.summary, *conclusion.details))
-    return _build_stage_events(intent, _Stage.CONCLUSION, reason, message, now)
+    revised_at = _revised_at(intent)
+    stage = f"{_Stage.REVISION}-{revised_at:%H%M%S}" if revised_at else _Stage.CONCLUSION
+    source = f"chaosd policy {intent.policy}{', revised result' if revised_at else ''}:"
+    message = " ".join((source, conclusion.summary, *conclusion.details))
+    return _build_stage_events(intent, stage, reason, message, now)
 
 
 def _build_stage_events(
-    intent: Intent, stage: _Stage, reason: str, message: str, at: datetime
+    intent: Intent, stage: str, reason: str, message: str, at: datetime
 ) -> list[KubeEvent]:
     message = clipped(message, _MAX_MESSAGE_LENGTH)
     objects = _event_objects(intent, with_victim=stage is _Stage.THAW)

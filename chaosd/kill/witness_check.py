@@ -8,12 +8,19 @@ from collections.abc import Mapping, Sequence
 from msgspec.structs import replace
 
 from chaosd.ledger.ledger import Ledger
-from chaosd.ledger.witness_rules import loss_reasons, pending_reasons
+from chaosd.ledger.witness_rules import loss_reasons, pending_reasons, shared_pending_reasons
 from chaosd.ports import Clock
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.target import Examined
 from chaosd.victims.witness.claims import consent_reasons
-from chaosd.victims.witness.samples import Answer, Sample, WitnessSource, sample_reason
+from chaosd.victims.witness.lost_counts import note_counts
+from chaosd.victims.witness.samples import (
+    Answer,
+    Sample,
+    WitnessSource,
+    answers_among,
+    sample_reason,
+)
 
 MAX_WITNESSES = 20
 """Of the workloads on one node. Each is read once a second, and stored with the intent."""
@@ -38,6 +45,9 @@ class WitnessCheck:
         self._clock = clock
         self._objections: dict[str, Reason] = {}
         self._spent = defaultdict[str, float](float)  # real seconds, by namespace
+        self._spared_asked: set[str] = set()
+        self.answers: dict[str, Answer] = {}
+        """The newest answer for each workload. An attempt stores their counts of lost writes."""
 
     def apply(self, examined: Examined, ledger: Ledger) -> Examined:
         """Add the objections of the victim's witnesses, or else their baselines."""
@@ -48,7 +58,13 @@ class WitnessCheck:
         if reasons := self._known_reasons(names, ledger):
             return replace(examined, reasons=reasons)
         samples = self._read(names)
+        answers = answers_among(samples)
+        self.answers |= answers | self._read_spared(answers, ledger)
+        ledger = note_counts(ledger, self.answers)
         reasons = ()
+        for name, answer in answers.items():
+            reasons += loss_reasons(ledger, name)
+            reasons += shared_pending_reasons(ledger, name, answer.uid, answer.at)
         baselines = {}
         for claim in claims:
             sample = samples.get(claim.workload)
@@ -59,6 +75,19 @@ class WitnessCheck:
                 reasons += consent_reasons(claim, examined.role, sample.counters)
                 baselines[claim.workload] = sample.as_baseline(is_abrupt=claim.is_abrupt)
         return replace(examined, reasons=reasons, witnesses=baselines)
+
+    def _read_spared(self, answers: Mapping[str, Answer], ledger: Ledger) -> dict[str, Answer]:
+        """Read the witnesses of neighbors that lost data. A new pod may answer for both."""
+        namespaces = set(map(_namespace, answers))
+        spared = sorted({*ledger.losses, *ledger.unblamed_losses} - self._spared_asked)
+        names = [name for name in spared if _namespace(name) in namespaces][:MAX_WITNESSES]
+        if not names:
+            return {}
+        self._spared_asked.update(names)
+        began = self._clock.boot()
+        samples = self._source.read(names, _READ_SECONDS, find_again=True)
+        self._charge(names, began)
+        return answers_among(samples)
 
     def _known_reasons(self, names: Sequence[str], ledger: Ledger) -> Reasons:
         """The reasons for which no witness has to be read."""
@@ -97,10 +126,14 @@ class WitnessCheck:
                 break
             source.pause(_PAUSE_SECONDS)
             samples |= source.read(stalled, _PAUSE_SECONDS)
-        charged = {_namespace(name) for name in slowest or names}
-        for namespace in charged:
-            self._spent[namespace] += source.real(self._clock.boot() - began) / len(charged)
+        self._charge(slowest or names, began)
         return samples
+
+    def _charge(self, names: Sequence[str], began: float) -> None:
+        """Divide the time since ``began`` among the namespaces of these workloads."""
+        charged = set(map(_namespace, names))
+        for namespace in charged:
+            self._spent[namespace] += self._source.real(self._clock.boot() - began) / len(charged)
 
 
 def _stalled(samples: Mapping[str, Sample]) -> list[str]:

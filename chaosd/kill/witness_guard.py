@@ -18,7 +18,9 @@ from chaosd.victims.witness.samples import (
     NoAnswer,
     Sample,
     WitnessSource,
+    answers_among,
     break_since,
+    lost_since,
     sample_reason,
 )
 from chaosd.victims.witness.tally import add_sample, begin_tally
@@ -80,7 +82,8 @@ def with_fresh_baselines(
 ) -> Ledger:
     """Move the baseline of the workloads that a later step hits first.
 
-    A drain may have waited for minutes, and what happened meanwhile is not its doing.
+    A drain may have waited for minutes, and what happened meanwhile is not its doing. A loss
+    keeps the old baseline, so that the last check refuses the step.
     """
     names = set(witnessed_by_step(intent, step)) - hit_workloads(intent)
     if not names:
@@ -88,7 +91,7 @@ def with_fresh_baselines(
     fresh: dict[str, Baseline] = {
         name: sample.as_baseline(is_abrupt=intent.witnesses[name].is_abrupt)
         for name, sample in source.read_recent(names).items()
-        if isinstance(sample, Answer)
+        if isinstance(sample, Answer) and not lost_since(intent.witnesses[name], sample)
     }
     stored = ledger.intents[intent.id]
     return put_intent(ledger, replace(stored, witnesses=stored.witnesses | fresh))
@@ -116,7 +119,19 @@ def harm_reasons(source: WitnessSource, intent: Intent) -> Reasons:
             why = sample.detail if isinstance(sample, NoAnswer) else shown.fault or "no answer"
             detail = f"the witness of {name} can't be followed any more: {why}"
             reasons.append(Reason(Code.WITNESS_UNREACHABLE, detail))
-    return tuple(reasons)
+    return (*reasons, *_waiting_loss_reasons(source, intent))
+
+
+def _waiting_loss_reasons(source: WitnessSource, intent: Intent) -> Reasons:
+    """A loss spares a workload's node, also if the drain has yet to take a pod of it."""
+    names = sorted(intent.witnesses.keys() - hit_workloads(intent))
+    if intent.undo is None or not names:
+        return ()
+    return tuple(
+        Reason(Code.DATA_LOST, f"the witness of {name} has just found lost writes")
+        for name, answer in answers_among(source.read_recent(names)).items()
+        if lost_since(intent.witnesses[name], answer)
+    )
 
 
 def _harm(workload: str, shown: Witnessed, *, bears_outage: bool) -> Reason | None:

@@ -1,18 +1,29 @@
-"""Read the witnesses of each kill, from its reservation until a read-back after the recovery."""
+"""Read the witnesses of each kill, from its reservation until its deadline.
+
+A read-back after the recovery gives the result. After that, only a loss changes it.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from datetime import datetime
-from functools import partial
 
 from msgspec import to_builtins
 
 from chaosd.kill.context import Context
 from chaosd.kill.log_events import IntentEvent, Operation
+from chaosd.kill.witness_losses import follow_late_losses
 from chaosd.ledger.ledger import Intent, Ledger
-from chaosd.ledger.witness_rules import awaited_workloads, ended_at, note_witnessed, read_back_due
+from chaosd.ledger.witness_rules import (
+    awaited_workloads,
+    ended_at,
+    followed_workloads,
+    note_witnessed,
+    read_back_due,
+    revisable_workloads,
+)
 from chaosd.ledger.witnessed import Witnessed
+from chaosd.victims.witness.lost_counts import note_tallied_counts
 from chaosd.victims.witness.samples import Sample
 from chaosd.victims.witness.tally import Tally, add_sample, begin_tally, end_tally
 
@@ -28,21 +39,24 @@ class WitnessWatch:
         self._tallies: dict[tuple[str, str], Tally] = {}  # by intent id and workload
 
     def step(self, ledger: Ledger) -> bool:
-        """Take one sample of each witness, and store what is new. False if there is none."""
+        """Take one sample of each witness, and store what is new. False if none is awaited."""
         context = self._context
         followed = [
             (intent, names)
             for intent in ledger.all_intents()
-            if intent.witnesses and (names := _followed(intent))
+            if intent.witnesses and (names := followed_workloads(intent))
         ]
-        if not followed:
+        now = context.clock.now()
+        revisable = {
+            name for intent in ledger.all_intents() for name in revisable_workloads(intent, now)
+        }
+        if not followed and not revisable:
             self._tallies = {}
             return False
-        now = context.clock.now()
         in_time = {
             name for intent, names in followed if now <= read_back_due(intent) for name in names
         }
-        samples = context.witnesses.read(in_time, _WAIT_SECONDS)
+        samples = context.witnesses.read(in_time | revisable, _WAIT_SECONDS)
         self._tallies = {
             (intent.id, name): self._advance(intent, name, samples.get(name), now)
             for intent, names in followed
@@ -50,7 +64,9 @@ class WitnessWatch:
         }
         for intent, _ in followed:
             self._store(intent, now)
-        return True
+        if not context.clock.doubt():
+            follow_late_losses(context, ledger, samples, now)
+        return bool(followed)
 
     def _advance(self, intent: Intent, name: str, sample: Sample | None, now: datetime) -> Tally:
         baseline = intent.witnesses[name]
@@ -77,14 +93,13 @@ class WitnessWatch:
         if not results:
             return
         doing = Operation("write down what the witnesses of intent", intent.id, "showed")
-        change = partial(note_witnessed, intent_id=intent.id, results=results, now=now)
+        answers = {name: last for name in results if (last := self._tallies[intent.id, name].last)}
+
+        def change(ledger: Ledger) -> Ledger:
+            return note_witnessed(note_tallied_counts(ledger, answers), intent.id, results, now)
+
         if context.try_change(doing, change):
             context.report.stepped(intent, IntentEvent.WITNESSED, witnesses=to_builtins(results))
-
-
-def _followed(intent: Intent) -> frozenset[str]:
-    """While steps may come, all witnesses are read: each may have to allow or stop one."""
-    return frozenset(intent.witnesses) if intent.result is None else awaited_workloads(intent)
 
 
 def _is_behind(shown: Witnessed, stored: Witnessed | None) -> bool:

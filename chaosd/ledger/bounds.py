@@ -53,6 +53,8 @@ def bound_ledger(ledger: Ledger, known: Ledger | None = None) -> Ledger:
         outcomes=_bound_intents(ledger.outcomes, known.outcomes),
         placebos=_bound_placebos(ledger.placebos),
         losses=_by_valid_key(ledger.losses, ""),
+        unblamed_losses=_by_valid_key(ledger.unblamed_losses, ""),
+        lost_counts=_clip_all(_by_valid_key(ledger.lost_counts, "")),
         broken=_by_valid_key(ledger.broken, ""),
     )
 

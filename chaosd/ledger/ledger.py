@@ -21,7 +21,7 @@ from chaosd.ledger.action_state import Cut, Freeze, Group, Role
 from chaosd.ledger.broken import BrokenPod
 from chaosd.ledger.cascades import CascadePlacebos
 from chaosd.ledger.shown import Shown
-from chaosd.ledger.witnessed import Baseline, Loss
+from chaosd.ledger.witnessed import Baseline, Loss, LostCount
 from chaosd.reasons import Reason
 from chaosd.text import OpenEnum, local
 
@@ -632,6 +632,11 @@ class Ledger(Struct, frozen=True, rename="camel"):
     """The long gaps that workloads with a last kill were seen to ask for, by the same key."""
     losses: dict[str, Loss] = field(default_factory=dict)
     """The workloads that lost data, by ``namespace/Kind/name``. All policies spare them."""
+    unblamed_losses: dict[str, Loss] = field(default_factory=dict)
+    """The same for losses outside any kill's deadline. They are kept out of ``losses``, for which
+    an older chaosd would blame a kill and page somebody."""
+    lost_counts: dict[str, LostCount] = field(default_factory=dict)
+    """What the witness of each workload had lost when it was last read."""
     broken: dict[str, BrokenPod] = field(default_factory=dict)
     """The pods that stayed broken, by their workload's key. They don't count as serving."""
     packed_outcomes: str = ""

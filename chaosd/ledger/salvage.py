@@ -35,13 +35,13 @@ from chaosd.ledger.ledger import (
 )
 from chaosd.ledger.migrations import migrate
 from chaosd.ledger.packing import MAX_UNPACKED_BYTES
-from chaosd.ledger.witnessed import Loss
+from chaosd.ledger.witnessed import Loss, LostCount
 
 T = TypeVar("T")
 
 # Quotes inside strings are escaped, so nothing that somebody wrote into a reason matches these.
 _INTENT = re.compile(r'"([0-9a-f]{20})"\s*:\s*(?={)')
-_HALT = re.compile(r'"([^"\\]{1,253})"\s*:\s*(?={\s*"(?:who|why|at|until)")')
+_HALT = re.compile(r'"([^"\\/]{1,253})"\s*:\s*(?={\s*"(?:who|why|at|until)")')
 _LAST_KILL = re.compile(r'"([0-9a-f]{12})"\s*:\s*(?=\[)')
 _DAY = re.compile(r'"(\d{4}-\d\d-\d\d)"\s*:\s*(?={)')
 _NOT_HALTED = re.compile(r'"halt"\s*:\s*null')
@@ -81,9 +81,11 @@ def salvage(text: str) -> Salvage:
         last_dry_kills=last_dry_kills,
         resumed=reader.read_section("resumed", Resumed),
         days=reader.read_days(),
+        losses=reader.read_section("losses", dict[str, Loss]) or {},
+        unblamed_losses=reader.read_section("unblamedLosses", dict[str, Loss]) or {},
+        lost_counts=reader.read_section("lostCounts", dict[str, LostCount]) or {},
+        broken=reader.read_section("broken", dict[str, BrokenPod]) or {},
     )
-    ledger = replace(ledger, losses=reader.read_section("losses", dict[str, Loss]) or {})
-    ledger = replace(ledger, broken=reader.read_section("broken", dict[str, BrokenPod]) or {})
     forgiven = reader.read_section("forgiven", dict[str, int]) or {}
     with suppress(ValueError):
         ledger = replace(ledger, forgiven=msgspec.convert({"forgiven": forgiven}, Ledger).forgiven)
@@ -115,6 +117,8 @@ def merge(ledger: Ledger, earlier: Ledger) -> Ledger:
         forgiven=earlier.forgiven | ledger.forgiven,
         days=earlier.days | ledger.days,
         losses=earlier.losses | ledger.losses,
+        unblamed_losses=earlier.unblamed_losses | ledger.unblamed_losses,
+        lost_counts=earlier.lost_counts | ledger.lost_counts,
         broken=earlier.broken | ledger.broken,
     )
 

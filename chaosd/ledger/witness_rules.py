@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 
@@ -10,6 +9,7 @@ from msgspec.structs import replace
 
 from chaosd.actions import facts_of_step
 from chaosd.config.model import TargetKind
+from chaosd.ledger.fair_bound import bound_fairly
 from chaosd.ledger.ledger import Intent, Ledger, Result, Step, StepState
 from chaosd.ledger.rules import put_intent
 from chaosd.ledger.witnessed import Loss, Witnessed
@@ -20,6 +20,8 @@ READ_BACK_TIME = timedelta(seconds=60)
 """How long after the recovery chaosd waits for a read-back."""
 MAX_LOSSES = 200
 """Workloads whose loss of data the ledger remembers."""
+_MAX_REVISION_TIME = timedelta(hours=12)
+"""The history never changes a record, and must get it well before the ledger drops the kill."""
 _MAY_HAVE_KILLED = (StepState.KILLED, StepState.UNCLEAR)
 
 
@@ -54,6 +56,22 @@ def awaited_workloads(intent: Intent) -> frozenset[str]:
     )
 
 
+def revisable_workloads(intent: Intent, now: datetime) -> frozenset[str]:
+    """Those that have a result, which a loss that is counted late would still change."""
+    if not intent.witnesses or now - intent.reserved_at > _MAX_REVISION_TIME:
+        return frozenset()
+    names = (name for name, baseline in intent.witnesses.items() if baseline.is_revisable)
+    return frozenset(name for name in names if name in intent.shown.witnesses)
+
+
+def sharing_witness(ledger: Ledger, workload: str, uid: str | None = None) -> frozenset[str]:
+    """The workload, and those whose witness was last the same pod, or the pod with this UID."""
+    own = ledger.lost_counts.get(workload)
+    uids = {uid, own.uid if own else None} - {None}
+    counts = ledger.lost_counts.items() if uids else ()
+    return frozenset({workload, *(name for name, count in counts if count.uid in uids)})
+
+
 def ended_at(intent: Intent) -> datetime | None:
     """When the kill was judged, or closed without a verdict. Any recovery came before that."""
     return intent.verdict_at or intent.closed_at
@@ -74,14 +92,42 @@ def pending_reasons(ledger: Ledger, workloads: frozenset[str], now: datetime) ->
     )
 
 
+def shared_pending_reasons(ledger: Ledger, workload: str, uid: str, now: datetime) -> Reasons:
+    """A reason if the witness pod with this UID is busy with the kill of another workload."""
+    return tuple(
+        Reason(
+            Code.READ_BACK_PENDING,
+            f"the witness of {workload} has yet to report on the last kill of {name}",
+        )
+        for intent in ledger.all_intents()
+        if intent.witnesses and now <= read_back_due(intent)
+        for name in sorted(followed_workloads(intent) - {workload})
+        if intent.witnesses[name].uid == uid
+    )
+
+
+def followed_workloads(intent: Intent) -> frozenset[str]:
+    """While steps may come, all witnesses are read: each may have to allow or stop one."""
+    return frozenset(intent.witnesses) if intent.result is None else awaited_workloads(intent)
+
+
 def loss_reasons(ledger: Ledger, workload: str) -> Reasons:
-    """A reason if the workload has lost data, and nobody has forgiven that."""
-    loss = ledger.losses.get(workload)
-    if loss is None:
+    """A reason if the workload's witness has lost data, and nobody has forgiven that."""
+    if not ledger.losses and not ledger.unblamed_losses:
         return ()
-    lost = f"{several(loss.writes, 'witness write')} in a kill on {loss.at:%Y-%m-%d}"
-    detail = f"{workload} lost {lost}. Fix it, then run chaosd forgive {workload}"
-    return (Reason(Code.DATA_LOST, detail),)
+    for name in (workload, *sorted(sharing_witness(ledger, workload))):
+        loss = ledger.losses.get(name) or ledger.unblamed_losses.get(name)
+        if loss is None:
+            continue
+        who = name if name == workload else f"{workload} shares its witness with {name}, which"
+        day = f"{loss.at:%Y-%m-%d}"
+        when = (
+            f"in a kill on {day}" if name in ledger.losses else f"by {day}, and no kill is blamed"
+        )
+        lost = f"{several(loss.writes, 'witness write')} {when}"
+        detail = f"{who} lost {lost}. Fix it, then run chaosd forgive {name}"
+        return (Reason(Code.DATA_LOST, detail),)
+    return ()
 
 
 def note_witnessed(
@@ -99,23 +145,41 @@ def note_witnessed(
             losses[name] = replace(losses[name], writes=result.lost)
         elif result.lost and not is_known:  # otherwise somebody has forgiven it since
             losses[name] = Loss(now, result.lost)
+        if result.is_final and result.lost is not None and now < intent.recover_by:
+            intent = _with_revisable(intent, name, is_revisable=True)
     shown = replace(intent.shown, witnesses={**stored, **results})
-    return replace(put_intent(ledger, replace(intent, shown=shown)), losses=_bounded(losses))
+    ledger = put_intent(ledger, replace(intent, shown=shown))
+    return replace(ledger, losses=bound_fairly(losses, MAX_LOSSES))
 
 
-def _bounded(losses: dict[str, Loss]) -> dict[str, Loss]:
-    """Forget the oldest of the namespace that has most, so that nobody pushes others out."""
-    while len(losses) > MAX_LOSSES:
-        counts = Counter(name.partition("/")[0] for name in losses)
-        _, _, oldest = min(
-            (-counts[name.partition("/")[0]], loss.at, name) for name, loss in losses.items()
-        )
-        del losses[oldest]
-    return losses
+def end_revisions(ledger: Ledger, intent_id: str, workload: str) -> Ledger:
+    """Record that the result of a kill stands, whatever the witness counts from now on."""
+    intent = ledger.find(intent_id)
+    if intent is None:
+        return ledger
+    return put_intent(ledger, _with_revisable(intent, workload, is_revisable=False))
+
+
+def _with_revisable(intent: Intent, workload: str, *, is_revisable: bool) -> Intent:
+    baselines = {
+        name: replace(baseline, is_revisable=is_revisable) if name == workload else baseline
+        for name, baseline in intent.witnesses.items()
+    }
+    return replace(intent, witnesses=baselines)
 
 
 def forgive_loss(ledger: Ledger, workload: str) -> Ledger:
-    """Stop sparing a workload that lost data."""
+    """Stop sparing a workload that lost data, and those that share its witness.
+
+    The witness's count stays, so that the same writes are not found again.
+    """
+    forgiven = sharing_witness(ledger, workload)
+
+    def keep_others(losses: Mapping[str, Loss]) -> dict[str, Loss]:
+        return {name: loss for name, loss in losses.items() if name not in forgiven}
+
     return replace(
-        ledger, losses={key: loss for key, loss in ledger.losses.items() if key != workload}
+        ledger,
+        losses=keep_others(ledger.losses),
+        unblamed_losses=keep_others(ledger.unblamed_losses),
     )

@@ -50,6 +50,8 @@ class Baseline(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Of that pod's containers."""
     is_abrupt: bool = False
     """Whether the workload's pods get no time to shut down."""
+    is_revisable: bool = False
+    """True from the kill's result until the witness has been read at the kill's deadline."""
 
 
 class WitnessFault(OpenEnum):
@@ -65,6 +67,8 @@ class WitnessFault(OpenEnum):
     """Its process or its pod was replaced, so it has forgotten its writes."""
     UNWATCHED = "unwatched"
     """chaosd was away until it was too late to tell this kill from later trouble."""
+    LATE = "late"
+    """It wasn't read at the kill's deadline, and had counted a loss by the next reading."""
 
 
 class Witnessed(Struct, frozen=True, rename="camel", omit_defaults=True):
@@ -93,11 +97,13 @@ class Witnessed(Struct, frozen=True, rename="camel", omit_defaults=True):
     fault: WitnessFault | None = None
     """Why the figures are incomplete; None if the witness was read to the end."""
     is_final: bool = False
-    """False while it is still being read. A loss or too long an outage is stored at once."""
+    """False until it has a result. A loss or too long an outage is stored at once."""
     outages: tuple[tuple[float, float], ...] = ()
     """From when to when operations failed, in seconds since the intent was reserved."""
     lost_at: float | None = None
     """When the first loss was seen, in the same seconds."""
+    revised_at: Annotated[float, Meta(ge=0, le=10**9)] | None = None
+    """When a loss changed the result after ``is_final``, in the same seconds."""
 
     @property
     def is_beyond_tolerance(self) -> bool:
@@ -106,8 +112,19 @@ class Witnessed(Struct, frozen=True, rename="camel", omit_defaults=True):
 
 
 class Loss(Struct, frozen=True, rename="camel"):
-    """A workload lost acknowledged writes in a kill, and nobody has forgiven that yet."""
+    """A workload lost acknowledged writes, and nobody has forgiven that yet."""
 
     at: Annotated[datetime, Meta(tz=True)]
     """When the loss was first seen."""
     writes: _Count
+
+
+class LostCount(Struct, frozen=True, rename="camel", omit_defaults=True):
+    """A witness's last ``lost_total``, with what shows whether it has restarted since."""
+
+    uid: str
+    """Of the witness's pod. Workloads with the same one share their witness."""
+    at: Annotated[datetime, Meta(tz=True)]
+    lost: _Count = 0
+    started: _Seconds | None = None
+    restarts: _Count = 0

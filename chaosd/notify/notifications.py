@@ -157,6 +157,7 @@ def pending_notifications(situation: Situation, sent: SentLog) -> Iterator[Notif
     notifications = (
         *_notify_losses(situation),
         *_notify_verdicts(situation),
+        *_notify_unblamed_losses(situation),
         *_notify_serving(situation, sent),
         *_notify_weaknesses(situation, sent),
         *_notify_cascades(situation),
@@ -242,6 +243,8 @@ def _notify_losses(situation: Situation) -> Iterator[Notification]:
             weakness = next(witness_weaknesses(witnessed, kind_of_failure(intent)))
             text = f"{_describe_kill(intent, situation.zone)} {name} lost data"
             text += f" ({describe_writes(witnessed)}).\n\nSuggested fix: {weakness.remedy}"
+            if witnessed.revised_at:
+                text += "\n\nThe loss was found late. This replaces any earlier result of the kill."
         text += (
             "\n\nThe witness's writes are a sample, so your own writes may be lost too. chaosd"
             f" spares this workload until you run: chaosd forgive {workload}"
@@ -249,6 +252,19 @@ def _notify_losses(situation: Situation) -> Iterator[Notification]:
         key = f"dataLost {workload} {loss.at.timestamp():.0f}"
         title = f"{name} lost data in a kill"
         yield Notification(key, title, text, workload, kill=intent.id if intent else None)
+
+
+def _notify_unblamed_losses(situation: Situation) -> Iterator[Notification]:
+    for workload, loss in situation.ledger.unblamed_losses.items():
+        name = _short_name(workload)
+        text = (
+            f"{name} lost {several(loss.writes, 'witness write')}. chaosd found this outside the"
+            " deadline of any kill, so it blames none. A restored backup can cause it. The"
+            " witness's log has the time of each lost write."
+            f"\n\nchaosd spares this workload until you run: chaosd forgive {workload}"
+        )
+        key = f"dataLostUnblamed {workload} {loss.at.timestamp():.0f}"
+        yield Notification(key, f"{name} is spared: its witness lost writes", text, workload)
 
 
 def _notify_unreadable(situation: Situation, sent: SentLog) -> Iterator[Notification]:

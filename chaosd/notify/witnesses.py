@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping
 
 from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration
 from chaosd.kill.context import Context
 from chaosd.kill.survey import survey_witnessed
+from chaosd.kill.witness_losses import store_counts
 from chaosd.victims.witness.roll import Roll, call_roll
+from chaosd.victims.witness.samples import Answer
 
 _INTERVAL_SECONDS = 3600.0
 
 
 class WitnessRoll:
-    """Asks the witnesses once an hour. Nothing is stored, so a new leader counts from its start."""
+    """Asks the witnesses once an hour. A new leader counts their silence from its own start."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -33,7 +36,12 @@ class WitnessRoll:
         except CallFailed as error:
             context.report.failed("list the workloads that have a witness", error)
             return
-        self.roll = call_roll(context.witnesses, workloads, now, self.roll)
+        self.roll = call_roll(context.witnesses, workloads, now, self.roll, self._store)
+
+    def _store(self, answers: Mapping[str, Answer]) -> None:
+        """An owner should hear of a loss before the next kill, which may be weeks away."""
+        if any(answer.counters.lost is not None for answer in answers.values()):
+            store_counts(self._context, answers)
 
     def forget(self) -> None:
         """Another leader may see a witness answer meanwhile."""

@@ -33,6 +33,7 @@ from chaosd.ledger.ledger import Intent, Ledger, Result, StepAction, Verdict
 from chaosd.ledger.shown import Served
 from chaosd.ledger.store import full_reasons
 from chaosd.ledger.verbs import verb
+from chaosd.ledger.witnessed import Loss
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.schedule.windows import Opening, opening, strikeable_until
 from chaosd.victims.etcd.drill.status import DrillStatus, gate_reasons
@@ -506,7 +507,8 @@ class Status(Struct, frozen=True, rename="camel"):
     as that process last saw them (empty for a command), and ``risks`` counts its findings by rule.
     ``zone`` is the configured time zone, for display. ``pending_change`` says that the daemon has,
     or may soon have, a different configuration; only the command detects that.
-    ``restore_drill`` is None if none is configured. ``data_lost`` is newest first.
+    ``restore_drill`` is None if none is configured. ``data_lost`` is newest first, and so is
+    ``data_lost_unblamed``, which has the losses that were found outside any kill's deadline.
     """
 
     unrecovered: tuple[KillView, ...]
@@ -535,6 +537,7 @@ class Status(Struct, frozen=True, rename="camel"):
     obstacles: tuple[Obstacle, ...] = ()
     restore_drill: DrillStatus | None = None
     data_lost: tuple[DataLost, ...] = ()
+    data_lost_unblamed: tuple[DataLost, ...] = ()
 
     @property
     def against(self) -> dict[str, Reasons]:
@@ -641,14 +644,15 @@ def status(
         revision=ledger.revision,
         obstacles=obstacles,
         restore_drill=known.restore_drill,
-        data_lost=_data_lost(ledger),
+        data_lost=_data_lost(ledger.losses),
+        data_lost_unblamed=_data_lost(ledger.unblamed_losses),
     )
 
 
-def _data_lost(ledger: Ledger) -> tuple[DataLost, ...]:
+def _data_lost(by_workload: Mapping[str, Loss]) -> tuple[DataLost, ...]:
     losses = (
         DataLost(workload, loss.at, loss.writes, f"chaosd forgive {workload}")
-        for workload, loss in ledger.losses.items()
+        for workload, loss in by_workload.items()
     )
     return tuple(sorted(losses, key=lambda loss: loss.at, reverse=True))
 

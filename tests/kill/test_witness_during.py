@@ -35,6 +35,7 @@ def test_a_sound_failover_is_measured_and_read_back() -> None:
     assert shown.ok > 30
     assert shown.outages == ((0, 6),)
     assert not scene.ledger().losses
+    scene.run(280)  # past the deadline
     asked = process.network.asked[DB]
     scene.run(60)
     assert process.network.asked[DB] == asked
@@ -226,7 +227,6 @@ def test_a_drain_waits_for_safe_and_is_not_blamed_for_the_wait() -> None:
     process.attempt(policy="nodes")
     script.safe = False
     script.fail(50)
-    script.lose(4, after=10)
     scene.run(60)
     assert not lost(scene)
     assert "witnessUnsafe" in only(scene).seen

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import timedelta
 
+import pytest
 from msgspec.structs import replace
 
 from chaosd.ledger.ledger import Ledger
@@ -11,7 +12,9 @@ from chaosd.ledger.rules import prune
 from chaosd.ledger.salvage import merge, salvage
 from chaosd.ledger.store import encode
 from chaosd.ledger.witness_rules import MAX_LOSSES, forgive_loss, note_witnessed
-from chaosd.ledger.witnessed import Loss, Witnessed
+from chaosd.ledger.witnessed import Counters, Loss, Witnessed
+from chaosd.victims.witness.lost_counts import MAX_COUNTS, newly_lost, note_counts
+from chaosd.victims.witness.samples import Answer
 from tests.ledger.ledgers import NOW, WEB, intent, killed, led
 
 
@@ -37,3 +40,42 @@ def test_a_tenant_with_many_losses_pushes_out_only_its_own() -> None:
     losses = with_loss(replace(killed(led(), intent()), losses=old | many)).losses
     assert len(losses) == MAX_LOSSES
     assert {WEB, *old} <= losses.keys()
+
+
+def reading(lost: int, second: int = 1, uid: str = "w", restarts: int = 0, **more) -> Answer:
+    counters = Counters(1, 0, lost=lost, **more)
+    return Answer(NOW + timedelta(seconds=second), uid, restarts, counters)
+
+
+@pytest.mark.parametrize(
+    ("answer", "writes"),
+    [
+        (reading(3, started=101), 0),
+        (reading(5, started=100), 2),
+        (reading(3, started=200), 3),
+        (reading(3, uid="another", started=100), 3),
+        (reading(3, restarts=1), 3),
+        (reading(2), 2),
+        (reading(9, second=-1, started=50), 0),
+    ],
+)
+def test_a_restarted_witness_counts_from_zero(answer: Answer, writes: int) -> None:
+    ledger = note_counts(led(), {WEB: reading(3, second=0, started=100)})
+    assert not ledger.unblamed_losses
+    assert newly_lost(ledger, WEB, answer) == writes
+    noted = note_counts(ledger, {WEB: answer})
+    assert note_counts(noted, {WEB: answer}) == noted
+
+
+def test_counts_and_unblamed_losses_outlast_a_damaged_ledger() -> None:
+    ledger = note_counts(note_counts(led(), {WEB: reading(0, second=0)}), {WEB: reading(2)})
+    salvaged = salvage(encode(ledger).replace('"paused"', "?"))
+    merged = merge(Ledger(), salvaged.ledger)
+    assert (merged.lost_counts, merged.unblamed_losses[WEB].writes) == (ledger.lost_counts, 2)
+    assert salvaged.lost == ("the start of paused",)
+
+
+def test_a_tenant_with_many_witnesses_pushes_out_only_its_own_counts() -> None:
+    many = {f"noisy/StatefulSet/db{n}": reading(0, uid=str(n)) for n in range(MAX_COUNTS)}
+    counts = note_counts(led(), {WEB: reading(0, second=0), **many}).lost_counts
+    assert (len(counts), WEB in counts) == (MAX_COUNTS, True)

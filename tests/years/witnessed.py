@@ -18,7 +18,7 @@ from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.trials import Outcome
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.store import LedgerStore, decode
-from chaosd.ledger.witness_rules import forgive_loss
+from chaosd.ledger.witness_rules import forgive_loss, revisable_workloads
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Change
@@ -45,6 +45,7 @@ TROUBLES: dict[str, tuple[str, object, object]] = {
     "falling": ("reads_back_until", START, None),
 }
 """What each sets in the witness's script, and what it sets when it ends."""
+_REDELIVERY_SECONDS = 60
 _SPARING = {"unsafe", "slow", "garbage", "huge"}
 _CHOSEN_WITHIN = timedelta(minutes=3)
 """The witness's pod is looked up when the victim is chosen, and a process may then stand still."""
@@ -57,6 +58,8 @@ class Blow:
     at: datetime
     lost: int
     outage: int
+    delay: int = 0
+    """Seconds for which the witness goes on with its checks before it counts the loss."""
 
 
 class YearWithWitness(Year):
@@ -72,6 +75,8 @@ class YearWithWitness(Year):
         self._restarts: list[datetime] = []
         self._told: dict[str, Intent] = {}
         self._is_calm = False
+        self._own_losses: list[datetime] = []
+        self._unblamed: set[datetime] = set()
         super().__init__(seed, folder)
         self._schedules = dict.fromkeys(("store", "nodes"), Schedule("", gap=timedelta(seconds=1)))
 
@@ -116,11 +121,12 @@ class YearWithWitness(Year):
         if all(wished(self._unforgiven, self.sending.sent)):
             self.fail(f"{name} was taken although db had lost data")
         lost = 2 if len(self._blows) % 3 == 1 else 0
-        blow = Blow(self.now(), lost, self.random.choice((0, 4, 4, 14)))
+        delay = _REDELIVERY_SECONDS if len(self._blows) % 6 == 1 else 0
+        blow = Blow(self.now(), lost, self.random.choice((0, 4, 4, 14)), delay)
         self.tell(f"that costs {blow}")
         self._blows.append(blow)
         self.script.fail(blow.outage)
-        self.script.lose(blow.lost, after=blow.outage + 1)
+        self.script.lose(blow.lost, after=blow.outage + 1 + delay)
         if self.random.random() < 0.4:
             self.after(self.random.uniform(0, 15), self._upset)
         if self.random.random() < 0.3:
@@ -138,16 +144,37 @@ class YearWithWitness(Year):
         """Hold each new result of the witness against what happened."""
         super()._see_ledger()
         stored = self.cluster.get(*LEDGER)
-        if not self._blows or not stored:
+        if not (self._blows or self._own_losses) or not stored:
             return
         ledger = decode(stored["data"]["ledger.json"])
         if ledger.halt:
             self.fail(f"chaosd has halted by itself: {ledger.halt}")
+        if (loss := ledger.unblamed_losses.get(DB)) and loss.at not in self._unblamed:
+            self._unblamed.add(loss.at)
+            self._see_spared("losses without a kill")
         for intent in ledger.all_intents():
             told = self._told.get(intent.id)
             if intent.witnesses and intent != told:
                 self._told[intent.id] = intent
                 self._check_result(intent, _shown(intent), _shown(told))
+
+    def _see_spared(self, what: str) -> None:
+        self.counts[what] += 1
+        real = sum(bool(blow.lost) for blow in self._blows) + len(self._own_losses)
+        if len(self._unblamed) > real:
+            self.fail(f"db was spared {len(self._unblamed)} times for {real} losses")
+        self._unforgiven.append((self.now(), True))
+        self.after(self.random.uniform(600, 4000), self._forgive)
+
+    def _can_know(self, intent: Intent, blow: Blow) -> bool:
+        """A late loss must be known at the deadline, if the witness had no trouble until then."""
+        if not blow.delay:
+            return True
+        troubles = [trouble for at, trouble in self._troubles if at <= blow.at][-1:]
+        troubles += [trouble for at, trouble in self._troubles if at > blow.at]
+        is_counted = blow.at + timedelta(seconds=blow.outage + 1 + blow.delay) <= intent.recover_by
+        is_over = not revisable_workloads(intent, self.now())
+        return is_over and is_counted and set(troubles) <= {"", "unsafe"}
 
     def _check_result(self, intent: Intent, shown: Witnessed, before: Witnessed) -> None:
         if shown != before:
@@ -161,9 +188,7 @@ class YearWithWitness(Year):
         if (shown.lost or 0) < (before.lost or 0) or shown.outage < before.outage:
             self.fail(f"chaosd has taken back {before}")
         if shown.lost and not before.lost:
-            self.counts["losses"] += 1
-            self._unforgiven.append((self.now(), True))
-            self.after(self.random.uniform(600, 4000), self._forgive)
+            self._see_spared("late losses" if before.is_final else "losses")
         if shown.fault and not before.fault:
             self.counts[f"witnesses {shown.fault}"] += 1
         trial = assess_intent(intent).trials.get(DB)
@@ -172,7 +197,8 @@ class YearWithWitness(Year):
         has_restarted = shown != before and any(
             at > blow.at for at in self._restarts for blow in blows
         )
-        if outcome is Outcome.SURVIVED and (lost or outage > TOLERANCE or has_restarted):
+        has_lost = any(blow.lost and self._can_know(intent, blow) for blow in blows)
+        if outcome is Outcome.SURVIVED and (has_lost or outage > TOLERANCE or has_restarted):
             self.fail(f"db has survived, but not really: {blows}, restarted: {has_restarted}")
 
     # --- people, and the witness
@@ -187,6 +213,9 @@ class YearWithWitness(Year):
 
     def jump(self, until: datetime, before: float = 10) -> bool:
         """Some troubles begin early enough before the slot that chaosd must have seen them."""
+        now = self.now()
+        if any(revisable_workloads(intent, now) for intent in self._told.values()):
+            return False  # the witness is read until the deadline
         is_slot_next = super().jump(until, before + SLACK.total_seconds())
         if is_slot_next and self.random.random() < 0.4:
             self._upset()
@@ -221,6 +250,7 @@ class YearWithWitness(Year):
         """Lose writes well between two kills, which neither may be blamed for."""
         minute = self.now().replace(second=0, microsecond=0)
         at = minute + timedelta(minutes=(10 - minute.minute) % 20 or 20)
+        self._own_losses.append(at)
         self.script.lose(5, after=(at - self.now()).total_seconds())
 
     def _kill_leader(self) -> None:

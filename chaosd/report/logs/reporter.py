@@ -80,7 +80,7 @@ class Reporter:
             is_warning = served is Served.NO
         elif what == IntentEvent.CONCLUDED:
             ending = Ending(str(fields["outcome"]))
-            self._metrics.concluded(intent, ending)
+            self._metrics.concluded(intent, ending, is_revised="revised" in fields)
             is_warning = ending is Ending.FAILED
         log = self._logger.warning if is_warning else self._logger.info
         log(str(what), **_intent_fields(intent), **step, **_without_empty(fields), **repeated)

@@ -437,7 +437,8 @@ COUNTED = (
         "chaosd_conclusions_total{policy,failure,outcome}",
         "For your own queries: freezes, cuts, and kills of a leader or of several or all pods, by"
         " their [kind of failure](evidence.md#kinds-of-failure) and outcome: survived, recovered,"
-        " failed or inconclusive. Kills with an inconclusive verdict are not counted.",
+        " failed or inconclusive. Kills with an inconclusive verdict are not counted. A result"
+        " that a late loss revises counts again, with its new outcome.",
     ),
     Declared(
         "chaosd_freeze_impact_seconds{policy}",
@@ -680,11 +681,13 @@ class Metrics(CollectorRegistry):
             if cost.reads:
                 self.observe_cost(name, cost)
 
-    def concluded(self, intent: Intent, ending: Ending) -> None:
+    def concluded(self, intent: Intent, ending: Ending, *, is_revised: bool = False) -> None:
         """Count how a workload came through a kill, and what that cost."""
         policy = intent.policy
         shown = intent.shown
         self._count("chaosd_conclusions_total", policy, kind_of_failure(intent), ending)
+        if is_revised:
+            return  # its costs were counted with the first result
         if shown.freeze and shown.freeze.callers_failed is not None:
             self._observe("chaosd_freeze_impact_seconds", shown.freeze.callers_failed, policy)
         pod = shown.cut_pod if intent.cut and intent.cut.packets else None

@@ -1,5 +1,6 @@
 """The witness of a workload, as the daemon sees it (docs/witness-guard.md).
 
 Start with ``claims``, which says whose witness must be asked. ``identity`` finds its pod,
-``samples`` judges one reading, and ``tally`` adds the readings of a kill up.
+``samples`` judges one reading, and ``tally`` adds the readings of a kill up. ``lost_counts``
+finds the losses that are counted at any other time.
 """

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 
 from msgspec import Struct
 
-from chaosd.victims.witness.samples import Answer, WitnessSource, sample_reason
+from chaosd.victims.witness.samples import Answer, WitnessSource, answers_among, sample_reason
 
 MAX_ASKED = 200
 """Witnesses in one roll call."""
@@ -27,13 +27,20 @@ Roll = Mapping[str, Unreadable | None]
 """By workload; None if its witness answered."""
 
 
-def call_roll(source: WitnessSource, workloads: Iterable[str], now: datetime, last: Roll) -> Roll:
+def call_roll(
+    source: WitnessSource,
+    workloads: Iterable[str],
+    now: datetime,
+    last: Roll,
+    on_answers: Callable[[Mapping[str, Answer]], object] = lambda _: None,
+) -> Roll:
     """Read each witness once, for half a minute at most. ``last`` is the roll call before."""
     names = _fair_share(workloads)
     roll: dict[str, Unreadable | None] = dict.fromkeys(names)
     for first in range(0, len(names), _AT_ONCE):
         batch = names[first : first + _AT_ONCE]
         samples = source.read(batch, _WAIT_SECONDS)
+        on_answers(answers_among(samples))
         for name in batch:
             sample = samples.get(name)
             if not isinstance(sample, Answer) and (reason := sample_reason(name, sample)):

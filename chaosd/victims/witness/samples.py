@@ -119,6 +119,18 @@ def break_since(earlier: Baseline, answer: Answer) -> WitnessFault | None:
     return WitnessFault.GARBLED if has_dropped_checks or _has_fallen(before, now) else None
 
 
+def lost_since(earlier: Baseline, answer: Answer) -> int:
+    """The writes that were found lost since. A witness that has restarted counts from 0."""
+    is_restarted = break_since(earlier, answer) is WitnessFault.RESTARTED
+    before = 0 if is_restarted else earlier.counters.lost or 0
+    return max((answer.counters.lost or 0) - before, 0)
+
+
+def answers_among(samples: Mapping[str, Sample]) -> dict[str, Answer]:
+    """The samples that have numbers."""
+    return {name: sample for name, sample in samples.items() if isinstance(sample, Answer)}
+
+
 def _has_fallen(before: Counters, now: Counters) -> bool:
     return any(
         later < earlier for earlier, later in zip(_rising(before), _rising(now), strict=True)

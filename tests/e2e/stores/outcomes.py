@@ -12,7 +12,11 @@ from tests.e2e.stores.writer import Met
 TOLERANCE = 45
 """Seconds of outage that the witnesses accept."""
 REFUSALS = {Expected.UNSAFE: "witnessUnsafe", Expected.NEEDS_CONSENT: "dataLossNotAllowed"}
-_RESULTS = {Expected.SURVIVES: "survived", Expected.RECOVERS: "recovered"}
+_RESULTS = {
+    Expected.SURVIVES: "survived",
+    Expected.RECOVERS: "recovered",
+    Expected.LOSES_LATE: "survived",
+}
 
 
 @dataclass(frozen=True)
@@ -29,6 +33,8 @@ class Outcome:
     """What the history has of the witness."""
     explained: tuple[str, ...] = ()
     """The reasons of ``chaosd explain`` afterwards. Only read after a refusal or a loss."""
+    revised: str | None = None
+    """What ``chaosd history`` says that the kill proved, after a late loss."""
 
     @property
     def result(self) -> str:
@@ -42,6 +48,8 @@ class Outcome:
         expected = _RESULTS.get(self.step.expected, "failed")
         if self.result != expected:
             yield f"the result is {self.result}, not {expected}"
+        if self.step.expected is Expected.LOSES_LATE and self.revised != "failed":
+            yield f"the lasting result is {self.revised}, not failed"
         if self.step.expected is not Expected.RECOVERS:
             yield from self._check_loss()
             yield from self._check_outage()
@@ -53,6 +61,7 @@ class Outcome:
         lost, is_long = self.met.lost, self.met.outage > TOLERANCE
         is_as_expected = {
             Expected.LOSES: bool(lost),
+            Expected.LOSES_LATE: bool(lost),
             Expected.STALLS: lost == 0 and is_long,
             Expected.STAYS_DOWN: lost is None and is_long,
         }.get(self.step.expected, lost == 0 and not is_long)
@@ -89,5 +98,6 @@ class Outcome:
         if self.witnessed:
             witness = f"{self.witnessed.get('lost')} lost, {self.witnessed.get('outage', 0):.1f} s"
         kill = f"{self.step.action} {self.step.victim}"
-        cells = (f"`{self.scene}`", kill, client, self.result, witness, f"{self.load:.0f}")
+        result = f"{self.result}, then {self.revised}" if self.revised else self.result
+        cells = (f"`{self.scene}`", kill, client, result, witness, f"{self.load:.0f}")
         return f"| {' | '.join(cells)} |"

@@ -17,6 +17,8 @@ class Expected(Enum):
     """The client loses nothing, and waits no longer than the tolerance. chaosd says "survived"."""
     LOSES = auto()
     """The client loses acknowledged writes. chaosd finds a loss, and then spares the store."""
+    LOSES_LATE = auto()
+    """The same, but the witness counts the loss after chaosd said "survived". That is revised."""
     STALLS = auto()
     """The client loses nothing, but can't write for longer than the tolerance. It is a failure."""
     STAYS_DOWN = auto()
@@ -104,6 +106,9 @@ SCENES = (
     # The old primary wakes up behind the new one. That must not look like a loss.
     scene("patroni-stale", _SYNC, Step("freeze", "primary", Expected.SURVIVES)),
     scene("worker-hasty", Queue("hasty"), Step("evict", "primary", Expected.LOSES)),
+    scene(
+        "worker-late", Queue("hasty", redelivery=110), Step("evict", "primary", Expected.LOSES_LATE)
+    ),
     scene("worker-careful", Queue("careful"), Step("evict", "primary", Expected.SURVIVES)),
 )
 

@@ -133,6 +133,11 @@ class Stage:
 
     def _explain(self, outcome: Outcome) -> Outcome:
         """Add what ``history`` and ``explain`` say."""
+        if outcome.step.expected is Expected.LOSES_LATE:
+            eventually(self._has_loss_events, f"the Events of a loss in {self.place.namespace}")
+            outcome = replace(
+                outcome, revised=self._ask("history", self._key)["kills"][0]["outcome"]
+            )
         if outcome.result != "notKilled":
             kill = self._ask("history", self._key)["kills"][0]
             witnesses = kill.get("shown", {}).get("witnesses", {})
@@ -143,6 +148,10 @@ class Stage:
             (policy,) = (p for p in policies if p["policy"] == self._policy(outcome.step))
             outcome = replace(outcome, explained=tuple(_codes_in(policy)))
         return outcome
+
+    def _has_loss_events(self) -> bool:
+        reasons = self.place.kubectl("get", "events", "--output=jsonpath={.items[*].reason}")
+        return {"ChaosDataLost", "ChaosNotSurvived"} <= set(reasons.split())
 
     def _ask(self, *arguments: str) -> Json:
         """Run chaosd as a pipeline does. Only three commands fit into its pod at once."""

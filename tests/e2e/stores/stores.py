@@ -261,6 +261,8 @@ class Queue(Store):
     workload = "Deployment/worker"
     manner: str
     host: str = "queue"
+    redelivery: int = 0
+    """Seconds for which its witness waits before it counts a missing job as lost."""
 
     def manifests(self, site: Site) -> list[Json]:
         redis = site.container("queue", "redis-server", "--protected-mode", "no", "--save", "")
@@ -276,7 +278,9 @@ class Queue(Store):
         place.wait_for("worker", 2)
 
     def witness(self, place: Place, replicas: int) -> list[Json]:
-        return own_witness(place, self.workload, "queue_witness.py")
+        return own_witness(
+            place, self.workload, "queue_witness.py", REDELIVERY_SECONDS=str(self.redelivery)
+        )
 
     def primary(self, place: Place) -> str:
         return place.wait_for("worker", 2)[0]["metadata"]["name"]

@@ -1,12 +1,13 @@
 """A witness for the jobs of worker.py, written from the contract alone.
 
 It enqueues four jobs a second. A job is lost if it isn't done eight seconds after the queue was
-seen without it.
+seen without it. With REDELIVERY_SECONDS it gets that much longer, while the checks go on.
 """
 
 from __future__ import annotations
 
 import itertools
+import os
 import secrets
 import threading
 import time
@@ -19,6 +20,7 @@ OPERATIONS = Counter("chaosd_witness_operations", "Jobs enqueued", ["result"])
 OUTAGE = Counter("chaosd_witness_outage_seconds", "Time in which no job could be enqueued")
 LOST = Counter("chaosd_witness_lost", "Jobs that were accepted and never done")
 CHECKS = Counter("chaosd_witness_checks", "Finished read-backs")
+REDELIVERY_SECONDS = float(os.environ.get("REDELIVERY_SECONDS", "0"))
 RUN = secrets.token_hex(4)
 QUEUE = redis.Redis("queue", socket_timeout=2, decode_responses=True, retry=None)
 
@@ -42,14 +44,18 @@ def enqueue(accepted):
         time.sleep(0.25)
 
 
-def check(accepted):
+def check(accepted, missed_at):
     numbers = list(accepted)
     waiting = set(QUEUE.lrange("jobs", 0, -1))
     time.sleep(8)
     done = QUEUE.smembers(RUN)
+    now = time.monotonic()
     for number in numbers:
-        if f"{RUN}:{number}" not in waiting:
-            LOST.inc(str(number) not in done)
+        if f"{RUN}:{number}" in waiting:
+            continue
+        is_done = str(number) in done
+        if is_done or now - missed_at.setdefault(number, now) >= REDELIVERY_SECONDS:
+            LOST.inc(not is_done)
             accepted.remove(number)
     CHECKS.inc()
 
@@ -59,10 +65,11 @@ def main():
         OPERATIONS.labels(result)
     start_http_server(9090)
     accepted = deque()
+    missed_at = {}
     threading.Thread(target=enqueue, args=[accepted], daemon=True).start()
     while True:
         try:
-            check(accepted)
+            check(accepted, missed_at)
         except redis.RedisError:
             time.sleep(1)
 

@@ -1,0 +1,78 @@
+"""Store the losses that a witness counts apart from a kill's tally, and watch for them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+from functools import partial
+
+from chaosd.kill.context import Context
+from chaosd.kill.log_events import Operation
+from chaosd.ledger.ledger import Intent, Ledger
+from chaosd.ledger.witness_rules import (
+    READ_BACK_TIME,
+    end_revisions,
+    loss_reasons,
+    revisable_workloads,
+)
+from chaosd.victims.witness.lost_counts import newly_lost, note_counts
+from chaosd.victims.witness.samples import Answer, Sample, answers_among
+
+_REWRITE_AFTER = timedelta(seconds=10)
+"""A count that keeps rising must not cost a write of the ledger every second."""
+
+
+def store_counts(context: Context, answers: Mapping[str, Answer]) -> bool:
+    """Write readings to the ledger, and warn of a loss without a kill. False if that failed."""
+    last = context.store.last
+    known = last.ledger.unblamed_losses if last else {}
+    change = partial(note_counts, answers=answers)
+    changed = context.try_change("write down what witnesses have lost", change)
+    if changed is None:
+        return False
+    for workload in answers:
+        if workload in changed.unblamed_losses and workload not in known:
+            problems = [reason.detail for reason in loss_reasons(changed, workload)]
+            context.report.noted("data lost, no kill blamed", workload=workload, problems=problems)
+    return True
+
+
+def store_losses(context: Context, ledger: Ledger, answers: Mapping[str, Answer]) -> bool:
+    """Like :func:`store_counts`, but without any request unless a reading has a new loss."""
+    risen = {name: answer for name, answer in answers.items() if newly_lost(ledger, name, answer)}
+    return not risen or note_counts(ledger, risen) == ledger or store_counts(context, risen)
+
+
+def follow_late_losses(
+    context: Context, ledger: Ledger, samples: Mapping[str, Sample], now: datetime
+) -> None:
+    """Store what has risen, and stop following the kills that were read to their deadline."""
+    finished = [
+        (intent.id, name)
+        for intent in ledger.all_intents()
+        for name in sorted(revisable_workloads(intent, now))
+        if _is_last(intent, samples.get(name))
+    ]
+    last_read = {name for _, name in finished}
+    due = {
+        name: answer
+        for name, answer in answers_among(samples).items()
+        if name in last_read or not _can_wait(ledger, name, answer)
+    }
+    if not store_losses(context, ledger, due):
+        return
+    for intent_id, name in finished:
+        doing = Operation("stop reading a witness of intent", intent_id)
+        context.try_change(doing, partial(end_revisions, intent_id=intent_id, workload=name))
+
+
+def _is_last(intent: Intent, sample: Sample | None) -> bool:
+    """A witness that doesn't answer at the deadline gets some more time."""
+    patience = timedelta(0) if isinstance(sample, Answer) else READ_BACK_TIME
+    return sample is not None and sample.at >= intent.recover_by + patience
+
+
+def _can_wait(ledger: Ledger, workload: str, answer: Answer) -> bool:
+    known = ledger.lost_counts.get(workload)
+    is_recent = known is not None and answer.at - known.at < _REWRITE_AFTER
+    return is_recent and bool(loss_reasons(ledger, workload))

@@ -1,0 +1,141 @@
+"""Compare a witness's count of lost writes with the last one, and decide whose loss a rise is.
+
+Until a kill has its first result, its tally counts the losses. From then until the kill's deadline,
+a rise revises that result. At any other time it spares the workload, and blames no kill. Pure.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+
+from msgspec.structs import replace
+
+from chaosd.ledger.fair_bound import bound_fairly
+from chaosd.ledger.ledger import Intent, Ledger
+from chaosd.ledger.witness_rules import (
+    MAX_LOSSES,
+    awaited_workloads,
+    loss_reasons,
+    note_witnessed,
+    read_back_due,
+    revisable_workloads,
+    sharing_witness,
+    witnessed_by_step,
+)
+from chaosd.ledger.witnessed import MAX_NUMBER, Baseline, Counters, Loss, LostCount, WitnessFault
+from chaosd.victims.witness.samples import Answer, lost_since
+
+MAX_COUNTS = 300
+"""Workloads whose witness's count the ledger remembers."""
+_LAST_READING_TIME = timedelta(seconds=5)
+"""Readings are some seconds apart, so the one that shows the count at a deadline comes after it."""
+
+
+def newly_lost(ledger: Ledger, workload: str, answer: Answer) -> int:
+    """The lost writes that the ledger doesn't know of.
+
+    The first reading has none: its count may be one that an earlier release has forgiven.
+    """
+    known = _last_count(ledger, workload, answer)
+    if known is None or answer.at < known.at:
+        return 0
+    counters = Counters(ok=0, outage=0, lost=known.lost, started=known.started)
+    return lost_since(Baseline(known.uid, counters, known.restarts), answer)
+
+
+def note_counts(ledger: Ledger, answers: Mapping[str, Answer]) -> Ledger:
+    """Remember these readings, by workload, and record each loss that no tally is counting."""
+    for workload, answer in answers.items():
+        sharing = sharing_witness(ledger, workload, answer.uid)
+        if any(_is_tallying(intent, sharing, answer.at) for intent in ledger.all_intents()):
+            continue
+        writes = newly_lost(ledger, workload, answer)
+        ledger = _remember(ledger, workload, answer)
+        if not writes:
+            continue
+        suspects = _suspects(ledger, sharing, answer.at)
+        for intent, name in suspects:
+            ledger = _revise(ledger, intent.id, name, writes, answer.at)
+        if not any(_is_in_time(intent, answer.at) for intent, _ in suspects):
+            ledger = _note_unblamed(ledger, workload, writes, answer.at)
+    return ledger
+
+
+def note_tallied_counts(ledger: Ledger, answers: Mapping[str, Answer]) -> Ledger:
+    """Remember readings that a kill's tally has counted.
+
+    Nothing shows which kill lost a write, so an earlier one within its deadline fails too.
+    """
+    for workload, answer in answers.items():
+        if writes := newly_lost(ledger, workload, answer):
+            sharing = sharing_witness(ledger, workload, answer.uid)
+            for intent, name in _suspects(ledger, sharing, answer.at):
+                ledger = _revise(ledger, intent.id, name, writes, answer.at)
+        ledger = _remember(ledger, workload, answer)
+    return ledger
+
+
+def _last_count(ledger: Ledger, workload: str, answer: Answer) -> LostCount | None:
+    """The newest count of this pod, under any workload; or else that of the pod before it."""
+    of_pod = (count for count in ledger.lost_counts.values() if count.uid == answer.uid)
+    own = ledger.lost_counts.get(workload)
+    return max(of_pod, key=lambda count: (count.at, count.lost), default=own)
+
+
+def _remember(ledger: Ledger, workload: str, answer: Answer) -> Ledger:
+    counters = answer.counters
+    own = ledger.lost_counts.get(workload)
+    if counters.lost is None or (own and answer.at < own.at):
+        return ledger
+    count = LostCount(answer.uid, answer.at, counters.lost, counters.started, answer.restarts)
+    counts = bound_fairly({**ledger.lost_counts, workload: count}, MAX_COUNTS)
+    return replace(ledger, lost_counts=counts)
+
+
+def _is_tallying(intent: Intent, workloads: frozenset[str], at: datetime) -> bool:
+    """A step may have hit before its outcome is known."""
+    if not intent.witnesses or at > read_back_due(intent):
+        return False
+    aimed_at = witnessed_by_step(intent, intent.unsettled) if intent.unsettled else ()
+    return not workloads.isdisjoint((*aimed_at, *awaited_workloads(intent)))
+
+
+def _suspects(ledger: Ledger, workloads: frozenset[str], at: datetime) -> list[tuple[Intent, str]]:
+    """The kills whose result may still be revised, each with the workload that it hit."""
+    return [
+        (intent, name)
+        for intent in ledger.all_intents()
+        for name in sorted(revisable_workloads(intent, at) & workloads)
+    ]
+
+
+def _is_in_time(intent: Intent, at: datetime) -> bool:
+    return at <= intent.recover_by + _LAST_READING_TIME
+
+
+def _revise(ledger: Ledger, intent_id: str, workload: str, writes: int, at: datetime) -> Ledger:
+    """Add a loss to a kill. If nobody read the count at its deadline, it only no longer passes."""
+    intent = ledger.intents.get(intent_id) or ledger.outcomes[intent_id]
+    shown = intent.shown.witnesses[workload]
+    second = max((at - intent.reserved_at).total_seconds(), 0.0)
+    if not _is_in_time(intent, at):
+        if shown.lost or shown.fault:
+            return ledger
+        shown = replace(shown, fault=WitnessFault.LATE, revised_at=second)
+    elif shown.lost:
+        shown = replace(shown, lost=min(shown.lost + writes, MAX_NUMBER))
+    else:
+        shown = replace(shown, lost=writes, lost_at=round(second, 1), revised_at=second)
+    return note_witnessed(ledger, intent_id, {workload: shown}, at)
+
+
+def _note_unblamed(ledger: Ledger, workload: str, writes: int, at: datetime) -> Ledger:
+    earlier = ledger.unblamed_losses.get(workload)
+    if earlier is None and loss_reasons(ledger, workload):
+        return ledger  # it is spared, and its owner has been told
+    loss = (
+        Loss(earlier.at, min(earlier.writes + writes, MAX_NUMBER)) if earlier else Loss(at, writes)
+    )
+    losses = bound_fairly({**ledger.unblamed_losses, workload: loss}, MAX_LOSSES)
+    return replace(ledger, unblamed_losses=losses)

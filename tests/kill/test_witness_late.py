@@ -1,0 +1,170 @@
+"""A loss counts whenever it is found: against a kill within its deadline, and else against none."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from functools import partial
+
+import pytest
+
+from chaosd.daemon.explain import explain
+from chaosd.evidence.assessment import assess, assess_intent
+from chaosd.evidence.trials import Outcome
+from chaosd.ledger.witness_rules import awaited_workloads, forgive_loss
+from chaosd.ledger.witnessed import WitnessFault
+from chaosd.notify.notifications import SentLog, Situation, pending_notifications
+from chaosd.notify.witnesses import WitnessRoll
+from chaosd.reasons import Code
+from chaosd.sandbox.witness import Witness
+from tests.kill.helper_side import lost
+from tests.kill.process import Process
+from tests.kill.scene import Scene, codes, only
+from tests.kill.witnesses import DB, kills, scene_of, takes_node, witnessed
+
+DEADLINE = 150
+
+
+def survived() -> tuple[Scene, Process, Witness]:
+    """A minute after a kill in which the witness has found nothing."""
+    scene, process, script = scene_of(
+        kills(deadline=timedelta(seconds=DEADLINE), shutdown_probe=False, spare_failed=False)
+    )
+    process.attempt()
+    scene.run(60)
+    assert outcomes(scene) == [Outcome.SURVIVED]
+    assert not awaited_workloads(only(scene))
+    return scene, process, script
+
+
+def outcomes(scene: Scene) -> list[Outcome]:
+    return [assess_intent(intent).outcome for intent in scene.ledger().all_intents()]
+
+
+def titles(scene: Scene) -> list[str]:
+    situation = Situation(scene.now(), scene.ledger())
+    return [message.title for message in pending_notifications(situation, SentLog())]
+
+
+def forgive(scene: Scene, workload: str = DB) -> None:
+    scene.rewrite(partial(forgive_loss, workload=workload))
+    scene.run(4)
+
+
+@pytest.mark.parametrize("restarts", [None, "chaosd", "witness"])
+def test_a_loss_within_the_deadline_revises_the_result(restarts: str | None) -> None:
+    scene, process, script = survived()
+    assert scene.events("ChaosSurvived")
+    if restarts == "chaosd":
+        process.die()
+        process = scene.process("b", without=("plan",))
+    elif restarts == "witness":
+        script.restart()
+    script.lose(2, after=5)
+    script.lose(1, after=DEADLINE - 61)
+    scene.run(650)
+    (kill,) = process.context.history.kills(lambda _: None)
+    assert (assess(kill).outcome, kill.shown.witnesses[DB].lost) == (Outcome.FAILED, 3)
+    assert (scene.ledger().losses[DB].writes, scene.ledger().unblamed_losses) == (3, {})
+    assert len(scene.events("ChaosDataLost")) == len(scene.events("ChaosNotSurvived")) == 1
+    assert titles(scene) == ["shop/db lost data in a kill"]
+    assert "dataLost" in process.attempt().reasons[0].detail
+    forgive(scene)
+    assert process.attempt().result == "killed"
+
+
+def test_a_later_loss_spares_the_workload_and_blames_no_kill() -> None:
+    scene, process, script = survived()
+    scene.run(DEADLINE)
+    script.lose(4)
+    connection = process.connection.for_one_question()
+    explained = explain(DB, connection, scene.configuration, scene.ledger(), {"web": ()}, {})
+    (reason,) = explained.policies[0].workloads[0].reasons
+    assert reason.code is Code.DATA_LOST
+    assert reason in process.attempt().reasons
+    script.restart()
+    scene.run(5)
+    assert "dataLost" in process.attempt().reasons[0].detail
+    assert (scene.ledger().losses, scene.events("ChaosDataLost")) == ({}, [])
+    assert outcomes(scene) == [Outcome.SURVIVED]
+    assert titles(scene) == ["shop/db is spared: its witness lost writes"]
+
+
+def test_a_forgiven_count_spares_nothing_until_the_witness_restarts() -> None:
+    scene, process, script = scene_of(kills(dry_run=True))
+    assert process.attempt().result == "dryRun"
+    for _ in range(2):
+        scene.run(5)
+        script.lose(4)
+        assert Code.DATA_LOST in codes(process.attempt())
+        forgive(scene)
+        assert process.attempt().result == "dryRun"
+        script.restart()
+
+
+def test_a_kill_that_was_not_watched_to_its_deadline_neither_passes_nor_is_blamed() -> None:
+    scene, process, script = survived()
+    process.die()
+    script.lose(2, after=10)
+    scene.run(600)
+    process = scene.process("b", without=("plan",))
+    scene.run(660)
+    (kill,) = process.context.history.kills(lambda _: None)
+    assert (assess(kill).outcome, witnessed(scene).fault) == (Outcome.UNMEASURED, WitnessFault.LATE)
+    assert (scene.ledger().losses, [*scene.ledger().unblamed_losses]) == ({}, [DB])
+    assert scene.events("ChaosUndecided")
+
+
+def test_a_witness_that_stays_silent_does_not_keep_the_kill_from_the_history() -> None:
+    scene, process, script = survived()
+    script.is_silent = True
+    scene.run(600)
+    assert len([*process.context.history.kills(lambda _: None)]) == 1
+
+
+@pytest.mark.parametrize(
+    ("after", "first"), [(3, Outcome.FAILED), (50, Outcome.FAILED), (120, Outcome.SURVIVED)]
+)
+def test_a_loss_counts_against_each_kill_within_its_deadline(after: int, first: Outcome) -> None:
+    scene, process, script = survived()
+    assert process.attempt().result == "killed"
+    script.lose(2, after=after)
+    scene.run(DEADLINE)
+    assert outcomes(scene) == [first, Outcome.FAILED]
+    assert (scene.ledger().losses[DB].writes, scene.ledger().unblamed_losses) == (2, {})
+
+
+def test_a_loss_that_the_next_attempt_finds_first_is_not_its_baseline() -> None:
+    scene, process, script = survived()
+    script.lose(2)
+    assert Code.DATA_LOST in codes(process.attempt())
+    assert outcomes(scene) == [Outcome.FAILED]
+
+
+def test_a_late_loss_is_stored_although_the_first_writes_fail() -> None:
+    scene, _, script = survived()
+    scene.fault(do="status", status=500, verbs=("patch",), path="chaosd-ledger", count=6)
+    script.lose(2)
+    scene.run(40)
+    assert witnessed(scene).lost == 2
+
+
+def test_a_loss_ends_a_drain_that_has_taken_nothing_yet() -> None:
+    scene, process, script = scene_of(takes_node())
+    process.attempt(policy="nodes")
+    script.safe = False
+    script.lose(4, after=10)
+    scene.run(20)
+    script.safe = True
+    scene.run(20)
+    assert not lost(scene)
+    assert "dataLost" in only(scene).detail
+    assert (scene.ledger().losses, [*scene.ledger().unblamed_losses]) == ({}, [DB])
+
+
+def test_the_hourly_roll_call_finds_a_loss() -> None:
+    scene, process, script = scene_of()
+    WitnessRoll(process.context).refresh(scene.configuration)
+    script.lose(2)
+    scene.run(5)
+    WitnessRoll(process.context).refresh(scene.configuration)
+    assert scene.ledger().unblamed_losses[DB].writes == 2
