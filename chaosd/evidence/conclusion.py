@@ -146,4 +146,5 @@ def _details(intent: Intent, assessment: Assessment) -> Iterator[str]:
             whose = "" if workload == intent.workload else f" of {workload}"
             texts.append(f"Weakness{whose}: {weakness.said}")
         texts.append(describe_bystanders(intent.shown.bystanders))
+    texts += (f"Ignored: {text}" for text in intent.shown.ignored)
     return (as_sentence(text) for text in texts if text)

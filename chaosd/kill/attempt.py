@@ -216,6 +216,7 @@ class Attempt:
         self._target = context.targets[policy.target]
         self._executor = Executor(context)
         self._failures: Failures = {}
+        self._denials: Reasons = ()
         self._witnesses = WitnessCheck(context.witnesses, context.clock)
 
     def run(self, draw_order: DrawOrder, failures: KnownFailures) -> Ended:
@@ -237,7 +238,9 @@ class Attempt:
             context.surveyed(policy.name, counts)
         if not drawn:
             summary = ", ".join(f"{code} {count}" for code, count in sorted(counts.items()))
-            raise _Skip(Reason(Code.NO_CANDIDATE, summary or "nothing has opted in"))
+            raise _Skip(
+                Reason(Code.NO_CANDIDATE, summary or "nothing has opted in"), *self._denials
+            )
         context.work.executing.add(key)
         try:
             return self._kill_one(drawn, seed)
@@ -291,6 +294,9 @@ class Attempt:
         for candidate in candidates:
             if candidate.reasons:
                 reasons = candidate.reasons
+                # A count would not say which permission is missing.
+                denials = (it for it in reasons if it.code is Code.FORBIDDEN and it.detail)
+                self._denials = self._denials or tuple(denials)
             elif str(candidate.workload) in taken:
                 reasons = (Reason(Code.LOCKED, "already chosen for this scheduled time"),)
             else:

@@ -13,13 +13,13 @@ from msgspec.structs import replace
 from chaosd.actions import facts_of
 from chaosd.config.model import Action, BudgetMode, Policy, Select, TargetKind
 from chaosd.evidence.coverage import NOT_OPTED_IN
-from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SHUTDOWN_PROBE, SLOW_PATH, read_keys
 from chaosd.k8s.owner_values import parse_switch
 from chaosd.k8s.pods import Pod
 from chaosd.ledger.ledger import Victim
 from chaosd.reasons import Code
-from chaosd.victims.opt_in import ErrorVeto
+from chaosd.victims.opt_in import ErrorVeto, ignored_keys
 from chaosd.victims.target import Candidate, Impact, Scope, Target
 
 BASELINE = 5.0
@@ -28,6 +28,7 @@ SHORTEST_BASELINE = 0.5
 _MAX_MEASURED_PER_DRAIN = 20
 """Workloads that are measured during one drain. Each costs a request a second."""
 _MAX_READ_PER_DRAIN = 50
+_MAX_IGNORED = 3
 _NO_CONSENT = frozenset({Code.NOT_OPTED_IN, Code.VETOED, Code.UNREADABLE})
 """What can't be read may hold a veto."""
 
@@ -65,6 +66,8 @@ class Subject(Struct, frozen=True):
     slow_path: str | None = None
     service: str | None = None
     """The ``SERVICE:PORT`` that its owner chose, not yet validated."""
+    ignored: tuple[str, ...] = ()
+    """What is wrong with those of its labels and annotations that have no effect."""
 
 
 class Plan(Struct, frozen=True):
@@ -81,6 +84,16 @@ class Plan(Struct, frozen=True):
     late: float = 0.0
     cut_seconds: float = 0.0
     """Above 0, the victim is cut off for so long. Then it is watched, and its Service is not."""
+
+    @property
+    def ignored(self) -> tuple[str, ...]:
+        """The first few keys without an effect, for the result. A drain's say whose they are."""
+        texts = (
+            f"on {subject.workload}, {text}" if self.victim.kind == NODE else text
+            for subject in self.subjects
+            for text in subject.ignored
+        )
+        return tuple(islice(texts, _MAX_IGNORED))
 
 
 def is_measured(policy: Policy) -> bool:
@@ -118,6 +131,7 @@ def measured_subject(
     # A survey sees only a part of a custom object, so prefer what was read with the pods.
     drawn = pods[0].seen if pods else None
     settings = read_keys(drawn.workload) if drawn else workload.annotations
+    errors = ignored_keys(drawn.workload, scope.configuration.opt_in) if drawn else []
     return Subject(
         workload.workload,
         pod,
@@ -130,6 +144,7 @@ def measured_subject(
         freezes=facts_of(policy.action).hangs,
         read_consent=partial(_read_consent, pod_target, scope, workload.workload),
         slow_path=settings.get(SLOW_PATH),
+        ignored=tuple(error.text for error in errors if error.key),
     )
 
 

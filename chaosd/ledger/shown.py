@@ -239,6 +239,8 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     """None unless a pod was cut off. The ledger has it in the intent: read ``shown_so_far``."""
     cut_pod: CutPod | None = field(default=None, name="cutPod")
     """None unless that pod was watched."""
+    ignored: tuple[str, ...] = ()
+    """What is wrong with the first few labels and annotations that had no effect."""
 
     @property
     def has_service_check(self) -> bool:

@@ -79,7 +79,7 @@ class ShutdownProbe:
                 intent = self._follow(measurement, plan, until, ready)
             if intent is not None and (shown := measurement.evaluate(intent)) != Shown():
                 shown = replace(shown, moments=measurement.moments(intent, shown))
-                self._process.showed(intent.id, shown)
+                self._process.showed(intent.id, replace(shown, ignored=plan.ignored))
                 self._traffic.count_victims(intent.id, list(measurement.hit_services(intent)))
         finally:
             ready.set()
