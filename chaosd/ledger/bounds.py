@@ -55,7 +55,7 @@ def bound_ledger(ledger: Ledger, known: Ledger | None = None) -> Ledger:
         losses=_by_valid_key(ledger.losses, ""),
         unblamed_losses=_by_valid_key(ledger.unblamed_losses, ""),
         lost_counts=_clip_all(_by_valid_key(ledger.lost_counts, "")),
-        broken=_by_valid_key(ledger.broken, ""),
+        broken=_clip_all(_by_valid_key(ledger.broken, "")),
     )
 
 

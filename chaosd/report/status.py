@@ -606,8 +606,7 @@ def status(
 ) -> Status:
     """Build the status at ``conditions.now``. A ledger or configuration of None is unknown.
 
-    ``ledger`` is from the last good read, and ``ledger_problem`` says why it can't be used now.
-    """
+    ``ledger`` is from the last good read, and ``ledger_problem`` says why it can't be used now."""
     leader = _leader(ledger, known) if ledger else None
     general = _general_reasons(leader, conditions, ledger_problem, known)
     ledger = ledger or Ledger()
