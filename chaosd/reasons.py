@@ -64,6 +64,8 @@ class Code(OpenEnum):
     STATUS_STALE = "statusStale"
     ROLLOUT = "rollout"
     NOT_ALL_READY = "notAllReady"
+    LAST_SERVING_POD = "lastServingPod"
+    BROKEN_POD = "brokenPod"
     TERMINATING = "terminating"
     FINISHED = "finished"
     JOB_WOULD_FAIL = "jobWouldFail"

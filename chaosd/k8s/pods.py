@@ -16,6 +16,7 @@ HELPER_LABEL = "chaosd.io/helper"
 MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 _SIDECAR_RESTART_POLICY = "Always"
+_DEFAULT_GRACE_SECONDS = 30
 
 
 class ResourceNeeds(Record, frozen=True):
@@ -27,6 +28,21 @@ class ContainerPort(Record, frozen=True):
     name: str = ""
 
 
+class ExitCodes(Record, frozen=True):
+    """``operator`` is In or NotIn."""
+
+    operator: str = ""
+    values: tuple[int, ...] | None = None
+
+    def has(self, code: int) -> bool:
+        return self.operator == ("In" if code in (self.values or ()) else "NotIn")
+
+
+class RestartRule(Record, frozen=True):
+    action: str = ""
+    exit_codes: ExitCodes = ExitCodes()
+
+
 class Container(Record, frozen=True):
     name: str = ""
     image: str = ""
@@ -36,6 +52,13 @@ class Container(Record, frozen=True):
     resources: ResourceNeeds | None = None
     restart_policy: str = ""
     readiness_probe: Record | None = None
+    restart_policy_rules: tuple[RestartRule, ...] | None = None
+
+    def has_restart_rule(self, exit_code: int) -> bool:
+        """Whether the first of its rules that matches this exit code restarts it."""
+        rules = self.restart_policy_rules or ()
+        action = next((rule.action for rule in rules if rule.exit_codes.has(exit_code)), None)
+        return action in ("Restart", "RestartAllContainers")
 
     @property
     def command_line(self) -> tuple[str, ...]:
@@ -110,6 +133,7 @@ class PodSpec(Record, frozen=True):
     overhead: Quantities | None = None
     resources: ResourceNeeds | None = None
     runtime_class_name: str = ""
+    termination_grace_period_seconds: int | None = None
 
     @property
     def requests(self) -> Resources:
@@ -251,6 +275,12 @@ class Pod(Object, frozen=True):
     def of_daemon_set(self) -> bool:
         """Whether a DaemonSet controls it, told by the kind's name alone, as kubectl does."""
         return (owner := self.owner) is not None and owner.kind == "DaemonSet"
+
+    @property
+    def grace_seconds(self) -> int:
+        """The time that it asks for to shut down."""
+        seconds = self.spec.termination_grace_period_seconds
+        return _DEFAULT_GRACE_SECONDS if seconds is None else seconds
 
     @property
     def node(self) -> str:

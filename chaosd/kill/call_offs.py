@@ -174,7 +174,9 @@ class CallOffs:
         policy = context.policy(intent.policy)
         if configuration is None or policy is None:
             return None
-        return Scope(configuration, policy, context.clock.now())
+        scope = Scope(configuration, policy, context.clock.now())
+        last = context.store.last
+        return scope.with_ledger(last.ledger, intent.id) if last else scope
 
     def _call_off(self, intent: Intent, why: str) -> None:
         context = self._context

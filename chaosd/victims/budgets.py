@@ -19,16 +19,23 @@ class _ChargedBudget(Budget, frozen=True):
     """A budget that allows fewer disruptions than its stored status says."""
 
     unseen: tuple[str, ...] = ()
-    """The names of the pods that it was charged for."""
+    """The names of the pods that were killed without an eviction."""
+    broken: tuple[str, ...] = ()
+    """The names of the pods that are Ready, but don't serve."""
+    kept_for_broken: int = 0
+    """The disruptions that only those pods may use."""
 
 
-def charge_unseen(budget: Budget, pods: Sequence[str]) -> Budget:
-    """Use up one disruption for each of these pods, which were killed without an eviction."""
-    if not pods:
+def charge_unseen(budget: Budget, killed: Sequence[str], broken: Sequence[str] = ()) -> Budget:
+    """Use up one disruption for each of these pods, which its status may count as healthy."""
+    if not (killed or broken):
         return budget
-    allowed = max(0, budget.status.disruptions_allowed - len(pods))
-    status = replace(budget.status, disruptions_allowed=allowed)
-    return _ChargedBudget(budget.metadata, budget.spec, status, tuple(sorted(pods)))
+    allowed = max(0, budget.status.disruptions_allowed - len(killed))
+    kept = min(allowed, len(broken))
+    status = replace(budget.status, disruptions_allowed=allowed - kept)
+    return _ChargedBudget(
+        budget.metadata, budget.spec, status, tuple(sorted(killed)), tuple(sorted(broken)), kept
+    )
 
 
 def budgets_of(pod: Pod, budgets: Iterable[Budget]) -> tuple[Budget, ...]:
@@ -113,12 +120,18 @@ def _refusals(pod: Pod, budget: Budget) -> Iterator[Reason]:
     if pod.name in disrupted:
         detail = f"budget {name} has granted this pod's eviction already"
         yield Reason(Code.DISRUPTION_BUDGET, detail)
-    if status.disruptions_allowed < 1:
+    charged = budget if isinstance(budget, _ChargedBudget) else None
+    allowed = status.disruptions_allowed
+    if charged and pod.name in charged.broken:
+        allowed += charged.kept_for_broken
+    if allowed < 1:
         counts = f"{status.desired_healthy} healthy pods and has {status.current_healthy} currently"
         names = listed(sorted(disrupted))
         pending = f", waiting for {names} to terminate" if disrupted else ""
-        if isinstance(budget, _ChargedBudget):
-            pending += f", but may not show the kill of {listed(budget.unseen)} yet"
+        if charged and charged.unseen:
+            pending += f", but may not show the kill of {listed(charged.unseen)} yet"
+        if charged and charged.broken:
+            pending += f", including {listed(charged.broken)}, which stayed broken after a cut"
         yield Reason(
             Code.DISRUPTION_BUDGET, f"the disruption budget {name} needs {counts}{pending}"
         )

@@ -18,6 +18,7 @@ from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.k8s.nodes import Node
 from chaosd.k8s.pods import Pod
 from chaosd.ledger.action_state import CutAim, Freeze, Group, Role
+from chaosd.ledger.broken import BrokenPods
 from chaosd.ledger.ledger import (
     UNKNOWN,
     Intent,
@@ -136,11 +137,15 @@ class Scope(Struct, frozen=True):
     """The open intents, without the one that asks. Budgets may not show their kills yet."""
     witness_waits: Mapping[str, Reason] = field(default_factory=dict)
     """For ``next``: why a workload's witness allows no eviction now, by workload key."""
+    broken: BrokenPods = field(default_factory=dict)
+    """The pods that stayed broken after an earlier kill, by workload key."""
 
     def with_ledger(self, ledger: Ledger, own_id: str = "") -> Scope:
-        """Add what the ledger's open intents take down. ``own_id`` is the intent that asks."""
+        """Add what the ledger's kills have taken down. ``own_id`` is the intent that asks."""
         others = tuple(intent for intent in ledger.intents.values() if intent.id != own_id)
-        return replace(self, struck=ledger.victim_nodes(), other_intents=others)
+        return replace(
+            self, struck=ledger.victim_nodes(), other_intents=others, broken=ledger.broken
+        )
 
 
 class Struck(Struct, frozen=True):

@@ -3,6 +3,7 @@
 Only an eviction updates its budget at once. A deleted pod shows when the disruption controller has
 seen it, a crashed pod or a rebooted node when a kubelet reports or is missed, and a frozen pod
 perhaps never. So each of these counts until its intent closes, even if the status has it too.
+A pod that stayed broken counts for as long as it is Ready.
 
 This is worked out from the open intents and is not stored: a budget can cover thousands of
 workloads, and can be created after the kill.
@@ -17,6 +18,7 @@ from chaosd.config.model import BudgetMode
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.meta import NODE, Texts, WorkloadKey
 from chaosd.kube.cluster import ClusterClient
+from chaosd.ledger.broken import BrokenPod
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
 from chaosd.reasons import Reasons
 from chaosd.victims.budgets import budget_reasons, charge_unseen
@@ -34,12 +36,16 @@ class _LostPod(NamedTuple):
 
 
 def read_budgets(reads: ClusterClient, scope: Scope, namespace: str) -> Sequence[Budget]:
-    """Read a namespace's budgets, less what other open intents took without an eviction."""
+    """Read a namespace's budgets, less what chaosd took down without an eviction."""
     budgets = reads.budgets(namespace)
     if not budgets:
         return budgets
     lost = [pod for other in scope.other_intents for pod in _lost_pods(reads, other, namespace)]
-    return [charge_unseen(budget, _covered_names(budget, lost)) for budget in budgets]
+    broken = list(_read_broken_pods(reads, scope, namespace))
+    return [
+        charge_unseen(budget, _covered_names(budget, lost), _covered_names(budget, broken))
+        for budget in budgets
+    ]
 
 
 def recheck_budgets(reads: ClusterClient, scope: Scope, intent: Intent, step: Step) -> Reasons:
@@ -49,15 +55,26 @@ def recheck_budgets(reads: ClusterClient, scope: Scope, intent: Intent, step: St
     Whichever is reserved second sees the first here.
     """
     victim = step.victim
-    is_last_resort = intent.freeze is not None and step.number > 1  # that pod is down already
-    if intent.pdb is BudgetMode.BYPASS or victim.kind != BARE or is_last_resort:
+    if intent.pdb is BudgetMode.BYPASS or victim.kind != BARE:
         return ()
-    others = scope.other_intents
-    if asks_budgets(step) and not any(_unseen_steps(other, victim.namespace) for other in others):
+    has_unseen = any(_unseen_steps(other, victim.namespace) for other in scope.other_intents)
+    if asks_budgets(step) and not (has_unseen or _broken_in(scope, victim.namespace)):
         return ()
     budgets = read_budgets(reads, scope, victim.namespace)
     pod = reads.pod(victim.namespace, victim.name) if budgets else None
     return budget_reasons(pod, budgets) if pod else ()
+
+
+def _broken_in(scope: Scope, namespace: str) -> list[BrokenPod]:
+    return [pod for key, pod in scope.broken.items() if key.startswith(f"{namespace}/")]
+
+
+def _read_broken_pods(reads: ClusterClient, scope: Scope, namespace: str) -> Iterator[_LostPod]:
+    """Read the broken pods that budgets count as healthy."""
+    for broken in _broken_in(scope, namespace):
+        pod = reads.pod(namespace, broken.name)
+        if pod and broken.is_still(pod) and pod.ready and not pod.deleting:
+            yield _LostPod(pod.name, pod.labels)
 
 
 def _covered_names(budget: Budget, pods: Sequence[_LostPod]) -> list[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
@@ -75,6 +76,23 @@ def test_a_freeze_ends_by_a_halt_and_when_its_helper_dies(
     kill_helper(chaosd)
     wait_until_thawed(chaosd)
     assert cluster.pod_uids(chaosd.shop, WEB) == before
+
+
+def test_a_freeze_ends_when_the_other_pod_fails(cluster: Cluster, chaosd: Release) -> None:
+    pair = Workload("web", python(), is_probe_quick=True)
+    cluster.deploy(chaosd.shop, pair)
+    chaosd.install(chaosd.live(chaosd.policy("freeze", **LONG_FREEZE)))
+    frozen = freeze_web(chaosd)
+    until(lambda: "ChaosFrozen" in cluster.event_reasons(chaosd.shop), "its report", PATIENCE)
+    (other,) = {pod["metadata"]["name"] for pod in cluster.pods(chaosd.shop, "app=web")} - {frozen}
+
+    cluster.kubectl("-n", chaosd.shop, "exec", other, "--", "touch", "/dev/shm/failing")
+    path = f"/api/v1/namespaces/{chaosd.shop}/pods/{other}"
+    until(lambda: not is_ready(cluster.get(path)), "the other pod's failure", PATIENCE)
+    failed_at = datetime.now(UTC)
+    until(lambda: not list_stopped(chaosd, pair), "the thaw", PATIENCE)
+    sys.stdout.write(f"thawed {datetime.now(UTC) - failed_at} after the other pod failed\n")
+    until(lambda: "[lastServingPod]" in chaosd.log(), "the reason in the log", PATIENCE)
 
 
 def test_a_freeze_ends_without_the_daemon(cluster: Cluster, chaosd: Release) -> None:

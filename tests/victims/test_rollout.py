@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Victim
 from chaosd.victims.pod.rollout import recheck_spec
 from tests.support import scenarios
@@ -12,11 +13,8 @@ from tests.support.lab import Lab
 def rechecked(lab, workload):
     victim = Victim("shop", "pod", "uid", "1", "node")
     intent, _ = reserved(victim, lab.clock.now(), workload=workload, generation=1)
-    return [str(reason) for reason in recheck_spec(lab.reads, intent)]
-
-
-def test_a_workload_that_is_gone_stops_the_kill():
-    assert rechecked(Lab(), "shop/Deployment/web") == ["gone: the workload is gone"]
+    current = lab.reads.workload(WorkloadKey.parse(workload))
+    return [str(reason) for reason in recheck_spec(lab.reads, intent, current)]
 
 
 def test_earlier_edits_of_a_cron_job_do_not_stop_the_kill():

@@ -34,6 +34,7 @@ from chaosd.victims.node.machine import final_step
 from chaosd.victims.node.quorum import control_plane_reasons
 from chaosd.victims.node.recovery import pool_lock
 from chaosd.victims.opt_in import eviction_opt_outs, opt_in_state
+from chaosd.victims.serving import count_serving
 from chaosd.victims.target import Examined, Impact, Scope, node_victim
 from chaosd.victims.timing import CONTROL_PLANE_LOCK
 from chaosd.victims.unseen import read_budgets
@@ -206,9 +207,9 @@ class DrawnNode:
             members = read_workload(self._reads, key) if key and key.kind == STATEFUL_SET else None
             if members is None:
                 continue
-            ready = [pod for pod in members.pods if pod.ready and not pod.deleting]
-            left = sum(pod.uid not in workloads for pod in ready)
-            if left < len(ready) and (reason := majority_reason(members.workload, left)):
+            left = count_serving(self._scope, members, without=workloads)
+            is_hit = left < count_serving(self._scope, members)
+            if is_hit and (reason := majority_reason(members.workload, left)):
                 reasons.append(reason)
         return tuple(reasons)
 

@@ -22,6 +22,7 @@ from chaosd.victims.eligibility import job_reasons
 from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.target import Examined, Impact, Next, Struck, Undone, pod_victim
 from chaosd.victims.witness.claims import claims_of
+from chaosd.victims.workloads import WorkloadPods
 
 
 class Chosen(Struct, frozen=True):
@@ -49,9 +50,12 @@ class PodAction(ABC):
     def plan(self, chosen: Chosen) -> Examined:
         """Return the reasons that only this action has, or else what :func:`plan_kill` returns."""
 
-    def recheck(self, intent: Intent) -> Reasons:
-        """Return its own reasons not to begin, or to end a fault that lasts. Raises CallFailed."""
-        del intent
+    def recheck(self, intent: Intent, current: WorkloadPods | None) -> Reasons:
+        """Return its own reasons not to begin, or to end a fault that lasts.
+
+        ``current`` is its workload, or None if that is gone.
+        """
+        del intent, current
         return ()
 
     @abstractmethod
@@ -89,7 +93,7 @@ def plan_kill(chosen: Chosen, first: StepAction, pods: Sequence[Pod] = ()) -> Ex
         return Examined(would_fail)
     paths = tuple(map(str, pods))
     keys = (str(chosen.key),)
-    held = (*keys, *drawn.roles.siblings)
+    held = (*keys, *(str(sibling.workload.key) for sibling in drawn.roles.siblings))
     removed, crashed = ((), paths) if keeps_pod else (paths, ())
     return Examined(
         victim=pod_victim(pods[0], chosen.container, pods[0].running_id(chosen.container)),

@@ -13,7 +13,6 @@ from typing import Any
 from msgspec.structs import replace
 
 from chaosd.k8s.mesh import mesh_proxy
-from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.action_state import CutAim, Freeze
 from chaosd.ledger.bounds import long_name_reasons
 from chaosd.ledger.ledger import Intent, Step, StepAction
@@ -28,7 +27,7 @@ from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.pod.fault_fence import fence_fault
 from chaosd.victims.pod.freeze_helpers import holding_manifest
 from chaosd.victims.target import Examined, Next, Struck, Undone
-from chaosd.victims.workloads import read_workload
+from chaosd.victims.workloads import WorkloadPods
 
 
 class CutDependency(LastingAction):
@@ -54,21 +53,14 @@ class CutDependency(LastingAction):
         # With an identity, an older chaosd would wait for a restart, and then blame the workload.
         return replace(examined, victim=replace(victim, identity=""), aims=tuple(aims))
 
-    def recheck(self, intent: Intent) -> Reasons:
-        """The pod's locks and delayed writes can hurt its siblings, which must carry the load."""
-        current = read_workload(self._reads, WorkloadKey.parse(intent.workload))
+    def recheck(self, intent: Intent, current: WorkloadPods | None) -> Reasons:
+        """The owner must still list the dependency."""
         if current is None or intent.cut is None:
             return (Reason(Code.GONE, "the workload is gone"),)
         name = intent.cut.aim.dependency
         dependencies = parse_dependencies(current.workload.annotations)
         if isinstance(dependencies, Reason) or name not in dependencies:
             return (Reason(Code.NO_DEPENDENCY, f"the annotation {CUT} no longer lists {name}"),)
-        others = [pod for pod in current.pods if pod.uid != intent.victim.uid]
-        ready = sum(pod.ready and not pod.deleting for pod in others)
-        wanted = max(intent.desired, current.workload.desired or 0) - 1
-        if ready < wanted:
-            detail = f"{ready} of the {wanted} other pods are Ready"
-            return (Reason(Code.NOT_ALL_READY, detail),)
         return ()
 
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from chaosd.actions import ActionFacts
 from chaosd.k8s.mesh import mesh_sidecars
 from chaosd.k8s.nodes import Node
 from chaosd.k8s.pods import HELPER_LABEL, Phase, Pod
@@ -34,10 +35,12 @@ from chaosd.victims.opt_in import (
 )
 from chaosd.victims.pod.replacement import read_replacement_reasons
 from chaosd.victims.pod.roles import Roles
+from chaosd.victims.serving import broken_pod_reasons
 from chaosd.victims.workloads import BARE, WorkloadPods, pods_on
 
 CAUSED_BY_KILL = (Code.TERMINATING, Code.NOT_ALL_READY, Code.TOO_FEW_REPLICAS, Code.ROLLOUT)
 """Reasons that an action's own first steps can cause. They don't stop its next step."""
+_KILLED_EXIT_CODE = 137  # 128 + SIGKILL
 DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 """The annotation by which a pod says which container people mean.
 https://kubernetes.io/docs/reference/labels-annotations-taints/#kubectl-kubernetes-io-default-container
@@ -91,6 +94,7 @@ class DrawnWorkload(WorkloadPods, frozen=True, kw_only=True):
             *age_reasons(pod.created, rules.now, rules.select.min_age),
             *eviction_opt_outs("the pod", pod.annotations),
             *self.roles.against(pod),
+            *broken_pod_reasons(rules.scope, (self, *self.roles.siblings), pod.uid),
         )
 
     def _permanent_reasons(self, pod: Pod) -> Iterator[Reason]:
@@ -188,6 +192,23 @@ def container_of(pod: Pod, named: str) -> tuple[str, Reasons]:
     if not pod.running_id(name):
         return name, (Reason(Code.NOT_READY, f"container {name} does not run"),)
     return name, ()
+
+
+def restart_reasons(pod: Pod, name: str, facts: ActionFacts) -> Reasons:
+    """A reason if a container's own ``restartPolicy`` would leave the pod without it for good.
+
+    During a fault that lasts, a container may end with any exit code, as by its liveness probe.
+    https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#container-restart-rules
+    """
+    if pod.spec.restart_policy == "Never":  # its controller expects it to end, as a Job does
+        return ()
+    for container in pod.containers:
+        is_hit = container.name == name or facts.isolates  # all containers share the network
+        has_rule = facts.ends_container and container.has_restart_rule(_KILLED_EXIT_CODE)
+        if is_hit and container.restart_policy == "Never" and not has_rule:
+            detail = f"nothing would restart container {container.name}: its restartPolicy is Never"
+            return (Reason(Code.NO_CONTROLLER, detail),)
+    return ()
 
 
 def read_helper_reasons(

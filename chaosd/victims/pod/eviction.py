@@ -41,7 +41,12 @@ from chaosd.victims.opt_in import (
 from chaosd.victims.target import Scope, Struck
 from chaosd.victims.timing import not_after
 from chaosd.victims.witness.claims import claims_of, recheck_claims
-from chaosd.victims.workloads import read_namespace_state, read_workload_key, read_workload_object
+from chaosd.victims.workloads import (
+    WorkloadPods,
+    read_namespace_state,
+    read_workload_key,
+    read_workload_object,
+)
 
 T = TypeVar("T", bound=Object)
 
@@ -66,17 +71,25 @@ def is_last_resort(intent: Intent, step: Step) -> bool:
 
 
 def recheck_pod(
-    reads: ClusterClient, scope: Scope, intent: Intent, step: Step, *, is_member: bool = False
+    reads: ClusterClient,
+    scope: Scope,
+    intent: Intent,
+    step: Step,
+    current: WorkloadPods | None = None,
+    *,
+    is_member: bool = False,
 ) -> Reasons:
     """Check the pod, its workload and its namespace for vetoes right before the step.
 
     A policy for pods also needs the opt-in to still be there. The API server would refuse a changed
     pod too, but that would use up its disruption budget. ``is_member`` says that the pod was just
-    found to be a member of a declared etcd cluster.
+    found to be a member of a declared etcd cluster. ``current`` is its workload, if that was just
+    read.
     """
     victim = step.victim
     configuration = scope.configuration
-    pod = reads.pod(victim.namespace, victim.name)
+    listed = next((pod for pod in current.pods if pod.uid == victim.uid), None) if current else None
+    pod = listed or reads.pod(victim.namespace, victim.name)
     if pod is None or pod.uid != victim.uid:
         return (Reason(Code.GONE, "the pod is gone"),)
     is_for_container = facts_of_step(step.action).keeps_pod
@@ -84,8 +97,9 @@ def recheck_pod(
         return (Reason(Code.CHANGED, "the pod has changed since it was chosen"),)
     if (signs := etcd_signs(pod)) and not (is_member or declared_pods(configuration, [pod])):
         return (Reason(Code.LOOKS_LIKE_ETCD, ", ".join(signs)),)  # by the newest configuration
-    key = read_workload_key(reads, pod)
-    workload = read_workload_object(reads, key, pod)
+    workload = current.workload if current and listed else None
+    key = workload.key if workload else read_workload_key(reads, pod)
+    workload = workload or read_workload_object(reads, key, pod)
     claims = claims_of(key, workload, is_abrupt=not facts_of_step(step.action).is_graceful)
     return (
         *_read_vetoes(reads, scope, pod, workload),

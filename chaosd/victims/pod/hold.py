@@ -14,18 +14,29 @@ from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.budgets import budget_reasons, budgets_of
 from chaosd.victims.pod.drawn import CAUSED_BY_KILL
 from chaosd.victims.pod.eviction import recheck_pod
+from chaosd.victims.pod.siblings import read_siblings
+from chaosd.victims.serving import outage_reasons
 from chaosd.victims.target import Scope
+from chaosd.victims.workloads import WorkloadPods
 
 
-def recheck_hold(reads: ClusterClient, scope: Scope, intent: Intent, step: Step) -> Reasons:
+def recheck_hold(
+    reads: ClusterClient, scope: Scope, intent: Intent, step: Step, current: WorkloadPods | None
+) -> Reasons:
     """The reasons to end a fault that has begun, without what the fault itself causes."""
     # A team's window only has to stay open for what is left of the deadline.
     left = max(intent.recover_by - scope.now, timedelta(0))
     scope = replace(scope, policy=dataclasses.replace(scope.policy, deadline=left))
-    reasons = recheck_pod(reads, scope, intent, step)
+    reasons = recheck_pod(reads, scope, intent, step, current)
+    reasons = tuple(reason for reason in reasons if reason.code not in (Code.GONE, *CAUSED_BY_KILL))
     if not reasons and intent.pdb is not BudgetMode.BYPASS:
         reasons = _read_broken_budgets(reads, step.victim)
-    return tuple(reason for reason in reasons if reason.code not in (Code.GONE, *CAUSED_BY_KILL))
+    if reasons or current is None:
+        return reasons
+    siblings = read_siblings(reads, current) if intent.role else ()
+    if isinstance(siblings, Reason):
+        return (siblings,)
+    return outage_reasons(scope, current, siblings, step.victim.uid, intent.desired)
 
 
 def _read_broken_budgets(reads: ClusterClient, victim: Victim) -> Reasons:
@@ -33,7 +44,7 @@ def _read_broken_budgets(reads: ClusterClient, victim: Victim) -> Reasons:
     # The pod is read last: a budget that no longer counts it must not meet a pod that is Ready.
     budgets = reads.budgets(victim.namespace)
     pod = reads.pod(victim.namespace, victim.name) if budgets else None
-    if pod is None:
+    if pod is None or pod.uid != victim.uid:
         return ()
     if pod.ready:
         return budget_reasons(pod, budgets)

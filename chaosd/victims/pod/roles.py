@@ -10,7 +10,6 @@ from chaosd.actions import facts_of_step
 from chaosd.config.model import Policy
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.leases import Lease, is_system_lease
-from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.action_state import Role
@@ -27,7 +26,7 @@ from chaosd.victims.pod.leaders import (
 )
 from chaosd.victims.pod.siblings import pods_of, read_siblings, sibling_reasons
 from chaosd.victims.target import Scope
-from chaosd.victims.workloads import WorkloadPods, read_workload
+from chaosd.victims.workloads import WorkloadPods
 
 _MAX_HOLDER_LENGTH = 400
 """Of an identity in the ledger. A pod's name and a UUID fit, and Kubernetes sets no limit."""
@@ -41,7 +40,7 @@ class Roles(Struct, frozen=True):
     """What the intent records about its victim."""
     reasons: Reasons = ()
     """Why no pod has a known role, or why none could take over."""
-    siblings: tuple[str, ...] = ()
+    siblings: tuple[WorkloadPods, ...] = ()
     """The other workloads whose pods take part in the same election."""
 
     def budget_reasons(self, pod: Pod, budgets: Sequence[Budget]) -> Reasons:
@@ -81,8 +80,7 @@ def read_roles(reads: ClusterClient, scope: Scope, drawn: WorkloadPods) -> Roles
     if isinstance(leading, Reason):
         return Roles(reasons=(leading,))
     roles = roles_under(leading, policy, is_leader=policy.member == "leader")
-    keys = tuple(str(sibling.workload.key) for sibling in siblings)
-    return Roles(roles.role, (*roles.reasons, *sibling_reasons(siblings)), keys)
+    return Roles(roles.role, (*roles.reasons, *sibling_reasons(siblings)), siblings)
 
 
 def read_lease(reads: ClusterClient, namespace: str, name: str) -> Lease | None:
@@ -132,21 +130,19 @@ def _read_leader(reads: ClusterClient, scope: Scope, pods: Sequence[Pod]) -> Lea
     return leading
 
 
-def recheck_role(reads: ClusterClient, scope: Scope, intent: Intent, step: Step) -> Reasons:
+def recheck_role(
+    policy: Policy, intent: Intent, step: Step, drawn: WorkloadPods, roles: Roles
+) -> Reasons:
     """Check that the same pod leads as when the victim was chosen, and that its labels still match.
 
     An eviction fails by itself if the pod's labels changed. A helper pod doesn't.
     """
-    policy = scope.policy
     is_by_helper = not facts_of_step(step.action).removes_pod
     if not (policy.has_role or (is_by_helper and policy.select.labels)):
         return ()
-    drawn = read_workload(reads, WorkloadKey.parse(intent.workload))
-    pods = drawn.pods if drawn else ()
-    victim = next((pod for pod in pods if pod.uid == step.victim.uid), None)
-    if drawn is None or victim is None:
+    victim = next((pod for pod in drawn.pods if pod.uid == step.victim.uid), None)
+    if victim is None:
         return (Reason(Code.GONE, f"the pod is no longer part of {intent.workload}"),)
-    roles = read_roles(reads, scope, drawn)
     chosen = intent.role
     role = roles.role
     if chosen and role and (role.leader, role.holder) != (chosen.leader, chosen.holder):

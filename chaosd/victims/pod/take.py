@@ -24,6 +24,7 @@ from chaosd.victims.majority import CONSENT, has_consent, majority_reason
 from chaosd.victims.pod.drawn import CAUSED_BY_KILL, DrawnWorkload, read_pod_reasons
 from chaosd.victims.pod.eviction import removal_action
 from chaosd.victims.recovery import spec_change
+from chaosd.victims.serving import count_serving
 from chaosd.victims.target import Next, Scope, pod_victim
 from chaosd.victims.unseen import read_budgets
 from chaosd.victims.witness.claims import WITNESS_FOR
@@ -216,28 +217,27 @@ def _remaining_pods(intent: Intent, workload: WorkloadPods) -> list[Pod]:
 
 
 def recheck_consent(
-    reads: ClusterClient, scope: Scope, intent: Intent, step: Step, workload: WorkloadPods | None
+    reads: ClusterClient, scope: Scope, intent: Intent, step: Step, workload: WorkloadPods
 ) -> Reasons:
     """Check right before a step of a ``take`` or a drill that its owner allows what the step does.
 
     Whether it is an outage is worked out again, because the workload and its budget may have
     changed, and because others can write to the ledger.
     """
-    pods = workload.pods if workload else ()
-    pod = next((pod for pod in pods if pod.uid == step.victim.uid), None)
-    if workload is None or pod is None:
+    pod = next((pod for pod in workload.pods if pod.uid == step.victim.uid), None)
+    if pod is None:
         return (Reason(Code.GONE, "the pod is gone"),)
     bypasses = step.action is StepAction.DELETE
     if bypasses and has_consent(workload.workload):
         return ()
     if intent.group and intent.group.is_outage:
         return (_no_consent("the policy would cause an outage"),)
-    serving = sum(other.ready and not other.deleting for other in pods if other is not pod)
+    serving = count_serving(scope, workload, without=[pod.uid])
     if not serving:
         return (_no_consent("the policy would take its last Ready pod", bypasses=bypasses),)
     steps_to_come = max(0, intent.pods_planned - len(intent.steps))
     no_majority = majority_reason(workload.workload, serving - steps_to_come)
-    if no_majority and intent.pods_planned > 1:
+    if no_majority:
         return (no_majority,)
     down = (workload.workload.desired or intent.desired) - serving
     if bypasses and intent.pods_planned > 1 and _is_beyond_budget(reads, scope, pod, down):

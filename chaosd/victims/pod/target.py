@@ -7,12 +7,12 @@ from datetime import datetime
 
 from msgspec.structs import astuple, replace
 
-from chaosd.actions import action_of_step, facts_of_step
+from chaosd.actions import action_of_step
 from chaosd.config.model import BudgetMode, Configuration, Helper, TargetKind
 from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import PARTS, WorkloadKey
 from chaosd.kube.cluster import ClusterClient
-from chaosd.ledger.ledger import Intent, Step, StepState
+from chaosd.ledger.ledger import Intent, Step
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.etcd.placement import declared_pods
@@ -24,16 +24,17 @@ from chaosd.victims.pod.drawn import (
     read_helper_reasons,
     read_node,
     read_placed_pod_reasons,
+    restart_reasons,
 )
-from chaosd.victims.pod.eviction import fence_unknown, is_last_resort, recheck_pod, refuse_unknown
-from chaosd.victims.pod.hold import recheck_hold
-from chaosd.victims.pod.roles import read_roles, recheck_role
-from chaosd.victims.pod.rollout import recheck_spec
+from chaosd.victims.pod.eviction import fence_unknown, refuse_unknown
+from chaosd.victims.pod.recheck import recheck_step
+from chaosd.victims.pod.roles import read_roles
 from chaosd.victims.pod.strays import end_strays
-from chaosd.victims.pod.take import next_pod, recheck_consent
+from chaosd.victims.pod.take import next_pod
 from chaosd.victims.recovery import read_recovery
+from chaosd.victims.serving import outage_reasons
 from chaosd.victims.target import Candidate, Examined, Next, Recovery, Scope, Struck, Target, Undone
-from chaosd.victims.unseen import read_budgets, recheck_budgets
+from chaosd.victims.unseen import read_budgets
 from chaosd.victims.witness.identity import read_witness_pod_reasons
 from chaosd.victims.workloads import Survey, candidate_of, read_namespace_state, read_workload
 
@@ -114,6 +115,7 @@ class PodTarget(Target):
         container_reasons: Reasons = ()
         if drawn.rules.facts.keeps_pod:
             container, container_reasons = container_of(pod, policy.container)
+            container_reasons += restart_reasons(pod, container, drawn.rules.facts)
         bypasses = policy.pdb is BudgetMode.BYPASS
         budgets = () if bypasses else read_budgets(self._reads, scope, key.namespace)
         node = read_node(self._reads, drawn, pod)
@@ -124,6 +126,8 @@ class PodTarget(Target):
             *drawn.roles.budget_reasons(pod, budgets),
             *container_reasons,
         )
+        if not (reasons or policy.take):  # `choose_group` asks for the consent to an outage
+            reasons = outage_reasons(scope, drawn, drawn.roles.siblings, pod.uid, drawn.desired)
         if reasons:
             return Examined(tuple(dict.fromkeys(reasons)))
         if container and (reasons := read_helper_reasons(self._reads, drawn, pod, node, container)):
@@ -142,21 +146,7 @@ class PodTarget(Target):
         return next_pod(self._reads, scope, intent, drawn)
 
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
-        action = pod_action(self._reads, action_of_step(step.action))
-        if action and (own_reasons := action.recheck(intent)):
-            return Examined(own_reasons, step.victim)
-        if facts_of_step(step.action).lasts and step.state is not StepState.RESERVED:
-            return Examined(recheck_hold(self._reads, scope, intent, step), step.victim)
-        reasons = recheck_pod(self._reads, scope, intent, step)
-        reasons = reasons or recheck_budgets(self._reads, scope, intent, step)
-        if step.number == 1 and not reasons:  # a frozen leader has lost its role by the last resort
-            reasons = recheck_role(self._reads, scope, intent, step)
-        if (intent.group or intent.drill > 1) and not reasons:
-            workload = read_workload(self._reads, WorkloadKey.parse(intent.workload))
-            reasons = recheck_consent(self._reads, scope, intent, step, workload)
-        if not (reasons or is_last_resort(intent, step)):
-            reasons = recheck_spec(self._reads, intent)
-        return Examined(reasons, step.victim)
+        return Examined(recheck_step(self._reads, scope, intent, step), step.victim)
 
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
         # By the step's action, not the intent's: a freeze can end with an eviction.

@@ -8,6 +8,7 @@ import signal
 import socket
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
 parser = argparse.ArgumentParser()
 parser.add_argument("--refuse", type=float, default=0, help="seconds before it listens")
@@ -33,6 +34,8 @@ def has_all_peers():
 
 
 def is_well(path):
+    if Path("/dev/shm/failing").exists():  # made by a test
+        return False
     if path == "/live":
         return is_dependency_up()
     if path == "/" and options.peers:

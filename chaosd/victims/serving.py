@@ -1,0 +1,73 @@
+"""What still serves if a pod goes: the one place that decides it, for every action on pods. Pure.
+
+It is asked at the draw, at the last check, while a helper is pending, and while a fault lasts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from chaosd.actions import facts_of_policy
+from chaosd.k8s.pods import Pod
+from chaosd.reasons import Code, Reason, Reasons
+from chaosd.victims.majority import majority_reason
+from chaosd.victims.target import Scope
+from chaosd.victims.workloads import WorkloadPods
+
+
+def find_broken_pod(scope: Scope, members: WorkloadPods) -> Pod | None:
+    """The workload's pod that chaosd has seen stay broken, unless it was replaced or restarted."""
+    broken = scope.broken.get(str(members.workload.key))
+    if broken is None:
+        return None
+    return next((pod for pod in members.pods if broken.is_still(pod) and not pod.finished), None)
+
+
+def count_serving(scope: Scope, members: WorkloadPods, without: Collection[str] = ()) -> int:
+    """Count the pods that are Ready, stay, and aren't broken, ``without`` those with these UIDs."""
+    broken = find_broken_pod(scope, members)
+    return sum(
+        pod.ready and not (pod.deleting or pod.finished or pod is broken or pod.uid in without)
+        for pod in members.pods
+    )
+
+
+def broken_pod_reasons(scope: Scope, workloads: Sequence[WorkloadPods], victim_uid: str) -> Reasons:
+    """A workload with a broken pod is unhealthy. Only that pod's eviction helps it."""
+    reasons = []
+    for members in workloads:
+        broken = find_broken_pod(scope, members)
+        if broken and not (broken.uid == victim_uid and facts_of_policy(scope.policy).removes_pod):
+            detail = (
+                f"pod {broken.name} stayed broken after a cut. Delete it, or run chaosd forgive"
+                f" {members.workload.key}"
+            )
+            reasons.append(Reason(Code.BROKEN_POD, detail))
+    return tuple(reasons)
+
+
+def outage_reasons(
+    scope: Scope,
+    members: WorkloadPods,
+    siblings: Sequence[WorkloadPods],
+    victim_uid: str,
+    desired: int,
+) -> Reasons:
+    """Why the workload can't do without this one pod now.
+
+    ``siblings`` can take over for it. ``desired`` is how many pods it wanted at the draw.
+    """
+    if broken := broken_pod_reasons(scope, (members, *siblings), victim_uid):
+        return broken
+    left = count_serving(scope, members, without=[victim_uid])
+    others_wanted = max(desired, members.workload.desired or 0) - 1
+    # An isolated pod's locks and delayed writes can hurt the others, which must carry its load.
+    if facts_of_policy(scope.policy).isolates and left < others_wanted:
+        return (Reason(Code.NOT_ALL_READY, f"{left} of the {others_wanted} other pods are Ready"),)
+    if left or any(count_serving(scope, sibling) for sibling in siblings):
+        no_majority = majority_reason(members.workload, left)
+        return (no_majority,) if no_majority else ()
+    is_only_pod = others_wanted < 1 and not siblings
+    if is_only_pod and scope.policy.select.min_replicas <= 1:
+        return ()
+    return (Reason(Code.LAST_SERVING_POD, f"no other pod of {members.workload.key} serves"),)
