@@ -64,12 +64,17 @@ def find_problem(written: str) -> str | None:
     return None
 
 
-def _find_built_in(name: str) -> str | None:
-    """The built-in kind of which this is another spelling, or a typo."""
+def built_in_kind(name: str) -> str | None:
+    """The built-in kind of which this is one of kubectl's spellings."""
     lower = name.lower()
     for kind in KINDS:
         if lower in (kind.lower(), f"{kind.lower()}s"):
             return kind
-    if name in _SHORT_NAMES:
-        return _SHORT_NAMES[name]
+    return _SHORT_NAMES.get(name)
+
+
+def _find_built_in(name: str) -> str | None:
+    """The built-in kind of which this is another spelling, or a typo."""
+    if kind := built_in_kind(name):
+        return kind
     return closest_match(name, KINDS) if len(name) >= _MIN_TYPO_LENGTH else None

@@ -9,13 +9,13 @@ import pytest
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.trials import Outcome
 from chaosd.helper import rules
+from chaosd.k8s.owner_keys import ALLOW_DATA_LOSS
 from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.reasons import Code
 from chaosd.report.status import KillView
 from chaosd.sandbox.pods import START
 from chaosd.victims.pod.cut_peers import MAX_PEERS
-from chaosd.victims.witness.claims import ALLOW_DATA_LOSS
 from tests.kill import troubles as on
 from tests.kill import witnesses
 from tests.kill.cuts import CUT, allow_cuts, cut_scene, is_cut, put_service, scene_of

@@ -10,12 +10,12 @@ import pytest
 from chaosd.config.model import Action, BudgetMode, LeaderKeys, Policy, Select
 from chaosd.config.take import Take
 from chaosd.daemon.explain import explain
+from chaosd.k8s.owner_keys import ALLOW_DATA_LOSS, WITNESS, WITNESS_FOR
 from chaosd.k8s.selector import Selector
 from chaosd.ledger.ledger import Result
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.scenarios import witness
-from chaosd.victims.witness.claims import ALLOW_DATA_LOSS, WITNESS, WITNESS_FOR
 from tests.kill import etcd_scene
 from tests.kill.cluster_side import cordon
 from tests.kill.freezes import is_frozen
@@ -238,6 +238,9 @@ def test_a_witness_that_is_added_after_the_choice_stops_the_kill() -> None:
     hook = Hook("PATCH /api/v1/namespaces/chaosd/configmaps/chaosd-ledger", lambda: None, None)
     scene, process, _ = scene_of(through=hook)
     annotate(scene, WITNESS, None)
+    with scene.cluster.edit("deployments.apps", "shop", "db-witness") as deployment:
+        deployment["spec"]["replicas"] = 0  # its pod alone would spare db
+    scene.run(10)
     hook.do = partial(annotate, scene, WITNESS, "db-witness:http")
     hook.arm(on_request=1)
     assert process.attempt().result == "refused"

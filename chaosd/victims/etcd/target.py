@@ -46,7 +46,8 @@ from chaosd.victims.target import (
     pod_victim,
 )
 from chaosd.victims.unseen import read_budgets, recheck_budgets
-from chaosd.victims.witness.claims import claims_of
+from chaosd.victims.witness.claims import Hit, is_abrupt
+from chaosd.victims.witness.search import WitnessSearch
 from chaosd.victims.workloads import pods_on, read_workload_key, read_workload_object, workload_of
 
 MEMBER = "Member"
@@ -187,13 +188,17 @@ class EtcdTarget(Target):
             workload if key == owner and workload else read_workload_object(self._reads, key, pod)
         )
         budgets = read_budgets(self._reads, scope, pod.namespace) if respects_budgets else ()
+        is_sudden = is_abrupt(scope.policy, pod, is_evicted=True)
+        hits = [Hit(claimant, [pod], is_sudden)] if claimant else []
+        claims, unguarded = WitnessSearch(self._reads).claims(hits)
+        unhealthy = unhealthy_reasons(workload) if workload else ()
         return Examined(
-            (*(unhealthy_reasons(workload) if workload else ()), *budget_reasons(pod, budgets)),
+            (*unhealthy, *budget_reasons(pod, budgets), *unguarded),
             pod_victim(pod),
             Impact(pods=(str(pod),)),
             first=StepAction.EVICT if respects_budgets else StepAction.DELETE,
             uids={str(owner): workload.uid if workload else pod.owner.uid},
-            claims=claims_of(key, claimant, is_abrupt=False),
+            claims=claims,
         )
 
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:

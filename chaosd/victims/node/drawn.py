@@ -38,7 +38,8 @@ from chaosd.victims.serving import count_serving
 from chaosd.victims.target import Examined, Impact, Scope, node_victim
 from chaosd.victims.timing import CONTROL_PLANE_LOCK
 from chaosd.victims.unseen import read_budgets
-from chaosd.victims.witness.claims import Claim, claims_of
+from chaosd.victims.witness.claims import Claim, Hit, is_abrupt
+from chaosd.victims.witness.search import WitnessSearch
 from chaosd.victims.workloads import (
     BARE,
     pods_on,
@@ -94,6 +95,10 @@ class DrawnNode:
             or majority_reasons(owned, self._workloads, budgets)
             or self._capacity_reasons(pods)
         )
+        claims: tuple[Claim, ...] = ()
+        if not pod_reasons:
+            hits = self.hits(owned, are_evicted=self._drains)
+            claims, pod_reasons = WitnessSearch(self._reads).claims(hits)
         node = self._reads.node(self._name)
         if node is None:
             return Examined((Reason(Code.GONE, f"there is no node {self._name}"),))
@@ -116,7 +121,7 @@ class DrawnNode:
             desired=self.fleet.ready_in_pool(pool),
             first=first,
             undoes=victim if self._drains else None,
-            claims=self.claims(owned, are_evicted=self._drains),
+            claims=claims,
             incomplete=tuple(
                 str(key)
                 for key, workload in self._workloads.items()
@@ -163,22 +168,25 @@ class DrawnNode:
         )
         return pods_reasons(owned, surroundings, self._policy.action, self._policy.node)
 
-    def claims(self, owned: Sequence[Owned], *, are_evicted: bool) -> tuple[Claim, ...]:
-        """The workloads with a witness that lose a pod, of those that ``pod_blockers`` has read.
+    def hits(self, owned: Sequence[Owned], *, are_evicted: bool) -> list[Hit]:
+        """The workloads that lose a pod, of those that ``pod_blockers`` has read.
 
         ``are_evicted`` says whether a drain comes first.
         """
         stops_machine = facts_of(self._policy.action).stops_machine
-        are_abrupt: dict[WorkloadKey, bool] = {}
+        lost: dict[WorkloadKey, list[Pod]] = {}
+        abrupt = set()
         for pod, key in owned:
             is_evicted = are_evicted and not is_left_by_drain(pod)
             if key and not pod.finished and (is_evicted or stops_machine):
-                are_abrupt[key] = are_abrupt.get(key, False) or not is_evicted
-        return tuple(
-            claim
-            for key, is_abrupt in are_abrupt.items()
-            for claim in claims_of(key, self._workloads.get(key), is_abrupt=is_abrupt)
-        )
+                lost.setdefault(key, []).append(pod)
+                if is_abrupt(self._policy, pod, is_evicted=is_evicted):
+                    abrupt.add(key)
+        return [
+            Hit(workload, pods, key in abrupt)
+            for key, pods in lost.items()
+            if (workload := self._workloads.get(key))
+        ]
 
     def lasting_reasons(self, node: Node) -> Reasons:
         """The reasons against touching this node that its own drain can't have caused."""

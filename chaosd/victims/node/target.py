@@ -94,7 +94,7 @@ class NodeTarget(Target):
         if step.action in FINAL_ACTIONS:
             owned = drawn.with_workloads(pods_on(self._reads, node.name))
             reasons += drawn.pod_blockers(owned)
-            reasons += recheck_claims(intent, drawn.claims(owned, are_evicted=False))
+            reasons += recheck_claims(intent, drawn.hits(owned, are_evicted=False))
             reasons += drawn.read_majority_reasons({pod.uid: key for pod, key in owned})
             reasons += drawn.read_quorum_reasons(node)
         if reasons or step.victim.kind == NODE:

@@ -12,7 +12,7 @@ from chaosd.ledger.ledger import Intent
 from chaosd.ledger.witness_rules import READ_BACK_TIME, hit_workloads
 from chaosd.reasons import Reason
 from chaosd.victims.eligibility import unhealthy_reasons
-from chaosd.victims.witness.claims import WITNESS_FOR
+from chaosd.victims.witness.served import is_witness_for
 from chaosd.victims.workloads import read_workload
 
 _TIME_TO_LEAVE = timedelta(seconds=60)
@@ -31,7 +31,7 @@ class DrainWitnesses:
 
     def blocker(self, pod: Pod, workload: str, left: Sequence[Pod]) -> str | None:
         """Why a pod must wait, while the pods ``left`` are on the node. Raises CallFailed."""
-        if self._is_witness(pod) and not all(map(self._is_witness, left)):
+        if self._served_by(pod) and not all(map(self._served_by, left)):
             return "it is a witness, and goes last"
         baseline = self._intent.witnesses.get(workload)
         if baseline is None:
@@ -39,17 +39,21 @@ class DrainWitnesses:
         if workload in self._waits:
             return self._waits[workload].text
         # A replica that is still shutting down looks caught up, so `safe` falls too late.
-        if baseline.counters.safe is not None and not self._is_healthy(workload):
+        sharing = (
+            name for name, other in self._intent.witnesses.items() if other.uid == baseline.uid
+        )
+        if baseline.counters.safe is not None and not all(map(self._is_healthy, sharing)):
             return f"{workload} has a witness, and loses only one pod at a time"
         return None
 
     def read_back_blocker(self, pod: Pod, now: datetime, give_up_at: datetime) -> str | None:
         """Why a witness must stay a little longer: it takes with it what it has written."""
-        workload = _served_by(pod)
-        baseline = self._intent.witnesses.get(workload)
-        if baseline is None or baseline.counters.lost is None or workload not in self._hit:
+        baselines = self._intent.witnesses
+        hit = self._hit.intersection(self._served_by(pod))
+        awaited = {name for name in hit if baselines[name].counters.lost is not None}
+        if not awaited:
             return None
-        steps = (step for step in self._intent.steps if step.workload == workload)
+        steps = (step for step in self._intent.steps if step.workload in awaited)
         hit_at = max((step.reserved_at for step in steps), default=self._intent.reserved_at)
         if now >= min(hit_at + READ_BACK_TIME, give_up_at - _TIME_TO_LEAVE):
             return None
@@ -59,9 +63,13 @@ class DrainWitnesses:
         """Count a pod of this workload as evicted."""
         self._are_healthy[workload] = False
 
-    def _is_witness(self, pod: Pod) -> bool:
-        """Its own word is enough here, since it only changes the order."""
-        return _served_by(pod) in self._intent.witnesses
+    def _served_by(self, pod: Pod) -> list[str]:
+        """The workloads whose witness it is. Its word is enough: that only changes the order."""
+        return [
+            name
+            for name, baseline in self._intent.witnesses.items()
+            if baseline.uid == pod.uid or is_witness_for(pod, WorkloadKey.parse(name))
+        ]
 
     def _is_healthy(self, name: str) -> bool:
         """Whether it has replaced the pods that this drain took."""
@@ -73,8 +81,3 @@ class DrainWitnesses:
                 unhealthy_reasons(drawn.workload, pods=drawn.pods)
             )
         return self._are_healthy[name]
-
-
-def _served_by(pod: Pod) -> str:
-    """The key of the workload that a pod says it is the witness of."""
-    return f"{pod.namespace}/{pod.annotations.get(WITNESS_FOR, '')}"

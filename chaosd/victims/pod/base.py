@@ -21,7 +21,8 @@ from chaosd.reasons import Reasons
 from chaosd.victims.eligibility import job_reasons
 from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.target import Examined, Impact, Next, Struck, Undone, pod_victim
-from chaosd.victims.witness.claims import claims_of
+from chaosd.victims.witness.claims import Hit, is_abrupt
+from chaosd.victims.witness.search import WitnessSearch
 from chaosd.victims.workloads import WorkloadPods
 
 
@@ -35,6 +36,7 @@ class Chosen(Struct, frozen=True):
     """Empty if the action removes the pod."""
     budgets: Sequence[Budget]
     """Those of its namespace; none under ``pdb: bypass``."""
+    witnesses: WitnessSearch
 
 
 class PodAction(ABC):
@@ -91,6 +93,11 @@ def plan_kill(chosen: Chosen, first: StepAction, pods: Sequence[Pod] = ()) -> Ex
     keeps_pod = facts_of_step(first).keeps_pod
     if would_fail := job_reasons(workload, len(pods), evicted=not keeps_pod):
         return Examined(would_fail)
+    is_evicted = facts_of_step(first).is_graceful
+    is_sudden = any(is_abrupt(drawn.rules.policy, pod, is_evicted=is_evicted) for pod in pods)
+    claims, unguarded = chosen.witnesses.claims([Hit(workload, drawn.pods, is_sudden)])
+    if unguarded:
+        return Examined(unguarded)
     paths = tuple(map(str, pods))
     keys = (str(chosen.key),)
     held = (*keys, *(str(sibling.workload.key) for sibling in drawn.roles.siblings))
@@ -104,6 +111,6 @@ def plan_kill(chosen: Chosen, first: StepAction, pods: Sequence[Pod] = ()) -> Ex
         generation=workload.generation,
         revision=revision_of(workload),
         role=drawn.roles.role,
-        claims=claims_of(chosen.key, workload, is_abrupt=not facts_of_step(first).is_graceful),
+        claims=claims,
         with_data=keys if keeps_data(chosen.key, drawn.pods) else (),
     )

@@ -36,6 +36,7 @@ from chaosd.victims.opt_in import (
 from chaosd.victims.pod.replacement import read_replacement_reasons
 from chaosd.victims.pod.roles import Roles
 from chaosd.victims.serving import broken_pod_reasons
+from chaosd.victims.witness.search import WitnessSearch
 from chaosd.victims.workloads import BARE, WorkloadPods, pods_on
 
 CAUSED_BY_KILL = (Code.TERMINATING, Code.NOT_ALL_READY, Code.TOO_FEW_REPLICAS, Code.ROLLOUT)
@@ -54,6 +55,8 @@ class DrawnWorkload(WorkloadPods, frozen=True, kw_only=True):
     """None if chaosd may not read the namespace."""
     rules: Filter
     roles: Roles = Roles()
+    witnesses: WitnessSearch | None = None
+    """Shared by the examinations of its pods."""
 
     @property
     def desired(self) -> int:

@@ -40,7 +40,7 @@ from chaosd.victims.opt_in import (
 )
 from chaosd.victims.target import Scope, Struck
 from chaosd.victims.timing import not_after
-from chaosd.victims.witness.claims import claims_of, recheck_claims
+from chaosd.victims.witness.claims import Hit, is_abrupt, recheck_claims
 from chaosd.victims.workloads import (
     WorkloadPods,
     read_namespace_state,
@@ -98,12 +98,12 @@ def recheck_pod(
     if (signs := etcd_signs(pod)) and not (is_member or declared_pods(configuration, [pod])):
         return (Reason(Code.LOOKS_LIKE_ETCD, ", ".join(signs)),)  # by the newest configuration
     workload = current.workload if current and listed else None
-    key = workload.key if workload else read_workload_key(reads, pod)
-    workload = workload or read_workload_object(reads, key, pod)
-    claims = claims_of(key, workload, is_abrupt=not facts_of_step(step.action).is_graceful)
+    workload = workload or read_workload_object(reads, read_workload_key(reads, pod), pod)
+    is_sudden = is_abrupt(scope.policy, pod, is_evicted=facts_of_step(step.action).is_graceful)
+    hits = [Hit(workload, [pod], is_sudden)] if workload else []
     return (
         *_read_vetoes(reads, scope, pod, workload),
-        *(() if is_last_resort(intent, step) else recheck_claims(intent, claims)),
+        *(() if is_last_resort(intent, step) else recheck_claims(intent, hits)),
         *eviction_opt_outs("the pod", pod.annotations),
         *(_read_node_vetoes(reads, scope, pod) if is_for_container else ()),
         # A rollout that has just begun is about to take down a member that is still healthy.

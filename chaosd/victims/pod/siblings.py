@@ -7,7 +7,9 @@ That leaves out the operator's backup server, and shards that each elect their o
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import cached_property
+from itertools import islice
 
 from chaosd.history.revision import FullTemplateSpec
 from chaosd.k8s.pods import Pod
@@ -23,21 +25,44 @@ _MAX_INSTANCES = 16
 """Each costs two requests for every read, and a lock in the ledger."""
 
 
+class Siblings:
+    """Finds a workload's siblings without their pods. It lists StatefulSets at most once."""
+
+    def __init__(self, reads: ClusterClient, workload: Workload) -> None:
+        self._reads = reads
+        self._workload = workload
+
+    @cached_property
+    def instances(self) -> list[Workload]:
+        """The other StatefulSets of its owner with one replica. A list has no containers."""
+        workload = self._workload
+        owner = _owner_of_instance(workload)
+        if owner is None:
+            return []
+        by_name = {
+            other.name: other
+            for page in self._reads.workloads(_KIND, workload.namespace, "")
+            for other in page
+            if other.key != workload.key and _owner_of_instance(other) == owner
+        }
+        return [by_name[name] for name in sorted(by_name)]
+
+    def find(self, is_wanted: Callable[[Workload], bool]) -> Workload | None:
+        """Read the first sibling that is wanted. Raises CallFailed."""
+        for instance in islice(filter(is_wanted, self.instances), _MAX_INSTANCES):
+            other = self._reads.workload(instance.key)
+            if other and _first_container(other) == _first_container(self._workload):
+                return other
+        return None
+
+
 def read_siblings(reads: ClusterClient, drawn: WorkloadPods) -> tuple[WorkloadPods, ...] | Reason:
     """Read a workload's siblings, or say that there are too many. Raises CallFailed."""
     workload = drawn.workload
-    owner = _owner_of_instance(workload)
-    if owner is None:
-        return ()
-    keys = {
-        other.key
-        for page in reads.workloads(_KIND, workload.namespace, "")
-        for other in page
-        if other.key != workload.key and _owner_of_instance(other) == owner
-    }
-    if len(keys) >= _MAX_INSTANCES:
+    instances = Siblings(reads, workload).instances
+    if len(instances) >= _MAX_INSTANCES:
         return unknown_leader(f"its owner has over {_MAX_INSTANCES} StatefulSets of one pod each")
-    others = (read_workload(reads, key) for key in sorted(keys, key=str))
+    others = (read_workload(reads, instance.key) for instance in instances)
     container = _first_container(workload)
     return tuple(
         other for other in others if other and _first_container(other.workload) == container

@@ -13,6 +13,7 @@ from itertools import islice
 from chaosd.config.model import BudgetMode
 from chaosd.config.take import MAX_PODS, Take
 from chaosd.k8s.budgets import Budget
+from chaosd.k8s.owner_keys import WITNESS_FOR
 from chaosd.k8s.pods import Pod
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.action_state import Group
@@ -27,7 +28,6 @@ from chaosd.victims.recovery import spec_change
 from chaosd.victims.serving import count_serving
 from chaosd.victims.target import Next, Scope, pod_victim
 from chaosd.victims.unseen import read_budgets
-from chaosd.victims.witness.claims import WITNESS_FOR
 from chaosd.victims.workloads import WorkloadPods
 
 _MAX_PODS_WITHOUT_ROOM = 5

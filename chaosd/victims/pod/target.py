@@ -36,6 +36,7 @@ from chaosd.victims.serving import outage_reasons
 from chaosd.victims.target import Candidate, Examined, Next, Recovery, Scope, Struck, Target, Undone
 from chaosd.victims.unseen import read_budgets
 from chaosd.victims.witness.identity import read_witness_pod_reasons
+from chaosd.victims.witness.search import WitnessSearch
 from chaosd.victims.workloads import Survey, candidate_of, read_namespace_state, read_workload
 
 
@@ -132,7 +133,8 @@ class PodTarget(Target):
             return Examined(tuple(dict.fromkeys(reasons)))
         if container and (reasons := read_helper_reasons(self._reads, drawn, pod, node, container)):
             return Examined(reasons)
-        return action.plan(Chosen(drawn, key, pod, container, budgets))
+        witnesses = drawn.witnesses or WitnessSearch(self._reads)
+        return action.plan(Chosen(drawn, key, pod, container, budgets, witnesses))
 
     def next(self, scope: Scope, intent: Intent) -> Next:
         """The next of several pods, or the last resort for a pod that stays frozen."""
@@ -185,4 +187,10 @@ class PodTarget(Target):
             return Reason(Code.GONE, "there is no such workload")
         rules = Filter(scope, self._own, declared_pods(scope.configuration, workload_pods.pods))
         roles = read_roles(self._reads, scope, workload_pods)
-        return DrawnWorkload(*astuple(workload_pods), namespace=namespace, rules=rules, roles=roles)
+        return DrawnWorkload(
+            *astuple(workload_pods),
+            namespace=namespace,
+            rules=rules,
+            roles=roles,
+            witnesses=WitnessSearch(self._reads),
+        )

@@ -3,4 +3,5 @@
 Start with ``claims``, which says whose witness must be asked. ``identity`` finds its pod,
 ``samples`` judges one reading, and ``tally`` adds the readings of a kill up. ``lost_counts``
 finds the losses that are counted at any other time.
+``search`` notices a witness that its workload no longer names.
 """

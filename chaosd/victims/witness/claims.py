@@ -2,21 +2,27 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
+
 from msgspec import Struct
 
-from chaosd.k8s.meta import WorkloadKey
+from chaosd.config.model import Policy
+from chaosd.k8s.owner_keys import ALLOW_DATA_LOSS, WITNESS, has_consent, read_key
+from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.witnessed import Counters
 from chaosd.reasons import Code, Reason, Reasons
 
-WITNESS = "chaosd.io/witness"
-"""On a workload: ``SERVICE:PORT`` of its witness."""
-WITNESS_FOR = "chaosd.io/witness-for"
-"""On the pod of a witness: ``KIND/NAME`` of its workload."""
-ALLOW_DATA_LOSS = "chaosd.io/allow-data-loss"
-"""With the value ``true`` on a workload, its owner accepts that asynchronous writes may be lost."""
+
+class Hit(Struct, frozen=True):
+    """A workload that an action would take pods from."""
+
+    workload: Workload
+    pods: Sequence[Pod]
+    """Those of its pods that were read."""
+    is_abrupt: bool
 
 
 class Claim(Struct, frozen=True):
@@ -24,15 +30,25 @@ class Claim(Struct, frozen=True):
 
     workload: str
     is_abrupt: bool
-    """Whether its pods get no time to shut down."""
+    """Whether its pods get less time to shut down than they ask for."""
     allows_loss: bool
 
 
-def claims_of(key: WorkloadKey, workload: Workload | None, *, is_abrupt: bool) -> tuple[Claim, ...]:
-    """Return the workload's claim, or nothing if it has no witness."""
-    if workload is None or WITNESS not in workload.annotations:
-        return ()
-    return (Claim(str(key), is_abrupt, workload.annotations.get(ALLOW_DATA_LOSS) == "true"),)
+def is_abrupt(policy: Policy, pod: Pod, *, is_evicted: bool) -> bool:
+    """Whether a pod gets less time to shut down than it asks for."""
+    grace = policy.grace_period_seconds
+    return not is_evicted or (grace is not None and grace < pod.grace_seconds)
+
+
+def named_witness(workload: Workload, pods: Iterable[Pod] = ()) -> str | None:
+    """The witness that a workload, its pod template or one of these pods of it names."""
+    texts = (read_key(obj, WITNESS) for obj in (workload, *pods))
+    return next((text for text in texts if text is not None), None)
+
+
+def claim_of(hit: Hit) -> Claim:
+    """The claim of a workload that is known to have a witness."""
+    return Claim(str(hit.workload.key), hit.is_abrupt, has_consent(hit.workload, ALLOW_DATA_LOSS))
 
 
 def may_be_primary(role: Role | None) -> bool:
@@ -53,11 +69,14 @@ def consent_reasons(claim: Claim, role: Role | None, counters: Counters) -> Reas
     return (Reason(Code.DATA_LOSS_NOT_ALLOWED, detail),)
 
 
-def recheck_claims(intent: Intent, claims: tuple[Claim, ...]) -> Reasons:
+def recheck_claims(intent: Intent, hits: Iterable[Hit]) -> Reasons:
     """Check right before a step that the intent knows each witness, and still has the consent."""
     reasons: list[Reason] = []
-    for claim in claims:
+    for hit in hits:
+        claim = claim_of(hit)
         baseline = intent.witnesses.get(claim.workload)
+        if baseline is None and named_witness(hit.workload, hit.pods) is None:
+            continue
         if baseline is None or (claim.is_abrupt and not baseline.is_abrupt):
             detail = f"the witness of {claim.workload} was not asked when the victim was chosen"
             reasons.append(Reason(Code.CHANGED, detail))

@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
-import re
 from ipaddress import ip_address
+from itertools import chain
 
 from msgspec import Struct
 
 from chaosd.calls import Forbidden
-from chaosd.k8s.meta import Owner, WorkloadKey
+from chaosd.k8s.meta import PARTS, WorkloadKey
+from chaosd.k8s.owner_keys import WITNESS, WITNESS_FOR, read_key
+from chaosd.k8s.owner_values import parse_local_service_port
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.services import SelectingService
 from chaosd.kube.cluster import ClusterClient
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped
-from chaosd.victims.witness.claims import WITNESS, WITNESS_FOR
-from chaosd.victims.workloads import MAX_SENT_SELECTOR, WorkloadPods, read_workload
-
-_SERVICE_AND_PORT = re.compile(r"([a-z0-9][a-z0-9-]{0,62}):([a-z0-9][a-z0-9-]{0,62})")
+from chaosd.victims.pod.siblings import Siblings
+from chaosd.victims.witness.search import read_named_witness
+from chaosd.victims.witness.served import Served, is_witness_for, served_by
+from chaosd.victims.workloads import MAX_SENT_SELECTOR, WorkloadPods, read_workload, workload_of
 
 
 class WitnessPod(Struct, frozen=True):
@@ -34,7 +36,8 @@ def find_witness(reads: ClusterClient, key: WorkloadKey) -> WitnessPod | str:
     workload = read_workload(reads, key)
     if workload is None:
         return "the workload is gone"
-    named = _read_service(reads, key.namespace, workload)
+    siblings = Siblings(reads, workload.workload)
+    named = _read_service(reads, workload, siblings)
     if isinstance(named, str):
         return named
     service, port = named
@@ -42,7 +45,7 @@ def find_witness(reads: ClusterClient, key: WorkloadKey) -> WitnessPod | str:
     if len(ready) != 1:
         return f"Service {service.name} selects {len(ready)} Ready pods, and must select one"
     (pod,) = ready
-    if why := _objection(pod, key, workload):
+    if why := _read_mismatch(pod, key, siblings) or _objection(pod, workload):
         return f"pod {pod.name} {why}"
     mappings = (each for each in service.spec.ports or () if port in (each.name, str(each.port)))
     number = next((mapping.number_at(pod) for mapping in mappings), None)
@@ -53,15 +56,13 @@ def find_witness(reads: ClusterClient, key: WorkloadKey) -> WitnessPod | str:
 
 def read_witness_pod_reasons(reads: ClusterClient, pod: Pod) -> Reasons:
     """A reason if the pod is a witness. Its own word is not enough. Raises CallFailed."""
-    kind, _, name = pod.annotations.get(WITNESS_FOR, "").partition("/")
-    if not Owner(kind.partition(".")[0], name, "").can_exist:
-        return ()
-    key = WorkloadKey(pod.namespace, kind, name)
-    workload = read_workload(reads, key)
-    if workload is None or _objection(pod, key, workload):
+    served = served_by(pod)
+    key = (served.built_in or _find_custom(reads, served)) if served else None
+    workload = read_workload(reads, key) if key else None
+    if workload is None or _objection(pod, workload):
         return ()
     try:
-        named = _read_service(reads, pod.namespace, workload)
+        named = _read_service(reads, workload, Siblings(reads, workload.workload))
     except Forbidden as error:
         return (Reason(Code.FORBIDDEN, f"it may be a witness: {error.message}"),)
     if isinstance(named, str) or not named[0].selects(pod):
@@ -69,16 +70,29 @@ def read_witness_pod_reasons(reads: ClusterClient, pod: Pod) -> Reasons:
     return (Reason(Code.WITNESS_POD, f"it is the witness of {key}"),)
 
 
+def _find_custom(reads: ClusterClient, served: Served) -> WorkloadKey | None:
+    """Only the references to a custom object have the exact spelling of its kind."""
+    namespace = served.namespace
+    of_pods = (workload_of(pod) for page in reads.pod_metadata(namespace, "") for pod in page)
+    pages = (page for kind in sorted(PARTS) for page in reads.part_owners(kind, namespace))
+    of_parts = (owner for page in pages for _, owner in page)
+    return next(filter(served.is_workload, chain(of_pods, of_parts)), None)
+
+
 def _read_service(
-    reads: ClusterClient, namespace: str, workload: WorkloadPods
+    reads: ClusterClient, members: WorkloadPods, siblings: Siblings
 ) -> tuple[SelectingService, str] | str:
     """The Service and the port that the workload names, or what is wrong with them."""
-    text = workload.workload.annotations.get(WITNESS, "")
-    parts = _SERVICE_AND_PORT.fullmatch(text.strip())
-    if parts is None:
-        return f"{WITNESS} is {clipped(text, 60)!r}: write SERVICE:PORT, such as db-witness:9090"
-    service = reads.service(namespace, parts[1])
-    return (service, parts[2]) if service else f"there is no Service {parts[1]}"
+    namespace = members.workload.key.namespace
+    text = read_named_witness(members.workload, members.pods, siblings)
+    if text is None:
+        return f"the annotation {WITNESS} is gone"
+    named = parse_local_service_port(text, namespace)
+    if named is None:
+        advice = "write SERVICE:PORT, such as db-witness:9090, for a Service in the same namespace"
+        return f"{WITNESS} is {clipped(text, 60)!r}: {advice}"
+    service = reads.service(namespace, named.service)
+    return (service, named.port) if service else f"there is no Service {named.service}"
 
 
 def _read_ready_pods(reads: ClusterClient, service: SelectingService) -> list[Pod]:
@@ -90,11 +104,18 @@ def _read_ready_pods(reads: ClusterClient, service: SelectingService) -> list[Po
     return list({pod.uid: pod for pod in ready if service.selects(pod)}.values())
 
 
-def _objection(pod: Pod, key: WorkloadKey, workload: WorkloadPods) -> str | None:
+def _read_mismatch(pod: Pod, key: WorkloadKey, siblings: Siblings) -> str | None:
+    """What is wrong, unless the pod names the workload or a sibling. Completes "pod x ..."."""
+    if is_witness_for(pod, key) or siblings.find(lambda other: is_witness_for(pod, other.key)):
+        return None
+    text = read_key(pod, WITNESS_FOR)
+    if text is None:
+        return f"doesn't have the annotation {WITNESS_FOR}: {key.kind}/{key.name}"
+    return f"has {WITNESS_FOR}: {clipped(text, 60)!r}, and needs {key.kind}/{key.name}"
+
+
+def _objection(pod: Pod, workload: WorkloadPods) -> str | None:
     """Why this pod can't be the workload's witness. Completes the sentence "pod x ..."."""
-    served = f"{key.kind}/{key.name}"
-    if pod.annotations.get(WITNESS_FOR) != served:
-        return f"doesn't have the annotation {WITNESS_FOR}: {served}"
     if any(own.uid == pod.uid for own in workload.pods):
         return "is one of the workload's own"
     if pod.spec.host_network:
