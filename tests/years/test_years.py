@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.years.failures import YearOfFailures
+from tests.years.outages import YearOfOutages
 from tests.years.victims import HELPERS
 from tests.years.witnessed import YearWithWitness
 from tests.years.world import Call
@@ -56,6 +57,20 @@ def test_a_witness_is_obeyed_and_never_misreported(request: pytest.FixtureReques
         counts += lived(seed, 2 if is_thorough else 0.45, YearWithWitness)
         if counts.keys() >= wanted and not is_thorough:
             break
+    assert counts.keys() >= wanted, counts
+
+
+@pytest.mark.timeout(900)
+def test_chaosd_never_causes_the_outage(request: pytest.FixtureRequest) -> None:
+    """The same beside pods that fail by themselves: `python -m tests.years --outages`."""
+    wanted = {f"last pods reserved: {action}" for action in ("evict", "crash", "freeze", "cut")}
+    wanted |= {f"faults ended for an outage: {action}" for action in ("freeze", "cut")}
+    wanted |= {"pods failed while pending", "broken pods evicted", "kills in single"}
+    wanted |= {"annotations: gone", "annotations: template", "annotations: misspelt"}
+    is_thorough = request.config.getoption("--walks")
+    counts = Counter[str]()
+    for seed in (2, 3) if is_thorough else (1,):
+        counts += lived(seed, 1 if is_thorough else 0.29, YearOfOutages)
     assert counts.keys() >= wanted, counts
 
 
