@@ -13,7 +13,7 @@ from itertools import islice
 from chaosd.config.model import BudgetMode
 from chaosd.config.take import MAX_PODS, Take
 from chaosd.k8s.budgets import Budget
-from chaosd.k8s.owner_keys import WITNESS_FOR
+from chaosd.k8s.owner_keys import WITNESS_FOR, read_key
 from chaosd.k8s.pods import Pod
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.action_state import Group
@@ -123,7 +123,7 @@ def _eligible_pods(
     """Those of ``pods`` that have no reason of their own against them."""
     without_room = 0
     # A pod's word that it is a witness is enough here: checking each would list pods many times.
-    for pod in sorted((pod for pod in pods if WITNESS_FOR not in pod.annotations), key=str):
+    for pod in sorted((pod for pod in pods if not read_key(pod, WITNESS_FOR)), key=str):
         codes = {reason.code for reason in read_pod_reasons(reads, drawn, pod)}
         if codes.issubset(ignored):
             yield pod

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 
 from chaosd.k8s.data import keeps_data
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.k8s.owner_keys import WITNESS, WITNESS_FOR
+from chaosd.k8s.owner_keys import WITNESS, WITNESS_FOR, read_key
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.kube.cluster import ClusterClient
@@ -66,7 +66,7 @@ class WitnessSearch:
         namespace = key.namespace
         if namespace not in self._witness_pods:
             pages = self._reads.pod_metadata(namespace, "", only_unfinished=True)
-            pods = [pod for page in pages for pod in page if WITNESS_FOR in pod.annotations]
+            pods = [pod for page in pages for pod in page if read_key(pod, WITNESS_FOR)]
             self._witness_pods[namespace] = pods
         naming = (pod for pod in self._witness_pods[namespace] if may_be_witness_for(pod, key))
         return next(naming, None)
