@@ -207,6 +207,7 @@ class YearOfOutages(Year):
     def _is_overdue(self, victim, limit):
         now = self.now()
         is_undisturbed = now - self._disturbed_at > UNDISTURBED
+        self.counts["checks of its times"] += is_undisturbed and victim in self._alone_since
         return is_undisturbed and now - self._alone_since.get(victim, now) > limit
 
     # --- what goes wrong
@@ -230,8 +231,12 @@ class YearOfOutages(Year):
         if not self._is_stormy():
             self._calm()
         super().step(daemon, thread)
-        if not any(other.context.leading for other in self.daemons.values()):
+        if daemon.context.open_intents() and not daemon.context.leading:
             self._disturbed_at = self.now()
+
+    def end(self, daemon):
+        self._disturbed_at = self.now()
+        super().end(daemon)
 
     def _fail_beside(self, victim, moment):
         space, spared = victim

@@ -66,6 +66,7 @@ def test_chaosd_never_causes_the_outage(request: pytest.FixtureRequest) -> None:
     wanted = {f"last pods reserved: {action}" for action in ("evict", "crash", "freeze", "cut")}
     wanted |= {f"faults ended for an outage: {action}" for action in ("freeze", "cut")}
     wanted |= {"pods failed while pending", "broken pods evicted", "kills in single"}
+    wanted |= {"checks of its times"}
     wanted |= {"annotations: gone", "annotations: template", "annotations: misspelt"}
     is_thorough = request.config.getoption("--walks")
     counts = Counter[str]()

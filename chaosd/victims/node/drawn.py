@@ -122,11 +122,7 @@ class DrawnNode:
             first=first,
             undoes=victim if self._drains else None,
             claims=claims,
-            incomplete=tuple(
-                str(key)
-                for key, workload in self._workloads.items()
-                if workload and workload.counts.short
-            ),
+            incomplete=self._incomplete_workloads(),
             with_data=tuple(
                 dict.fromkeys(str(key) for pod, key in owned if key and keeps_data(key, [pod]))
             ),
@@ -247,6 +243,10 @@ class DrawnNode:
             nodes=(self._name,),
             locks=(f"{NODE}/{self._name}", pool, *quorum_locks),
         )
+
+    def _incomplete_workloads(self) -> tuple[str, ...]:
+        workloads = self._workloads.items()
+        return tuple(str(key) for key, workload in workloads if workload and workload.counts.short)
 
     def _respected_budgets(self, pods: Sequence[Pod]) -> Sequence[Budget]:
         if not self._respects_budgets:
