@@ -101,3 +101,12 @@ def test_an_eviction_asks_the_budget(lab: Lab) -> None:
     )
     stored = lab.cluster.get("pods", "shop", free.name) or {}
     assert stored["metadata"]["deletionGracePeriodSeconds"] == 30
+
+
+def test_a_spec_that_is_nested_too_deeply_spares_only_its_object() -> None:
+    meta = b'{"metadata":{"name":"a","creationTimestamp":"2026-01-01T00:00:00Z"}'
+    nested = meta + b',"spec":' + b"[" * 200_000 + b"]" * 200_000 + b"}"
+    transport = ScriptedTransport([reply(200, nested), reply(200, meta + b"}")])
+    reads = ClusterClient(Api(transport, VirtualClock().server))
+    [reason] = reads.custom("shop", Owner("Store", "a", "u", "example.com/v1")).against
+    assert reason.code == "unreadable"
