@@ -92,6 +92,9 @@ def test_a_loss_spares_the_workload_and_its_node_until_it_is_forgiven() -> None:
     assert (ledger.halt, ledger.intents) == (None, {})
     assert Code.DATA_LOST in codes(process.attempt(policy="nodes"))
     annotate(scene, "chaosd.io/witness", None)
+    with scene.cluster.edit("deployments.apps", "shop", "db-witness") as item:
+        item["spec"]["replicas"] = 0
+    scene.run(10)
     assert "dataLost 1" in process.attempt().reasons[0].detail
     assert Code.DATA_LOST in codes(process.attempt(policy="nodes"))
     scene.rewrite(partial(forgive_loss, workload=DB))
