@@ -17,6 +17,7 @@ from tests.kill.freezes import FREEZE, is_frozen
 from tests.kill.helper_side import HELPER, HELPERS, helpers, lost
 from tests.kill.process import Hook
 from tests.kill.scene import LEDGER, Scene, codes, configured, only, policy
+from tests.kill.witnesses import instances
 from tests.support import scenarios
 from tests.support.failing import fail_pod
 
@@ -122,6 +123,21 @@ def test_a_policy_may_still_take_a_workloads_only_pod(action):
     intent = only(scene)
     assert intent.result is Result.KILLED
     assert intent.fault is None or intent.fault.thaw is Thaw.HELD
+
+
+def test_siblings_count_together_also_without_a_role():
+    freezes = replace(FREEZE, select=replace(ONE_IS_ENOUGH, names="^db$"), spare_failed=False)
+    evicts = policy("second", select=replace(ONE_IS_ENOUGH, names="^second$"))
+    scene = Scene(configured(freezes, evicts, helper=HELPER), instances)
+    begin(scene, 10)
+    (process,) = scene.processes
+    assert is_frozen(scene)
+    assert "locked" in str(process.attempt(policy="second").reasons)
+    fail_pod(scene.cluster, "shop", "second-0")
+    scene.run(4)
+    assert not is_frozen(scene)
+    scene.run(60)
+    assert Code.LAST_SERVING_POD in codes(process.attempt())
 
 
 def test_a_workload_that_is_gone_stops_the_kill():

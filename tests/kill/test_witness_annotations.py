@@ -11,14 +11,20 @@ from chaosd.k8s.meta import LONG_AGO, ObjectMeta, WorkloadKey
 from chaosd.k8s.owner_keys import ALLOW_DATA_LOSS, WITNESS, WITNESS_FOR
 from chaosd.k8s.pods import Pod
 from chaosd.reasons import Code
-from chaosd.sandbox.objects import owner_reference
 from chaosd.sandbox.scenarios import witness
 from chaosd.victims.witness.served import is_witness_for
-from tests.kill.helper_side import HELPERS
 from tests.kill.process import Hook
 from tests.kill.scene import LEDGER, codes, only
-from tests.kill.witnesses import DB, SETS, annotate, database, kills, scene_of, takes_node
-from tests.support import scenarios
+from tests.kill.witnesses import (
+    DB,
+    SETS,
+    annotate,
+    database,
+    instances,
+    kills,
+    scene_of,
+    takes_node,
+)
 
 POLICIES = {
     "evict": kills(),
@@ -60,7 +66,7 @@ def test_a_database_that_lost_its_annotation_is_spared(action):
     annotate(scene, WITNESS, None)
     reason = attempt(scene, process).reasons[-1]
     assert reason.code is Code.WITNESS_MISSING
-    assert f"{DB}, which lacks the annotation chaosd.io/witness." in reason.detail
+    assert f"{DB} lacks the annotation chaosd.io/witness." in reason.detail
     assert not scene.ledger().intents
 
 
@@ -153,22 +159,15 @@ def test_a_witness_of_another_workload_is_quoted():
     assert "'sts/pg', and needs StatefulSet/db" in process.attempt().reasons[-1].detail
 
 
-def instances(cluster):
-    """An operator's StatefulSets of one pod each. Only db names the witness, which names db."""
-    scenarios.namespace(cluster, HELPERS)
-    kind = scenarios.custom_kind(cluster, "PostgresCluster", "operator.example")
-    owner = scenarios.custom(cluster, kind, "shop", "hippo")
-    for name, container in (("db", "database"), ("second", "database"), ("backups", "repo")):
-        scenarios.stateful_set(cluster, "shop", name, opt_in=True, container={"name": container})
-        with cluster.edit(SETS, "shop", name) as item:
-            reference = owner_reference(kind.api_version, kind.kind, owner)
-            item["metadata"]["ownerReferences"] = [reference]
+def witnessed_instances(cluster):
+    """Only db names the witness, which names db."""
+    instances(cluster)
     witness(cluster, SETS, "shop", "db")
 
 
 def scene_of_instance(name):
     select = Select(min_age=timedelta(0), names=f"^{name}$", min_replicas=1)
-    return scene_of(kills(select=select), fill=instances)
+    return scene_of(kills(select=select), fill=witnessed_instances)
 
 
 @pytest.mark.parametrize("is_annotated", [True, False])

@@ -9,6 +9,7 @@ from typing import Any
 from chaosd.config.model import Action, BudgetMode, Policy, Select
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.sandbox.cluster import Cluster
+from chaosd.sandbox.objects import owner_reference
 from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.scenarios import witness
 from chaosd.sandbox.witness import Witness
@@ -84,3 +85,15 @@ def annotate(scene: Scene, name: str, value: str | None) -> None:
 def witnessed(scene: Scene) -> Witnessed:
     """What the witness of db showed during the one kill."""
     return only(scene).shown.witnesses[DB]
+
+
+def instances(cluster):
+    """An operator's StatefulSets of one pod each. db and second are siblings."""
+    scenarios.namespace(cluster, HELPERS)
+    kind = scenarios.custom_kind(cluster, "PostgresCluster", "operator.example")
+    owner = scenarios.custom(cluster, kind, "shop", "hippo")
+    for name, container in (("db", "database"), ("second", "database"), ("backups", "repo")):
+        scenarios.stateful_set(cluster, "shop", name, opt_in=True, container={"name": container})
+        with cluster.edit(SETS, "shop", name) as item:
+            reference = owner_reference(kind.api_version, kind.kind, owner)
+            item["metadata"]["ownerReferences"] = [reference]

@@ -36,6 +36,7 @@ class Chosen(Struct, frozen=True):
     """Empty if the action removes the pod."""
     budgets: Sequence[Budget]
     """Those of its namespace; none under ``pdb: bypass``."""
+    siblings: Sequence[WorkloadPods]
     witnesses: WitnessSearch
 
 
@@ -100,12 +101,14 @@ def plan_kill(chosen: Chosen, first: StepAction, pods: Sequence[Pod] = ()) -> Ex
         return Examined(unguarded)
     paths = tuple(map(str, pods))
     keys = (str(chosen.key),)
-    held = (*keys, *(str(sibling.workload.key) for sibling in drawn.roles.siblings))
+    held = (*keys, *(str(sibling.workload.key) for sibling in chosen.siblings))
+    # A failover involves them all. Otherwise they only have to be left alone meanwhile.
+    affected = held if drawn.roles.role else keys
     removed, crashed = ((), paths) if keeps_pod else (paths, ())
     return Examined(
         victim=pod_victim(pods[0], chosen.container, pods[0].running_id(chosen.container)),
         first=first,
-        impact=Impact(pods=removed, crashed=crashed, workloads=held, locks=held),
+        impact=Impact(pods=removed, crashed=crashed, workloads=affected, locks=held),
         desired=drawn.desired,
         uids={str(chosen.key): workload.uid},
         generation=workload.generation,

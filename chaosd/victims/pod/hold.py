@@ -14,7 +14,7 @@ from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.budgets import budget_reasons, budgets_of
 from chaosd.victims.pod.drawn import CAUSED_BY_KILL
 from chaosd.victims.pod.eviction import recheck_pod
-from chaosd.victims.pod.siblings import read_siblings
+from chaosd.victims.pod.siblings import read_standbys
 from chaosd.victims.serving import outage_reasons
 from chaosd.victims.target import Scope
 from chaosd.victims.workloads import WorkloadPods
@@ -33,9 +33,7 @@ def recheck_hold(
         reasons = _read_broken_budgets(reads, step.victim)
     if reasons or current is None:
         return reasons
-    siblings = read_siblings(reads, current) if intent.role else ()
-    if isinstance(siblings, Reason):
-        return (siblings,)
+    siblings = read_standbys(reads, current)
     return outage_reasons(scope, current, siblings, step.victim.uid, intent.desired)
 
 

@@ -12,6 +12,7 @@ from chaosd.victims.pod.eviction import is_last_resort, recheck_pod
 from chaosd.victims.pod.hold import recheck_hold
 from chaosd.victims.pod.roles import Roles, read_roles, recheck_role
 from chaosd.victims.pod.rollout import recheck_spec
+from chaosd.victims.pod.siblings import read_standbys
 from chaosd.victims.pod.take import recheck_consent
 from chaosd.victims.serving import outage_reasons
 from chaosd.victims.target import Scope
@@ -49,6 +50,5 @@ def _recheck_workload(
     changed = recheck_spec(reads, intent, current.workload)
     if intent.group or intent.drill > 1:
         return recheck_consent(reads, scope, intent, step, current) or changed
-    return changed or outage_reasons(
-        scope, current, roles.siblings, step.victim.uid, intent.desired
-    )
+    siblings = roles.siblings if scope.policy.has_role else read_standbys(reads, current)
+    return changed or outage_reasons(scope, current, siblings, step.victim.uid, intent.desired)

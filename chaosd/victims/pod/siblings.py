@@ -69,6 +69,12 @@ def read_siblings(reads: ClusterClient, drawn: WorkloadPods) -> tuple[WorkloadPo
     )
 
 
+def read_standbys(reads: ClusterClient, drawn: WorkloadPods) -> tuple[WorkloadPods, ...]:
+    """The siblings that could serve in a workload's place; none if there are too many to read."""
+    siblings = read_siblings(reads, drawn)
+    return () if isinstance(siblings, Reason) else siblings
+
+
 def _owner_of_instance(workload: Workload) -> str | None:
     """The UID of the controller of a StatefulSet with one replica."""
     is_instance = workload.key.kind == _KIND and workload.desired == 1

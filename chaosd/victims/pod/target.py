@@ -29,6 +29,7 @@ from chaosd.victims.pod.drawn import (
 from chaosd.victims.pod.eviction import fence_unknown, refuse_unknown
 from chaosd.victims.pod.recheck import recheck_step
 from chaosd.victims.pod.roles import read_roles
+from chaosd.victims.pod.siblings import read_standbys
 from chaosd.victims.pod.strays import end_strays
 from chaosd.victims.pod.take import next_pod
 from chaosd.victims.recovery import read_recovery
@@ -127,14 +128,16 @@ class PodTarget(Target):
             *drawn.roles.budget_reasons(pod, budgets),
             *container_reasons,
         )
-        if not (reasons or policy.take):  # `choose_group` asks for the consent to an outage
-            reasons = outage_reasons(scope, drawn, drawn.roles.siblings, pod.uid, drawn.desired)
         if reasons:
             return Examined(tuple(dict.fromkeys(reasons)))
+        siblings = drawn.roles.siblings if policy.has_role else read_standbys(self._reads, drawn)
+        outage = outage_reasons(scope, drawn, siblings, pod.uid, drawn.desired)
+        if outage and not policy.take:  # which asks for the owner's consent instead
+            return Examined(outage)
         if container and (reasons := read_helper_reasons(self._reads, drawn, pod, node, container)):
             return Examined(reasons)
         witnesses = drawn.witnesses or WitnessSearch(self._reads)
-        return action.plan(Chosen(drawn, key, pod, container, budgets, witnesses))
+        return action.plan(Chosen(drawn, key, pod, container, budgets, siblings, witnesses))
 
     def next(self, scope: Scope, intent: Intent) -> Next:
         """The next of several pods, or the last resort for a pod that stays frozen."""

@@ -14,6 +14,7 @@ from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.kube.cluster import ClusterClient
 from chaosd.reasons import Code, Reason, Reasons
+from chaosd.text import clipped
 from chaosd.victims.pod.siblings import Siblings
 from chaosd.victims.witness.claims import Claim, Hit, claim_of, named_witness
 from chaosd.victims.witness.served import may_be_witness_for
@@ -56,8 +57,9 @@ class WitnessSearch:
             pod = self._find_pod(sibling.key) if sibling else None
         if pod is None:
             return ()
+        written = clipped(read_key(pod, WITNESS_FOR) or "", 60)
         detail = (
-            f"pod {pod.name} says that it is the witness of {key}, which lacks the annotation"
+            f"pod {pod.name} is the witness for {written!r}, but {key} lacks the annotation"
             f" {WITNESS}. Add it to the workload or its pod template"
         )
         return (Reason(Code.WITNESS_MISSING, detail),)
