@@ -206,12 +206,6 @@ def _through_parts(
     return WorkloadPods(stand_in, pods, part)
 
 
-def read_custom_rollout(reads: ClusterClient, key: WorkloadKey) -> Reasons:
-    """A reason if several ReplicaSets of a custom object want pods. No pod is read."""
-    active = [part for part in _read_parts(reads, key, ["ReplicaSet"]) if part.desired]
-    return (_rollout_reason(active),) if len(active) > 1 else ()
-
-
 def _rollout_reason(active: Iterable[Workload]) -> Reason:
     counts = [f"{rs.name} ({rs.counts.ready} of {rs.desired} Ready)" for rs in active]
     return Reason(Code.ROLLOUT, f"several ReplicaSets want pods: {listed(counts)}")

@@ -138,3 +138,11 @@ def test_a_list_that_fails_is_named_and_the_labels_of_pods_still_count(status, c
     assert against(lab) == []
     surveyed = survey(scope(lab, select=CLUSTERS, schedule=MEAN), PodTarget(lab.reads))
     assert [rate.workload for rate in surveyed.rates] == [str(PG)]
+
+
+def test_naming_it_gives_the_answer_of_a_survey_that_may_not_list_it():
+    lab = lab_of({}, 2)
+    lab.fault(Rule(do="status", status=403, path=LIST))
+    [unlisted] = listed(lab)
+    assert against(lab) == [str(reason) for reason in unlisted.reasons]
+    assert "resources: [clusters], verbs: [get, list]" in against(lab)[0]

@@ -153,3 +153,11 @@ def test_paths_lose_their_line_break_and_count_on_the_template():
 def test_the_template_can_turn_measuring_off(value):
     workload = surveyed(lab_of(pod_annotations={keys.SHUTDOWN_PROBE: value}))
     assert (workload.reasons, allows_measuring(workload.annotations)) == ((), False)
+
+
+def test_a_pause_in_the_annotations_of_a_running_pod_spares_that_pod():
+    lab = lab_of()
+    with lab.cluster.edit("pods", *next(iter(lab.cluster.keys("pods")))) as item:
+        item["metadata"]["annotations"] = {keys.PAUSED_UNTIL: "2999-01-01"}
+    pods = PodTarget(lab.reads).victims(scope(lab), candidate(WEB))
+    assert [codes(pod.reasons) for pod in pods if pod.reasons] == [{"vetoed"}]

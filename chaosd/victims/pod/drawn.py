@@ -85,11 +85,9 @@ class DrawnWorkload(WorkloadPods, frozen=True, kw_only=True):
         # A pod's own labels override its workload's.
         labels = {**workload.labels, **(workload.template.metadata.labels or {})}
         mismatch = describe_mismatch(rules.select.labels, labels, pod.labels)
-        pod_state = label_state(pod.labels, rules.scope)
+        pod_state = opt_in_state(pod, rules.scope)
         return (
-            *opt_in_reasons(
-                rules.opt_in, opt_in_state(workload, rules.scope), pod_state, self.namespace
-            ),
+            *opt_in_reasons(rules.opt_in, rules.state_of(workload), pod_state, self.namespace),
             *((Reason(Code.LABELS_NOT_SELECTED, mismatch),) if mismatch else ()),
             *self._permanent_reasons(pod),
             *priority_reasons(pod.spec.priority_class_name),

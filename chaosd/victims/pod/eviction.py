@@ -134,7 +134,7 @@ def _read_vetoes(
     if isinstance(namespace, Reason):
         return (namespace,)
     workload_state = opt_in_state(workload, scope) if workload else UNMARKED
-    pod_state = label_state(pod.labels, scope)
+    pod_state = opt_in_state(pod, scope)
     reasons = opt_in_reasons(scope.configuration.opt_in, workload_state, pod_state, namespace)
     if scope.policy.target is TargetKind.POD:
         return reasons + (workload.against if workload else ())

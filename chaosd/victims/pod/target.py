@@ -38,7 +38,13 @@ from chaosd.victims.target import Candidate, Examined, Next, Recovery, Scope, St
 from chaosd.victims.unseen import read_budgets
 from chaosd.victims.witness.identity import read_witness_pod_reasons
 from chaosd.victims.witness.search import WitnessSearch
-from chaosd.victims.workloads import Survey, candidate_of, read_namespace_state, read_workload
+from chaosd.victims.workloads import (
+    Survey,
+    candidate_of,
+    read_namespace_state,
+    read_unlisted_reasons,
+    read_workload,
+)
 
 
 class PodTarget(Target):
@@ -59,7 +65,9 @@ class PodTarget(Target):
         drawn = self.read(scope, only)
         if isinstance(drawn, Reason):
             return [Candidate(str(only), only, (drawn,))]
-        candidate = candidate_of(drawn.rules, drawn.workload, drawn.namespace, drawn.shared())
+        unlisted = read_unlisted_reasons(self._reads, drawn.rules, drawn, drawn.namespace)
+        reasons = (*drawn.shared(), *unlisted)
+        candidate = candidate_of(drawn.rules, drawn.workload, drawn.namespace, reasons)
         return [replace(candidate, seen=drawn, setup=revision_of(drawn.workload).setup)]
 
     def missing(self, configuration: Configuration, key: WorkloadKey) -> str:  # noqa: ARG002
