@@ -10,10 +10,8 @@ from msgspec import Struct
 
 from chaosd.k8s.meta import Texts
 from chaosd.k8s.owner_errors import errors_of
-from chaosd.k8s.owner_keys import CUT as CUT  # noqa: PLC0414
-from chaosd.k8s.owner_keys import TABLE, read_keys
-from chaosd.k8s.owner_values import ServicePort as ServicePort  # noqa: PLC0414
-from chaosd.k8s.owner_values import parse_list, parse_service_port
+from chaosd.k8s.owner_keys import CUT, TABLE, read_keys
+from chaosd.k8s.owner_values import ServicePort, parse_list, parse_service_port
 from chaosd.k8s.workloads import Workload
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped

@@ -13,12 +13,13 @@ from typing import Any
 from msgspec.structs import replace
 
 from chaosd.k8s.mesh import mesh_proxy
+from chaosd.k8s.owner_keys import CUT
 from chaosd.ledger.action_state import CutAim, Freeze
 from chaosd.ledger.bounds import long_name_reasons
 from chaosd.ledger.ledger import Intent, Step, StepAction
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims import helper
-from chaosd.victims.dependencies import CUT, parse_dependencies
+from chaosd.victims.dependencies import parse_dependencies
 from chaosd.victims.eligibility import etcd_signs
 from chaosd.victims.pod.base import Chosen, LastingAction, plan_kill
 from chaosd.victims.pod.cut_end import end_cut

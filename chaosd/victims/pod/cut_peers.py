@@ -8,10 +8,11 @@ from ipaddress import ip_address
 from itertools import islice
 
 from chaosd.calls import Forbidden
+from chaosd.k8s.owner_values import ServicePort
 from chaosd.k8s.pods import Pod
 from chaosd.kube.cluster import ClusterClient
 from chaosd.reasons import Code, Reason
-from chaosd.victims.dependencies import Addresses, Dependency, ServicePort
+from chaosd.victims.dependencies import Addresses, Dependency
 
 MAX_PEERS = 100
 """Addresses of one dependency. The helper has the same limit."""
