@@ -36,6 +36,7 @@ from chaosd.http import UNREADABLE, Reply
 from chaosd.k8s.meta import Object
 from chaosd.kube.clock import ServerClock
 from chaosd.kube.errors import error_decoder, error_of
+from chaosd.kube.nesting import without_deep_values
 from chaosd.kube.resources import NAMESPACES, Resource
 from chaosd.ports import Clock
 
@@ -453,17 +454,24 @@ _TIME_OUT_OF_RANGE = re.compile(rb'": ?"(?:(0000|-0001)|10000)-[-0-9T:.]{1,30}Z"
 def decode(body: bytes, into: type[T]) -> T:
     """Decode an answer of the API server. Raises MsgspecError.
 
-    A time that Python can't hold becomes the nearest one that it can. Leaving its object out of a
-    list is no alternative, because that object may be a veto or a budget.
+    A time that Python can't hold becomes the nearest one that it can, and what is nested too deeply
+    becomes null. Leaving the object out of a list is no alternative: it may be a veto or a budget.
     """
     decoder = decoder_of(cast(Hashable, into))
     try:
         try:
-            return cast(T, decoder.decode(body))
-        except msgspec.ValidationError:
-            return cast(T, decoder.decode(_TIME_OUT_OF_RANGE.sub(_nearest_time, body)))
+            return cast(T, _decode_any_time(decoder, body))
+        except RecursionError:
+            return cast(T, _decode_any_time(decoder, without_deep_values(body)))
     except (RecursionError, UnicodeError) as error:
         raise msgspec.ValidationError(str(error)) from None
+
+
+def _decode_any_time(decoder: msgspec.json.Decoder[Any], body: bytes) -> Any:
+    try:
+        return decoder.decode(body)
+    except msgspec.ValidationError:
+        return decoder.decode(_TIME_OUT_OF_RANGE.sub(_nearest_time, body))
 
 
 def _nearest_time(match: re.Match[bytes]) -> bytes:

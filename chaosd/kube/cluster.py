@@ -23,7 +23,7 @@ from chaosd.k8s.services import SelectingService
 from chaosd.k8s.volumes import PersistentVolume, VolumeAttachment
 from chaosd.k8s.workloads import WORKLOADS, Workload, WorkloadSpec
 from chaosd.kube import resources
-from chaosd.kube.api import OPERATIONS, SMALL_PAGE_SIZE, STRATEGIC, Api, decode
+from chaosd.kube.api import OPERATIONS, SMALL_PAGE_SIZE, STRATEGIC, Api
 from chaosd.kube.discovery import Discovery
 from chaosd.ledger.ledger import Victim
 from chaosd.reasons import Code, Reason
@@ -162,7 +162,8 @@ class ClusterClient:
         resource = _resource_of(owner)
         known_metadata = ObjectMeta(owner.name, LONG_AGO, namespace, owner.uid)
         try:
-            return self._read_custom(resource, key)
+            obj = self._api.get(resource, namespace, owner.name, CustomObject)
+            return Workload(obj.metadata, WorkloadSpec(replicas=obj.desired), known_as=key)
         except NotFound:
             gone = msgspec.structs.replace(known_metadata, deletion_timestamp=LONG_AGO)
             return Workload(gone, known_as=key)
@@ -176,17 +177,6 @@ class ClusterClient:
             else:
                 raise
             return Workload(known_metadata, known_as=key, against=(reason,))
-
-    def _read_custom(self, resource: resources.Resource, key: WorkloadKey) -> Workload:
-        body = self._api.get(resource, key.namespace, key.name, msgspec.Raw)
-        try:
-            obj = decode(bytes(body), CustomObject)
-        except msgspec.MsgspecError:
-            # A tenant can nest its spec deeper than Python reads. That spares only its own object.
-            meta = self._api.get(resource, key.namespace, key.name, Object).metadata
-            reason = Reason(Code.UNREADABLE, "can't read from its spec how many pods it wants")
-            return Workload(meta, known_as=key, against=(reason,))
-        return Workload(obj.metadata, WorkloadSpec(replicas=obj.desired), known_as=key)
 
     def customs(
         self, kind: str, namespaces: Sequence[str | None], labels: str

@@ -103,10 +103,17 @@ def test_an_eviction_asks_the_budget(lab: Lab) -> None:
     assert stored["metadata"]["deletionGracePeriodSeconds"] == 30
 
 
-def test_a_spec_that_is_nested_too_deeply_spares_only_its_object() -> None:
-    meta = b'{"metadata":{"name":"a","creationTimestamp":"2026-01-01T00:00:00Z"}'
-    nested = meta + b',"spec":' + b"[" * 200_000 + b"]" * 200_000 + b"}"
-    transport = ScriptedTransport([reply(200, nested), reply(200, meta + b"}")])
+def test_deep_nesting_fails_no_list_and_hides_nothing() -> None:
+    """The API server repeats a spec's nesting in managedFields, which is part of the metadata."""
+    nested = b'{"f:}":' * 30_000 + b"[]" + b"}" * 30_000
+    note = '\\"' + "[" * 200
+    item = (
+        b'{"metadata":{"managedFields":[{"fieldsV1":%b}],"annotations":{"note":%b},"name":"a",'
+        b'"creationTimestamp":"0000-01-01T00:00:00Z"},"spec":{"values":%b,"replicas":3}}'
+    ) % (nested, msgspec.json.encode(note), nested)
+    page = b'{"metadata":{},"items":[%b,%b]}' % (item, item)
+    transport = ScriptedTransport([reply(200, page), reply(200, item)])
     reads = ClusterClient(Api(transport, VirtualClock().server))
-    [reason] = reads.custom("shop", Owner("Store", "a", "u", "example.com/v1")).against
-    assert reason.code == "unreadable"
+    [pods] = reads.pod_metadata(None, "")
+    assert [pod.annotations for pod in pods] == [{"note": note}] * 2
+    assert reads.custom("shop", Owner("Store", "a", "u", "example.com/v1")).desired == 3
