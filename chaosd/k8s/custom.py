@@ -13,7 +13,8 @@ from msgspec.json import Decoder
 from msgspec.structs import replace
 
 from chaosd.k8s.meta import Object, Record
-from chaosd.k8s.owner_keys import TABLE
+from chaosd.k8s.owner_keys import SHUTDOWN_PROBE, TABLE, read_key
+from chaosd.k8s.owner_values import parse_switch
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import PodTemplate, Workload, WorkloadSpec, template_of
 
@@ -84,4 +85,7 @@ def _template(pods: Sequence[Pod]) -> PodTemplate:
         if key in pod.annotations
     }
     annotations = of_all | (template.metadata.annotations or {})
+    for pod in pods:  # its Service leads to all of them, so one that refuses traffic decides
+        if (switch := read_key(pod, SHUTDOWN_PROBE)) and parse_switch(switch) is False:
+            annotations[SHUTDOWN_PROBE] = switch
     return replace(template, metadata=replace(template.metadata, annotations=annotations))

@@ -6,7 +6,7 @@ import pytest
 
 from chaosd.config.model import Select
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.k8s.owner_keys import CHECK_PATH, WITNESS, read_key
+from chaosd.k8s.owner_keys import CHECK_PATH, SHUTDOWN_PROBE, WITNESS, read_key
 from chaosd.kill.measure import measured_subject
 from chaosd.kill.survey import survey
 from chaosd.ledger.ledger import Victim
@@ -146,3 +146,12 @@ def test_naming_it_gives_the_answer_of_a_survey_that_may_not_list_it():
     [unlisted] = listed(lab)
     assert against(lab) == [str(reason) for reason in unlisted.reasons]
     assert "resources: [clusters], verbs: [get, list]" in against(lab)[0]
+
+
+@pytest.mark.parametrize("values", [("true", "off"), ("off", "true")])
+def test_any_of_its_pods_can_turn_measuring_off(values):
+    lab = lab_of({"instances": 2}, 2)
+    for number, value in enumerate(values):
+        with lab.cluster.edit("pods", "shop", f"pg-{number}") as item:
+            item["metadata"]["annotations"] = {SHUTDOWN_PROBE: value}
+    assert read_key(read_workload(lab.reads, PG).workload, SHUTDOWN_PROBE) == "off"
