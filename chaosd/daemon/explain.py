@@ -43,6 +43,7 @@ from chaosd.victims.etcd.health import ClusterHealth
 from chaosd.victims.etcd.placement import is_declared_member
 from chaosd.victims.kinds import KINDS, kind_of
 from chaosd.victims.opt_in import ignored_keys
+from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.target import Candidate, Guard, Scope, Target
 from chaosd.victims.witness.samples import NoWitnesses, WitnessSource
 from chaosd.victims.workloads import WorkloadPods, pods_on, read_workload, read_workload_key
@@ -279,6 +280,8 @@ class Explainer:
         yield from (error.text for error in ignored[:_MAX_IGNORED_KEYS])
         if more := len(ignored[_MAX_IGNORED_KEYS:]):
             yield f"{more} more of its labels and annotations have no effect"
+        if isinstance(drawn, DrawnWorkload) and drawn.namespace:
+            yield from (f"on its namespace, {text}" for text in drawn.namespace.ignored)
 
     def _lacks_witness(self, candidate: Candidate) -> bool:
         has_data = keeps_data(candidate.workload) or str(candidate.workload) in self._with_data

@@ -53,6 +53,8 @@ class OptInState(Struct, frozen=True):
     """Of a namespace: its settings for the kill rate of each of its workloads."""
     errors: tuple[str, ...] = ()
     """What is wrong with keys that guard or restrict. Each is a veto."""
+    ignored: tuple[str, ...] = ()
+    """What is wrong with the first few of its other keys."""
 
 
 UNMARKED = OptInState()
@@ -79,7 +81,8 @@ def opt_in_state(obj: Object, scope: Scope) -> OptInState:
         return OptInState(meta.labels or NO_LABELS)
     state = plain_label_state(meta.labels or NO_LABELS, scope)
     if errors := find_errors(written, meta.namespace, (scope.configuration.opt_in.label,)):
-        state = replace(state, errors=_sparing(errors))
+        ignored = tuple(error.text for error in errors if not error.spares)[:_MAX_ERRORS]
+        state = replace(state, errors=_sparing(errors), ignored=ignored)
     return _with_times(state, written, scope)
 
 

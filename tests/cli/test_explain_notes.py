@@ -35,3 +35,11 @@ def test_it_says_when_a_missing_pod_cannot_be_seen(shop: Shop) -> None:
     owner = scenarios.custom(shop.cluster, kind, "shop", "db", opt_in=True)
     scenarios.pod(shop.cluster, "shop", "db-0", owner=(kind, owner))
     assert "a missing pod can't be seen" in shop.say("explain", "shop/Foo/db", "-f", shop.file).out
+
+
+def test_a_key_without_an_effect_on_its_namespace_is_named(shop: Shop) -> None:
+    with shop.cluster.edit("namespaces", "", "shop") as item:
+        item["metadata"]["annotations"] = {"chaosd.io/check-path": "/", "chaosd.io/paused": "true"}
+    output = " ".join(shop.say("explain", WEB, "-f", shop.file).out.split())
+    assert "on its namespace, the annotation chaosd.io/check-path='/' belongs on a" in output
+    assert "on its namespace, the annotation chaosd.io/paused is unknown" in output
