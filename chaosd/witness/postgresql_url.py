@@ -57,7 +57,7 @@ def to_driver_url(address: str | None, environ: Mapping[str, str]) -> str:
     if service := environ.get("PGSERVICE"):  # asyncpg reads the variable too late to use it
         options.setdefault("service", service)
     _remove_protections(options, environ)
-    _translate_tls(options)
+    _translate_tls(options, environ)
     if "hostaddr" in options:
         if "host" in options or re.match(r"\w+://([^/@]*@)?+[^/]", base):
             raise Unusable("--url: give either a host or hostaddr")
@@ -135,7 +135,7 @@ def _read_service(name: str, environ: Mapping[str, str]) -> Mapping[str, str]:
     return services[name] if services.has_section(name) else {}
 
 
-def _translate_tls(options: dict[str, str]) -> None:
+def _translate_tls(options: dict[str, str], environ: Mapping[str, str]) -> None:
     if options.get("sslrootcert") == "system":
         if options.setdefault("sslmode", "verify-full") != "verify-full":
             raise Unusable("--url: sslrootcert=system needs sslmode=verify-full")
@@ -144,9 +144,9 @@ def _translate_tls(options: dict[str, str]) -> None:
             raise Unusable("--url: this system has no file of CAs: name one in sslrootcert")
         options["sslrootcert"] = authorities
     for name, off in (("ssl", "false"), ("requiressl", "0")):
-        is_required = options.pop(name, off) != off
-        if is_required and options.get("sslmode", "prefer") in ("disable", "allow", "prefer"):
-            options["sslmode"] = "require"
+        if options.pop(name, off) != off:
+            mode = options.get("sslmode") or environ.get("PGSSLMODE") or "prefer"
+            options["sslmode"] = "require" if mode in ("disable", "allow", "prefer") else mode
 
 
 def _to_driver_host(host: str) -> str:

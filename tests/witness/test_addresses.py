@@ -144,3 +144,8 @@ def test_a_sentinel_may_be_a_host_and_a_port(servers: Servers) -> None:
     master = Server("redis://chaosd-witness@MyMaster", Password(default=PASSWORD), "--url")
     with witnessing(Redis(master, [master.sentinel_at(address, Password())])) as witness:
         witness.write(1)
+
+
+def test_asking_for_tls_keeps_the_verification_that_a_variable_asks_for() -> None:
+    url = to_driver_url("postgresql://db?ssl=true", {"PGSSLMODE": "verify-full"})
+    assert url.endswith("?sslmode=verify-full")
