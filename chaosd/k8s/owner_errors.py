@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Container
 from functools import lru_cache
+from itertools import pairwise
 
 from msgspec import Struct
 
@@ -23,6 +24,7 @@ MAX_LOOKALIKES = 100
 _MAX_TYPOS = 2
 _MAX_KEY_LENGTH = max(map(len, TABLE)) + _MAX_TYPOS
 _PREFIX_LETTERS = frozenset(PREFIX)
+_PREFIX_PAIRS = frozenset(pairwise(PREFIX))
 _PLACES = tuple(Place)
 _NOUNS = ("annotation", "label", "pod annotation", "pod label")
 
@@ -156,11 +158,14 @@ def _unknown_key_error(place: Place, name: str, value: str) -> OwnerError | None
 # A cluster has few distinct keys, and a survey meets each of them on thousands of workloads.
 @lru_cache(maxsize=2048)
 def _is_lookalike(name: str) -> bool:
-    """Rule out most keys cheaply: each typo takes at most one letter out of the prefix."""
+    """Rule out most keys cheaply: a typo costs the prefix at most one letter, and three pairs."""
     if len(name) > _MAX_KEY_LENGTH or name in keys.OWN_KEYS:
         return False
     start = name[: len(PREFIX) + _MAX_TYPOS].lower()
-    return len(_PREFIX_LETTERS.difference(start)) <= _MAX_TYPOS
+    return (
+        len(_PREFIX_LETTERS.difference(start)) <= _MAX_TYPOS
+        and len(_PREFIX_PAIRS.difference(pairwise(start))) <= 3 * _MAX_TYPOS
+    )
 
 
 @lru_cache(maxsize=1024)

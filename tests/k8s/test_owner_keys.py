@@ -113,3 +113,17 @@ def test_the_keys_of_other_tools_and_of_chaosd_itself_are_no_errors() -> None:
 def test_a_flood_of_keys_is_cut_short_and_hides_no_guard() -> None:
     errors = errors_of(annotated({f"chaosd.io/{number}": "" for number in range(10_000)}))
     assert [error.spares for error in errors] == [False] * MAX_LOOKALIKES + [True]
+
+
+def test_many_keys_that_only_share_letters_with_the_prefix_are_no_flood() -> None:
+    assert errors_of(annotated({f"nvidia.com/mig-{number}": "1" for number in range(200)})) == []
+
+
+def test_two_swaps_in_the_prefix_are_noticed() -> None:
+    for places in combinations(range(0, len(keys.PREFIX), 3), 2):
+        letters = list(keys.WITNESS)
+        for at in places:
+            letters[at + 1], letters[at + 2] = letters[at + 2], letters[at + 1]
+        assert [error.key for error in errors_of(annotated({"".join(letters): "x"}))] == [
+            keys.WITNESS
+        ]
