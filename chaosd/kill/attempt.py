@@ -70,7 +70,7 @@ _MAX_WORKLOADS_DRAWN = 50
 _MAX_WORKLOADS_REDRAWN = 200
 _MAX_REDRAW_TIME = MAX_LATE / 3
 """Attempts run one at a time, and those of other policies must not become too late."""
-_HELPER_OBSTACLES = {Code.NO_HELPER, Code.NO_CAPACITY}
+_LASTING_OBSTACLES = {Code.GONE, Code.NO_HELPER, Code.NO_CAPACITY}
 _MAX_PODS_EXAMINED = 5
 """Per workload. If none of these may be killed, the others are unlikely to differ."""
 _UNSETTLED_RETRY_SECONDS = 1.0
@@ -344,15 +344,17 @@ class Attempt:
     def _with_second_draw(
         self, drawn: Sequence[Candidate], seed: str, rejections: Sequence[Reason]
     ) -> Iterator[Candidate]:
-        """Yield ``drawn``, and then others if ``rejections`` shows pods that no helper can reach.
+        """Yield ``drawn``, and then others if those may have crowded them out.
 
-        Those are never tested, so it is always their turn. The second draw goes by chance alone.
+        Some reasons show only after the draw, as for pods that no helper can reach. Such workloads
+        are never tested, so it is always their turn. The second draw goes by chance alone.
         """
         yield from drawn
         may_hide_others = (
             self._policy.target is TargetKind.POD and len(drawn) == _MAX_WORKLOADS_DRAWN
         )
-        if not may_hide_others or _HELPER_OBSTACLES.isdisjoint(r.code for r in rejections):
+        is_lasting = any(reason.code in _LASTING_OBSTACLES for reason in rejections)
+        if not (may_hide_others and (is_lasting or self._policy.draw != "random")):
             return
         until = self._slot.at + _MAX_REDRAW_TIME
         if self._context.clock.now() > until:
