@@ -23,6 +23,7 @@ from chaosd.kill.context import Context
 from chaosd.kill.events import EventPublisher
 from chaosd.kill.executor import Executor
 from chaosd.kill.guards import apply_guard_to_recovery
+from chaosd.kill.healed_pods import forget_healed_pods
 from chaosd.kill.log_events import IntentEvent, Operation
 from chaosd.kill.probe_blame import blamed_kills, probe_phase
 from chaosd.kill.rescue import Rescue
@@ -180,7 +181,8 @@ class Observer:
 
         A workload that never recovers must not load the API server forever. So an intent is checked
         less often, down to once a minute, the longer its deadline has passed and the more intents
-        are open. One that was just called off is checked at once.
+        are open. One that was just called off is checked at once, and a fault that lasts as often
+        as ever.
         """
         boot = self._context.clock.boot()
         now = self._context.clock.now()
@@ -195,7 +197,8 @@ class Observer:
                 continue
             key = (intent.id, intent.ended_by)
             pause = _BUSY_POLL_SECONDS
-            if intent.result is not None:
+            is_holding = intent.owes_thaw and now < intent.recover_by
+            if intent.result is not None and not is_holding:
                 late = (now - intent.recover_by).total_seconds()
                 pause = min(
                     max(_BUSY_POLL_SECONDS, late / 10, len(ledger.intents) / 4), _MAX_POLL_SECONDS
@@ -455,6 +458,7 @@ class Observer:
         if not (is_due or (self._was_full and is_surveyed and not self._pruned_by_survey)):
             return
         self._write_history(now)
+        forget_healed_pods(context)
         keep = longest_retention(configuration)
         needs = needs_of(configuration, context.plan.rates)
         if context.try_change("prune the ledger", lambda ledger: prune(ledger, now, keep, needs)):

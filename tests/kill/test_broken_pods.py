@@ -8,15 +8,17 @@ from datetime import timedelta
 import pytest
 
 from chaosd.config.model import Action
+from chaosd.evidence.broken_pods import note_broken_pods
 from chaosd.ledger.rules import note_forgiven, prune
 from chaosd.ledger.salvage import salvage
-from chaosd.ledger.store import encode
+from chaosd.ledger.store import decode, encode
 from chaosd.reasons import Code
 from tests.kill.cuts import CUT, allow_cuts
 from tests.kill.drains import drains
 from tests.kill.freezes import FREEZE, delete
 from tests.kill.helper_side import HELPER, HELPERS, lost
 from tests.kill.scene import Scene, codes, configured, only, policy
+from tests.stored import stored
 from tests.support import scenarios
 from tests.support.failing import stayed_broken
 
@@ -111,3 +113,19 @@ def test_a_drain_does_not_count_it_in_a_budget():
 def test_it_is_salvaged_from_a_damaged_ledger():
     scene, _, broken = broken_scene()
     assert salvage(encode(scene.ledger())[1:]).ledger.broken[WEB].uid == broken.uid
+
+
+@pytest.mark.parametrize("is_replaced", [True, False])
+def test_the_ledger_keeps_it_only_until_it_is_replaced(is_replaced):
+    scene, _, broken = broken_scene()
+    forget_the_cut(scene)
+    if is_replaced:
+        delete(scene, "shop", broken.name)
+    scene.run(600)
+    assert (WEB in scene.ledger().broken) is not is_replaced
+
+
+def test_a_pod_that_broke_before_the_upgrade_is_known():
+    ledger = decode(stored("ledger-4-61055ed7-broken.json"))
+    (cut,) = ledger.all_intents()
+    assert note_broken_pods(ledger).broken[cut.workload].uid == cut.victim.uid

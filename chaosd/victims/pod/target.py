@@ -12,6 +12,7 @@ from chaosd.config.model import BudgetMode, Configuration, Helper, TargetKind
 from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import PARTS, WorkloadKey
 from chaosd.kube.cluster import ClusterClient
+from chaosd.ledger.broken import BrokenPod
 from chaosd.ledger.ledger import Intent, Step
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.eligibility import Filter
@@ -182,6 +183,11 @@ class PodTarget(Target):
     ) -> Sequence[str]:
         """Stop the helpers whose intents ``read_owed`` doesn't name. Returns what may still act."""
         return end_strays(self._reads, settings, read_owed, now)
+
+    def is_still_broken(self, namespace: str, broken: BrokenPod) -> bool:
+        """Whether that pod is still there, and hasn't restarted."""
+        pod = self._reads.pod(namespace, broken.name)
+        return pod is not None and broken.is_still(pod)
 
     def recovered(self, intent: Intent, now: datetime) -> Recovery:
         return read_recovery(self._reads, intent, intent.workload, now)
