@@ -23,7 +23,6 @@ from chaosd.config.headers import Header, check_headers
 from chaosd.config.take import Pods
 from chaosd.config.types import Keys, Mistakes, OrWord, Word, WrittenAs, one_of, schema
 from chaosd.duration import render
-from chaosd.k8s.owner_keys import ALLOW_OUTAGE as ALLOW_OUTAGE  # noqa: PLC0414
 from chaosd.k8s.owner_keys import ENABLED
 from chaosd.k8s.selector import Selector
 from chaosd.schedule.times import Every, MeanTime, Schedule

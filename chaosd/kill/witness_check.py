@@ -73,7 +73,9 @@ class WitnessCheck:
                 reasons += (objection,)
             if isinstance(sample, Answer):
                 reasons += consent_reasons(claim, examined.role, sample.counters)
-                baselines[claim.workload] = sample.as_baseline(is_abrupt=claim.is_abrupt)
+                baselines[claim.workload] = sample.as_baseline(
+                    is_abrupt=claim.is_abrupt, is_evicted=claim.is_evicted
+                )
         return replace(examined, reasons=reasons, witnesses=baselines)
 
     def _read_spared(self, answers: Mapping[str, Answer], ledger: Ledger) -> dict[str, Answer]:

@@ -89,7 +89,9 @@ def with_fresh_baselines(
     if not names:
         return ledger
     fresh: dict[str, Baseline] = {
-        name: sample.as_baseline(is_abrupt=intent.witnesses[name].is_abrupt)
+        name: sample.as_baseline(
+            is_abrupt=intent.witnesses[name].is_abrupt, is_evicted=intent.witnesses[name].is_evicted
+        )
         for name, sample in source.read_recent(names).items()
         if isinstance(sample, Answer) and not lost_since(intent.witnesses[name], sample)
     }

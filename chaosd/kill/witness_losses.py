@@ -9,13 +9,8 @@ from functools import partial
 from chaosd.kill.context import Context
 from chaosd.kill.log_events import Operation
 from chaosd.ledger.ledger import Intent, Ledger
-from chaosd.ledger.witness_rules import (
-    READ_BACK_TIME,
-    end_revisions,
-    loss_reasons,
-    revisable_workloads,
-)
-from chaosd.victims.witness.lost_counts import newly_lost, note_counts
+from chaosd.ledger.witness_rules import READ_BACK_TIME, loss_reasons, revisable_workloads
+from chaosd.victims.witness.lost_counts import newly_lost, note_counts, note_last_reading
 from chaosd.victims.witness.samples import Answer, Sample, answers_among
 
 _REWRITE_AFTER = timedelta(seconds=10)
@@ -63,7 +58,10 @@ def follow_late_losses(
         return
     for intent_id, name in finished:
         doing = Operation("stop reading a witness of intent", intent_id)
-        context.try_change(doing, partial(end_revisions, intent_id=intent_id, workload=name))
+        context.try_change(
+            doing,
+            partial(note_last_reading, intent_id=intent_id, workload=name, sample=samples[name]),
+        )
 
 
 def _is_last(intent: Intent, sample: Sample | None) -> bool:

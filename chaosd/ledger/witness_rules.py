@@ -30,7 +30,11 @@ def witnessed_by_step(intent: Intent, step: Step) -> tuple[str, ...]:
     if intent.target is not TargetKind.NODE:
         return tuple(intent.witnesses)
     if facts_of_step(step.action).stops_machine:
-        return tuple(name for name, baseline in intent.witnesses.items() if baseline.is_abrupt)
+        return tuple(
+            name
+            for name, baseline in intent.witnesses.items()
+            if baseline.is_abrupt and not baseline.is_evicted
+        )
     return (step.workload,) if step.workload in intent.witnesses else ()
 
 

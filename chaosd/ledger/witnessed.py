@@ -49,9 +49,11 @@ class Baseline(Struct, frozen=True, rename="camel", omit_defaults=True):
     restarts: _Count = 0
     """Of that pod's containers."""
     is_abrupt: bool = False
-    """Whether the workload's pods get no time to shut down."""
+    """Whether the workload's pods get less time to shut down than they ask for."""
     is_revisable: bool = False
     """True from the kill's result until the witness has been read at the kill's deadline."""
+    is_evicted: bool = False
+    """Whether a drain moves all its pods off the node, so that none goes down with the machine."""
 
 
 class WitnessFault(OpenEnum):
@@ -127,4 +129,4 @@ class LostCount(Struct, frozen=True, rename="camel", omit_defaults=True):
     at: Annotated[datetime, Meta(tz=True)]
     lost: _Count = 0
     started: _Seconds | None = None
-    restarts: _Count = 0
+    ok: _Count = 0

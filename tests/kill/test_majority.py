@@ -7,8 +7,9 @@ from datetime import timedelta
 
 import pytest
 
-from chaosd.config.model import ALLOW_OUTAGE, Action, BudgetMode, Policy
+from chaosd.config.model import Action, BudgetMode, Policy
 from chaosd.config.take import Take
+from chaosd.k8s.owner_keys import ALLOW_OUTAGE
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings

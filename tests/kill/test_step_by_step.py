@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from chaosd.config.model import ALLOW_OUTAGE, Configuration
+from chaosd.config.model import Configuration
+from chaosd.k8s.owner_keys import ALLOW_OUTAGE
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.loading.load import load_text
 from chaosd.sandbox import elections

@@ -10,8 +10,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from chaosd.config.model import ALLOW_OUTAGE, BudgetMode, Limits, Policy
+from chaosd.config.model import BudgetMode, Limits, Policy
 from chaosd.config.take import Take
+from chaosd.k8s.owner_keys import ALLOW_OUTAGE
 from chaosd.kill.forecast import forecast
 from chaosd.kill.limits import Reservations
 from chaosd.ledger.action_state import Group

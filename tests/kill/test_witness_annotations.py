@@ -188,3 +188,14 @@ def test_only_siblings_are_spared_when_no_annotation_is_left(name, result):
     scene, process, _ = scene_of_instance(name)
     annotate(scene, WITNESS, None)
     assert process.attempt().result == result
+
+
+def test_a_reboot_does_not_wait_for_the_witness_of_a_pod_that_was_drained_in_a_hurry():
+    scene, process, script = scene_of(takes_node(Action.REBOOT, grace_period_seconds=1))
+    attempt(scene, process)
+    while not scene.victims():
+        assert scene.seconds() < 30
+        scene.run(0.5)
+    script.safe = False
+    scene.run(60)
+    assert only(scene).machine_struck

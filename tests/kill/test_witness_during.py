@@ -6,9 +6,10 @@ from functools import partial
 
 import pytest
 
-from chaosd.config.model import ALLOW_OUTAGE, Action, BudgetMode
+from chaosd.config.model import Action, BudgetMode
 from chaosd.config.take import Take
 from chaosd.evidence.completeness import may_outcome_change
+from chaosd.k8s.owner_keys import ALLOW_OUTAGE
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.ledger.witness_rules import forgive_loss
 from chaosd.ledger.witnessed import WitnessFault

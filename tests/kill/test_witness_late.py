@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
+from datetime import datetime, timedelta
 from functools import partial
 
 import pytest
@@ -10,15 +10,18 @@ import pytest
 from chaosd.daemon.explain import explain
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.trials import Outcome
+from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.witness_rules import awaited_workloads, forgive_loss
-from chaosd.ledger.witnessed import WitnessFault
+from chaosd.ledger.witnessed import Counters, WitnessFault
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.notify.witnesses import WitnessRoll
 from chaosd.reasons import Code
 from chaosd.sandbox.witness import Witness
+from chaosd.victims.witness.lost_counts import newly_lost, note_counts
+from chaosd.victims.witness.samples import Answer
 from tests.kill.helper_side import lost
 from tests.kill.process import Process
-from tests.kill.scene import Scene, codes, only
+from tests.kill.scene import START, Scene, codes, only
 from tests.kill.witnesses import DB, kills, scene_of, takes_node, witnessed
 
 DEADLINE = 150
@@ -114,11 +117,41 @@ def test_a_kill_that_was_not_watched_to_its_deadline_neither_passes_nor_is_blame
     assert scene.events("ChaosUndecided")
 
 
-def test_a_witness_that_stays_silent_does_not_keep_the_kill_from_the_history() -> None:
+@pytest.mark.parametrize("fault", ["silent", "garbled", "restarted"])
+def test_a_kill_passes_only_if_its_witness_counts_to_the_deadline(fault: str) -> None:
     scene, process, script = survived()
-    script.is_silent = True
+    script.is_silent = fault == "silent"
+    script.checks_data = fault != "garbled"
+    if fault == "restarted":
+        script.restart()
     scene.run(600)
-    assert len([*process.context.history.kills(lambda _: None)]) == 1
+    (kill,) = process.context.history.kills(lambda _: None)
+    assert (assess(kill).outcome, witnessed(scene).fault) == (Outcome.UNMEASURED, fault)
+
+
+def test_a_new_loss_of_a_forgiven_kill_spares_the_workload_again() -> None:
+    scene, process, script = survived()
+    script.lose(1)
+    scene.run(10)
+    forgive(scene)
+    script.lose(500)
+    scene.run(20)
+    assert "dataLost" in process.attempt().reasons[0].detail
+
+
+def counted(counters: Counters, at: datetime = START) -> Ledger:
+    return note_counts(Ledger(), {DB: Answer(at, "uid", 0, counters)})
+
+
+@pytest.mark.parametrize(("ok", "writes"), [(900, 0), (10, 4)], ids=["a sidecar", "the witness"])
+def test_without_a_start_time_the_counters_say_who_has_restarted(ok: int, writes: int) -> None:
+    ledger = counted(Counters(ok=500, outage=0, lost=4))
+    assert newly_lost(ledger, DB, Answer(START, "uid", 1, Counters(ok, 0, lost=4))) == writes
+
+
+def test_a_count_from_the_future_hides_no_loss() -> None:
+    ledger = counted(Counters(ok=1, outage=0, lost=0), START + timedelta(days=1))
+    assert newly_lost(ledger, DB, Answer(START, "uid", 0, Counters(2, 0, lost=3))) == 3
 
 
 @pytest.mark.parametrize(

@@ -171,18 +171,17 @@ class DrawnNode:
         """
         stops_machine = facts_of(self._policy.action).stops_machine
         lost: dict[WorkloadKey, list[Pod]] = {}
-        abrupt = set()
         for pod, key in owned:
-            is_evicted = are_evicted and not is_left_by_drain(pod)
-            if key and not pod.finished and (is_evicted or stops_machine):
+            is_moved = are_evicted and not is_left_by_drain(pod)
+            if key and not pod.finished and (is_moved or stops_machine):
                 lost.setdefault(key, []).append(pod)
-                if is_abrupt(self._policy, pod, is_evicted=is_evicted):
-                    abrupt.add(key)
-        return [
-            Hit(workload, pods, key in abrupt)
-            for key, pods in lost.items()
-            if (workload := self._workloads.get(key))
-        ]
+        hits = []
+        for key, pods in lost.items():
+            is_evicted = are_evicted and not any(map(is_left_by_drain, pods))
+            is_sudden = any(is_abrupt(self._policy, pod, is_evicted=is_evicted) for pod in pods)
+            if workload := self._workloads.get(key):
+                hits.append(Hit(workload, pods, is_sudden, is_evicted))
+        return hits
 
     def lasting_reasons(self, node: Node) -> Reasons:
         """The reasons against touching this node that its own drain can't have caused."""

@@ -99,8 +99,9 @@ def recheck_pod(
         return (Reason(Code.LOOKS_LIKE_ETCD, ", ".join(signs)),)  # by the newest configuration
     workload = current.workload if current and listed else None
     workload = workload or read_workload_object(reads, read_workload_key(reads, pod), pod)
-    is_sudden = is_abrupt(scope.policy, pod, is_evicted=facts_of_step(step.action).is_graceful)
-    hits = [Hit(workload, [pod], is_sudden)] if workload else []
+    is_evicted = facts_of_step(step.action).is_graceful
+    is_sudden = is_abrupt(scope.policy, pod, is_evicted=is_evicted)
+    hits = [Hit(workload, [pod], is_sudden, is_evicted)] if workload else []
     return (
         *_read_vetoes(reads, scope, pod, workload),
         *(() if is_last_resort(intent, step) else recheck_claims(intent, hits)),

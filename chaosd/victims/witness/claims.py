@@ -12,7 +12,7 @@ from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.witnessed import Counters
+from chaosd.ledger.witnessed import Baseline, Counters
 from chaosd.reasons import Code, Reason, Reasons
 
 
@@ -23,6 +23,8 @@ class Hit(Struct, frozen=True):
     pods: Sequence[Pod]
     """Those of its pods that were read."""
     is_abrupt: bool
+    is_evicted: bool = False
+    """Whether a drain moves those pods, so that none goes down with its machine."""
 
 
 class Claim(Struct, frozen=True):
@@ -32,6 +34,7 @@ class Claim(Struct, frozen=True):
     is_abrupt: bool
     """Whether its pods get less time to shut down than they ask for."""
     allows_loss: bool
+    is_evicted: bool = False
 
 
 def is_abrupt(policy: Policy, pod: Pod, *, is_evicted: bool) -> bool:
@@ -48,7 +51,8 @@ def named_witness(workload: Workload, pods: Iterable[Pod] = ()) -> str | None:
 
 def claim_of(hit: Hit) -> Claim:
     """The claim of a workload that is known to have a witness."""
-    return Claim(str(hit.workload.key), hit.is_abrupt, has_consent(hit.workload, ALLOW_DATA_LOSS))
+    allows_loss = has_consent(hit.workload, ALLOW_DATA_LOSS)
+    return Claim(str(hit.workload.key), hit.is_abrupt, allows_loss, hit.is_evicted)
 
 
 def may_be_primary(role: Role | None) -> bool:
@@ -77,9 +81,15 @@ def recheck_claims(intent: Intent, hits: Iterable[Hit]) -> Reasons:
         baseline = intent.witnesses.get(claim.workload)
         if baseline is None and named_witness(hit.workload, hit.pods) is None:
             continue
-        if baseline is None or (claim.is_abrupt and not baseline.is_abrupt):
+        if baseline is None or _is_harsher(claim, baseline):
             detail = f"the witness of {claim.workload} was not asked when the victim was chosen"
             reasons.append(Reason(Code.CHANGED, detail))
         else:
             reasons += consent_reasons(claim, intent.role, baseline.counters)
     return tuple(reasons)
+
+
+def _is_harsher(claim: Claim, baseline: Baseline) -> bool:
+    """Whether a step would be more abrupt than what the witness was asked about."""
+    has_come_back = baseline.is_evicted and not claim.is_evicted
+    return claim.is_abrupt and (has_come_back or not baseline.is_abrupt)

@@ -16,6 +16,7 @@ from chaosd.ledger.ledger import Intent, Ledger
 from chaosd.ledger.witness_rules import (
     MAX_LOSSES,
     awaited_workloads,
+    end_revisions,
     loss_reasons,
     note_witnessed,
     read_back_due,
@@ -24,10 +25,12 @@ from chaosd.ledger.witness_rules import (
     witnessed_by_step,
 )
 from chaosd.ledger.witnessed import MAX_NUMBER, Baseline, Counters, Loss, LostCount, WitnessFault
-from chaosd.victims.witness.samples import Answer, lost_since
+from chaosd.victims.witness.samples import Answer, Sample, break_since, lost_since
 
 MAX_COUNTS = 300
 """Workloads whose witness's count the ledger remembers."""
+_MAX_READING_AGE = timedelta(minutes=5)
+"""A count that is dated further ahead of a reading was stored by a wrong clock."""
 _LAST_READING_TIME = timedelta(seconds=5)
 """Readings are some seconds apart, so the one that shows the count at a deadline comes after it."""
 
@@ -38,10 +41,10 @@ def newly_lost(ledger: Ledger, workload: str, answer: Answer) -> int:
     The first reading has none: its count may be one that an earlier release has forgiven.
     """
     known = _last_count(ledger, workload, answer)
-    if known is None or answer.at < known.at:
+    if known is None or _is_outdated(answer, known):
         return 0
-    counters = Counters(ok=0, outage=0, lost=known.lost, started=known.started)
-    return lost_since(Baseline(known.uid, counters, known.restarts), answer)
+    counters = Counters(ok=known.ok, outage=0, lost=known.lost, started=known.started)
+    return lost_since(Baseline(known.uid, counters), answer)
 
 
 def note_counts(ledger: Ledger, answers: Mapping[str, Answer]) -> Ledger:
@@ -76,6 +79,26 @@ def note_tallied_counts(ledger: Ledger, answers: Mapping[str, Answer]) -> Ledger
     return ledger
 
 
+def note_last_reading(ledger: Ledger, intent_id: str, workload: str, sample: Sample) -> Ledger:
+    """Let a kill's result stand. It passes only if the same witness has counted to its deadline."""
+    intent = ledger.find(intent_id)
+    if intent is None or workload not in revisable_workloads(intent, sample.at):
+        return ledger
+    shown = intent.shown.witnesses[workload]
+    baseline = intent.witnesses[workload]
+    fault = break_since(baseline, sample) if isinstance(sample, Answer) else sample.fault
+    if fault and not (shown.lost or shown.fault):
+        second = max((sample.at - intent.reserved_at).total_seconds(), 0.0)
+        revised = replace(shown, fault=fault, revised_at=second)
+        ledger = note_witnessed(ledger, intent_id, {workload: revised}, sample.at)
+    return end_revisions(ledger, intent_id, workload)
+
+
+def _is_outdated(answer: Answer, known: LostCount) -> bool:
+    """Whether another thread has stored a newer reading."""
+    return answer.at < known.at <= answer.at + _MAX_READING_AGE
+
+
 def _last_count(ledger: Ledger, workload: str, answer: Answer) -> LostCount | None:
     """The newest count of this pod, under any workload; or else that of the pod before it."""
     of_pod = (count for count in ledger.lost_counts.values() if count.uid == answer.uid)
@@ -86,9 +109,9 @@ def _last_count(ledger: Ledger, workload: str, answer: Answer) -> LostCount | No
 def _remember(ledger: Ledger, workload: str, answer: Answer) -> Ledger:
     counters = answer.counters
     own = ledger.lost_counts.get(workload)
-    if counters.lost is None or (own and answer.at < own.at):
+    if counters.lost is None or (own and _is_outdated(answer, own)):
         return ledger
-    count = LostCount(answer.uid, answer.at, counters.lost, counters.started, answer.restarts)
+    count = LostCount(answer.uid, answer.at, counters.lost, counters.started, counters.ok)
     counts = bound_fairly({**ledger.lost_counts, workload: count}, MAX_COUNTS)
     return replace(ledger, lost_counts=counts)
 
@@ -127,6 +150,8 @@ def _revise(ledger: Ledger, intent_id: str, workload: str, writes: int, at: date
         shown = replace(shown, lost=min(shown.lost + writes, MAX_NUMBER))
     else:
         shown = replace(shown, lost=writes, lost_at=round(second, 1), revised_at=second)
+    if shown.lost:  # also if its earlier losses were forgiven
+        ledger = replace(ledger, losses={workload: Loss(at, shown.lost)} | ledger.losses)
     return note_witnessed(ledger, intent_id, {workload: shown}, at)
 
 

@@ -7,6 +7,7 @@ from datetime import datetime, timedelta
 from typing import Protocol
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from chaosd.ledger.witnessed import Baseline, Counters, WitnessFault
 from chaosd.reasons import Code, Reason
@@ -33,9 +34,9 @@ class Answer(Struct, frozen=True):
         """Whether its operations are seen to succeed."""
         return self.succeeded_at is not None and self.at - self.succeeded_at <= _MAX_PAUSE
 
-    def as_baseline(self, *, is_abrupt: bool) -> Baseline:
+    def as_baseline(self, *, is_abrupt: bool, is_evicted: bool = False) -> Baseline:
         """What a kill that begins now is compared with."""
-        return Baseline(self.uid, self.counters, self.restarts, is_abrupt)
+        return Baseline(self.uid, self.counters, self.restarts, is_abrupt, is_evicted=is_evicted)
 
 
 class NoAnswer(Struct, frozen=True):
@@ -121,7 +122,10 @@ def break_since(earlier: Baseline, answer: Answer) -> WitnessFault | None:
 
 def lost_since(earlier: Baseline, answer: Answer) -> int:
     """The writes that were found lost since. A witness that has restarted counts from 0."""
-    is_restarted = break_since(earlier, answer) is WitnessFault.RESTARTED
+    # A restart in its pod may be a sidecar's, and must not make old losses new.
+    is_restarted = (
+        break_since(replace(earlier, restarts=answer.restarts), answer) is WitnessFault.RESTARTED
+    )
     before = 0 if is_restarted else earlier.counters.lost or 0
     return max((answer.counters.lost or 0) - before, 0)
 
