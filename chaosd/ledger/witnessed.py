@@ -47,7 +47,7 @@ class Baseline(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Of the witness's pod."""
     counters: Counters
     restarts: _Count = 0
-    """Of that pod's containers."""
+    """Of the witness's container."""
     is_abrupt: bool = False
     """Whether the workload's pods get less time to shut down than they ask for."""
     is_revisable: bool = False
@@ -129,4 +129,4 @@ class LostCount(Struct, frozen=True, rename="camel", omit_defaults=True):
     at: Annotated[datetime, Meta(tz=True)]
     lost: _Count = 0
     started: _Seconds | None = None
-    ok: _Count = 0
+    restarts: _Count = 0

@@ -20,6 +20,7 @@ from tests.kill.witnesses import (
     SETS,
     annotate,
     database,
+    edit_witness,
     instances,
     kills,
     scene_of,
@@ -37,11 +38,6 @@ POLICIES = {
 
 def attempt(scene, process):
     return process.attempt(policy=scene.configuration.policies[0].name)
-
-
-def edit_witness(scene):
-    names = (pod["metadata"]["name"] for pod in scene.cluster.all("pods", "shop"))
-    return scene.cluster.edit("pods", "shop", next(name for name in names if "witness" in name))
 
 
 def on_the_template(cluster):

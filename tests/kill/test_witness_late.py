@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta
+from datetime import timedelta
 from functools import partial
 
 import pytest
@@ -22,7 +22,7 @@ from chaosd.victims.witness.samples import Answer
 from tests.kill.helper_side import lost
 from tests.kill.process import Process
 from tests.kill.scene import START, Scene, codes, only
-from tests.kill.witnesses import DB, kills, scene_of, takes_node, witnessed
+from tests.kill.witnesses import DB, edit_witness, kills, scene_of, takes_node, witnessed
 
 DEADLINE = 150
 
@@ -139,18 +139,27 @@ def test_a_new_loss_of_a_forgiven_kill_spares_the_workload_again() -> None:
     assert "dataLost" in process.attempt().reasons[0].detail
 
 
-def counted(counters: Counters, at: datetime = START) -> Ledger:
-    return note_counts(Ledger(), {DB: Answer(at, "uid", 0, counters)})
-
-
-@pytest.mark.parametrize(("ok", "writes"), [(900, 0), (10, 4)], ids=["a sidecar", "the witness"])
-def test_without_a_start_time_the_counters_say_who_has_restarted(ok: int, writes: int) -> None:
-    ledger = counted(Counters(ok=500, outage=0, lost=4))
-    assert newly_lost(ledger, DB, Answer(START, "uid", 1, Counters(ok, 0, lost=4))) == writes
+@pytest.mark.parametrize(
+    ("container", "result"), [(0, "skipped"), (1, "dryRun")], ids=["the witness", "a sidecar"]
+)
+def test_without_a_start_time_a_restart_resets_the_count(container: int, result: str) -> None:
+    scene, process, script = scene_of(kills(dry_run=True))
+    render = script.render
+    script.render = lambda pod: render(pod).partition("process_start")[0]
+    script.lose(4)
+    assert process.attempt().result == "dryRun"
+    scene.run(5)
+    with edit_witness(scene) as pod:
+        statuses = pod["status"]["containerStatuses"]
+        pod["spec"]["containers"].append({"name": "proxy", "image": "proxy"})
+        statuses.append({**statuses[0], "name": "proxy"})
+        statuses[container]["restartCount"] = 1
+    assert process.attempt().result == result
 
 
 def test_a_count_from_the_future_hides_no_loss() -> None:
-    ledger = counted(Counters(ok=1, outage=0, lost=0), START + timedelta(days=1))
+    tomorrow = Answer(START + timedelta(days=1), "uid", 0, Counters(1, 0, lost=0))
+    ledger = note_counts(Ledger(), {DB: tomorrow})
     assert newly_lost(ledger, DB, Answer(START, "uid", 0, Counters(2, 0, lost=3))) == 3
 
 

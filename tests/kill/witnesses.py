@@ -97,3 +97,8 @@ def instances(cluster):
         with cluster.edit(SETS, "shop", name) as item:
             reference = owner_reference(kind.api_version, kind.kind, owner)
             item["metadata"]["ownerReferences"] = [reference]
+
+
+def edit_witness(scene):
+    names = (pod["metadata"]["name"] for pod in scene.cluster.all("pods", "shop"))
+    return scene.cluster.edit("pods", "shop", next(name for name in names if "witness" in name))

@@ -51,7 +51,18 @@ def find_witness(reads: ClusterClient, key: WorkloadKey) -> WitnessPod | str:
     number = next((mapping.number_at(pod) for mapping in mappings), None)
     if number is None:
         return f"Service {service.name} has no port {port} that leads to pod {pod.name}"
-    return WitnessPod(pod.uid, max(pod.restarts, 0), pod.ips[0], number)
+    return WitnessPod(pod.uid, _count_restarts(pod, number), pod.ips[0], number)
+
+
+def _count_restarts(pod: Pod, port: int) -> int:
+    """Of the container that declares the port, or else of all. A sidecar's resets no counter."""
+    names = {
+        container.name
+        for container in pod.containers
+        if any(declared.container_port == port for declared in container.ports or ())
+    }
+    counts = (entry.restart_count for entry in pod.statuses if entry.name in names or not names)
+    return max(sum(counts), 0)
 
 
 def read_witness_pod_reasons(reads: ClusterClient, pod: Pod) -> Reasons:

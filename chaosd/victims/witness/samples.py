@@ -7,7 +7,6 @@ from datetime import datetime, timedelta
 from typing import Protocol
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from chaosd.ledger.witnessed import Baseline, Counters, WitnessFault
 from chaosd.reasons import Code, Reason
@@ -122,10 +121,7 @@ def break_since(earlier: Baseline, answer: Answer) -> WitnessFault | None:
 
 def lost_since(earlier: Baseline, answer: Answer) -> int:
     """The writes that were found lost since. A witness that has restarted counts from 0."""
-    # A restart in its pod may be a sidecar's, and must not make old losses new.
-    is_restarted = (
-        break_since(replace(earlier, restarts=answer.restarts), answer) is WitnessFault.RESTARTED
-    )
+    is_restarted = break_since(earlier, answer) is WitnessFault.RESTARTED
     before = 0 if is_restarted else earlier.counters.lost or 0
     return max((answer.counters.lost or 0) - before, 0)
 
