@@ -27,10 +27,10 @@ def forget_healed_pods(context: Context) -> None:
     last = context.store.last
     if last is None or not isinstance(target, BrokenPodReader):
         return
-    if any(intent.owes_thaw or intent.unsettled for intent in last.ledger.intents.values()):
-        return  # these reads must not delay a call-off
     healed = set()
     for workload, broken in last.ledger.broken.items():
+        if any(intent.owes_thaw or intent.unsettled for intent in context.open_intents().values()):
+            break  # these reads must not delay a call-off
         try:
             if not target.is_still_broken(workload.partition("/")[0], broken):
                 healed.add(broken)
