@@ -110,9 +110,13 @@ class Stub:
         self._open.add(connection)
         try:
             if self._context is not None:
-                connection = self._context.wrap_socket(connection, server_side=True)
+                connection = self._context.wrap_socket(
+                    connection, server_side=True, do_handshake_on_connect=False
+                )
                 self._open.add(connection)
             with connection, connection.makefile("rb") as reader:
+                if isinstance(connection, ssl.SSLSocket):
+                    _shake_hands(connection)
                 while request := _read(reader, number):
                     self.requests.append(request)
                     pieces = self.answer(request) if callable(self.answer) else self.answer
@@ -125,6 +129,17 @@ class Stub:
             return
         finally:
             self.hung_up += 1
+
+
+def _shake_hands(connection: ssl.SSLSocket) -> None:
+    """After a refusal, let the client hang up first, or a reset can overtake the alert."""
+    try:
+        connection.do_handshake()
+    except ssl.SSLError:
+        socket.socket.shutdown(connection, socket.SHUT_WR)
+        while socket.socket.recv(connection, 65_536):
+            pass
+        raise
 
 
 def _read(reader: Any, number: int) -> Request | None:
