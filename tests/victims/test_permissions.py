@@ -87,6 +87,8 @@ def uncovered(found: list[RequestRecord], wanted: list[Right]) -> set[str]:
     """Requests that no listed permission covers."""
     lacking = set()
     for item in found:
+        if item.path == "/apis":  # every account may use discovery (ClusterRole system:discovery)
+            continue
         match = PATH.fullmatch(item.path)
         assert match, item.path
         part = match.groupdict(default="")

@@ -328,6 +328,10 @@ class _Writer:
             sidecar = {"name": f"{name[0]}{LABEL[1:]}", "image": "x", "restartPolicy": "Always"}
             more = self.many(lambda n, name=name: {"name": f"{name[0]}{n}", "image": "x"})  # type: ignore[misc]
             yield Field(name, [Add([sidecar]), more], refused=[Add([{"name": ODD, "image": "x"}])])
+            codes = {"operator": "NotIn", "values": [-INT32, 137, INT32]}
+            rules = [{"action": "Restart", "exitCodes": codes}] * 20
+            once = {"name": f"{name[0]}-once", "image": "x", "restartPolicy": "Never"}
+            yield Field(name, [Add([once | {"restartPolicyRules": rules}])], stops=True)
         yield Field("hostNetwork", [True])
         yield Field("hostPID", [True], stops=True)
         yield Field("schedulerName", self.filled)
@@ -687,6 +691,7 @@ NOT_WRITABLE: Mapping[str, str] = {
         "the API server sets it"
     ),
     r"(against|knownAs|unseen)(\..*)?": "chaosd sets it, and the API server drops unknown fields",
+    r"broken|keptForBroken": "chaosd sets it on a budget that it has read",
     r".*\.(requests|overhead)\.pods": "only a node has this resource",
     r"spec\.(overhead\..*|(priority|runtime)ClassName)": "admission checks it against a class",
     r".*Probe\.(grpc\.(host|path|scheme|httpHeaders)|httpGet\.service)": "this check has none",
