@@ -130,3 +130,4 @@ class LostCount(Struct, frozen=True, rename="camel", omit_defaults=True):
     lost: _Count = 0
     started: _Seconds | None = None
     restarts: _Count = 0
+    ok: _Count = 0

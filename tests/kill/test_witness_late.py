@@ -157,6 +157,11 @@ def test_without_a_start_time_a_restart_resets_the_count(container: int, result:
     assert process.attempt().result == result
 
 
+def test_a_restart_inside_the_container_shows_by_a_counter_that_fell() -> None:
+    ledger = note_counts(Ledger(), {DB: Answer(START, "uid", 0, Counters(500, 0, lost=4))})
+    assert newly_lost(ledger, DB, Answer(START, "uid", 0, Counters(10, 0, lost=4))) == 4
+
+
 def test_a_count_from_the_future_hides_no_loss() -> None:
     tomorrow = Answer(START + timedelta(days=1), "uid", 0, Counters(1, 0, lost=0))
     ledger = note_counts(Ledger(), {DB: tomorrow})

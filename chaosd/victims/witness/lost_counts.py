@@ -43,7 +43,7 @@ def newly_lost(ledger: Ledger, workload: str, answer: Answer) -> int:
     known = _last_count(ledger, workload, answer)
     if known is None or _is_outdated(answer, known):
         return 0
-    counters = Counters(ok=0, outage=0, lost=known.lost, started=known.started)
+    counters = Counters(ok=known.ok, outage=0, lost=known.lost, started=known.started)
     return lost_since(Baseline(known.uid, counters, known.restarts), answer)
 
 
@@ -111,7 +111,9 @@ def _remember(ledger: Ledger, workload: str, answer: Answer) -> Ledger:
     own = ledger.lost_counts.get(workload)
     if counters.lost is None or (own and _is_outdated(answer, own)):
         return ledger
-    count = LostCount(answer.uid, answer.at, counters.lost, counters.started, answer.restarts)
+    count = LostCount(
+        answer.uid, answer.at, counters.lost, counters.started, answer.restarts, counters.ok
+    )
     counts = bound_fairly({**ledger.lost_counts, workload: count}, MAX_COUNTS)
     return replace(ledger, lost_counts=counts)
 
