@@ -44,7 +44,7 @@ tests: $(READY) ## Run all tests (WORKERS=2 at a time)
 	$(BIN)/pytest -q -n $(WORKERS)
 
 walks: $(READY) ## Let every request go wrong in every way, and more random weeks pass (minutes)
-	$(BIN)/pytest -q --walks -n $(WORKERS) tests/years
+	$(BIN)/pytest -q --walks -n $(WORKERS) --dist worksteal tests/years
 
 planted: $(READY) ## Plant bugs into a copy of the code, and check that the tests catch each one
 	$(BIN)/python -m tests.planted
