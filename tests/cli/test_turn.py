@@ -13,7 +13,7 @@ from chaosd.ledger.rules import put_intent, record_verdict
 from chaosd.ledger.store import LedgerStore
 from tests.cli.shop import FILE, WEB, Shop, leading
 from tests.cli.support import Answer
-from tests.kill.helper_side import HELPER
+from tests.support.scenes.helper_side import HELPER
 from tests.support.waiting import until
 
 API = "shop/Deployment/api"

@@ -11,8 +11,8 @@ from chaosd.kill.limits import DAY, HOUR
 from chaosd.ledger import store
 from chaosd.ledger.ledger import Intent, Ledger, Result
 from chaosd.schedule.windows import strikeable_until
-from tests.kill.cluster_side import NAMESPACE, Sandbox
 from tests.support.sandbox import Removal
+from tests.support.scenes.cluster_side import NAMESPACE, Sandbox
 
 Struck = tuple[Removal, Intent | None]
 

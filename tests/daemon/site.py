@@ -22,11 +22,11 @@ from chaosd.sandbox.objects import Json
 from chaosd.sandbox.pods import Kubelet, Timings
 from tests.daemon.bell import PATIENCE, Bell
 from tests.daemon.promises import broken_promises, read_ledger
-from tests.kill.cluster_side import NAMESPACE, Sandbox, Witness
 from tests.real.kubeconfig import write_kubeconfig
 from tests.support import scenarios
 from tests.support.etcd_members.authority import Authority
 from tests.support.sandbox import Api, Faults, Removal, RequestRecord, SandboxServer
+from tests.support.scenes.cluster_side import NAMESPACE, Sandbox, Witness
 
 LEDGER = "/configmaps/chaosd-ledger$"
 EVICTION = "/eviction$"

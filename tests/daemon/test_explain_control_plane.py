@@ -17,11 +17,11 @@ from chaosd.sandbox import elections, examples, heartbeats
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.static_pods import ROLE, static_pod
 from chaosd.victims.rights import needed_permissions
-from tests.kill.cluster_side import cordon
-from tests.kill.control_plane import API_SERVER, SYSTEM, crashes, label, plane
-from tests.kill.helper_side import HELPER
-from tests.kill.scene import Scene, configured
 from tests.support import scenarios
+from tests.support.scenes.cluster_side import cordon
+from tests.support.scenes.control_plane import API_SERVER, SYSTEM, crashes, label, plane
+from tests.support.scenes.helper_side import HELPER
+from tests.support.scenes.scene import Scene, configured
 
 OTHER = "kube-apiserver-cp-1"
 Change = Callable[[Cluster], object]

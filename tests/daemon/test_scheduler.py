@@ -12,9 +12,9 @@ from chaosd.config.model import Limits, Policy, Select
 from chaosd.kill.forecast import policy_slots
 from chaosd.reasons import Code
 from chaosd.schedule.times import Every, MeanTime
-from tests.kill import troubles as on
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, policy
+from tests.support.scenes import troubles as on
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, policy
 
 SECOND = timedelta(seconds=1)
 DEPLOYMENTS = Select(min_age=timedelta(0), kinds=("Deployment",))

@@ -22,10 +22,10 @@ from chaosd.sandbox.listener import Listener
 from chaosd.sandbox.pod_server import serve_request
 from chaosd.sandbox.scenarios import witness
 from chaosd.victims.witness.samples import Answer, NoAnswer
-from tests.kill.scene import Scene
-from tests.kill.witnesses import DB, SETS, scene_of
 from tests.support import scenarios
 from tests.support.marks import linux_only
+from tests.support.scenes.scene import Scene
+from tests.support.scenes.witnesses import DB, SETS, scene_of
 
 LEAST = b'chaosd_witness_operations_total{result="ok"} 3\nchaosd_witness_outage_seconds_total 0\n'
 Serve = Callable[[socket.socket], None]

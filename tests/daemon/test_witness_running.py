@@ -9,9 +9,9 @@ from chaosd.cli.sandbox import Stage
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.sandbox.cluster import Change, Cluster
 from chaosd.sandbox.scenarios import witness
-from tests.kill.witnesses import DB, SETS
 from tests.support import scenarios
 from tests.support.marks import linux_only
+from tests.support.scenes.witnesses import DB, SETS
 from tests.support.waiting import until
 from tools.benchmarks.crowd import silent
 

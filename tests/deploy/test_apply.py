@@ -26,12 +26,12 @@ from chaosd.victims.helper import CAPABILITIES, NAME, pod_manifest
 from chaosd.victims.rights import find_missing_permissions, needed_permissions
 from tests.deploy.configurations import CONFIGURATIONS, ENDPOINTS, HELPER, live, members, policy
 from tests.deploy.tools import CHART, ROOT, Helm, Json, find, lacks
-from tests.kill import cuts, troubles
-from tests.kill.freezes import scene_of
-from tests.kill.helper_side import HELPERS
 from tests.real.control_plane import ControlPlane, binary, require_binaries
 from tests.real.kubeconfig import write_kubeconfig
 from tests.support.releases import FIRST, SECOND, check_out
+from tests.support.scenes import cuts, troubles
+from tests.support.scenes.freezes import scene_of
+from tests.support.scenes.helper_side import HELPERS
 from tests.support.waiting import until
 
 OPERATOR = "github.com/prometheus-operator/prometheus-operator@v0.85.0"

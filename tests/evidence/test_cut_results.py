@@ -21,8 +21,8 @@ from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.report.pages.timeline import build_timeline
-from tests.kill.cuts import cut_scene
-from tests.kill.scene import only
+from tests.support.scenes.cuts import cut_scene
+from tests.support.scenes.scene import only
 
 WEB, DB = "shop/Deployment/web", "shop/StatefulSet/db"
 NOW = datetime(2026, 3, 2, tzinfo=UTC)

@@ -35,11 +35,11 @@ from chaosd.report.metrics.kill_series import list_kills
 from chaosd.report.pages.recent import recently_killed
 from chaosd.report.pages.story import story_of_intent
 from chaosd.report.status import KillView
-from tests.kill.cuts import as_cut
 from tests.report.rendering import home
 from tests.report.stories import CART, INTENTS, NODE, SERVED, START, killed, step
 from tests.report.witness_stories import LOST, SLOW, SOUND, witnessed
 from tests.support.intents import WEB
+from tests.support.scenes.cuts import as_cut
 
 NOW = START + timedelta(minutes=30)
 GOOD, DRAIN, TAKE = INTENTS["good"], INTENTS["drain"], INTENTS["take"]

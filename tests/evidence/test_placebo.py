@@ -10,7 +10,7 @@ from chaosd.config.model import Action
 from chaosd.evidence.placebo import describe_placebos, placebo_slots, rate_upper_bound
 from chaosd.ledger.ledger import Placebos
 from chaosd.schedule.times import Slot
-from tests.kill.scene import START, configured, policy
+from tests.support.scenes.scene import START, configured, policy
 
 
 @pytest.mark.parametrize(

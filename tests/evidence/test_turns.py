@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from chaosd.sandbox.cluster import Cluster
 from chaosd.schedule.times import Every
-from tests.kill.scene import Scene, configured, policy
 from tests.support import scenarios
+from tests.support.scenes.scene import Scene, configured, policy
 
 NAMES = ("api", "cart", "pay", "web")
 

@@ -13,9 +13,9 @@ from chaosd.config.model import Configuration, Limits
 from chaosd.kill.attempt import SKIPPED
 from chaosd.reasons import Code
 from chaosd.schedule.windows import Weekly, Windows
-from tests.kill import troubles as on
-from tests.kill.process import Process
-from tests.kill.scene import Scene, codes, configured, policy
+from tests.support.scenes import troubles as on
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, codes, configured, policy
 
 ALL_DAYS = frozenset(range(7))
 HOUR = 3600

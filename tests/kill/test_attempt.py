@@ -15,11 +15,11 @@ from chaosd.ledger.ledger import StepState
 from chaosd.ledger.rules import halt
 from chaosd.reasons import Code, Reason
 from chaosd.victims.target import Guarded, Impact
-from tests.kill import troubles as on
-from tests.kill.cluster_side import NAMESPACE
-from tests.kill.process import Hook, Process
-from tests.kill.scene import LEDGER, Scene, changed, codes
 from tests.support.guard import Silent
+from tests.support.scenes import troubles as on
+from tests.support.scenes.cluster_side import NAMESPACE
+from tests.support.scenes.process import Hook, Process
+from tests.support.scenes.scene import LEDGER, Scene, changed, codes
 
 Trouble = Callable[[Scene, Process], object]
 

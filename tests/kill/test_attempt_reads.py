@@ -12,10 +12,10 @@ from chaosd.kill.attempt import SKIPPED
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.schedule.times import EVERY_WORKLOAD
-from tests.kill import troubles as on
-from tests.kill.scene import WRITES, Scene, codes, configured
 from tests.support import scenarios
 from tests.support.sandbox import RequestRecord
+from tests.support.scenes import troubles as on
+from tests.support.scenes.scene import WRITES, Scene, codes, configured
 
 ERRORS: dict[str, dict[str, Any]] = {
     "500": {"do": "status", "status": 500},

@@ -15,13 +15,13 @@ from chaosd.http import Reply
 from chaosd.ledger.ledger import Result
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
-from tests.kill import troubles as on
-from tests.kill.drains import drains, taints
-from tests.kill.drains import shop as nodes
-from tests.kill.process import Hook
-from tests.kill.scene import TOO_LATE_TO_WAIT, Scene, codes, configured, only, policy
 from tests.support import scenarios
 from tests.support.sandbox import Denial
+from tests.support.scenes import troubles as on
+from tests.support.scenes.drains import drains, taints
+from tests.support.scenes.drains import shop as nodes
+from tests.support.scenes.process import Hook
+from tests.support.scenes.scene import TOO_LATE_TO_WAIT, Scene, codes, configured, only, policy
 
 STRIKE = {BudgetMode.RESPECT: "/eviction$", BudgetMode.BYPASS: "/pods/[^/]+$"}
 VERBS = {BudgetMode.RESPECT: ("create",), BudgetMode.BYPASS: ("delete",)}

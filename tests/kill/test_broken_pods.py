@@ -13,14 +13,14 @@ from chaosd.ledger.rules import note_forgiven, prune
 from chaosd.ledger.salvage import salvage
 from chaosd.ledger.store import decode, encode
 from chaosd.reasons import Code
-from tests.kill.cuts import CUT, allow_cuts
-from tests.kill.drains import drains
-from tests.kill.freezes import FREEZE, delete
-from tests.kill.helper_side import HELPER, HELPERS, lost
-from tests.kill.scene import Scene, codes, configured, only, policy
 from tests.stored import stored
 from tests.support import scenarios
 from tests.support.failing import stayed_broken
+from tests.support.scenes.cuts import CUT, allow_cuts
+from tests.support.scenes.drains import drains
+from tests.support.scenes.freezes import FREEZE, delete
+from tests.support.scenes.helper_side import HELPER, HELPERS, lost
+from tests.support.scenes.scene import Scene, codes, configured, only, policy
 
 WEB = "shop/Deployment/web"
 POLICIES = (

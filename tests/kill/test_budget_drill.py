@@ -13,10 +13,10 @@ from chaosd.history.records import Kill
 from chaosd.ledger.ledger import Result, StepState, Verdict
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
-from tests.kill import troubles as on
-from tests.kill.process import Hook, Process, die
-from tests.kill.scene import LEDGER, Scene, codes, configured, only, policy
 from tests.support import scenarios
+from tests.support.scenes import troubles as on
+from tests.support.scenes.process import Hook, Process, die
+from tests.support.scenes.scene import LEDGER, Scene, codes, configured, only, policy
 
 DRILL = policy(pdb=BudgetMode.EXERCISE)
 EVICTION = "/eviction "

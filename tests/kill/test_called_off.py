@@ -27,15 +27,15 @@ from chaosd.sandbox import elections
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.freeze_helpers import exit_helper, kill_helper
 from chaosd.sandbox.pods import NEVER_READY, START
-from tests.kill import troubles as on
-from tests.kill.control_plane import SYSTEM, label, plane, restarts
-from tests.kill.drains import begun, reboots, taints, with_helpers
-from tests.kill.helper_side import HELPER, HELPERS, helpers, lost
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, only, policy
 from tests.support import scenarios
 from tests.support.etcd import EtcdOfPods, FakeEtcd, FakeMember
 from tests.support.sandbox import Denial
+from tests.support.scenes import troubles as on
+from tests.support.scenes.control_plane import SYSTEM, label, plane, restarts
+from tests.support.scenes.drains import begun, reboots, taints, with_helpers
+from tests.support.scenes.helper_side import HELPER, HELPERS, helpers, lost
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 WEB = Select(min_age=timedelta(0), min_replicas=1, names="^web$")
 CRASH = policy(action=Action.CRASH, select=WEB)

@@ -10,9 +10,9 @@ from chaosd.ledger.ledger import Verdict
 from chaosd.reasons import Code
 from chaosd.schedule.times import Every
 from chaosd.schedule.windows import Weekly, Windows
-from tests.kill import troubles as on
-from tests.kill.drains import HOLD, held, taints
-from tests.kill.scene import Scene, codes, configured, only, policy
+from tests.support.scenes import troubles as on
+from tests.support.scenes.drains import HOLD, held, taints
+from tests.support.scenes.scene import Scene, codes, configured, only, policy
 
 LIVE = configured(policy(schedule=Every(timedelta(minutes=1))))
 HOUR = timedelta(hours=1)

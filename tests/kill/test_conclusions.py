@@ -12,9 +12,9 @@ from chaosd.ledger.shown import Bystanders, FrozenPod, Hurt, Method, Served, Ser
 from chaosd.notify.cascades import RecentCascades
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.report.metrics.metrics import Metrics
-from tests.kill import troubles as on
-from tests.kill.freezes import frozen_scene
-from tests.kill.scene import Scene, configured, only, policy
+from tests.support.scenes import troubles as on
+from tests.support.scenes.freezes import frozen_scene
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 API = "shop/Deployment/api"
 

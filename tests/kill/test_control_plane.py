@@ -18,15 +18,15 @@ from chaosd.reasons import Code
 from chaosd.report.pages.story import story_of_intent
 from chaosd.sandbox import elections
 from chaosd.victims.pod.eviction import send_step
-from tests.kill import troubles as on
-from tests.kill.control_plane import API_SERVER, SYSTEM, crashes, label, plane, restarts
-from tests.kill.helper_side import MAKES_HELPER, helpers, lost
-from tests.kill.process import Hook, Process, die
-from tests.kill.scene import Scene, changed, codes, only, policy
 from tests.measure.aftermath import SELDOM, measuring
 from tests.report.rendering import page
 from tests.support import scenarios
-from tests.years.world import Died
+from tests.support.daemon import Died
+from tests.support.scenes import troubles as on
+from tests.support.scenes.control_plane import API_SERVER, SYSTEM, crashes, label, plane, restarts
+from tests.support.scenes.helper_side import MAKES_HELPER, helpers, lost
+from tests.support.scenes.process import Hook, Process, die
+from tests.support.scenes.scene import Scene, changed, codes, only, policy
 
 SCHEDULER = "kube-scheduler-cp-0"
 MANAGER = "kube-controller-manager"

@@ -13,11 +13,11 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.objects import set_condition
 from chaosd.sandbox.pods import REBOOT as REBOOT_SECONDS
 from chaosd.victims.timing import not_after
-from tests.kill.drains import drains
-from tests.kill.helper_side import HELPER, HELPERS, helpers
-from tests.kill.process import Hook
-from tests.kill.scene import LEDGER, Scene, codes, configured, only
 from tests.support import scenarios
+from tests.support.scenes.drains import drains
+from tests.support.scenes.helper_side import HELPER, HELPERS, helpers
+from tests.support.scenes.process import Hook
+from tests.support.scenes.scene import LEDGER, Scene, codes, configured, only
 
 TALOS = {"node-role.kubernetes.io/control-plane": ""}
 API = {"node-role.kubernetes.io/control-plane": "true", "node-role.kubernetes.io/master": "true"}

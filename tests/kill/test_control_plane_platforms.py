@@ -7,10 +7,10 @@ import pytest
 from chaosd.ledger.ledger import Verdict
 from chaosd.sandbox.objects import set_condition
 from chaosd.sandbox.static_pods import ROLE, control_plane_node, static_pod
-from tests.kill.control_plane import SYSTEM, plane, restarts
-from tests.kill.scene import Scene, only
 from tests.support import scenarios
 from tests.support.sandbox import Denial
+from tests.support.scenes.control_plane import SYSTEM, plane, restarts
+from tests.support.scenes.scene import Scene, only
 
 
 def is_spared(scene: Scene, code: str = "notAllReady") -> bool:

@@ -16,14 +16,14 @@ from chaosd.reasons import Code
 from chaosd.report.status import KillView
 from chaosd.sandbox.pods import START
 from chaosd.victims.pod.cut_peers import MAX_PEERS
-from tests.kill import troubles as on
-from tests.kill import witnesses
-from tests.kill.cuts import CUT, allow_cuts, cut_scene, is_cut, put_service, scene_of
-from tests.kill.freezes import delete, halt_command, kill_the_helper, poll
-from tests.kill.helper_side import HELPERS, helpers, lost
-from tests.kill.scene import codes, only
 from tests.support import scenarios
 from tests.support.sandbox import Denial
+from tests.support.scenes import troubles as on
+from tests.support.scenes import witnesses
+from tests.support.scenes.cuts import CUT, allow_cuts, cut_scene, is_cut, put_service, scene_of
+from tests.support.scenes.freezes import delete, halt_command, kill_the_helper, poll
+from tests.support.scenes.helper_side import HELPERS, helpers, lost
+from tests.support.scenes.scene import codes, only
 
 
 def ended(scene):

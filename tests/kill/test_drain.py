@@ -11,10 +11,10 @@ from chaosd.config.model import BudgetMode, Limits
 from chaosd.ledger.ledger import Result, StepAction, StepState, Verdict
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.cluster_side import cordon
-from tests.kill.drains import HOLD, begun, drains, pods_on, shop, taints
-from tests.kill.scene import codes, configured, only
 from tests.support import scenarios
+from tests.support.scenes.cluster_side import cordon
+from tests.support.scenes.drains import HOLD, begun, drains, pods_on, shop, taints
+from tests.support.scenes.scene import codes, configured, only
 
 N1 = "Node/n1"
 

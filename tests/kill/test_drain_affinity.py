@@ -7,8 +7,8 @@ import pytest
 from chaosd.k8s.pods import REQUIRED
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.drains import begun, shop, taints
-from tests.kill.scene import codes
+from tests.support.scenes.drains import begun, shop, taints
+from tests.support.scenes.scene import codes
 
 
 @pytest.mark.parametrize(("allowed", "is_drained"), [(["n1"], False), (["n1", "n3"], True)])

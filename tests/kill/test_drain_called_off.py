@@ -12,11 +12,11 @@ from chaosd.ledger.ledger import Halt, Result
 from chaosd.ledger.rules import call_off, halt
 from chaosd.ports import Loaded
 from chaosd.schedule.windows import Always, Windows
-from tests.kill import troubles as on
-from tests.kill.drains import begun, drains, ends, held, pods_on, shop, taints
-from tests.kill.machines import Machines
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, only, policy
+from tests.support.scenes import troubles as on
+from tests.support.scenes.drains import begun, drains, ends, held, pods_on, shop, taints
+from tests.support.scenes.machines import Machines
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 
 def paused(scene: Scene, _process: Process) -> None:

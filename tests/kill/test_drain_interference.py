@@ -8,10 +8,10 @@ import pytest
 
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.cluster_side import cordon
-from tests.kill.drains import HOLD, begun, held, taints
-from tests.kill.scene import Scene, only
 from tests.support import scenarios
+from tests.support.scenes.cluster_side import cordon
+from tests.support.scenes.drains import HOLD, begun, held, taints
+from tests.support.scenes.scene import Scene, only
 
 
 def many(cluster: Cluster, replicas: int = 30, **options: Any) -> None:

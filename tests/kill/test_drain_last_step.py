@@ -9,10 +9,10 @@ import pytest
 from chaosd.calls import NotSent, Unanswered
 from chaosd.config.model import Configuration, NodeRules
 from chaosd.ledger.ledger import Verdict
-from tests.kill.drains import begun, ends, reboots, taints, with_helpers
-from tests.kill.machines import Machines, raising
-from tests.kill.scene import Scene, only
 from tests.support import scenarios
+from tests.support.scenes.drains import begun, ends, reboots, taints, with_helpers
+from tests.support.scenes.machines import Machines, raising
+from tests.support.scenes.scene import Scene, only
 
 
 @pytest.mark.parametrize("configuration", [reboots(), ends()])

@@ -9,10 +9,10 @@ import pytest
 from chaosd.ledger.ledger import Result
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import STOP
-from tests.kill.cluster_side import NAMESPACE, cordon
-from tests.kill.drains import drains, pods_on
-from tests.kill.scene import Scene, configured, only
 from tests.support import scenarios
+from tests.support.scenes.cluster_side import NAMESPACE, cordon
+from tests.support.scenes.drains import drains, pods_on
+from tests.support.scenes.scene import Scene, configured, only
 
 WAIT = 60
 """Seconds; kubectl asks once in each for a pod on its way out, once in five for one refused."""

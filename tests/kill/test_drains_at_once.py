@@ -16,12 +16,12 @@ from chaosd.ledger.ledger import Result, StepState, Verdict
 from chaosd.reasons import Code
 from chaosd.report.status import status
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.cluster_side import cordon
-from tests.kill.drains import HOLD, begun, drains, pods_on, reboots, shop, with_helpers
-from tests.kill.helper_side import HELPERS
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, only
 from tests.support import scenarios
+from tests.support.scenes.cluster_side import cordon
+from tests.support.scenes.drains import HOLD, begun, drains, pods_on, reboots, shop, with_helpers
+from tests.support.scenes.helper_side import HELPERS
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, only
 
 
 def two_pools(cluster: Cluster, replicas: int = 20) -> None:

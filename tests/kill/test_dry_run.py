@@ -12,8 +12,8 @@ from chaosd.kill.attempt import SKIPPED
 from chaosd.ledger.ledger import Result
 from chaosd.reasons import Code
 from chaosd.schedule.times import Every
-from tests.kill import troubles as on
-from tests.kill.scene import LEASE, LEDGER, Scene, codes, configured, policy
+from tests.support.scenes import troubles as on
+from tests.support.scenes.scene import LEASE, LEDGER, Scene, codes, configured, policy
 
 MINUTELY = Every(timedelta(minutes=1))
 

@@ -18,9 +18,9 @@ from chaosd.daemon.etcd_watch import EtcdWatch
 from chaosd.http import Sink
 from chaosd.reasons import Code
 from chaosd.victims.etcd.backup_gate import BackupGate
-from tests.kill.etcd_scene import HELPERS, MAIN, MOVE, POLICIES, data, with_web
-from tests.kill.scene import Scene, codes, configured, policy
 from tests.support.etcd import EtcdOfPods
+from tests.support.scenes.etcd_scene import HELPERS, MAIN, MOVE, POLICIES, data, with_web
+from tests.support.scenes.scene import Scene, codes, configured, policy
 from tests.victims.etcd.snapshots import DATABASE, DIGEST, to_lines
 
 HOUR = timedelta(hours=1)

@@ -11,11 +11,19 @@ from chaosd.k8s.selector import Selector
 from chaosd.ledger.ledger import Result
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.etcd_scene import CLAIM, HELPERS, POLICIES, Between, data, reload, scene_of
-from tests.kill.process import Ended, Process
-from tests.kill.scene import Scene, codes, configured
 from tests.support import scenarios
 from tests.support.etcd import EtcdOfPods
+from tests.support.scenes.etcd_scene import (
+    CLAIM,
+    HELPERS,
+    POLICIES,
+    Between,
+    data,
+    reload,
+    scene_of,
+)
+from tests.support.scenes.process import Ended, Process
+from tests.support.scenes.scene import Scene, codes, configured
 
 HELPER = Helper(HELPERS, "chaosd:1")
 OTHERS = EtcdCluster(name="main", pods=EtcdPods("shop", Selector.parse("app=kv"), scheme="http"))

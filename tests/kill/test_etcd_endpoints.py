@@ -11,11 +11,11 @@ from chaosd.config.model import Action, BudgetMode, EtcdCluster, NodeRules, Poli
 from chaosd.ledger.ledger import Result, StepAction, Verdict
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.helper import INTENT_LABEL, helper_name
-from tests.kill.scene import START, Scene, configured, only, policy
 from tests.stored import stored
 from tests.support import scenarios
 from tests.support.etcd import FakeEtcd, FakeMember
 from tests.support.platforms import turn_into
+from tests.support.scenes.scene import START, Scene, configured, only, policy
 from tests.victims.etcd.lab import HELPER, static_pod
 
 NODES = ("node-0", "node-1", "node-2")

@@ -15,13 +15,22 @@ from chaosd.kill.attempt import SKIPPED
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.etcd_scene import CLAIM, MAIN, POLICIES, SELECT, data, etcd, node_policy, scene_of
-from tests.kill.machines import Machines
-from tests.kill.process import Ended, Hook
-from tests.kill.scene import LEDGER, Scene, changed, codes, configured, policy
 from tests.support import scenarios
 from tests.support.context import swap
 from tests.support.etcd import EtcdOfPods
+from tests.support.scenes.etcd_scene import (
+    CLAIM,
+    MAIN,
+    POLICIES,
+    SELECT,
+    data,
+    etcd,
+    node_policy,
+    scene_of,
+)
+from tests.support.scenes.machines import Machines
+from tests.support.scenes.process import Ended, Hook
+from tests.support.scenes.scene import LEDGER, Scene, changed, codes, configured, policy
 
 
 @pytest.mark.parametrize("name", list(POLICIES))

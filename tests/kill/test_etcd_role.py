@@ -11,10 +11,10 @@ import pytest
 from chaosd.config.model import Action, EtcdCluster, Policy
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.reasons import Code
-from tests.kill.etcd_scene import MAIN, POLICIES, Between, data, etcd, reload, scene_of
-from tests.kill.process import Ended, Hook
-from tests.kill.scene import LEDGER, Scene, configured
 from tests.support.etcd import EtcdOfPods
+from tests.support.scenes.etcd_scene import MAIN, POLICIES, Between, data, etcd, reload, scene_of
+from tests.support.scenes.process import Ended, Hook
+from tests.support.scenes.scene import LEDGER, Scene, configured
 
 Meanwhile = Callable[[Scene], None]
 

@@ -8,10 +8,10 @@ import pytest
 
 from chaosd.ledger.ledger import Intent
 from chaosd.sandbox.pods import Timings
-from tests.kill import troubles as on
-from tests.kill.cluster_side import NAMESPACE
-from tests.kill.process import Hook, Process
-from tests.kill.scene import Scene, configured, policy
+from tests.support.scenes import troubles as on
+from tests.support.scenes.cluster_side import NAMESPACE
+from tests.support.scenes.process import Hook, Process
+from tests.support.scenes.scene import Scene, configured, policy
 
 TIMINGS = Timings(schedule=(0, 0), start=(2, 2), stop=(0, 0))
 

@@ -10,10 +10,10 @@ import pytest
 
 from chaosd.ledger.ledger import Verdict
 from chaosd.sandbox.pods import Timings
-from tests.kill import troubles as on
-from tests.kill.etcd_scene import POLICIES, scene_of
-from tests.kill.scene import Scene, configured, only, policy
 from tests.support import scenarios
+from tests.support.scenes import troubles as on
+from tests.support.scenes.etcd_scene import POLICIES, scene_of
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 TIMINGS = Timings(schedule=(0, 0), start=(2, 2), stop=(0, 0))
 QUIET = ("reload", "plan")

@@ -9,9 +9,9 @@ from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import StepState
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.pod.fault_fence import fence_fault
-from tests.kill.helper_side import HELPER, HELPERS
-from tests.kill.scene import Scene, configured, only, policy
 from tests.support import scenarios
+from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 
 def test_a_ready_replacement_does_not_prove_that_nothing_happened() -> None:

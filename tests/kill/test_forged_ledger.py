@@ -33,13 +33,13 @@ from chaosd.ledger.rules import REQUEST_LIFETIME
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.ledger.witnessed import Baseline, Counters
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.cluster_side import cordon
-from tests.kill.drains import drains, held, taints, with_helpers
-from tests.kill.helper_side import HELPER, HELPERS
-from tests.kill.machines import Machines
-from tests.kill.process import Process
-from tests.kill.scene import START, Scene, configured, policy
 from tests.support import scenarios
+from tests.support.scenes.cluster_side import cordon
+from tests.support.scenes.drains import drains, held, taints, with_helpers
+from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.machines import Machines
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import START, Scene, configured, policy
 
 LONG = START + timedelta(days=300)
 OTHERS = "e" * 20

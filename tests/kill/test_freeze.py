@@ -25,9 +25,12 @@ from chaosd.probes.judge import State
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.freeze_helpers import EXIT_REFUSED
-from tests.kill import troubles as on
-from tests.kill.cluster_side import NAMESPACE
-from tests.kill.freezes import (
+from tests.support import scenarios
+from tests.support.daemon import Died
+from tests.support.sandbox import Denial
+from tests.support.scenes import troubles as on
+from tests.support.scenes.cluster_side import NAMESPACE
+from tests.support.scenes.freezes import (
     FREEZE,
     delete,
     frozen_scene,
@@ -37,14 +40,11 @@ from tests.kill.freezes import (
     poll,
     scene_of,
 )
-from tests.kill.helper_side import HELPER, HELPERS, MAKES_HELPER, helpers, lost
-from tests.kill.probe_scene import Watched, probed
-from tests.kill.process import Hook, Process, die
-from tests.kill.scene import LEDGER, Scene, changed, codes, configured, only, policy
-from tests.kill.troubles import scale_up
-from tests.support import scenarios
-from tests.support.sandbox import Denial
-from tests.years.world import Died
+from tests.support.scenes.helper_side import HELPER, HELPERS, MAKES_HELPER, helpers, lost
+from tests.support.scenes.probe_scene import Watched, probed
+from tests.support.scenes.process import Hook, Process, die
+from tests.support.scenes.scene import LEDGER, Scene, changed, codes, configured, only, policy
+from tests.support.scenes.troubles import scale_up
 
 HTTP = {"httpGet": {"port": 80}, "periodSeconds": 2, "failureThreshold": 2}
 

@@ -18,11 +18,11 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.scenarios import add
 from chaosd.schedule.times import MeanTime
 from tests.history.kills import over
-from tests.kill import drains
-from tests.kill.helper_side import HELPER, HELPERS
-from tests.kill.scene import Scene, codes, configured, only, policy
 from tests.measure.aftermath import SELDOM
 from tests.support import scenarios
+from tests.support.scenes import drains
+from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.scene import Scene, codes, configured, only, policy
 
 WEB = "shop/Deployment/web"
 OTHER = "other/Deployment/web"

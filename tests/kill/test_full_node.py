@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from chaosd.ledger.ledger import StepState
-from tests.kill.drains import taints
-from tests.kill.helper_side import helpers
-from tests.kill.reboots import begun, boots
-from tests.kill.scene import only
+from tests.support.scenes.drains import taints
+from tests.support.scenes.helper_side import helpers
+from tests.support.scenes.reboots import begun, boots
+from tests.support.scenes.scene import only
 
 
 def test_a_node_that_fills_up_meanwhile_is_not_waited_for() -> None:

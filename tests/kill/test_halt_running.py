@@ -15,10 +15,10 @@ from chaosd.ledger.ledger import Halt
 from chaosd.reasons import Code
 from chaosd.schedule.times import Every
 from chaosd.victims.pod.target import PodTarget
-from tests.kill import troubles as on
-from tests.kill.cluster_side import NAMESPACE, connection
-from tests.kill.process import Hook
-from tests.kill.scene import Scene, codes, configured, policy
+from tests.support.scenes import troubles as on
+from tests.support.scenes.cluster_side import NAMESPACE, connection
+from tests.support.scenes.process import Hook
+from tests.support.scenes.scene import Scene, codes, configured, policy
 
 LIVE = configured(policy(schedule=Every(timedelta(minutes=1))))
 TWO = configured(

@@ -14,12 +14,12 @@ from chaosd.history.records import Kill
 from chaosd.history.store import NAMES
 from chaosd.ledger.ledger import Verdict
 from chaosd.report.status import KillView, current_status
-from tests.kill import troubles as on
-from tests.kill.cluster_side import NAMESPACE, cordon
-from tests.kill.node_outcomes import after, budget_refuses_one_pod
-from tests.kill.process import Process
-from tests.kill.recoveries import DEADLINE, resize, struck
-from tests.kill.scene import Scene, only
+from tests.support.scenes import troubles as on
+from tests.support.scenes.cluster_side import NAMESPACE, cordon
+from tests.support.scenes.node_outcomes import after, budget_refuses_one_pod
+from tests.support.scenes.process import Process
+from tests.support.scenes.recoveries import DEADLINE, resize, struck
+from tests.support.scenes.scene import Scene, only
 
 
 def release(scene: Scene) -> None:

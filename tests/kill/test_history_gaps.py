@@ -15,12 +15,12 @@ from chaosd.history.store import NAMES
 from chaosd.kube.documents import HistoryDocument
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import LedgerUnusable
-from tests.kill import troubles as on
-from tests.kill.cluster_side import NAMESPACE, connection
-from tests.kill.drains import begun
-from tests.kill.process import Hook, Process, die
-from tests.kill.scene import START, Scene
-from tests.years.world import Died
+from tests.support.daemon import Died
+from tests.support.scenes import troubles as on
+from tests.support.scenes.cluster_side import NAMESPACE, connection
+from tests.support.scenes.drains import begun
+from tests.support.scenes.process import Hook, Process, die
+from tests.support.scenes.scene import START, Scene
 
 MINUTE = timedelta(minutes=1)
 DAY = 86_400

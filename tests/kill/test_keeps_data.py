@@ -7,10 +7,10 @@ from msgspec.structs import replace
 
 from chaosd.history.records import Kill, Piece
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.cluster_side import cordon
-from tests.kill.drains import held
-from tests.kill.scene import Scene, only
 from tests.support import scenarios
+from tests.support.scenes.cluster_side import cordon
+from tests.support.scenes.drains import held
+from tests.support.scenes.scene import Scene, only
 
 CLAIM = {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
 SCRATCH = {"volumes": [{"name": "data", "emptyDir": {}}]}

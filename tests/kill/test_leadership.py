@@ -15,11 +15,11 @@ from chaosd.ledger.ledger import Leader
 from chaosd.ledger.store import Document
 from chaosd.reasons import Code
 from chaosd.schedule.times import Every
-from tests.kill import troubles as on
-from tests.kill.cluster_side import NAMESPACE, connection
-from tests.kill.process import Hook, Process, die
-from tests.kill.scene import LEASE, LEDGER, Scene, codes, configured, policy
-from tests.years.world import Died
+from tests.support.daemon import Died
+from tests.support.scenes import troubles as on
+from tests.support.scenes.cluster_side import NAMESPACE, connection
+from tests.support.scenes.process import Hook, Process, die
+from tests.support.scenes.scene import LEASE, LEDGER, Scene, codes, configured, policy
 
 MINUTELY = configured(policy(schedule=Every(timedelta(minutes=1))))
 

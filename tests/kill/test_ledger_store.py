@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from chaosd.ledger.ledger import LastKill, workload_hash
-from tests.kill.scene import Scene
+from tests.support.scenes.scene import Scene
 
 
 def test_a_ledger_that_did_not_change_is_not_decoded_again() -> None:

@@ -13,12 +13,12 @@ from chaosd.k8s.owner_keys import ALLOW_OUTAGE
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
-from tests.kill.cluster_side import cordon
-from tests.kill.drains import drains
-from tests.kill.helper_side import HELPER
-from tests.kill.process import Hook
-from tests.kill.scene import LEDGER, Scene, configured, only, policy
 from tests.support import scenarios
+from tests.support.scenes.cluster_side import cordon
+from tests.support.scenes.drains import drains
+from tests.support.scenes.helper_side import HELPER
+from tests.support.scenes.process import Hook
+from tests.support.scenes.scene import LEDGER, Scene, configured, only, policy
 
 SLOW = Timings(schedule=(0, 0), start=(20, 20), stop=(2, 2))
 TWO = policy(take=Take(2))

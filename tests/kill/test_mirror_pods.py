@@ -6,11 +6,11 @@ from chaosd.kill.halt import Halting
 from chaosd.ledger.ledger import Result
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.timing import not_after
-from tests.kill.control_plane import API_SERVER, SYSTEM, plane
-from tests.kill.helper_side import HELPERS, helpers
-from tests.kill.process import Process
-from tests.kill.scene import only
-from tests.kill.troubles import STOP
+from tests.support.scenes.control_plane import API_SERVER, SYSTEM, plane
+from tests.support.scenes.helper_side import HELPERS, helpers
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import only
+from tests.support.scenes.troubles import STOP
 
 
 def replace_mirror(cluster: Cluster, name: str) -> None:

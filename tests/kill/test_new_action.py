@@ -27,11 +27,11 @@ from chaosd.victims.pod.base import Chosen, LastingAction, PodAction, plan_kill
 from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.target import Examined, Impact, Next, Struck, Undone
-from tests.kill import troubles
-from tests.kill.helper_side import HELPER, HELPERS, helpers, lost
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, only, policy
 from tests.support import scenarios
+from tests.support.scenes import troubles
+from tests.support.scenes.helper_side import HELPER, HELPERS, helpers, lost
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 WEB = "shop/Deployment/web"
 TICKLE, STALL = Action("tickle"), Action("stall")

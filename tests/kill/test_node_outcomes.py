@@ -10,8 +10,8 @@ from chaosd.config.model import Action
 from chaosd.history.records import TAINT, Kill
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.report.metrics.metrics import Metrics
-from tests.kill.node_outcomes import after, budget_refuses_one_pod
-from tests.kill.scene import Scene, only
+from tests.support.scenes.node_outcomes import after, budget_refuses_one_pod
+from tests.support.scenes.scene import Scene, only
 
 
 def helper_is_forbidden(scene: Scene) -> None:

@@ -14,10 +14,10 @@ from chaosd.ledger.ledger import Ledger, Result, Verdict
 from chaosd.ledger.rules import Refusal, forgive
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
-from tests.kill import troubles as on
-from tests.kill.recoveries import DEADLINE, resize, slow, struck
-from tests.kill.scene import Scene, codes, configured, only, policy
 from tests.support import scenarios
+from tests.support.scenes import troubles as on
+from tests.support.scenes.recoveries import DEADLINE, resize, slow, struck
+from tests.support.scenes.scene import Scene, codes, configured, only, policy
 
 
 def verdicts(scene: Scene) -> list[str]:

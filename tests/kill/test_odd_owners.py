@@ -10,10 +10,10 @@ from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.scenarios import add
-from tests.kill import drains
-from tests.kill.scene import Scene, configured, only, policy
 from tests.measure.aftermath import SELDOM, measuring
 from tests.support import scenarios
+from tests.support.scenes import drains
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 ODD_OWNERS = {
     "slash": {"name": "team/odd"},

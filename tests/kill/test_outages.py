@@ -10,9 +10,9 @@ from chaosd.config.model import Limits
 from chaosd.kill.halt import resume_now
 from chaosd.reasons import Code
 from chaosd.schedule.times import Every
-from tests.kill import troubles as on
-from tests.kill.process import Process
-from tests.kill.scene import LEASE, LEDGER, Scene, changed, codes, configured, policy
+from tests.support.scenes import troubles as on
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import LEASE, LEDGER, Scene, changed, codes, configured, policy
 
 PAUSED = configured(
     policy(schedule=Every(timedelta(minutes=1))), pause_after_outage=timedelta(minutes=5)

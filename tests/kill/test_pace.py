@@ -8,8 +8,8 @@ from chaosd.config.model import Limits, Policy, Select
 from chaosd.kill.attempt import SKIPPED
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.scene import Scene, codes, configured, policy
 from tests.support import scenarios
+from tests.support.scenes.scene import Scene, codes, configured, policy
 
 LATE = 0.4  # seconds from a slot to its reservation
 

@@ -15,11 +15,11 @@ from chaosd.ledger import store
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import NEVER_READY, Timings
 from chaosd.schedule.times import EVERY_WORKLOAD, Every, Slot
-from tests.kill import drains
-from tests.kill import troubles as on
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, policy
 from tests.support import scenarios
+from tests.support.scenes import drains
+from tests.support.scenes import troubles as on
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, policy
 
 SELDOM = Every(timedelta(days=300))
 """Each attempt is begun by the test."""

@@ -12,10 +12,10 @@ from chaosd.kill.survey import survey_rates
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.schedule.times import Cron, Every, MeanTime, Rate
-from tests.kill import troubles as on
-from tests.kill.process import Process
-from tests.kill.scene import START, Scene, codes, configured, policy
 from tests.support import scenarios
+from tests.support.scenes import troubles as on
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import START, Scene, codes, configured, policy
 
 MINUTE = timedelta(minutes=1)
 IDLE = ("reload",)

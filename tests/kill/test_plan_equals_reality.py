@@ -15,9 +15,9 @@ from chaosd.ledger.ledger import Ledger
 from chaosd.loading.load import load_text
 from chaosd.sandbox.cluster import Cluster
 from chaosd.schedule.times import MeanTime, Rate
-from tests.kill.process import Process
-from tests.kill.scene import Scene
 from tests.support import scenarios
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene
 
 FROM = datetime(2026, 3, 27, 6, 0, tzinfo=UTC)  # a Friday; on Sunday clocks are put forward
 DAYS = 3

@@ -9,15 +9,15 @@ import pytest
 from chaosd.config.model import Action
 from chaosd.reasons import Code
 from chaosd.sandbox.objects import Resource, set_condition
-from tests.kill.cuts import allow_cuts
-from tests.kill.drains import taints
-from tests.kill.freezes import frozen_scene, is_frozen, kill_the_helper
-from tests.kill.helper_side import HELPER, HELPERS
-from tests.kill.reboots import begun
-from tests.kill.scene import Scene, codes, configured, only, policy
 from tests.support import scenarios
 from tests.support.platforms import turn_into
 from tests.support.sandbox import Denial
+from tests.support.scenes.cuts import allow_cuts
+from tests.support.scenes.drains import taints
+from tests.support.scenes.freezes import frozen_scene, is_frozen, kill_the_helper
+from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.reboots import begun
+from tests.support.scenes.scene import Scene, codes, configured, only, policy
 
 FARGATE_POD = {"eks.amazonaws.com/fargate-profile": "shop"}
 IN_A_POD = [Action.CRASH, Action.FREEZE, Action.CUT]

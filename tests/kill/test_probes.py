@@ -16,12 +16,12 @@ from chaosd.reasons import Code
 from chaosd.report.status import KillView
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
-from tests.kill import troubles as on
-from tests.kill.drains import drains, shop, taints
-from tests.kill.probe_scene import Monitoring, Watched, probed
-from tests.kill.process import Hook
-from tests.kill.scene import LEDGER, Scene, codes, configured, only, policy
 from tests.support import scenarios
+from tests.support.scenes import troubles as on
+from tests.support.scenes.drains import drains, shop, taints
+from tests.support.scenes.probe_scene import Monitoring, Watched, probed
+from tests.support.scenes.process import Hook
+from tests.support.scenes.scene import LEDGER, Scene, codes, configured, only, policy
 
 SLOW = Timings(schedule=(0, 0), start=(45, 45), stop=(0, 0))
 PROMETHEUS = Prometheus(url="http://prometheus:9090")

@@ -13,16 +13,16 @@ from chaosd.kill.halt import Halting, put_back
 from chaosd.ledger.ledger import Halt, Result, StepAction, StepState, Verdict
 from chaosd.sandbox.pods import REBOOT as REBOOT_SECONDS
 from chaosd.schedule.windows import Always, Windows
-from tests.kill import troubles as on
-from tests.kill.cluster_side import connection
-from tests.kill.drains import drains, pods_on, reboots, taints
-from tests.kill.helper_side import MAKES_HELPER, helpers, lost
-from tests.kill.process import Hook, Process, die
-from tests.kill.reboots import begun, boot_id, boots
-from tests.kill.scene import LEDGER, Scene, configured, only
 from tests.support import scenarios
+from tests.support.daemon import Died
 from tests.support.sandbox import Denial
-from tests.years.world import Died
+from tests.support.scenes import troubles as on
+from tests.support.scenes.cluster_side import connection
+from tests.support.scenes.drains import drains, pods_on, reboots, taints
+from tests.support.scenes.helper_side import MAKES_HELPER, helpers, lost
+from tests.support.scenes.process import Hook, Process, die
+from tests.support.scenes.reboots import begun, boot_id, boots
+from tests.support.scenes.scene import LEDGER, Scene, configured, only
 
 
 def frozen(scene: Scene, process: Process) -> None:

@@ -8,8 +8,8 @@ from chaosd.config.model import TargetKind
 from chaosd.kill.recent_surveys import refresh
 from chaosd.reasons import Code
 from chaosd.victims.target import Scope
-from tests.kill.scene import Scene, codes, configured
 from tests.support import scenarios
+from tests.support.scenes.scene import Scene, codes, configured
 
 MANY = 100
 

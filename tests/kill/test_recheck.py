@@ -10,12 +10,12 @@ import pytest
 from chaosd.config.model import Action, BudgetMode, Policy
 from chaosd.ledger.ledger import Result
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.drains import drains, pods_on, shop, taints, with_helpers
-from tests.kill.helper_side import HELPER, HELPERS, helpers
-from tests.kill.process import Hook
-from tests.kill.scene import LEDGER, Scene, configured, only, policy
-from tests.kill.troubles import roll_out, scale_up
 from tests.support import scenarios
+from tests.support.scenes.drains import drains, pods_on, shop, taints, with_helpers
+from tests.support.scenes.helper_side import HELPER, HELPERS, helpers
+from tests.support.scenes.process import Hook
+from tests.support.scenes.scene import LEDGER, Scene, configured, only, policy
+from tests.support.scenes.troubles import roll_out, scale_up
 
 LABEL = "chaosd.io/enabled"
 Change = Callable[[Scene], None]

@@ -13,9 +13,9 @@ from chaosd.ports import Loaded
 from chaosd.sandbox.pods import Timings
 from chaosd.schedule.times import Every, Slot
 from chaosd.schedule.windows import Weekly, Windows
-from tests.kill import troubles as on
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, policy
+from tests.support.scenes import troubles as on
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, policy
 
 MINUTELY = Every(timedelta(minutes=1))
 LIVE = configured(policy(schedule=MINUTELY))

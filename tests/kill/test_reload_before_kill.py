@@ -15,14 +15,14 @@ from chaosd.ledger.ledger import Result, StepState, Verdict
 from chaosd.loading.load import FileSettings
 from chaosd.schedule.windows import Always, Windows
 from chaosd.victims.target import Guarded, Impact
-from tests.kill import troubles as on
-from tests.kill.drains import drains, ends, pods_on, taints
-from tests.kill.drains import shop as nodes
-from tests.kill.machines import Machines
-from tests.kill.manual_attempts import answer, ask
-from tests.kill.process import Hook, Process
-from tests.kill.scene import LEDGER, WRITES, Scene, changed, configured, only, policy
 from tests.support.guard import Silent
+from tests.support.scenes import troubles as on
+from tests.support.scenes.drains import drains, ends, pods_on, taints
+from tests.support.scenes.drains import shop as nodes
+from tests.support.scenes.machines import Machines
+from tests.support.scenes.manual_attempts import answer, ask
+from tests.support.scenes.process import Hook, Process
+from tests.support.scenes.scene import LEDGER, WRITES, Scene, changed, configured, only, policy
 
 FREEZE = Windows("UTC", (), (Always("freeze"),))
 ONE = Limits(per_hour=1, per_day=1, concurrent=1)

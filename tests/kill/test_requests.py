@@ -13,13 +13,13 @@ from chaosd.ledger.rules import REQUEST_LIFETIME
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
-from tests.kill import troubles as on
-from tests.kill.helper_side import HELPER, HELPERS
-from tests.kill.manual_attempts import answer, ask
-from tests.kill.process import Hook, Process, die
-from tests.kill.scene import LEDGER, Scene, codes, configured, policy
 from tests.support import scenarios
-from tests.years.world import Died
+from tests.support.daemon import Died
+from tests.support.scenes import troubles as on
+from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.manual_attempts import answer, ask
+from tests.support.scenes.process import Hook, Process, die
+from tests.support.scenes.scene import LEDGER, Scene, codes, configured, policy
 
 
 def test_a_request_is_attempted_and_answered_within_seconds() -> None:

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 
 from chaosd.ledger.ledger import VERSION
 from chaosd.ledger.rules import put_intent
-from tests.kill import drains
-from tests.kill.scene import configured, only
 from tests.measure.aftermath import SELDOM
+from tests.support.scenes import drains
+from tests.support.scenes.scene import configured, only
 
 
 @pytest.mark.parametrize("seconds", [0, 20], ids=["draining", "held"])

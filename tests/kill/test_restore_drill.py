@@ -14,10 +14,10 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.etcd.drill.record import RECORD_NAME, DrillRecord
 from chaosd.victims.etcd.drill.result import DrillResult, Outcome
 from chaosd.victims.etcd.drill.status import DrillReading, DrillStatus, judge_drill
-from tests.kill.etcd_scene import HELPERS, MAIN, MOVE, POLICIES, data, with_web
-from tests.kill.scene import Scene, codes, configured, policy
 from tests.support import scenarios
 from tests.support.etcd import EtcdOfPods
+from tests.support.scenes.etcd_scene import HELPERS, MAIN, MOVE, POLICIES, data, with_web
+from tests.support.scenes.scene import Scene, codes, configured, policy
 
 HOUR = timedelta(hours=1)
 GATE = RestoreDrill(HOUR, gate=True)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from datetime import timedelta
 
 from chaosd.config.model import Select
-from tests.kill.scene import Scene, configured, policy
 from tests.support import scenarios
+from tests.support.scenes.scene import Scene, configured, policy
 
 
 def test_custom_objects_without_pods_starve_no_other_tenant():

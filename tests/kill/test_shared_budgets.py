@@ -13,12 +13,12 @@ from chaosd.config.take import Take
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
-from tests.kill.cluster_side import cordon
-from tests.kill.drains import drains
-from tests.kill.helper_side import HELPER, HELPERS, helpers, lost
-from tests.kill.process import Hook, Process
-from tests.kill.scene import LEDGER, Scene, configured, only, policy
 from tests.support import scenarios
+from tests.support.scenes.cluster_side import cordon
+from tests.support.scenes.drains import drains
+from tests.support.scenes.helper_side import HELPER, HELPERS, helpers, lost
+from tests.support.scenes.process import Hook, Process
+from tests.support.scenes.scene import LEDGER, Scene, configured, only, policy
 
 SLOW = Timings(schedule=(0, 0), start=(20, 20), stop=(2, 2))
 BUDGET = ("poddisruptionbudgets.policy", "shop", "both")

@@ -13,11 +13,11 @@ from chaosd.ledger.rules import note_forgiven
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from chaosd.reasons import Code
 from chaosd.schedule.times import Every
-from tests.kill import drains
-from tests.kill import troubles as on
-from tests.kill.cluster_side import connection
-from tests.kill.process import Process
-from tests.kill.scene import Scene, codes, configured, only, policy
+from tests.support.scenes import drains
+from tests.support.scenes import troubles as on
+from tests.support.scenes.cluster_side import connection
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, codes, configured, only, policy
 
 SELDOM = Every(timedelta(days=300))
 FAILED = ServiceCheck(Served.NO, "web", Method.CONNECTIONS, 240, 198, 20)

@@ -8,10 +8,10 @@ from chaosd.daemon.preflight import Preflight
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.reasons import Code
 from chaosd.sandbox.access import Denial
-from tests.kill import troubles as on
-from tests.kill.drains import HOLD, begun, held, pods_on, taints
-from tests.kill.process import Process
-from tests.kill.scene import Scene, only
+from tests.support.scenes import troubles as on
+from tests.support.scenes.drains import HOLD, begun, held, pods_on, taints
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, only
 
 REVIEWS = "selfsubjectaccessreviews"
 

@@ -10,10 +10,10 @@ from chaosd.ledger.rules import REQUEST_LIFETIME, post_request
 from chaosd.report.pages.page import status_text
 from chaosd.schedule.times import Every, MeanTime
 from chaosd.schedule.windows import Weekly, Windows
-from tests.kill import troubles as on
-from tests.kill.cluster_side import NAMESPACE
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, policy
+from tests.support.scenes import troubles as on
+from tests.support.scenes.cluster_side import NAMESPACE
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, policy
 
 NIGHT = Windows("UTC", ((Weekly(frozenset(range(7)), 0, 6 * 3600),),))
 MEAN = MeanTime(timedelta(days=5), timedelta(hours=12))

@@ -13,8 +13,8 @@ from chaosd.ledger.ledger import Result, Verdict
 from chaosd.loading.load import load_text
 from chaosd.sandbox import elections
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.scene import Scene, only
 from tests.support import scenarios
+from tests.support.scenes.scene import Scene, only
 
 TEXT = (Path(__file__).parents[2] / "config" / "step-by-step.yaml").read_text()
 STEPS = ["evict", "freeze", "leader", "half", "cold-start", "cut"]

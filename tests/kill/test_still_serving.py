@@ -12,14 +12,14 @@ from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.ledger import Result
 from chaosd.reasons import Code
 from chaosd.sandbox.pods import Timings
-from tests.kill.cuts import CUT, allow_cuts, is_cut
-from tests.kill.freezes import FREEZE, is_frozen
-from tests.kill.helper_side import HELPER, HELPERS, helpers, lost
-from tests.kill.process import Hook
-from tests.kill.scene import LEDGER, Scene, codes, configured, only, policy
-from tests.kill.witnesses import instances
 from tests.support import scenarios
 from tests.support.failing import fail_pod
+from tests.support.scenes.cuts import CUT, allow_cuts, is_cut
+from tests.support.scenes.freezes import FREEZE, is_frozen
+from tests.support.scenes.helper_side import HELPER, HELPERS, helpers, lost
+from tests.support.scenes.process import Hook
+from tests.support.scenes.scene import LEDGER, Scene, codes, configured, only, policy
+from tests.support.scenes.witnesses import instances
 
 POLICIES = {
     "evict": policy(),

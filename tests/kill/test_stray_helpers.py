@@ -13,12 +13,12 @@ from chaosd.ledger.ledger import Halt, Ledger
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.freeze_helpers import EXIT_REFUSED, kill_helper
 from chaosd.sandbox.pods import START
-from tests.kill import troubles as on
-from tests.kill.helper_side import HELPER, HELPERS, helpers
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, only, policy
 from tests.support import scenarios
 from tests.support.sandbox import Denial
+from tests.support.scenes import troubles as on
+from tests.support.scenes.helper_side import HELPER, HELPERS, helpers
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 
 def begun(action: Action, starts_after: int = 0) -> tuple[Scene, Process]:

@@ -21,11 +21,11 @@ from chaosd.ledger.rules import put_intent
 from chaosd.probes.judge import State
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
-from tests.kill import troubles as on
-from tests.kill.probe_scene import Watched, probed
-from tests.kill.process import Hook, Process, die
-from tests.kill.scene import LEDGER, START, Scene, configured, only, policy
 from tests.support import scenarios
+from tests.support.scenes import troubles as on
+from tests.support.scenes.probe_scene import Watched, probed
+from tests.support.scenes.process import Hook, Process, die
+from tests.support.scenes.scene import LEDGER, START, Scene, configured, only, policy
 
 SLOW = Timings(schedule=(0, 0), start=(20, 20), stop=(2, 2))
 HALF = Take(50, is_percent=True)

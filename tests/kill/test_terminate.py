@@ -13,11 +13,11 @@ from chaosd.kill.halt import Halting
 from chaosd.ledger.ledger import Halt, Result, StepAction, StepState, Verdict
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.drains import ends, pods_on, shop, taints
-from tests.kill.machines import Machines, raising
-from tests.kill.process import Process
-from tests.kill.scene import TOO_LATE_TO_WAIT, Scene, codes, only
 from tests.support import scenarios
+from tests.support.scenes.drains import ends, pods_on, shop, taints
+from tests.support.scenes.machines import Machines, raising
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import TOO_LATE_TO_WAIT, Scene, codes, only
 
 MACHINE = "sandbox:///a/n1"
 

@@ -13,10 +13,10 @@ from chaosd.kill.halt import StrayWatch, find_strays, put_back, remove_stray
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import Result
 from chaosd.victims.node.target import NodeTarget
-from tests.kill.cluster_side import connection
-from tests.kill.drains import begun, drains, held, pods_on, taints
-from tests.kill.process import Hook
-from tests.kill.scene import Scene, configured, only
+from tests.support.scenes.cluster_side import connection
+from tests.support.scenes.drains import begun, drains, held, pods_on, taints
+from tests.support.scenes.process import Hook
+from tests.support.scenes.scene import Scene, configured, only
 
 
 def reads(scene: Scene) -> ClusterClient:

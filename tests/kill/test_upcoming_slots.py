@@ -11,8 +11,8 @@ from chaosd.config.model import Configuration, Select
 from chaosd.kill.expectation import kill_intervals
 from chaosd.kill.survey import survey_rates
 from chaosd.schedule.times import Cron, Every, MeanTime, Rate, slots
-from tests.kill import troubles as on
-from tests.kill.scene import Scene, configured, policy
+from tests.support.scenes import troubles as on
+from tests.support.scenes.scene import Scene, configured, policy
 
 MINUTE = timedelta(minutes=1)
 YEAR = timedelta(days=364)

@@ -25,17 +25,17 @@ from chaosd.ledger.store import decode
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.scenarios import add
-from tests.kill import cuts
-from tests.kill.cluster_side import NAMESPACE, cordon
-from tests.kill.drains import drains, held, pods_on, taints
-from tests.kill.helper_side import HELPER, HELPERS, helpers, lost
-from tests.kill.scene import Scene, codes, configured, policy
-from tests.kill.troubles import STOP
-from tests.kill.witnesses import DB, scene_of
 from tests.measure.aftermath import SELDOM
 from tests.stored import stored
 from tests.support import scenarios
 from tests.support.releases import FIRST, LATEST, SECOND, THIRD, check_out
+from tests.support.scenes import cuts
+from tests.support.scenes.cluster_side import NAMESPACE, cordon
+from tests.support.scenes.drains import drains, held, pods_on, taints
+from tests.support.scenes.helper_side import HELPER, HELPERS, helpers, lost
+from tests.support.scenes.scene import Scene, codes, configured, policy
+from tests.support.scenes.troubles import STOP
+from tests.support.scenes.witnesses import DB, scene_of
 
 NODE = "general-1"
 

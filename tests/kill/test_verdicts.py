@@ -15,14 +15,14 @@ from chaosd.ledger.ledger import Intent, Result, Verdict
 from chaosd.ledger.rules import forgive
 from chaosd.report.status import KillView
 from chaosd.victims.target import Recovery
-from tests.kill import troubles as on
-from tests.kill.drains import HOLD, begun, held, reboots
-from tests.kill.process import Hook
-from tests.kill.reboots import yard
-from tests.kill.recoveries import DEADLINE, resize, slow, struck
-from tests.kill.scene import Scene, configured, only, policy
 from tests.ledger import ledgers
 from tests.support import scenarios
+from tests.support.scenes import troubles as on
+from tests.support.scenes.drains import HOLD, begun, held, reboots
+from tests.support.scenes.process import Hook
+from tests.support.scenes.reboots import yard
+from tests.support.scenes.recoveries import DEADLINE, resize, slow, struck
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 CAUSE = "2 of 3 pods Ready"
 

@@ -8,10 +8,10 @@ import msgspec
 
 from chaosd.kill.lead import read_spec
 from chaosd.ledger.ledger import VERSION, Verdict
-from tests.kill import troubles as on
-from tests.kill.cluster_side import NAMESPACE
-from tests.kill.drains import held, taints
-from tests.kill.scene import Scene
+from tests.support.scenes import troubles as on
+from tests.support.scenes.cluster_side import NAMESPACE
+from tests.support.scenes.drains import held, taints
+from tests.support.scenes.scene import Scene
 
 
 def test_an_older_chaosd_goes_on_with_a_newer_ledger() -> None:

@@ -15,11 +15,11 @@ from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.draw import rank
 from chaosd.victims.eligibility import CHAOSD_LABEL
-from tests.kill import troubles as on
-from tests.kill.cluster_side import NAMESPACE
-from tests.kill.process import Ended, Process
-from tests.kill.scene import Scene, codes, configured, policy
 from tests.support import scenarios
+from tests.support.scenes import troubles as on
+from tests.support.scenes.cluster_side import NAMESPACE
+from tests.support.scenes.process import Ended, Process
+from tests.support.scenes.scene import Scene, codes, configured, policy
 
 ANY_AGE = timedelta(0)
 WEB_SLOT = "web/*/2026-03-04T10:00:00Z#0"

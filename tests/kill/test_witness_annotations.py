@@ -13,9 +13,9 @@ from chaosd.k8s.pods import Pod
 from chaosd.reasons import Code
 from chaosd.sandbox.scenarios import witness
 from chaosd.victims.witness.served import is_witness_for
-from tests.kill.process import Hook
-from tests.kill.scene import LEDGER, codes, only
-from tests.kill.witnesses import (
+from tests.support.scenes.process import Hook
+from tests.support.scenes.scene import LEDGER, codes, only
+from tests.support.scenes.witnesses import (
     DB,
     SETS,
     annotate,

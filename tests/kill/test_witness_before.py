@@ -16,14 +16,14 @@ from chaosd.ledger.ledger import Result
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.scenarios import witness
-from tests.kill import etcd_scene
-from tests.kill.cluster_side import cordon
-from tests.kill.freezes import is_frozen
-from tests.kill.machines import Machines
-from tests.kill.process import Hook
-from tests.kill.scene import Scene, codes, only
-from tests.kill.witnesses import DB, SETS, annotate, database, kills, scene_of, takes_node
 from tests.support import scenarios
+from tests.support.scenes import etcd_scene
+from tests.support.scenes.cluster_side import cordon
+from tests.support.scenes.freezes import is_frozen
+from tests.support.scenes.machines import Machines
+from tests.support.scenes.process import Hook
+from tests.support.scenes.scene import Scene, codes, only
+from tests.support.scenes.witnesses import DB, SETS, annotate, database, kills, scene_of, takes_node
 
 POLICIES = {
     "evict": kills(),

@@ -14,11 +14,19 @@ from chaosd.ledger.ledger import Result, Verdict
 from chaosd.ledger.witness_rules import forgive_loss
 from chaosd.ledger.witnessed import WitnessFault
 from chaosd.reasons import Code
-from tests.kill.freezes import is_frozen
-from tests.kill.helper_side import lost
-from tests.kill.process import Hook
-from tests.kill.scene import START, codes, only
-from tests.kill.witnesses import DB, annotate, database, kills, scene_of, takes_node, witnessed
+from tests.support.scenes.freezes import is_frozen
+from tests.support.scenes.helper_side import lost
+from tests.support.scenes.process import Hook
+from tests.support.scenes.scene import START, codes, only
+from tests.support.scenes.witnesses import (
+    DB,
+    annotate,
+    database,
+    kills,
+    scene_of,
+    takes_node,
+    witnessed,
+)
 
 
 def test_a_sound_failover_is_measured_and_read_back() -> None:

@@ -19,10 +19,10 @@ from chaosd.reasons import Code
 from chaosd.sandbox.witness import Witness
 from chaosd.victims.witness.lost_counts import newly_lost, note_counts
 from chaosd.victims.witness.samples import Answer
-from tests.kill.helper_side import lost
-from tests.kill.process import Process
-from tests.kill.scene import START, Scene, codes, only
-from tests.kill.witnesses import DB, edit_witness, kills, scene_of, takes_node, witnessed
+from tests.support.scenes.helper_side import lost
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import START, Scene, codes, only
+from tests.support.scenes.witnesses import DB, edit_witness, kills, scene_of, takes_node, witnessed
 
 DEADLINE = 150
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.trials import Outcome
-from tests.kill.scene import only
-from tests.kill.witnesses import DB, scene_of
+from tests.support.scenes.scene import only
+from tests.support.scenes.witnesses import DB, scene_of
 
 
 def test_a_loss_that_is_found_after_the_recovery_reaches_events_and_history() -> None:

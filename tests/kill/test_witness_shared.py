@@ -13,10 +13,10 @@ from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.objects import owner_reference
 from chaosd.sandbox.scenarios import witness
-from tests.kill.helper_side import HELPERS
-from tests.kill.scene import codes
-from tests.kill.witnesses import DB, SETS, kills, scene_of
 from tests.support import scenarios
+from tests.support.scenes.helper_side import HELPERS
+from tests.support.scenes.scene import codes
+from tests.support.scenes.witnesses import DB, SETS, kills, scene_of
 
 SECOND = "shop/StatefulSet/second"
 OTHER = "shop/StatefulSet/other"

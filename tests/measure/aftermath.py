@@ -8,8 +8,8 @@ from typing import Any
 from chaosd.kube.cluster import ClusterClient
 from chaosd.measure.aftermath import Aftermath
 from chaosd.schedule.times import Every
-from tests.kill.process import Process
-from tests.kill.scene import Scene
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene
 
 SELDOM = Every(timedelta(days=300))
 """Each attempt is begun by the test."""

@@ -19,11 +19,11 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.scenarios import add
 from chaosd.schedule.times import EVERY_WORKLOAD, Slot
-from tests.kill import drains
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, only, policy
 from tests.measure.aftermath import SELDOM, measuring
 from tests.support import scenarios
+from tests.support.scenes import drains
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 DB = "shop/Deployment/db"
 API = "shop/Deployment/api"

@@ -19,9 +19,9 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.scenarios import HTTP, OPT_IN, add
 from chaosd.sandbox.services import SERVICE_LABEL, SLICES
 from chaosd.victims.target import Scope
-from tests.kill.scene import Scene, configured, policy
 from tests.support import scenarios
 from tests.support.sandbox import Denial
+from tests.support.scenes.scene import Scene, configured, policy
 
 INTERVAL = 0.5
 PORT = HTTP["containerPort"]

@@ -10,9 +10,9 @@ import pytest
 
 from chaosd.daemon.etcd_meter import EtcdMeter
 from chaosd.ledger.ledger import EtcdCost, Intent, Verdict
-from tests.kill.etcd_scene import POLICIES, etcd, scene_of
-from tests.kill.process import Process
-from tests.kill.scene import Scene
+from tests.support.scenes.etcd_scene import POLICIES, etcd, scene_of
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene
 from tests.support.waiting import until
 
 

@@ -17,11 +17,11 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.objects import Json
 from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.scenarios import add
-from tests.kill.helper_side import HELPER, HELPERS, helpers, lost
-from tests.kill.process import Hook
-from tests.kill.scene import Scene, configured, only, policy
 from tests.measure.aftermath import SELDOM, measuring
 from tests.support import scenarios
+from tests.support.scenes.helper_side import HELPER, HELPERS, helpers, lost
+from tests.support.scenes.process import Hook
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 LOCK = {elections.LEASE: "lock"}
 LABEL = {elections.LEADER_LABEL: "role=primary"}

@@ -26,10 +26,10 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.listener import Address, Listener
 from chaosd.sandbox.scenarios import HTTP
 from chaosd.victims.pod.drawn import DEFAULT_CONTAINER, container_of
-from tests.kill.scene import Scene, configured, policy
 from tests.measure.pods import META
 from tests.support import scenarios
 from tests.support.sandbox import Denial
+from tests.support.scenes.scene import Scene, configured, policy
 
 Json = dict[str, Any]
 PORT = HTTP["containerPort"]

@@ -16,11 +16,11 @@ from chaosd.sandbox.elections import LEASES
 from chaosd.sandbox.objects import owner_reference
 from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.scenarios import add
-from tests.kill.helper_side import HELPER, HELPERS
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, only, policy
 from tests.measure.aftermath import SELDOM, measuring
 from tests.support import scenarios
+from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 ROLE = "postgres-operator.crunchydata.com/role"
 FIRST, SECOND = "hippo-instance1-8x7m-0", "hippo-instance1-q2wd-0"

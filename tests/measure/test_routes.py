@@ -21,8 +21,8 @@ from chaosd.measure.containers import Container, ContainerPort, ServingPod, Serv
 from chaosd.measure.routes import Request, Route, route_of
 from chaosd.measure.services import Endpoint, Service, ServiceSlice
 from chaosd.measure.serving import serving
-from tests.kill.scene import policy
 from tests.measure.pods import META, pod
+from tests.support.scenes.scene import policy
 
 
 def behind(service: str = "web", pods: str = "12", **port: Any) -> ServiceSlice:

@@ -27,10 +27,10 @@ from chaosd.measure.traffic_cost import is_mixed_with_another_kill, unavoidable_
 from chaosd.measure.traffic_watch import MAX_SERVICES, HitService, RealTraffic
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
-from tests.kill.helper_side import HELPER, HELPERS
-from tests.kill.scene import Scene, configured, only, policy
 from tests.measure.aftermath import SELDOM
 from tests.support import scenarios
+from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.scene import Scene, configured, only, policy
 from tests.tools.monitoring.prometheus import Prometheus
 
 Rates = Callable[[int], tuple[float, float]]

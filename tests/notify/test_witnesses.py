@@ -11,11 +11,11 @@ from chaosd.notify.notifications import Situation
 from chaosd.notify.witnesses import WitnessRoll
 from chaosd.victims.witness.roll import MAX_ASKED, Unreadable, call_roll
 from chaosd.victims.witness.samples import NoWitnesses
-from tests.kill.witnesses import DB, scene_of
 from tests.ledger.ledgers import NOW, WEB
 from tests.notify.messages import remembered, tell
 from tests.report.stories import INTENTS
 from tests.report.witness_stories import LOST, witnessed
+from tests.support.scenes.witnesses import DB, scene_of
 
 
 def test_a_recovery_is_no_all_clear_before_the_read_back() -> None:

@@ -10,7 +10,7 @@ from typing import Any
 from chaosd.config import model
 from chaosd.probes.ask import ProbeChecker
 from chaosd.probes.judge import State, probes
-from tests.kill.scene import configured
+from tests.support.scenes.scene import configured
 from tests.tools.monitoring.prometheus import Prometheus
 
 

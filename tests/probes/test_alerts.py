@@ -16,8 +16,8 @@ from chaosd.config import model
 from chaosd.loading.load import load_text
 from chaosd.probes.ask import ProbeChecker
 from chaosd.probes.judge import NO_ALERTS, State, probes
-from tests.kill.scene import configured
 from tests.probes.prometheus import ask, samples
+from tests.support.scenes.scene import configured
 from tests.support.waiting import until
 from tests.tools.monitoring.alertmanager import alertmanager
 from tests.tools.monitoring.prometheus import Prometheus

@@ -12,10 +12,10 @@ import pytest
 from chaosd.config.model import Probe, Prometheus, TlsFiles
 from chaosd.probes.ask import ProbeChecker
 from chaosd.probes.judge import State, probes
-from tests.kill.scene import configured
 from tests.probes.prometheus import vector
 from tests.support.etcd_members.authority import Authority
 from tests.support.ports import steady_ports
+from tests.support.scenes.scene import configured
 from tests.victims.etcd.stub import Pieces, Stub, http
 
 TOKEN = "s3cr3t"

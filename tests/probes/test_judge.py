@@ -20,7 +20,7 @@ from chaosd.probes.judge import (
     probes,
 )
 from chaosd.reasons import Code
-from tests.kill.scene import START, configured, policy
+from tests.support.scenes.scene import START, configured, policy
 
 SECOND = timedelta(seconds=1)
 ERRORS = Probe(name="errors", query="errors", expect="< 0.01")

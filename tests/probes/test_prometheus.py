@@ -12,12 +12,12 @@ from chaosd.config import model
 from chaosd.probes.ask import ProbeChecker, ProbeWatch
 from chaosd.probes.judge import State
 from chaosd.reasons import Code
-from tests.kill import troubles as on
-from tests.kill.process import Ended
-from tests.kill.scene import Scene, codes, configured
 from tests.probes.experiments import VALUE, prometheus, translated
 from tests.probes.prometheus import ask, samples
 from tests.support.ports import steady_ports
+from tests.support.scenes import troubles as on
+from tests.support.scenes.process import Ended
+from tests.support.scenes.scene import Scene, codes, configured
 from tests.support.waiting import until
 from tests.tools.monitoring.prometheus import Prometheus, program
 

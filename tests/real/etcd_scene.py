@@ -30,12 +30,12 @@ from chaosd.victims.etcd.gateway import HttpGateway
 from chaosd.victims.etcd.health import ClusterHealth, MemberReply
 from chaosd.victims.etcd.target import EtcdTarget
 from chaosd.victims.target import Candidate, Guarded, Impact, Scope
-from tests.kill.cluster_side import connection
-from tests.kill.process import Ended, Process
-from tests.kill.scene import Scene, configured, policy
 from tests.support import scenarios
 from tests.support.context import swap
 from tests.support.etcd_members import EtcdCluster, Member, Tls
+from tests.support.scenes.cluster_side import connection
+from tests.support.scenes.process import Ended, Process
+from tests.support.scenes.scene import Scene, configured, policy
 from tests.support.waiting import until
 
 SPACE = "data"

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 from chaosd.ledger.ledger import StepState
-from tests.kill.process import Ended
 from tests.real.etcd_scene import KEY, EtcdScene, mend, pids, pod_of, scene_of
 from tests.support.etcd_members import EtcdCluster, Member
+from tests.support.scenes.process import Ended
 from tests.support.waiting import until
 
 

@@ -29,12 +29,12 @@ from chaosd.victims.etcd.clusters import EtcdClusters, EtcdGuard
 from chaosd.victims.etcd.gateway import HttpGateway
 from chaosd.victims.etcd.target import EtcdTarget
 from tests.helper.real_processes import never
-from tests.kill.cluster_side import connection
-from tests.kill.scene import Scene, configured, only
 from tests.real.etcd_scene import declared, member_policy, pids
 from tests.support import scenarios
 from tests.support.context import swap
 from tests.support.etcd_members import EtcdCluster
+from tests.support.scenes.cluster_side import connection
+from tests.support.scenes.scene import Scene, configured, only
 from tests.support.waiting import until
 
 HELPER = Helper("chaosd-helper", "registry.example.com/chaosd:1.0")

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from chaosd.report.pages.page import status_text
 from chaosd.report.status import current_status
-from tests.kill.freezes import frozen_scene
 from tests.report.rendering import home
+from tests.support.scenes.freezes import frozen_scene
 
 
 def test_a_frozen_pod_is_named_until_it_is_thawed() -> None:

@@ -8,9 +8,9 @@ from chaosd.report.metrics.kill_series import list_kills
 from chaosd.report.pages.page import status_text
 from chaosd.report.status import current_status
 from chaosd.victims.witness.samples import Answer
-from tests.kill.witnesses import DB
 from tests.report.rendering import home
 from tests.report.scene import START, Scene
+from tests.support.scenes.witnesses import DB
 
 
 def test_it_is_a_warning_and_no_alert() -> None:

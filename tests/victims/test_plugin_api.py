@@ -11,7 +11,7 @@ from chaosd.config.model import Action, TargetKind
 from chaosd.ledger.ledger import Verdict
 from chaosd.loading.kinds import guard_plugin
 from chaosd.reasons import Code
-from tests.kill.scene import Scene, codes, configured, only, policy
+from tests.support.scenes.scene import Scene, codes, configured, only, policy
 from tests.victims.plugin_of_all_types import FIELDS, REVISION, Consumers, Options
 
 NAME = TargetKind("tests.example.com/queue")

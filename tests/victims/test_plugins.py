@@ -30,13 +30,13 @@ from chaosd.reasons import Code
 from chaosd.report.pages.page import text
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.changes import ChangedWorkloads
-from tests.kill import troubles as on
-from tests.kill.cluster_side import connection
-from tests.kill.etcd_scene import MAIN, data
-from tests.kill.process import Process
-from tests.kill.scene import Scene, codes, configured, only, policy
 from tests.support import scenarios
 from tests.support.guard import Silent
+from tests.support.scenes import troubles as on
+from tests.support.scenes.cluster_side import connection
+from tests.support.scenes.etcd_scene import MAIN, data
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, codes, configured, only, policy
 from tests.victims.example_plugin import checked, shown
 
 NAME = TargetKind("tests.example.com/workload")

@@ -14,8 +14,8 @@ from chaosd.schedule.times import MeanTime
 from chaosd.schedule.windows import parse_windows
 from chaosd.text import wrap
 from chaosd.victims.opt_in import UNMARKED
-from tests.kill.scene import Scene, configured, only, policy
 from tests.support import scenarios
+from tests.support.scenes.scene import Scene, configured, only, policy
 from tests.victims.subjects import codes, sift, workload
 
 LONGEST = 250_000  # all annotations of an object may have 256 KiB

@@ -5,8 +5,8 @@ from __future__ import annotations
 from chaosd.k8s.quantity import amount
 from chaosd.k8s.selector import from_label_selector
 from chaosd.victims.pod.drawn import container_of
-from tests.kill import troubles as on
-from tests.kill.scene import Scene, configured
+from tests.support.scenes import troubles as on
+from tests.support.scenes.scene import Scene, configured
 from tests.victims.subjects import pod
 
 

@@ -13,8 +13,8 @@ from typing import Any
 from chaosd.sandbox import elections
 from chaosd.sandbox.cluster import Change
 from chaosd.sandbox.freeze_helpers import kill_helper
-from tests.kill.cuts import allow_cuts
 from tests.support import scenarios
+from tests.support.scenes.cuts import allow_cuts
 from tests.years.checks import Schedule, wished
 from tests.years.victims import HELPERS
 from tests.years.world import Call, going, serves

@@ -14,8 +14,8 @@ from chaosd.evidence.answer_text import describe_outcome
 from chaosd.history.answer import Answer, Place, Question, look_up
 from chaosd.history.records import Kill
 from chaosd.kube.clock import ServerClock
+from tests.support.daemon import connected
 from tests.support.inprocess import InProcessTransport
-from tests.years.daemon import connected
 from tests.years.world import World
 
 AROUND = timedelta(minutes=1)

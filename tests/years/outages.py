@@ -15,9 +15,9 @@ from chaosd.sandbox.controllers import Controllers
 from chaosd.sandbox.freeze_helpers import order_of
 from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.scenarios import witness
-from tests.kill.cuts import allow_cuts
 from tests.support import scenarios
 from tests.support.failing import fail_pod, stayed_broken
+from tests.support.scenes.cuts import allow_cuts
 from tests.years.checks import Schedule
 from tests.years.victims import HELPERS
 from tests.years.world import going, serves

@@ -38,9 +38,9 @@ from chaosd.notify.messenger import Messenger
 from chaosd.notify.notifications import SentLog, Situation, compose_messages, pending_notifications
 from chaosd.risks.night import NightlyScanner
 from tests.real.kubeconfig import write_kubeconfig
+from tests.support.daemon import Daemon
 from tests.support.inprocess import InProcessTransport
 from tests.support.scripted import NO_RETRIES
-from tests.years.daemon import Daemon
 from tests.years.world import World
 
 _CONTROLS = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u202e]")

@@ -28,9 +28,9 @@ from chaosd.sandbox.objects import Resource
 from chaosd.sandbox.requests import Request, Target
 from chaosd.sandbox.scenarios import HTTP, TemplateOptions, add
 from tests.support import scenarios
+from tests.support.daemon import Daemon
 from tests.support.sandbox import Api
 from tests.years.checks import Rules, Schedule
-from tests.years.daemon import Daemon
 from tests.years.hostile import LABEL, LARGE, NAME, Edit, Json, edits_of, hostile_fields
 from tests.years.outputs import check_outputs, check_stored
 from tests.years.victims import HELPERS

@@ -19,10 +19,10 @@ from chaosd.ledger.witness_rules import forgive_loss
 from chaosd.sandbox.cluster import Change
 from chaosd.sandbox.scenarios import witness
 from tests.support import scenarios
+from tests.support.daemon import connected
 from tests.support.etcd import EtcdOfPods
 from tests.support.inprocess import InProcessTransport
 from tests.support.witnesses import SimulatedNetwork
-from tests.years.daemon import connected
 from tests.years.victims import HELPERS, KINDS, Machines, Members, fill
 from tests.years.world import Call, Wire, World, going, serves, tainted
 

@@ -24,9 +24,10 @@ from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Change
 from chaosd.sandbox.scenarios import witness
 from tests.support import scenarios
+from tests.support.daemon import Died
 from tests.years.checks import SLACK, Rules, Schedule, wished
 from tests.years.victims import HELPERS
-from tests.years.world import Died, going, serves
+from tests.years.world import going, serves
 from tests.years.year import FILE, LEDGER, START, Year
 
 DB = "store/StatefulSet/db"

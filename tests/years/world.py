@@ -20,10 +20,10 @@ from chaosd.loading.load import FileSettings
 from chaosd.sandbox.cluster import Change, Cluster
 from chaosd.sandbox.controllers import Controllers
 from tests.support.clock import VirtualClock
+from tests.support.daemon import Daemon, Died, connected
 from tests.support.inprocess import InProcessTransport
 from tests.support.sandbox import Api
 from tests.support.tape import Tape
-from tests.years.daemon import Daemon, connected
 
 TAINT = "chaosd.io/drain"
 FAULTS = {
@@ -43,10 +43,6 @@ FAULTS = {
 
 class Broken(BaseException):
     """A promise was broken; nothing in chaosd may catch this."""
-
-
-class Died(BaseException):
-    """The process is gone; nothing in it may catch this."""
 
 
 @dataclass(frozen=True)

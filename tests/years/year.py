@@ -24,14 +24,14 @@ from chaosd.probes.judge import ALERTS, Answer, State
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Change
 from tests.support import scenarios
+from tests.support.daemon import Daemon, Died, connected
 from tests.support.etcd import EtcdOfPods
 from tests.support.inprocess import InProcessTransport
 from tests.support.witnesses import SimulatedNetwork
 from tests.years.checks import SCHEDULES, Kill, Rules, complaint, wished
-from tests.years.daemon import Daemon, connected
 from tests.years.history import HistoryCheck
 from tests.years.victims import DATA, HELPERS, Members
-from tests.years.world import FAULTS, Call, Died, Wire, World, going, serves, tainted
+from tests.years.world import FAULTS, Call, Wire, World, going, serves, tainted
 
 START = datetime(2026, 3, 2, 6, 0, tzinfo=UTC)
 OPT_IN = "chaosd.io/enabled"

@@ -15,13 +15,13 @@ from chaosd.kill.reload import Reload
 from chaosd.ledger.ledger import Result, StepState, Verdict
 from chaosd.ledger.shown import Bystanders, FrozenPod, Hurt, Method, Served, ServiceCheck, Shown
 from chaosd.ports import KubeEvent, Loaded
-from tests.kill.cuts import cut_scene
-from tests.kill.freezes import frozen_scene
-from tests.kill.scene import only
-from tests.kill.troubles import WEB
 from tests.report.scene import START, Scene, configuration, nights, policy
 from tests.report.statuses import drain, draining
 from tests.report.witness_stories import LOST, witnessed
+from tests.support.scenes.cuts import cut_scene
+from tests.support.scenes.freezes import frozen_scene
+from tests.support.scenes.scene import only
+from tests.support.scenes.troubles import WEB
 
 DOCS = Path(__file__).parents[3] / "docs"
 

@@ -30,10 +30,10 @@ from chaosd.report.metrics import evidence_series, kill_series
 from chaosd.report.metrics.evidence_series import list_evidence
 from chaosd.report.metrics.metrics import DECLARED, Metrics
 from tests.history.kills import frozen_leader
-from tests.kill.cuts import as_cut
 from tests.report.etcd_scene import backed_up, drilled, saw, standing, with_sizes
 from tests.report.scene import CART, START, WEB, Scene, configuration, nights, policy
 from tests.report.witness_stories import LOST
+from tests.support.scenes.cuts import as_cut
 
 OPEN_METRICS = "application/openmetrics-text; version=1.0.0; charset=utf-8"
 FAILED_CALLERS = Shown(checks={str(WEB): ServiceCheck(Served.NO, "web", Method.PATH, 100, 9)})

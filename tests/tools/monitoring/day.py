@@ -32,14 +32,14 @@ from chaosd.report.logs.reporter import Reporter
 from chaosd.report.metrics.metrics import Metrics
 from chaosd.report.metrics.rows import MAX_ROWS, Table
 from tests.history.kills import frozen_leader
-from tests.kill.cuts import as_cut
 from tests.report.etcd_scene import backed_up, drilled, standing, with_sizes
 from tests.report.witness_stories import LOST
 from tests.support import scenarios
+from tests.support.daemon import Daemon, connected
 from tests.support.etcd import reply
 from tests.support.sandbox import Rule
+from tests.support.scenes.cuts import as_cut
 from tests.tools.monitoring.synthetic import measured, past_kills
-from tests.years.daemon import Daemon, connected
 from tests.years.world import Wire, World
 
 WEDNESDAY = datetime(2026, 12, 16, 16, tzinfo=UTC)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from chaosd.config.model import NodeRules
 from chaosd.ledger.ledger import Verdict
-from tests.kill.drains import HOLD, begun, drains, pods_on
-from tests.kill.scene import Scene, configured, only
+from tests.support.scenes.drains import HOLD, begun, drains, pods_on
+from tests.support.scenes.scene import Scene, configured, only
 
 KEY = "status-taint.cluster-autoscaler.kubernetes.io/chaosd-drain"
 

@@ -12,12 +12,12 @@ from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import Result
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.freeze_helpers import kill_helper
-from tests.kill import troubles as on
-from tests.kill.cluster_side import connection
-from tests.kill.helper_side import HELPER, HELPERS
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, only, policy
 from tests.support import scenarios
+from tests.support.scenes import troubles as on
+from tests.support.scenes.cluster_side import connection
+from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 FREEZE = policy(
     action=Action.FREEZE,

@@ -13,12 +13,12 @@ from chaosd.sandbox.objects import owner_reference
 from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.scenarios import witness
 from chaosd.sandbox.witness import Witness
-from tests.kill.cluster_side import cordon
-from tests.kill.drains import drains
-from tests.kill.helper_side import HELPER, HELPERS
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, only, policy
 from tests.support import scenarios
+from tests.support.scenes.cluster_side import cordon
+from tests.support.scenes.drains import drains
+from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 DB = "shop/StatefulSet/db"
 SETS = "statefulsets.apps"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from chaosd.ledger.ledger import Request
 from chaosd.ledger.rules import REQUEST_LIFETIME, post_request
-from tests.kill.scene import Scene
+from tests.support.scenes.scene import Scene
 
 
 def ask(scene: Scene, name: str = "abcdefgh", workload: str = "", to: str = "web") -> Request:

@@ -13,11 +13,11 @@ from chaosd.http import Reply
 from chaosd.ledger.ledger import VERSION, Halt, LastKill, Ledger, StepState, workload_hash
 from chaosd.ledger.rules import halt
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.cluster_side import NAMESPACE
-from tests.kill.process import Process
-from tests.kill.scene import START, TOO_LATE_TO_WAIT, Scene, changed, configured, policy
 from tests.support import scenarios
 from tests.support.sandbox import Denial
+from tests.support.scenes.cluster_side import NAMESPACE
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import START, TOO_LATE_TO_WAIT, Scene, changed, configured, policy
 
 WEB = "shop/Deployment/web"
 CART = "shop/StatefulSet/cart"

@@ -8,9 +8,9 @@ from typing import Any
 from chaosd.config.model import Configuration, Limits
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
-from tests.kill.scene import Scene, configured, policy
+from tests.support.scenes.scene import Scene, configured, policy
 
-DEADLINE = 60  # seconds, as tests.kill.scene.policy has it
+DEADLINE = 60  # seconds, as tests.support.scenes.scene.policy has it
 ONE_AT_ONCE = configured(policy(), limits=Limits(concurrent=1))
 
 

@@ -15,11 +15,11 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.controllers import Controllers
 from tests.support import scenarios
 from tests.support.clock import VirtualClock
+from tests.support.daemon import connected
 from tests.support.etcd import FakeEtcd
 from tests.support.inprocess import InProcessTransport
 from tests.support.sandbox import Api as SandboxApi
 from tests.support.sandbox import Journal, Removal
-from tests.years.daemon import connected
 
 NAMESPACE = "chaosd"
 

@@ -10,10 +10,10 @@ from chaosd.sandbox import health
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.static_pods import control_plane_node, slow_down_api_servers
-from tests.kill.helper_side import HELPER, HELPERS
-from tests.kill.scene import Scene, configured, policy
 from tests.measure.aftermath import SELDOM
 from tests.support import scenarios
+from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.scene import Scene, configured, policy
 
 SYSTEM = "kube-system"
 API_SERVER = "kube-apiserver-cp-0"

@@ -20,11 +20,11 @@ from chaosd.config.model import (
 )
 from chaosd.k8s.selector import Selector
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, policy
 from tests.support import scenarios
 from tests.support.context import swap
 from tests.support.etcd import EtcdOfPods
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, policy
 
 MAIN = EtcdCluster(name="main", pods=EtcdPods("shop", Selector.parse("app=etcd"), scheme="http"))
 CLAIM = {"volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "data"}}]}

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from tests.kill.drains import begun, reboots
-from tests.kill.reboots import yard
-from tests.kill.scene import Scene
+from tests.support.scenes.drains import begun, reboots
+from tests.support.scenes.reboots import yard
+from tests.support.scenes.scene import Scene
 
 
 def budget_refuses_one_pod(scene: Scene) -> None:

@@ -16,6 +16,10 @@ from chaosd.schedule.times import Slot
 from tests.support.scripted import NO_RETRIES
 
 
+class Died(BaseException):
+    """The process is gone; nothing in it may catch this."""
+
+
 def connected(
     transport: Transport,
     clock: ServerClock,

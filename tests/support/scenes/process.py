@@ -17,15 +17,14 @@ from chaosd.schedule.times import EVERY_WORKLOAD, Slot
 from chaosd.victims.node.cloud import Ec2
 from chaosd.victims.target import Guard
 from tests.support.clock import VirtualClock
+from tests.support.daemon import Daemon, Died, connected
 from tests.support.etcd import FakeEtcd
 from tests.support.inprocess import InProcessTransport
 from tests.support.tape import Tape
 from tests.support.witnesses import SimulatedNetwork
-from tests.years.daemon import Daemon, connected
-from tests.years.world import Died
 
 if TYPE_CHECKING:
-    from tests.kill.scene import Scene
+    from tests.support.scenes.scene import Scene
 
 
 def die() -> NoReturn:

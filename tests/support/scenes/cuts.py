@@ -13,11 +13,11 @@ from chaosd.ledger.cut_shown import CutPod
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.ledger.shown import Shown
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.freezes import FREEZE
-from tests.kill.helper_side import HELPER, HELPERS
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, only
 from tests.support import scenarios
+from tests.support.scenes.freezes import FREEZE
+from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, only
 
 CUT = replace(FREEZE, action=Action.CUT)
 

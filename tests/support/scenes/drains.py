@@ -9,11 +9,11 @@ from typing import Any
 from chaosd.config.model import Action, Configuration, Policy, Select, TargetKind
 from chaosd.ledger.ledger import Result
 from chaosd.sandbox.cluster import Cluster
-from tests.kill.cluster_side import cordon
-from tests.kill.helper_side import HELPER, HELPERS
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured, only, policy
 from tests.support import scenarios
+from tests.support.scenes.cluster_side import cordon
+from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured, only, policy
 
 HOLD = 30
 

@@ -7,8 +7,8 @@ from typing import Any
 from chaosd.config.model import Configuration, OnFailure, Probe
 from chaosd.probes.ask import EVERY, ProbeChecker, ProbeWatch
 from chaosd.probes.judge import State
-from tests.kill.process import Process
-from tests.kill.scene import Scene, configured
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene, configured
 
 
 class Monitoring(ProbeChecker):

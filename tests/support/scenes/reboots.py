@@ -7,10 +7,10 @@ from typing import Any
 from chaosd.config.model import Configuration
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import REBOOT as REBOOT_SECONDS
-from tests.kill.drains import begun as begun_drain
-from tests.kill.drains import reboots, with_helpers
-from tests.kill.process import Process
-from tests.kill.scene import Scene
+from tests.support.scenes.drains import begun as begun_drain
+from tests.support.scenes.drains import reboots, with_helpers
+from tests.support.scenes.process import Process
+from tests.support.scenes.scene import Scene
 
 
 def yard(cluster: Cluster) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from chaosd.config.model import Helper
-from tests.kill.scene import Scene
+from tests.support.scenes.scene import Scene
 
 HELPERS = "chaosd-helper"
 HELPER = Helper(HELPERS, "chaosd:1")

@@ -21,9 +21,9 @@ from chaosd.sandbox.controllers import Controllers
 from chaosd.sandbox.pods import Timings
 from chaosd.schedule.times import Every
 from chaosd.schedule.windows import Windows
-from tests.kill.cluster_side import NAMESPACE, Sandbox, build, connection
-from tests.kill.process import Clock, Ended, Process
 from tests.support.sandbox import RequestRecord, Rule
+from tests.support.scenes.cluster_side import NAMESPACE, Sandbox, build, connection
+from tests.support.scenes.process import Clock, Ended, Process
 
 START = datetime(2026, 3, 4, 10, 0, tzinfo=UTC)  # a Wednesday
 OPEN = Windows("UTC")

@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from chaosd.calls import CallFailed, NotFound
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.node.cloud import Ec2
-from tests.kill.scene import Scene
 from tests.support import scenarios
+from tests.support.scenes.scene import Scene
 
 
 @dataclass
