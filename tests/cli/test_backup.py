@@ -24,6 +24,7 @@ from chaosd.restore.contents import Contents
 from chaosd.restore.stored import read_renew_time, read_uid
 from tests.cli.backups import DATABASE, SECRET, SNAPSHOT, UID, Desk
 from tests.cli.support import in_a_process
+from tests.support.tables import named_rows
 
 NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
 HANG = "exec sleep 600"
@@ -157,18 +158,22 @@ def test_invalid_input_exits_2(desk: Desk) -> None:
     assert (done.exit_code, "etcdutl was not found" in done.stderr) == (2, True)
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("held", "asked", "outcome"),
-    [
-        ({}, {}, "good"),
-        ({"data_at": NOW - timedelta(hours=2)}, {}, "tooOld"),
-        ({"data_at": NOW - timedelta(hours=2), "cluster_uid": None}, {}, "tooOld"),
-        ({"data_at": NOW + timedelta(hours=2)}, {}, "unverified"),
-        ({"data_at": None}, {}, "unverified"),
-        ({"data_at": None}, {"max_age": None}, "good"),
-        ({"cluster_uid": None}, {}, "unverified"),
-        ({}, {"cluster_uid": None}, "unverified"),
-    ],
+    {
+        "fresh": ({}, {}, "good"),
+        "too old": ({"data_at": NOW - timedelta(hours=2)}, {}, "tooOld"),
+        "too old, unknown cluster": (
+            {"data_at": NOW - timedelta(hours=2), "cluster_uid": None},
+            {},
+            "tooOld",
+        ),
+        "from the future": ({"data_at": NOW + timedelta(hours=2)}, {}, "unverified"),
+        "unknown age": ({"data_at": None}, {}, "unverified"),
+        "unknown age, no limit": ({"data_at": None}, {"max_age": None}, "good"),
+        "backup names no cluster": ({"cluster_uid": None}, {}, "unverified"),
+        "no cluster to compare with": ({}, {"cluster_uid": None}, "unverified"),
+    },
 )
 def test_only_a_verified_backup_passes(
     held: dict[str, Any], asked: dict[str, Any], outcome: str

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.cli.support import EXAMPLES, chaosd, config
+from tests.support.tables import named_rows
 
 COMMANDS = "run halt resume forgive attempt status check plan windows schema history".split()
 HEAVY = ("kubernetes", "apscheduler", "starlette", "uvicorn", "prometheus_client", "structlog")
@@ -36,21 +37,21 @@ def test_the_version() -> None:
     assert (answer.code, answer.out.startswith("chaosd "), answer.out.count("\n")) == (0, True, 1)
 
 
-@pytest.mark.parametrize(
+@named_rows(
     "args",
-    [
-        ("nope",),
-        ("windows",),
-        ("windows", "a", "b"),
-        ("check", "x", "--output", "xml"),
-        ("attempt",),
-        ("attempt", "web", "--target", "web"),
-        ("forgive", "web"),
-        ("status", "--file", "/no/such.yaml"),
-        ("run",),
-        ("run", "/nonexistent.yaml"),
-        ("run", str(EXAMPLES[0]), "--listen", "8080"),
-    ],
+    {
+        "unknown command": ("nope",),
+        "windows without a file": ("windows",),
+        "windows with two files": ("windows", "a", "b"),
+        "unknown output format": ("check", "x", "--output", "xml"),
+        "attempt without a policy": ("attempt",),
+        "attempt with a bare target": ("attempt", "web", "--target", "web"),
+        "forgive with a bare name": ("forgive", "web"),
+        "status of a missing file": ("status", "--file", "/no/such.yaml"),
+        "run without a file": ("run",),
+        "run with a missing file": ("run", "/nonexistent.yaml"),
+        "listen with a bare port": ("run", str(EXAMPLES[0]), "--listen", "8080"),
+    },
 )
 def test_wrong_input_exits_2_without_a_traceback(args: tuple[str, ...]) -> None:
     """Missing and unknown arguments, and values that are none."""

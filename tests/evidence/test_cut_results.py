@@ -23,6 +23,7 @@ from chaosd.notify.notifications import SentLog, Situation, pending_notification
 from chaosd.report.pages.timeline import build_timeline
 from tests.support.scenes.cuts import cut_scene
 from tests.support.scenes.scene import only
+from tests.support.tables import named_rows
 
 WEB, DB = "shop/Deployment/web", "shop/StatefulSet/db"
 NOW = datetime(2026, 3, 2, tzinfo=UTC)
@@ -44,30 +45,42 @@ def with_outages(seconds, *outages):
     return cut(DB, READY, witness=replace(OUTAGE, outage=seconds, outages=outages))
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("kill", "outcome"),
-    [
-        (cut(), Outcome.SURVIVED),
-        (cut(check=READY), Outcome.RECOVERED),
-        (cut(check=BROKEN), Outcome.FAILED),
-        (cut(off=replace(HELD, packets=0)), Outcome.UNMEASURED),
-        (cut(check=BROKEN, off=replace(HELD, packets=0)), Outcome.UNMEASURED),
-        (cut(off=replace(HELD, packets=None)), Outcome.UNMEASURED),
-        (cut(off=replace(HELD, is_complete=False)), Outcome.UNMEASURED),
-        (cut(WEB, READY, witness=OUTAGE), Outcome.RECOVERED),
-        (cut(DB, READY, witness=OUTAGE), Outcome.SURVIVED),
-        (cut(DB, BROKEN, witness=OUTAGE), Outcome.FAILED),
-        (cut(DB, READY, replace(HELD, packets=0), OUTAGE), Outcome.UNMEASURED),
-        (cut(check=BROKEN, off=replace(HELD, packets=None)), Outcome.UNMEASURED),
-        (cut(off=None), Outcome.UNMEASURED),  # after a rollback
-        (with_outages(105, (5, 110)), Outcome.FAILED),
-        (with_outages(153, (5, 101), (103, 160)), Outcome.FAILED),
-        (with_outages(14, (5, 15), (130, 134)), Outcome.UNMEASURED),
-        (with_outages(30, (5, 15)), Outcome.UNMEASURED),
-        (with_outages(1.2, (101.5, 102.7)), Outcome.UNMEASURED),
-        (with_outages(6, (1, 2), (11, 12), (21, 22), (31, 32), (41, 110)), Outcome.UNMEASURED),
-        (cut(DB, READY, replace(HELD, packets=0), replace(OUTAGE, lost=1)), Outcome.FAILED),
-    ],
+    {
+        "serves its path": (cut(), Outcome.SURVIVED),
+        "only Ready": (cut(check=READY), Outcome.RECOVERED),
+        "broken": (cut(check=BROKEN), Outcome.FAILED),
+        "no packets": (cut(off=replace(HELD, packets=0)), Outcome.UNMEASURED),
+        "broken, no packets": (cut(check=BROKEN, off=replace(HELD, packets=0)), Outcome.UNMEASURED),
+        "packets not counted": (cut(off=replace(HELD, packets=None)), Outcome.UNMEASURED),
+        "incomplete cut": (cut(off=replace(HELD, is_complete=False)), Outcome.UNMEASURED),
+        "witness without data": (cut(WEB, READY, witness=OUTAGE), Outcome.RECOVERED),
+        "witness with data": (cut(DB, READY, witness=OUTAGE), Outcome.SURVIVED),
+        "witness, broken pod": (cut(DB, BROKEN, witness=OUTAGE), Outcome.FAILED),
+        "witness, no packets": (
+            cut(DB, READY, replace(HELD, packets=0), OUTAGE),
+            Outcome.UNMEASURED,
+        ),
+        "broken, packets not counted": (
+            cut(check=BROKEN, off=replace(HELD, packets=None)),
+            Outcome.UNMEASURED,
+        ),
+        "after a rollback": (cut(off=None), Outcome.UNMEASURED),
+        "outage past the deadline": (with_outages(105, (5, 110)), Outcome.FAILED),
+        "second outage goes on": (with_outages(153, (5, 101), (103, 160)), Outcome.FAILED),
+        "new outage much later": (with_outages(14, (5, 15), (130, 134)), Outcome.UNMEASURED),
+        "outage partly unlisted": (with_outages(30, (5, 15)), Outcome.UNMEASURED),
+        "blip at the deadline": (with_outages(1.2, (101.5, 102.7)), Outcome.UNMEASURED),
+        "last outage stands for several": (
+            with_outages(6, (1, 2), (11, 12), (21, 22), (31, 32), (41, 110)),
+            Outcome.UNMEASURED,
+        ),
+        "lost write, no packets": (
+            cut(DB, READY, replace(HELD, packets=0), replace(OUTAGE, lost=1)),
+            Outcome.FAILED,
+        ),
+    },
 )
 def test_the_outcome(kill, outcome):
     assert assess(kill).outcome is outcome

@@ -36,6 +36,7 @@ from chaosd.report.pages import page
 from chaosd.victims.target import Scope
 from tests.history.kills import START, over
 from tests.ledger.ledgers import WEB, configuration, policy
+from tests.support.tables import named_rows
 
 API = "shop/Deployment/api"
 LATER = START + timedelta(hours=1)
@@ -77,29 +78,99 @@ def report(*intents: Intent) -> Evidence:
 SURVIVED, FAILED, INCONCLUSIVE, RECOVERED = Ending
 CHECKED, NOT_SERVED = Shown(checks={WEB: KEPT}), Shown(checks={WEB: DOWN})
 STAYED_DOWN: dict[str, Any] = {"verdict": Verdict.NOT_RECOVERED, "cause": "0 of 6 pods Ready"}
-CASES = [
-    (frozen(KEPT), "freeze", SURVIVED, "callers failed for 4.0 s (the tolerance is 30 s)"),
-    (frozen(DOWN), "freeze", FAILED, "left its Service after 58 s"),
-    (frozen(ServiceCheck(why="too short")), "freeze", INCONCLUSIVE, "not measured: too short"),
-    (leader(Failover(17, lease=15, successor="b")), "evictLeader", SURVIVED, "led by b after 17 s"),
-    (leader(Failover(40, lease=15)), "evictLeader", FAILED, "again only after 40 s"),
-    (leader(Failover(40, lease=15, kept=30)), "evictLeader", SURVIVED, "kept it for 30 s"),
-    (leader(Failover(40, tolerance=60)), "evictLeader", SURVIVED, "the tolerance is 60 s"),
-    (leader(Failover(leaderless=90, lease=15)), "evictLeader", FAILED, "no leader after 90 s"),
-    (leader(Failover(leaderless=20, lease=15)), "evictLeader", INCONCLUSIVE, "for only 20 s"),
-    (leader(Failover(leaderless=90, why="denied")), "evictLeader", INCONCLUSIVE, "denied"),
-    (leader(None), "evictLeader", INCONCLUSIVE, "failover not measured"),
-    (took(3, 3, CHECKED), "evictSeveral", SURVIVED, "kept serving"),
-    (took(3, 6, NOT_SERVED, is_all=True), "evictSeveral", FAILED, "after 3 of 6 pods"),
-    (took(1, 3, NOT_SERVED), "evict", FAILED, "after 1 of 3 pods"),
-    (took(6, 6, Shown(outage=DOWN), is_all=True), "evictAll", RECOVERED, "198 of 240 requests"),
-    (took(6, 6, Shown(), is_all=True, **STAYED_DOWN), "evictAll", FAILED, "0 of 6 pods Ready"),
-    (replace(took(3, 3, CHECKED), group=None, drill=3), "evict", SURVIVED, "kept serving"),
-    (replace(leader(None), role=Role(is_leader=False), shown=CHECKED), "evict", SURVIVED, "kept"),
-]
+CASES = {
+    "freeze survived": (
+        frozen(KEPT),
+        "freeze",
+        SURVIVED,
+        "callers failed for 4.0 s (the tolerance is 30 s)",
+    ),
+    "freeze failed": (frozen(DOWN), "freeze", FAILED, "left its Service after 58 s"),
+    "freeze not measured": (
+        frozen(ServiceCheck(why="too short")),
+        "freeze",
+        INCONCLUSIVE,
+        "not measured: too short",
+    ),
+    "quick failover": (
+        leader(Failover(17, lease=15, successor="b")),
+        "evictLeader",
+        SURVIVED,
+        "led by b after 17 s",
+    ),
+    "slow failover": (
+        leader(Failover(40, lease=15)),
+        "evictLeader",
+        FAILED,
+        "again only after 40 s",
+    ),
+    "old leader kept the lease": (
+        leader(Failover(40, lease=15, kept=30)),
+        "evictLeader",
+        SURVIVED,
+        "kept it for 30 s",
+    ),
+    "failover within the tolerance": (
+        leader(Failover(40, tolerance=60)),
+        "evictLeader",
+        SURVIVED,
+        "the tolerance is 60 s",
+    ),
+    "no new leader": (
+        leader(Failover(leaderless=90, lease=15)),
+        "evictLeader",
+        FAILED,
+        "no leader after 90 s",
+    ),
+    "failover watched too briefly": (
+        leader(Failover(leaderless=20, lease=15)),
+        "evictLeader",
+        INCONCLUSIVE,
+        "for only 20 s",
+    ),
+    "lease unreadable": (
+        leader(Failover(leaderless=90, why="denied")),
+        "evictLeader",
+        INCONCLUSIVE,
+        "denied",
+    ),
+    "failover not measured": (leader(None), "evictLeader", INCONCLUSIVE, "failover not measured"),
+    "several": (took(3, 3, CHECKED), "evictSeveral", SURVIVED, "kept serving"),
+    "half of all": (
+        took(3, 6, NOT_SERVED, is_all=True),
+        "evictSeveral",
+        FAILED,
+        "after 3 of 6 pods",
+    ),
+    "one of several": (took(1, 3, NOT_SERVED), "evict", FAILED, "after 1 of 3 pods"),
+    "all, recovered": (
+        took(6, 6, Shown(outage=DOWN), is_all=True),
+        "evictAll",
+        RECOVERED,
+        "198 of 240 requests",
+    ),
+    "all, stayed down": (
+        took(6, 6, Shown(), is_all=True, **STAYED_DOWN),
+        "evictAll",
+        FAILED,
+        "0 of 6 pods Ready",
+    ),
+    "budget drill": (
+        replace(took(3, 3, CHECKED), group=None, drill=3),
+        "evict",
+        SURVIVED,
+        "kept serving",
+    ),
+    "follower": (
+        replace(leader(None), role=Role(is_leader=False), shown=CHECKED),
+        "evict",
+        SURVIVED,
+        "kept",
+    ),
+}
 
 
-@pytest.mark.parametrize(("intent", "kind", "ending", "words"), CASES)
+@named_rows(("intent", "kind", "ending", "words"), CASES)
 def test_the_report_and_the_conclusion_judge_what_was_really_taken(
     intent: Intent, kind: str, ending: Ending, words: str
 ) -> None:
@@ -118,7 +189,7 @@ def test_the_report_and_the_conclusion_judge_what_was_really_taken(
 
 
 def test_kinds_of_failure_are_never_added_up() -> None:
-    evidence = report(*(case[0] for case in CASES if case[2] is SURVIVED))
+    evidence = report(*(case[0] for case in CASES.values() if case[2] is SURVIVED))
     assert [tally.summary for tally in evidence.workloads[-1].by_action] == [
         "survived 2 of 2 evictions",
         "survived 1 of 1 eviction of several pods",
@@ -194,19 +265,27 @@ def test_a_slow_failover_is_a_message_although_no_service_was_checked() -> None:
     assert "only after 50 s" in message.text
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("failed", "keys", "is_spared"),
-    [
-        (frozen(DOWN), {"action": Action.FREEZE}, True),
-        (frozen(DOWN), {}, False),
-        (leader(Failover(90)), {"member": "leader"}, True),
-        (leader(Failover(90)), {"member": "follower"}, False),
-        (took(3, 3, NOT_SERVED, policy="other"), {"take": Take(2)}, True),
-        (took(3, 3, NOT_SERVED, policy="other"), {"take": ALL}, False),
-        (took(3, 3, NOT_SERVED), {}, False),
-        (took(1, 1, NOT_SERVED), {"take": Take(50, is_percent=True)}, True),
-        (took(2, 2, Shown(), is_all=True, **STAYED_DOWN), {"take": Take(2)}, True),
-    ],
+    {
+        "freeze after freeze": (frozen(DOWN), {"action": Action.FREEZE}, True),
+        "eviction after freeze": (frozen(DOWN), {}, False),
+        "leader after leader": (leader(Failover(90)), {"member": "leader"}, True),
+        "follower after leader": (leader(Failover(90)), {"member": "follower"}, False),
+        "several after several": (took(3, 3, NOT_SERVED, policy="other"), {"take": Take(2)}, True),
+        "all after several": (took(3, 3, NOT_SERVED, policy="other"), {"take": ALL}, False),
+        "one after several": (took(3, 3, NOT_SERVED), {}, False),
+        "a percentage that took one": (
+            took(1, 1, NOT_SERVED),
+            {"take": Take(50, is_percent=True)},
+            True,
+        ),
+        "a number that took all": (
+            took(2, 2, Shown(), is_all=True, **STAYED_DOWN),
+            {"take": Take(2)},
+            True,
+        ),
+    },
 )
 def test_sparing_and_drawing_go_by_the_kind_of_failure(
     failed: Intent, keys: dict[str, Any], *, is_spared: bool

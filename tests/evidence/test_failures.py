@@ -11,6 +11,7 @@ from chaosd.evidence.failures import Failure, open_failures
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Served, ServiceCheck, Shown
 from tests.evidence.kills import API, DOWN, KEPT, OLD, WEB, checked, kill
+from tests.support.tables import named_rows
 
 
 def test_the_newest_failure_is_open_in_whatever_order_the_kills_come() -> None:
@@ -25,18 +26,18 @@ def test_the_newest_failure_is_open_in_whatever_order_the_kills_come() -> None:
         }
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("later", "is_open"),
-    [
-        (checked(1, KEPT), False),
-        (checked(1, ServiceCheck(Served.NO_SERVICE)), False),
-        (checked(1, ServiceCheck(why="the control failed too")), True),
-        (checked(1, KEPT, action=Action.CRASH), True),
-        (checked(1, KEPT, verdict="inconclusive"), True),
-        (checked(1, KEPT, verdict=""), True),
-        (checked(1, KEPT, unclear=True), True),
-        (checked(2, KEPT), True),
-    ],
+    {
+        "kept serving": (checked(1, KEPT), False),
+        "no Service": (checked(1, ServiceCheck(Served.NO_SERVICE)), False),
+        "not measured": (checked(1, ServiceCheck(why="the control failed too")), True),
+        "another action": (checked(1, KEPT, action=Action.CRASH), True),
+        "inconclusive": (checked(1, KEPT, verdict="inconclusive"), True),
+        "no verdict": (checked(1, KEPT, verdict=""), True),
+        "unclear kill": (checked(1, KEPT, unclear=True), True),
+        "at the same time": (checked(2, KEPT), True),
+    },
 )
 def test_only_a_later_survival_of_the_same_kind_clears_it(later: Kill, *, is_open: bool) -> None:
     for failure in (kill(2, None), checked(2, DOWN)):

@@ -17,6 +17,7 @@ from chaosd.k8s.workloads import WORKLOADS
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from tests.evidence.kills import API, DOWN, KEPT, NEW, NOW, WEB, checked, kill
+from tests.support.tables import named_rows
 
 DROPS = Weakness("dropsConnections", "stopped accepting connections too soon", "preStop: ...")
 
@@ -47,24 +48,28 @@ ERRORS = Weakness("failsRequests", "users got 90 errors in 900 requests")
 BY_PATH = ServiceCheck(Served.YES, "web", Method.PATH, 140)
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("shown", "survived", "failed"),
-    [
-        (Shown(checks={WEB: KEPT}), 1, 0),
-        (Shown(checks={WEB: ServiceCheck(Served.NO_SERVICE)}), 0, 0),
-        (Shown((DROPS,), checks={WEB: KEPT}), 1, 0),
-        (Shown((ERRORS,), checks={WEB: BY_PATH}), 1, 0),
-        (Shown(checks={WEB: DOWN}), 0, 1),
-        (Shown((ERRORS,), checks={WEB: DOWN}), 0, 1),
-        (Shown((OUTAGE,)), 0, 1),
-        (Shown((OUTAGE,), checks={WEB: ServiceCheck(why="too slow")}), 0, 0),
-        (Shown(), 0, 0),
-        (Shown(passed={OUTAGE.code: "its Service always had a ready pod"}), 0, 0),
-        (Shown(checks={API: KEPT}), 0, 0),
-        (Shown(checks={WEB: ServiceCheck(why="the control failed too")}), 0, 0),
-        (Shown((ERRORS,)), 0, 0),
-        (Shown((ERRORS,), checks={WEB: KEPT}), 0, 0),
-    ],
+    {
+        "kept serving": (Shown(checks={WEB: KEPT}), 1, 0),
+        "no Service": (Shown(checks={WEB: ServiceCheck(Served.NO_SERVICE)}), 0, 0),
+        "drops connections": (Shown((DROPS,), checks={WEB: KEPT}), 1, 0),
+        "user errors, path served": (Shown((ERRORS,), checks={WEB: BY_PATH}), 1, 0),
+        "down": (Shown(checks={WEB: DOWN}), 0, 1),
+        "user errors and down": (Shown((ERRORS,), checks={WEB: DOWN}), 0, 1),
+        "outage without a check": (Shown((OUTAGE,)), 0, 1),
+        "outage, not measured": (
+            Shown((OUTAGE,), checks={WEB: ServiceCheck(why="too slow")}),
+            0,
+            0,
+        ),
+        "nothing shown": (Shown(), 0, 0),
+        "only no outage": (Shown(passed={OUTAGE.code: "its Service always had a ready pod"}), 0, 0),
+        "another workload served": (Shown(checks={API: KEPT}), 0, 0),
+        "control failed": (Shown(checks={WEB: ServiceCheck(why="the control failed too")}), 0, 0),
+        "user errors without a check": (Shown((ERRORS,)), 0, 0),
+        "user errors, no path checked": (Shown((ERRORS,), checks={WEB: KEPT}), 0, 0),
+    },
 )
 def test_survived_means_recovered_and_kept_serving(
     shown: Shown, survived: int, failed: int

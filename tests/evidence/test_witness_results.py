@@ -13,28 +13,54 @@ from chaosd.ledger.witnessed import Witnessed, WitnessFault
 from tests.report.stories import INTENTS, SERVED
 from tests.report.witness_stories import LOST, SLOW, SOUND, witnessed
 from tests.support.intents import WEB
+from tests.support.tables import named_rows
 
 NO_ENDPOINT = ServiceCheck(Served.NO, "web", Method.ENDPOINTS, seconds=90)
 REFUSED = ServiceCheck(Served.NO, "web", Method.CONNECTIONS, 100, 40, seconds=20)
 RESTARTED = replace(SOUND, fault=WitnessFault.RESTARTED, is_read_back=False)
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("check", "seen", "with_data", "without_data"),
-    [
-        (SERVED, SOUND, Outcome.SURVIVED, Outcome.SURVIVED),
-        (ServiceCheck(Served.NO_SERVICE), SOUND, Outcome.SURVIVED, Outcome.SURVIVED),
-        (ServiceCheck(), SOUND, Outcome.SURVIVED, Outcome.UNMEASURED),
-        (NO_ENDPOINT, SOUND, Outcome.SURVIVED, Outcome.FAILED),
-        (REFUSED, SOUND, Outcome.SURVIVED, Outcome.FAILED),
-        (replace(REFUSED, seconds=46), SOUND, Outcome.FAILED, Outcome.FAILED),
-        (REFUSED, RESTARTED, Outcome.UNMEASURED, Outcome.FAILED),
-        (SERVED, replace(SOUND, is_read_back=False), Outcome.UNMEASURED, Outcome.UNMEASURED),
-        (SERVED, replace(SOUND, is_down=True), Outcome.UNMEASURED, Outcome.UNMEASURED),
-        (SERVED, replace(SOUND, outage=45), Outcome.SURVIVED, Outcome.SURVIVED),
-        (SERVED, replace(SLOW, fault=WitnessFault.SILENT), Outcome.FAILED, Outcome.FAILED),
-        (SERVED, replace(RESTARTED, lost=1), Outcome.FAILED, Outcome.FAILED),
-    ],
+    {
+        "served": (SERVED, SOUND, Outcome.SURVIVED, Outcome.SURVIVED),
+        "no Service": (ServiceCheck(Served.NO_SERVICE), SOUND, Outcome.SURVIVED, Outcome.SURVIVED),
+        "not measured": (ServiceCheck(), SOUND, Outcome.SURVIVED, Outcome.UNMEASURED),
+        "no endpoint": (NO_ENDPOINT, SOUND, Outcome.SURVIVED, Outcome.FAILED),
+        "refused": (REFUSED, SOUND, Outcome.SURVIVED, Outcome.FAILED),
+        "refused too long": (replace(REFUSED, seconds=46), SOUND, Outcome.FAILED, Outcome.FAILED),
+        "refused, witness restarted": (REFUSED, RESTARTED, Outcome.UNMEASURED, Outcome.FAILED),
+        "not read back": (
+            SERVED,
+            replace(SOUND, is_read_back=False),
+            Outcome.UNMEASURED,
+            Outcome.UNMEASURED,
+        ),
+        "witness still down": (
+            SERVED,
+            replace(SOUND, is_down=True),
+            Outcome.UNMEASURED,
+            Outcome.UNMEASURED,
+        ),
+        "outage at the tolerance": (
+            SERVED,
+            replace(SOUND, outage=45),
+            Outcome.SURVIVED,
+            Outcome.SURVIVED,
+        ),
+        "slow and silent": (
+            SERVED,
+            replace(SLOW, fault=WitnessFault.SILENT),
+            Outcome.FAILED,
+            Outcome.FAILED,
+        ),
+        "lost write despite a restart": (
+            SERVED,
+            replace(RESTARTED, lost=1),
+            Outcome.FAILED,
+            Outcome.FAILED,
+        ),
+    },
 )
 def test_a_witness_replaces_the_service_check_only_where_there_is_data(
     check: ServiceCheck, seen: Witnessed, with_data: Outcome, without_data: Outcome

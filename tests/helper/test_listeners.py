@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.helper.machines import BOOT_ID, ORDERED, UNTIL, UP, Machine, rfc3339
+from tests.support.tables import named_rows
 
 HOST = "net:[4026531840]"
 PORT = 2380
@@ -97,23 +98,55 @@ def garble_sockets(machine: Machine) -> None:
     (machine.proc / "500/net/tcp").write_text("head\nnonsense\n")
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("change", "code", "words"),
-    [
-        (lambda machine: serve(machine, name="nginx"), GONE, "no process etcd listens"),
-        (lambda machine: serve(machine, state="01"), GONE, "no process etcd listens"),
-        (lambda machine: serve(machine, owned=False), GONE, "no process etcd listens"),
-        (lambda machine: serve(machine, network="net:[7]"), GONE, "no process etcd listens"),
-        (lambda machine: [serve(machine, 500), serve(machine, 600)], REFUSED, "several"),
-        (lambda machine: serve(machine, started=AT_ORDER + 1), GONE, "after the order"),
-        (lambda machine: serve(machine, started=AT_ORDER - 4), REFUSED, "just before the order"),
-        (replace_when_opened, REFUSED, "has changed"),
-        (restart_machine, GONE, "the machine has restarted"),
-        (set_clock(-1), REFUSED, "the order is for"),
-        (set_clock(40), REFUSED, "too late"),
-        (garble_sockets, REFUSED, "can't be read"),
-        (lambda machine: (machine.proc / "1/ns/net").unlink(), REFUSED, "network namespace"),
-    ],
+    {
+        "another program": (
+            lambda machine: serve(machine, name="nginx"),
+            GONE,
+            "no process etcd listens",
+        ),
+        "not listening": (
+            lambda machine: serve(machine, state="01"),
+            GONE,
+            "no process etcd listens",
+        ),
+        "not its socket": (
+            lambda machine: serve(machine, owned=False),
+            GONE,
+            "no process etcd listens",
+        ),
+        "another network": (
+            lambda machine: serve(machine, network="net:[7]"),
+            GONE,
+            "no process etcd listens",
+        ),
+        "two listeners": (
+            lambda machine: [serve(machine, 500), serve(machine, 600)],
+            REFUSED,
+            "several",
+        ),
+        "started after the order": (
+            lambda machine: serve(machine, started=AT_ORDER + 1),
+            GONE,
+            "after the order",
+        ),
+        "started just before": (
+            lambda machine: serve(machine, started=AT_ORDER - 4),
+            REFUSED,
+            "just before the order",
+        ),
+        "replaced when opened": (replace_when_opened, REFUSED, "has changed"),
+        "machine restarted": (restart_machine, GONE, "the machine has restarted"),
+        "too early": (set_clock(-1), REFUSED, "the order is for"),
+        "too late": (set_clock(40), REFUSED, "too late"),
+        "garbled sockets": (garble_sockets, REFUSED, "can't be read"),
+        "unknown network namespace": (
+            lambda machine: (machine.proc / "1/ns/net").unlink(),
+            REFUSED,
+            "network namespace",
+        ),
+    },
 )
 def test_in_doubt_nothing_is_killed(
     machine: Machine, change: Change, code: int, words: str

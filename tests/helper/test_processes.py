@@ -9,6 +9,7 @@ import pytest
 
 from chaosd.helper.processes import Gone, Refused, main_process, names_container
 from tests.helper.machines import CONTAINER, OTHER, POD, Machine, scope_of
+from tests.support.tables import named_rows
 
 ID = CONTAINER
 PAUSE = "cc" * 32
@@ -21,44 +22,46 @@ def machine(tmp_path: Path) -> Machine:
     return machine
 
 
-@pytest.mark.parametrize(
+@named_rows(
     "path",
-    [
-        f"0::{POD}/cri-containerd-{ID}.scope",
-        f"0::/kubepods/burstable/pod9/{ID}",
-        f"0::{POD}/crio-{ID}.scope",
-        f"0::{POD}/crio-{ID}.scope/container",
-        f"0::{POD}/docker-{ID}.scope",
-        f"0::/kubelet.slice/kubelet-{POD[1:]}/cri-containerd-{ID}.scope",
-        f"0::/../../kubepods-pod9.slice/cri-containerd-{ID}.scope",
-        f"0::{POD}/libpod-{ID}.scope",
-        f"0::/system.slice/kubepods-besteffort-pod9.slice:cri-containerd:{ID}",
-        f"0::{POD}/cri-containerd-{ID}.scope/init.scope",
-        f"0::{POD}/cri-containerd-{ID}.scope (deleted)",
-        f"12:memory:/kubepods/burstable/pod9/{ID}\n1:name=systemd:/kubepods/burstable/pod9/{ID}",
-        f"3:cpu,cpuacct:/docker/{ID}\n0::/",
-        f"0::/kubepods/pod9/{ID}/docker/{OTHER}",
-    ],
+    {
+        "containerd": f"0::{POD}/cri-containerd-{ID}.scope",
+        "cgroupfs": f"0::/kubepods/burstable/pod9/{ID}",
+        "CRI-O": f"0::{POD}/crio-{ID}.scope",
+        "CRI-O child": f"0::{POD}/crio-{ID}.scope/container",
+        "Docker": f"0::{POD}/docker-{ID}.scope",
+        "under the kubelet slice": f"0::/kubelet.slice/kubelet-{POD[1:]}/cri-containerd-{ID}.scope",
+        "relative path": f"0::/../../kubepods-pod9.slice/cri-containerd-{ID}.scope",
+        "Podman": f"0::{POD}/libpod-{ID}.scope",
+        "with colons": f"0::/system.slice/kubepods-besteffort-pod9.slice:cri-containerd:{ID}",
+        "systemd inside": f"0::{POD}/cri-containerd-{ID}.scope/init.scope",
+        "deleted": f"0::{POD}/cri-containerd-{ID}.scope (deleted)",
+        "cgroup v1": (
+            f"12:memory:/kubepods/burstable/pod9/{ID}\n1:name=systemd:/kubepods/burstable/pod9/{ID}"
+        ),
+        "hybrid": f"3:cpu,cpuacct:/docker/{ID}\n0::/",
+        "nested container": f"0::/kubepods/pod9/{ID}/docker/{OTHER}",
+    },
 )
 def test_a_cgroup_that_names_the_container(path: str) -> None:
     """Both versions of cgroups, both drivers, each runtime, and what the container made below."""
     assert names_container(path + "\n", ID)
 
 
-@pytest.mark.parametrize(
+@named_rows(
     "path",
-    [
-        "",
-        "0::/",
-        f"0::{POD}/cri-containerd-{OTHER}.scope",
-        f"0::{POD}/crio-conmon-{ID}.scope",
-        f"0::{POD}/libpod-conmon-{ID}.scope",
-        f"0::{POD}/cri-containerd-{ID[:-1]}.scope",
-        f"0::{POD}/cri-containerd-0{ID}.scope",
-        f"0::{POD}/{ID}.mount",
-        f"0::/system.slice/watch-{ID}.scope",
-        f"0::/{ID}0",
-    ],
+    {
+        "empty": "",
+        "root": "0::/",
+        "another container": f"0::{POD}/cri-containerd-{OTHER}.scope",
+        "CRI-O monitor": f"0::{POD}/crio-conmon-{ID}.scope",
+        "Podman monitor": f"0::{POD}/libpod-conmon-{ID}.scope",
+        "shorter ID": f"0::{POD}/cri-containerd-{ID[:-1]}.scope",
+        "digit before the ID": f"0::{POD}/cri-containerd-0{ID}.scope",
+        "mount unit": f"0::{POD}/{ID}.mount",
+        "unknown prefix": f"0::/system.slice/watch-{ID}.scope",
+        "digit after the ID": f"0::/{ID}0",
+    },
 )
 def test_an_unrelated_cgroup(path: str) -> None:
     """Neither another container nor the monitor that stands beside one."""

@@ -22,6 +22,7 @@ from tests.helper.machines import (
     reboot_order,
     scope_of,
 )
+from tests.support.tables import named_rows
 
 SECOND = timedelta(seconds=1)
 Change = Callable[[Machine], None]
@@ -69,23 +70,59 @@ def clock(machine: Machine, *now: object) -> None:
     machine.now[:] = now  # type: ignore[assignment]
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("change", "code", "why"),
-    [
-        (lambda m: clock(m, ORDERED - 5.001 * SECOND), REFUSED, "the order is for"),
-        (lambda m: clock(m, UNTIL), REFUSED, "too late"),
-        (lambda m: m.process(310, 200, inner=(1,)), REFUSED, "210, 310 may be it"),
-        (lambda m: successor(m, started=1000.01), REFUSED, "process 210 has changed"),
-        (lambda m: successor(m, cgroup=scope_of(OTHER)), GONE, "210 has ended by itself"),
-        (lambda m: successor(m, state="Z"), GONE, "210 has ended by itself"),
-        (lambda m: successor(m, inner=(2,)), REFUSED, "process 210 has changed"),
-        (vanishing, GONE, "process 210 has ended by itself"),
-        (lambda m: setattr(m, "on_open", raising(errno.ESRCH)), GONE, "has ended by itself"),
-        (lambda m: setattr(m, "on_open", raising(errno.EMFILE)), REFUSED, "can't be held on to"),
-        (lambda m: setattr(m, "on_kill", raising(errno.ESRCH)), GONE, "has ended by itself"),
-        (lambda m: setattr(m, "on_kill", raising(errno.EPERM)), REFUSED, "was not killed"),
-        (lambda m: (m.proc / "210" / "status").write_text(""), REFUSED, "210 can't be read"),
-    ],
+    {
+        "too early": (lambda m: clock(m, ORDERED - 5.001 * SECOND), REFUSED, "the order is for"),
+        "too late": (lambda m: clock(m, UNTIL), REFUSED, "too late"),
+        "two candidates": (
+            lambda m: m.process(310, 200, inner=(1,)),
+            REFUSED,
+            "210, 310 may be it",
+        ),
+        "start time changed": (
+            lambda m: successor(m, started=1000.01),
+            REFUSED,
+            "process 210 has changed",
+        ),
+        "cgroup changed": (
+            lambda m: successor(m, cgroup=scope_of(OTHER)),
+            GONE,
+            "210 has ended by itself",
+        ),
+        "zombie": (lambda m: successor(m, state="Z"), GONE, "210 has ended by itself"),
+        "inner PID changed": (
+            lambda m: successor(m, inner=(2,)),
+            REFUSED,
+            "process 210 has changed",
+        ),
+        "vanishes": (vanishing, GONE, "process 210 has ended by itself"),
+        "gone when opened": (
+            lambda m: setattr(m, "on_open", raising(errno.ESRCH)),
+            GONE,
+            "has ended by itself",
+        ),
+        "too many open files": (
+            lambda m: setattr(m, "on_open", raising(errno.EMFILE)),
+            REFUSED,
+            "can't be held on to",
+        ),
+        "gone when killed": (
+            lambda m: setattr(m, "on_kill", raising(errno.ESRCH)),
+            GONE,
+            "has ended by itself",
+        ),
+        "kill not permitted": (
+            lambda m: setattr(m, "on_kill", raising(errno.EPERM)),
+            REFUSED,
+            "was not killed",
+        ),
+        "empty status": (
+            lambda m: (m.proc / "210" / "status").write_text(""),
+            REFUSED,
+            "210 can't be read",
+        ),
+    },
 )
 def test_a_crash_is_refused(
     machine: Machine,
@@ -143,26 +180,42 @@ def other_namespace(machine: Machine) -> None:
     link.symlink_to("pid:[4026532511]")
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("change", "code", "why"),
-    [
-        (lambda m: clock(m, ORDERED - 6 * SECOND), REFUSED, "the order is for"),
-        (lambda m: clock(m, UNTIL), REFUSED, "too late"),
-        (other_namespace, REFUSED, "not in the machine's own pid namespace"),
-        (lambda m: (m.proc / "self/ns/pid").unlink(), REFUSED, "namespace can't be told"),
-        (lambda m: (m.proc / "sys/kernel/random/boot_id").unlink(), REFUSED, "can't be read"),
-        (
+    {
+        "too early": (lambda m: clock(m, ORDERED - 6 * SECOND), REFUSED, "the order is for"),
+        "too late": (lambda m: clock(m, UNTIL), REFUSED, "too late"),
+        "another PID namespace": (
+            other_namespace,
+            REFUSED,
+            "not in the machine's own pid namespace",
+        ),
+        "unknown PID namespace": (
+            lambda m: (m.proc / "self/ns/pid").unlink(),
+            REFUSED,
+            "namespace can't be told",
+        ),
+        "no boot ID": (
+            lambda m: (m.proc / "sys/kernel/random/boot_id").unlink(),
+            REFUSED,
+            "can't be read",
+        ),
+        "another boot ID": (
             lambda m: (m.proc / "sys/kernel/random/boot_id").write_text(BOOT_ID[::-1]),
             GONE,
             "the machine has restarted",
         ),
-        (lambda m: (m.proc / "sys/kernel/random/boot_id").write_text(""), GONE, "has restarted"),
-        (
+        "empty boot ID": (
+            lambda m: (m.proc / "sys/kernel/random/boot_id").write_text(""),
+            GONE,
+            "has restarted",
+        ),
+        "not permitted": (
             lambda m: setattr(m, "on_restart", raising(errno.EPERM)),
             REFUSED,
             "the machine was not restarted: [Errno 1]",
         ),
-    ],
+    },
 )
 def test_a_reboot_is_refused(
     machine: Machine,

@@ -10,6 +10,7 @@ import pytest
 from chaosd.history.records import Kill, Piece, read_piece, read_sums
 from chaosd.ledger.ledger import CAUSE_UNKNOWN
 from tests.stored import stored
+from tests.support.tables import named_rows
 
 EVICTED = {"shop/Deployment/web": ["web-1"]}
 
@@ -38,22 +39,25 @@ def read(**fields: Any) -> Kill:
     return kill
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("fields", "action"),
-    [
-        ({"others": EVICTED}, "drain"),
-        ({"others": EVICTED, "action": "terminate"}, "drain"),
-        ({"others": EVICTED, "planned": "reboot"}, "reboot"),
-        ({"others": EVICTED | {"shop/Deployment/api": []}}, "reboot"),
-        ({}, "reboot"),
-        (
+    {
+        "only evictions": ({"others": EVICTED}, "drain"),
+        "terminate with only evictions": ({"others": EVICTED, "action": "terminate"}, "drain"),
+        "planned reboot": ({"others": EVICTED, "planned": "reboot"}, "reboot"),
+        "a workload without evictions": (
+            {"others": EVICTED | {"shop/Deployment/api": []}},
+            "reboot",
+        ),
+        "no evictions": ({}, "reboot"),
+        "terminate that names the pool": (
             {"others": EVICTED, "action": "terminate", "why": "2 of 3 nodes of the pool"},
             "terminate",
         ),
-        ({"verdict": ""}, "taint"),
-        ({"verdict": "", "action": "drain"}, "taint"),
-        ({"verdict": "", "workload": "shop/Vm/db"}, "reboot"),
-    ],
+        "no verdict": ({"verdict": ""}, "taint"),
+        "drain without a verdict": ({"verdict": "", "action": "drain"}, "taint"),
+        "no verdict, not a node": ({"verdict": "", "workload": "shop/Vm/db"}, "reboot"),
+    },
 )
 def test_an_old_record_is_a_reboot_only_if_it_shows_one(
     fields: dict[str, Any], action: str

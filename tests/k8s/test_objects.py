@@ -16,6 +16,7 @@ from chaosd.k8s.quantity import Resources, amount
 from chaosd.k8s.volumes import PersistentVolume
 from chaosd.k8s.workloads import WORKLOADS, Workload
 from chaosd.victims.workloads import workload_of
+from tests.support.tables import named_rows
 from tests.victims import subjects
 
 META = {"name": "web", "namespace": "shop", "creationTimestamp": "2026-01-05T09:00:00Z"}
@@ -272,22 +273,30 @@ def test_a_cron_job_runs_when_a_job_does(active: Any, finished: bool) -> None:
     assert workload("CronJob", {"active": active}).finished is finished
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("owner", "labels", "key"),
-    [
-        (("ReplicaSet", "web-7f"), {"pod-template-hash": "7f"}, "Deployment/web"),
-        (("ReplicaSet", "a-7f-7f"), {"pod-template-hash": "7f"}, "Deployment/a-7f"),
-        (("ReplicaSet", "web-7f"), {}, "ReplicaSet/web-7f"),
-        (("ReplicaSet", "web-8a"), {"pod-template-hash": "7f"}, "ReplicaSet/web-8a"),
-        (("DaemonSet", "agent"), {"pod-template-hash": "7f"}, "DaemonSet/agent"),
-        (("Cluster", "pg", "postgresql.cnpg.io/v1"), {}, "Cluster/pg"),
-        (
+    {
+        "Deployment": (("ReplicaSet", "web-7f"), {"pod-template-hash": "7f"}, "Deployment/web"),
+        "hash twice in the name": (
+            ("ReplicaSet", "a-7f-7f"),
+            {"pod-template-hash": "7f"},
+            "Deployment/a-7f",
+        ),
+        "no hash label": (("ReplicaSet", "web-7f"), {}, "ReplicaSet/web-7f"),
+        "another hash": (
+            ("ReplicaSet", "web-8a"),
+            {"pod-template-hash": "7f"},
+            "ReplicaSet/web-8a",
+        ),
+        "DaemonSet": (("DaemonSet", "agent"), {"pod-template-hash": "7f"}, "DaemonSet/agent"),
+        "custom resource": (("Cluster", "pg", "postgresql.cnpg.io/v1"), {}, "Cluster/pg"),
+        "ReplicaSet of another group": (
             ("ReplicaSet", "web-b", "example.com/v1"),
             {"pod-template-hash": "b"},
             "ReplicaSet.example.com/web-b",
         ),
-        (None, {}, "Pod/web-1"),
-    ],
+        "no owner": (None, {}, "Pod/web-1"),
+    },
 )
 def test_a_pod_names_its_workload(owner: Any, labels: dict[str, str], key: str) -> None:
     """A Deployment is known by the hash in its ReplicaSet's name, everything else by the owner."""

@@ -20,6 +20,7 @@ from chaosd.risks.zones import objects
 from chaosd.risks.zones.demands import demands_of
 from chaosd.risks.zones.nodes import Nodes
 from chaosd.victims.node.capacity import capacity_reasons
+from tests.support.tables import named_rows
 
 Json = dict[str, Any]
 META = {"uid": "1", "creationTimestamp": "2026-01-01T00:00:00Z"}
@@ -162,19 +163,19 @@ def test_a_drain_is_refused_if_an_affinity_allows_only_the_drained_node(only_big
     assert_all_allow(requiring(only_big), [SMALL, BIG], ["big"])
 
 
-@pytest.mark.parametrize(
+@named_rows(
     "invalid",
-    [
-        rule("cores", "Gt", "many"),
-        rule("cores", "Gt", "-1"),
-        rule("cores", "Gt", "1", "2"),
-        rule("cores", "Lt"),
-        rule("cores", "Lt", "9" * 20),
-        rule("cores", "Lt", "9" * 5000),
-        rule("cores", "NotIn", "no label value"),
-        rule("no key", "DoesNotExist"),
-        {},
-    ],
+    {
+        "not a number": rule("cores", "Gt", "many"),
+        "negative": rule("cores", "Gt", "-1"),
+        "two values": rule("cores", "Gt", "1", "2"),
+        "no value": rule("cores", "Lt"),
+        "overflow": rule("cores", "Lt", "9" * 20),
+        "huge number": rule("cores", "Lt", "9" * 5000),
+        "invalid value": rule("cores", "NotIn", "no label value"),
+        "invalid key": rule("no key", "DoesNotExist"),
+        "empty": {},
+    },
 )
 def test_an_invalid_term_allows_no_node_and_the_other_terms_still_count(invalid: Json) -> None:
     assert_all_allow(requiring(term(invalid)), [SMALL, BIG], [])

@@ -14,6 +14,7 @@ from chaosd.kill.forecast import forecast
 from chaosd.ledger.ledger import Ledger
 from chaosd.schedule.times import Cron, Every, MeanTime, Rate, Schedule
 from chaosd.schedule.windows import Dates, Weekly, Windows
+from tests.support.tables import named_rows
 
 NOW = datetime(2026, 3, 2, tzinfo=UTC)
 HOUR, DAY = timedelta(hours=1), timedelta(days=1)
@@ -42,27 +43,35 @@ def rates(n: int, mean: timedelta, gap: timedelta) -> list[Rate]:
     return [Rate(f"shop/Deployment/w{number}", mean, gap) for number in range(n)]
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("made", "eligible", "kills"),
-    [
-        (policy(Every(HOUR)), 5, 168),
-        (policy(Every(HOUR), OFFICE), 5, 5 * 8 - 5 / 6),
-        (policy(Every(timedelta(seconds=20)), OFFICE), 5, 5 * 1440 - 150),
-        (policy(Every(DAY), OFFICE), 5, 5),
-        (policy(Every(7 * DAY), OFFICE), 5, 1),
-        (policy(Every(HOUR), SHUT), 5, 0),
-        (policy(Every(HOUR), count=2), 5, 336),
-        (policy(Every(HOUR)), 0, 0),
-        (policy(Every(HOUR), cooldown=7 * HOUR), 2, 48),
-        (policy(Every(HOUR), limits=Limits(per_day=3)), 5, 21),
-        (policy(Every(HOUR), limits=Limits(min_gap=timedelta(hours=8))), 5, 21),
-        (policy(Every(HOUR), OFFICE, limits=Limits(per_day=3)), 5, 21),
-        (policy(Every(timedelta(minutes=10)), limits=Limits(per_hour=2)), 5, 336),
-        (policy(Cron("0 10 * * TUE"), OFFICE), 5, 1),
-        (policy(Cron("0 3 * * *"), OFFICE), 5, 0),
-        (policy(Cron("0 * * * *"), OFFICE), 5, 40),
-        (policy(Cron("* * * * *")), 5, 7 * 1440),
-    ],
+    {
+        "hourly": (policy(Every(HOUR)), 5, 168),
+        "hourly in office hours": (policy(Every(HOUR), OFFICE), 5, 5 * 8 - 5 / 6),
+        "every 20s in office hours": (
+            policy(Every(timedelta(seconds=20)), OFFICE),
+            5,
+            5 * 1440 - 150,
+        ),
+        "daily in office hours": (policy(Every(DAY), OFFICE), 5, 5),
+        "weekly in office hours": (policy(Every(7 * DAY), OFFICE), 5, 1),
+        "closed window": (policy(Every(HOUR), SHUT), 5, 0),
+        "two at a time": (policy(Every(HOUR), count=2), 5, 336),
+        "nothing eligible": (policy(Every(HOUR)), 0, 0),
+        "cooldown": (policy(Every(HOUR), cooldown=7 * HOUR), 2, 48),
+        "daily limit": (policy(Every(HOUR), limits=Limits(per_day=3)), 5, 21),
+        "minimum gap": (policy(Every(HOUR), limits=Limits(min_gap=timedelta(hours=8))), 5, 21),
+        "daily limit in office hours": (
+            policy(Every(HOUR), OFFICE, limits=Limits(per_day=3)),
+            5,
+            21,
+        ),
+        "hourly limit": (policy(Every(timedelta(minutes=10)), limits=Limits(per_hour=2)), 5, 336),
+        "weekly cron": (policy(Cron("0 10 * * TUE"), OFFICE), 5, 1),
+        "cron outside the window": (policy(Cron("0 3 * * *"), OFFICE), 5, 0),
+        "hourly cron": (policy(Cron("0 * * * *"), OFFICE), 5, 40),
+        "cron every minute": (policy(Cron("* * * * *")), 5, 7 * 1440),
+    },
 )
 def test_expected_kills_of_a_scheduled_policy(made: Policy, eligible: int, kills: float) -> None:
     """Slots count where they are open for kills, and limits, cooldown and candidates bound them."""

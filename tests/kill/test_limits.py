@@ -34,6 +34,7 @@ from tests.ledger.ledgers import (
     stuck,
     used,
 )
+from tests.support.tables import named_rows
 
 
 @pytest.mark.parametrize(
@@ -201,21 +202,21 @@ def test_every_exhausted_limit_is_named() -> None:
     ]
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("everyone", "own", "name", "expected"),
-    [
-        (Limits(), Limits(), "web", []),
-        (Limits(2, 2, 2), Limits(2, 2, 2), "web", []),
-        (Limits(1), Limits(), "web", [Code.LIMIT_PER_HOUR]),
-        (Limits(1), Limits(), "api", [Code.LIMIT_PER_HOUR]),
-        (Limits(), Limits(1), "api", []),
-        (Limits(), Limits(None, 1), "web", [Code.LIMIT_PER_DAY]),
-        (Limits(None, None, 1), Limits(), "api", [Code.LIMIT_CONCURRENT]),
-        (Limits(0), Limits(), "api", [Code.LIMIT_PER_HOUR]),
-        (Limits(), Limits(None, None, 0), "api", [Code.LIMIT_CONCURRENT]),
-        (Limits(min_gap=HOUR), Limits(), "api", [Code.MIN_GAP]),
-        (Limits(), Limits(min_gap=HOUR), "api", []),
-    ],
+    {
+        "no limits": (Limits(), Limits(), "web", []),
+        "below all limits": (Limits(2, 2, 2), Limits(2, 2, 2), "web", []),
+        "global hourly": (Limits(1), Limits(), "web", [Code.LIMIT_PER_HOUR]),
+        "global hourly, other policy": (Limits(1), Limits(), "api", [Code.LIMIT_PER_HOUR]),
+        "own hourly, other policy": (Limits(), Limits(1), "api", []),
+        "own daily": (Limits(), Limits(None, 1), "web", [Code.LIMIT_PER_DAY]),
+        "global concurrent": (Limits(None, None, 1), Limits(), "api", [Code.LIMIT_CONCURRENT]),
+        "global hourly of zero": (Limits(0), Limits(), "api", [Code.LIMIT_PER_HOUR]),
+        "own concurrent of zero": (Limits(), Limits(None, None, 0), "api", [Code.LIMIT_CONCURRENT]),
+        "global gap": (Limits(min_gap=HOUR), Limits(), "api", [Code.MIN_GAP]),
+        "own gap, other policy": (Limits(), Limits(min_gap=HOUR), "api", []),
+    },
 )
 def test_global_limits_bind_all_policies_and_policy_limits_only_one(
     everyone: Limits, own: Limits, name: str, expected: list[Code]

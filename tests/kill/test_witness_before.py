@@ -24,6 +24,7 @@ from tests.support.scenes.machines import Machines
 from tests.support.scenes.process import Hook
 from tests.support.scenes.scene import Scene, codes, only
 from tests.support.scenes.witnesses import DB, SETS, annotate, database, kills, scene_of, takes_node
+from tests.support.tables import named_rows
 
 POLICIES = {
     "evict": kills(),
@@ -164,19 +165,34 @@ def _own_pod(scene: Scene) -> None:
         service["spec"]["selector"] = {"one": "yes"}
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("change", "why"),
-    [
-        (_two_pods, "selects 2 Ready pods"),
-        (_own_pod, "one of the workload's own"),
-        (partial(_edit_pod, "spec", {"hostNetwork": True}), "host's network"),
-        (partial(_edit_pod, "metadata", {"annotations": {}}), "doesn't have the annotation"),
-        (partial(_edit_pod, "status", {"podIP": "localhost/x"}), "no usable address"),
-        (partial(_edit_pod, "status", {"podIP": "fe80::1"}), "no usable address"),
-        (partial(annotate, name=WITNESS, value="other:http"), "there is no Service other"),
-        (partial(annotate, name=WITNESS, value="db-witness:1"), "has no port 1"),
-        (partial(annotate, name=WITNESS, value="../x" * 9000), "write SERVICE:PORT"),
-    ],
+    {
+        "two pods": (_two_pods, "selects 2 Ready pods"),
+        "pod of the workload": (_own_pod, "one of the workload's own"),
+        "host network": (partial(_edit_pod, "spec", {"hostNetwork": True}), "host's network"),
+        "no annotation": (
+            partial(_edit_pod, "metadata", {"annotations": {}}),
+            "doesn't have the annotation",
+        ),
+        "not an IP address": (
+            partial(_edit_pod, "status", {"podIP": "localhost/x"}),
+            "no usable address",
+        ),
+        "link-local address": (
+            partial(_edit_pod, "status", {"podIP": "fe80::1"}),
+            "no usable address",
+        ),
+        "missing Service": (
+            partial(annotate, name=WITNESS, value="other:http"),
+            "there is no Service other",
+        ),
+        "missing port": (partial(annotate, name=WITNESS, value="db-witness:1"), "has no port 1"),
+        "huge annotation": (
+            partial(annotate, name=WITNESS, value="../x" * 9000),
+            "write SERVICE:PORT",
+        ),
+    },
 )
 def test_a_pod_that_may_not_be_the_witness_is_never_asked(change, why: str) -> None:
     scene, process, _ = scene_of()

@@ -29,6 +29,7 @@ from tests.support.clock import VirtualClock
 from tests.support.lab import Lab
 from tests.support.sandbox import Rule
 from tests.support.scripted import Answer, ScriptedTransport, reply
+from tests.support.tables import named_rows
 
 QUICK = RetryPolicy(attempts=3, deadline=10.0, wait=0.001)
 POD = json.dumps(
@@ -149,19 +150,19 @@ def test_names_are_quoted_in_paths(namespace: str) -> None:
     assert "?" not in transport.sent[0].path
 
 
-PASSING: list[Answer] = [
-    NotSent("refused"),
-    Unanswered("lost"),
-    reply(500),
-    reply(503, retry_after="0"),
-    reply(429, retry_after="0"),
-    reply(429),
-    reply(200, b"not json"),
-    reply(200, b'{"metadata": {}}'),
-]
+PASSING: dict[str, Answer] = {
+    "not sent": NotSent("refused"),
+    "unanswered": Unanswered("lost"),
+    "500": reply(500),
+    "503 with Retry-After": reply(503, retry_after="0"),
+    "429 with Retry-After": reply(429, retry_after="0"),
+    "429": reply(429),
+    "not JSON": reply(200, b"not json"),
+    "empty metadata": reply(200, b'{"metadata": {}}'),
+}
 
 
-@pytest.mark.parametrize("failure", PASSING)
+@named_rows("failure", PASSING)
 def test_reads_are_retried_after_temporary_errors(failure: Answer) -> None:
     """A read survives two failures of any passing kind."""
     api, transport = scripted(failure, failure, reply(200, POD))
@@ -169,7 +170,7 @@ def test_reads_are_retried_after_temporary_errors(failure: Answer) -> None:
     assert len(transport.sent) == 3
 
 
-@pytest.mark.parametrize("failure", PASSING)
+@named_rows("failure", PASSING)
 def test_reads_give_up_in_the_end(failure: Answer) -> None:
     """What never passes is raised as it came, after as many attempts as are allowed."""
     api, transport = scripted(*[failure] * 3)
@@ -228,7 +229,7 @@ WRITES = {
 
 
 @pytest.mark.parametrize("write", WRITES)
-@pytest.mark.parametrize("failure", PASSING[:6])
+@named_rows("failure", dict(list(PASSING.items())[:6]))
 def test_writes_are_sent_once(write: str, failure: Answer) -> None:
     """What may have changed the world is never sent twice, whatever came back."""
     api, transport = scripted(failure, reply(200, POD))

@@ -16,6 +16,7 @@ from chaosd.ledger.store import LedgerNewer, decode, encode, open_intents
 from chaosd.reasons import Code, Reason
 from tests.ledger.any_ledger import TEXTS, ledgers, plain, sections
 from tests.ledger.ledgers import NOW, led
+from tests.support.tables import named_rows
 
 
 @given(ledgers())
@@ -44,27 +45,42 @@ def test_lone_surrogates_do_not_stop_a_halt() -> None:
     assert decode(text).halt == Halt("ann", "gr?n", NOW)
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("text", "why"),
-    [
-        ("", "it is empty"),
-        (" \n\t", "it is empty"),
-        ("{", "truncated"),
-        ("version: 1", "malformed"),
-        (encode(led())[:-1], "truncated"),
-        ("[" * 100_000, "Expected `object`"),
-        ('{"version":' + "[" * 100_000, "nested too deeply"),
-        ("{}", "it lacks version, revision, halt, paused, leader, intents, outcomes, "),
-        (sections(version="1"), "Expected `int`, got `str`"),
-        (sections(halt=...), "it lacks halt"),
-        (sections(lastKills=..., intents=...), "it lacks intents, lastKills"),
-        (sections(halt={"who": "ann"}), "Object missing required field `why`"),
-        (sections(halt={"who": "a", "why": "b", "at": "2026-03-04T10:00:00"}), "timezone"),
-        (sections(intents=[]), "Expected `object`, got `array`"),
-        (sections(intents=plain(result="exploded")), "Invalid enum value 'exploded'"),
-        (sections(lastKills={"0" * 12: [-1, 0]}), "Expected `int` >= 0"),
-        (sections(lastKills={"0" * 12: [10**12, 0]}), "Expected `int` <= 30000000000"),
-    ],
+    {
+        "empty": ("", "it is empty"),
+        "blank": (" \n\t", "it is empty"),
+        "open brace": ("{", "truncated"),
+        "YAML": ("version: 1", "malformed"),
+        "cut short": (encode(led())[:-1], "truncated"),
+        "deep array": ("[" * 100_000, "Expected `object`"),
+        "deep version": ('{"version":' + "[" * 100_000, "nested too deeply"),
+        "no sections": (
+            "{}",
+            "it lacks version, revision, halt, paused, leader, intents, outcomes, ",
+        ),
+        "version as text": (sections(version="1"), "Expected `int`, got `str`"),
+        "one section missing": (sections(halt=...), "it lacks halt"),
+        "two sections missing": (
+            sections(lastKills=..., intents=...),
+            "it lacks intents, lastKills",
+        ),
+        "halt without a reason": (
+            sections(halt={"who": "ann"}),
+            "Object missing required field `why`",
+        ),
+        "no time zone": (
+            sections(halt={"who": "a", "why": "b", "at": "2026-03-04T10:00:00"}),
+            "timezone",
+        ),
+        "intents as a list": (sections(intents=[]), "Expected `object`, got `array`"),
+        "unknown result": (
+            sections(intents=plain(result="exploded")),
+            "Invalid enum value 'exploded'",
+        ),
+        "negative time": (sections(lastKills={"0" * 12: [-1, 0]}), "Expected `int` >= 0"),
+        "huge time": (sections(lastKills={"0" * 12: [10**12, 0]}), "Expected `int` <= 30000000000"),
+    },
 )
 def test_invalid_text_is_refused_with_a_reason(text: str, why: str) -> None:
     """Whatever is not exactly a ledger of this version is refused, and the reason can be read."""

@@ -21,6 +21,7 @@ from chaosd.config.model import (
 from chaosd.k8s.selector import Selector
 from chaosd.loading.load import load_text
 from chaosd.loading.schema import json_schema
+from tests.support.tables import named_rows
 
 NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
 SCHEMA = Draft202012Validator(json_schema())
@@ -130,18 +131,22 @@ def test_endpoints_are_normalized(text: str, expected: str) -> None:
     assert cluster.endpoints == (expected,)
 
 
-@pytest.mark.parametrize(
+@named_rows(
     "cluster",
-    [
-        {"name": "a"},
-        {"name": "a", "endpoints": ["https://a:1"], "pods": {"namespace": "a", "labels": "b"}},
-        {"name": "a", "endpoints": ["a:1"]},
-        {"name": "a", "endpoints": ["https://a:1/path"]},
-        {"name": "a", "pods": {"namespace": "a"}},
-        {"name": "a", "pods": {"namespace": "a", "labels": "b", "port": 0}},
-        {"name": "a", "endpoints": ["https://a:1"], "tls": {"cert": "/a"}},
-        {"name": "a", "endpoints": ["https://a:1"], "tls": {"ca": "a"}},
-    ],
+    {
+        "neither endpoints nor pods": {"name": "a"},
+        "endpoints and pods": {
+            "name": "a",
+            "endpoints": ["https://a:1"],
+            "pods": {"namespace": "a", "labels": "b"},
+        },
+        "no scheme": {"name": "a", "endpoints": ["a:1"]},
+        "endpoint with a path": {"name": "a", "endpoints": ["https://a:1/path"]},
+        "pods without labels": {"name": "a", "pods": {"namespace": "a"}},
+        "port zero": {"name": "a", "pods": {"namespace": "a", "labels": "b", "port": 0}},
+        "cert without a key": {"name": "a", "endpoints": ["https://a:1"], "tls": {"cert": "/a"}},
+        "relative CA path": {"name": "a", "endpoints": ["https://a:1"], "tls": {"ca": "a"}},
+    },
 )
 def test_the_schema_refuses_what_the_loader_refuses(cluster: dict[str, Any]) -> None:
     """An editor shows what loading would refuse."""

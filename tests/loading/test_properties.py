@@ -6,18 +6,18 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-import pytest
 import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from chaosd.loading.document import read
 from chaosd.loading.load import LoadResult, load, load_text
+from tests.support.tables import named_rows
 from tools.reference.configuration import variables
 
 NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
 EXAMPLES = [path.read_text() for path in sorted((Path(__file__).parents[2] / "config").glob("*"))]
-BAD = [path.read_bytes() for path in sorted((Path(__file__).parent / "bad").glob("*"))]
+BAD = {path.name: path.read_bytes() for path in sorted((Path(__file__).parent / "bad").glob("*"))}
 
 WORDS = st.sampled_from(
     "1h 0s 5d -1m Mon-Fri Sat,Sun 09:00 24:00 25:00 2026-12-18 always pod evict web Pod "
@@ -108,7 +108,7 @@ def test_any_variable(environ: dict[str, str]) -> None:
     assert is_one_or_the_other(load_text("policies: []", environ, NOW))
 
 
-@pytest.mark.parametrize("content", BAD)
+@named_rows("content", BAD)
 def test_problems_do_not_depend_on_each_other(content: bytes) -> None:
     """A second check of the same file tells the same."""
     assert load_text(content, {}, NOW) == load_text(content, {}, NOW)

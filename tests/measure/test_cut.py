@@ -10,6 +10,7 @@ from chaosd.ledger.shown import Served
 from chaosd.measure.cut import PodState, Span, Try, Watched, check_cut_pod, find_weaknesses, is_over
 from chaosd.sandbox.cuts import WHEN_CUT
 from tests.measure.kills import EVICT, PATH, PROBED, Kills, web
+from tests.support.tables import named_rows
 
 SPAN = Span(reserved=5, began=10, ended=50, allowed=60)
 NEVER = 1000
@@ -27,25 +28,41 @@ def watch(unready=(), failing=(), killed=NEVER, restarted=NEVER, unread=(), unti
     return watched
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("samples", "served", "well_after"),
-    [
-        ({}, Served.YES, 0),
-        ({"failing": range(10, 82), "unready": range(30, 60)}, Served.YES, 32),
-        ({"failing": range(10, 109)}, Served.YES, 59),
-        ({"failing": range(10, NEVER)}, Served.NO, None),
-        ({"failing": range(10, NEVER, 4)}, Served.NO, None),  # one worker of four
-        ({"failing": (105, 115)}, Served.NOT_MEASURED, None),
-        ({"unready": range(30, 112)}, Served.NO, None),
-        ({"unready": range(30, 150), "killed": 45, "restarted": 135}, Served.YES, 100),
-        ({"unready": range(30, NEVER), "killed": 45, "restarted": 135}, Served.NO, None),
-        ({"unready": (110,)}, Served.NOT_MEASURED, None),
-        ({"unready": (110,), "failing": range(10, NEVER)}, Served.NO, None),
-        ({"unread": range(8, 100)}, Served.YES, None),
-        ({"killed": 45}, Served.NOT_MEASURED, None),
-        ({"unready": range(30, 150), "unread": range(100, 160)}, Served.NOT_MEASURED, None),
-        ({"until": 100}, Served.NOT_MEASURED, None),
-    ],
+    {
+        "unaffected": ({}, Served.YES, 0),
+        "comes back": ({"failing": range(10, 82), "unready": range(30, 60)}, Served.YES, 32),
+        "back just in time": ({"failing": range(10, 109)}, Served.YES, 59),
+        "keeps failing": ({"failing": range(10, NEVER)}, Served.NO, None),
+        "one worker of four": ({"failing": range(10, NEVER, 4)}, Served.NO, None),
+        "stray late failures": ({"failing": (105, 115)}, Served.NOT_MEASURED, None),
+        "Ready too late": ({"unready": range(30, 112)}, Served.NO, None),
+        "back after a restart": (
+            {"unready": range(30, 150), "killed": 45, "restarted": 135},
+            Served.YES,
+            100,
+        ),
+        "unready after a restart": (
+            {"unready": range(30, NEVER), "killed": 45, "restarted": 135},
+            Served.NO,
+            None,
+        ),
+        "unready once": ({"unready": (110,)}, Served.NOT_MEASURED, None),
+        "unready once and failing": (
+            {"unready": (110,), "failing": range(10, NEVER)},
+            Served.NO,
+            None,
+        ),
+        "unread early on": ({"unread": range(8, 100)}, Served.YES, None),
+        "killed, no restart seen": ({"killed": 45}, Served.NOT_MEASURED, None),
+        "unread at the deadline": (
+            {"unready": range(30, 150), "unread": range(100, 160)},
+            Served.NOT_MEASURED,
+            None,
+        ),
+        "watch ends early": ({"until": 100}, Served.NOT_MEASURED, None),
+    },
 )
 def test_only_not_coming_back_is_a_failure(samples, served, well_after):
     check, pod = check_cut_pod(SPAN, watch(**samples))

@@ -18,6 +18,7 @@ from chaosd.measure.routes import Request, Route
 from chaosd.measure.service_check import KillTimes, Observed
 from chaosd.measure.serving import Serving
 from chaosd.measure.shutdown import EndpointSnapshot, Sample
+from tests.support.tables import named_rows
 
 NEVER = 1000.0
 HTTP = {"httpGet": {"path": "/ready", "port": "http"}}
@@ -188,19 +189,27 @@ SECRET = {"httpGet": {"port": 80, "httpHeaders": [{"name": "Authorization", "val
 ASKED = {"httpGet": {"path": "/", "port": 8080}}
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("fields", "request_", "handler"),
-    [
-        ({"readinessProbe": TCP, "livenessProbe": ALIVE}, None, ALIVE),
-        ({"livenessProbe": GRPC}, None, GRPC),
-        ({"readinessProbe": TCP}, ROOT, ASKED),
-        ({}, replace(ROOT, tls=True), {"httpGet": ASKED["httpGet"] | {"scheme": "HTTPS"}}),
-        ({"readinessProbe": SECRET | {"periodSeconds": 20, "timeoutSeconds": 5}}, ROOT, SECRET),
-        ({"readinessProbe": TCP}, None, None),
-        ({"livenessProbe": SECRET}, None, None),
-        ({"livenessProbe": TLS}, None, None),
-        ({"readinessProbe": HTTP | {"timeoutSeconds": 20}}, ROOT, None),
-    ],
+    {
+        "HTTP liveness": ({"readinessProbe": TCP, "livenessProbe": ALIVE}, None, ALIVE),
+        "gRPC liveness": ({"livenessProbe": GRPC}, None, GRPC),
+        "requested path": ({"readinessProbe": TCP}, ROOT, ASKED),
+        "requested path with TLS": (
+            {},
+            replace(ROOT, tls=True),
+            {"httpGet": ASKED["httpGet"] | {"scheme": "HTTPS"}},
+        ),
+        "slow readiness with headers": (
+            {"readinessProbe": SECRET | {"periodSeconds": 20, "timeoutSeconds": 5}},
+            ROOT,
+            SECRET,
+        ),
+        "only TCP": ({"readinessProbe": TCP}, None, None),
+        "liveness with headers": ({"livenessProbe": SECRET}, None, None),
+        "odd liveness path with TLS": ({"livenessProbe": TLS}, None, None),
+        "long timeout": ({"readinessProbe": HTTP | {"timeoutSeconds": 20}}, ROOT, None),
+    },
 )
 def test_a_suggested_probe_uses_only_a_path_that_is_known_to_work(
     fields: dict[str, Any], request_: Request | None, handler: dict[str, Any] | None

@@ -23,6 +23,7 @@ from chaosd.measure.services import Endpoint, Service, ServiceSlice
 from chaosd.measure.serving import serving
 from tests.measure.pods import META, pod
 from tests.support.scenes.scene import policy
+from tests.support.tables import named_rows
 
 
 def behind(service: str = "web", pods: str = "12", **port: Any) -> ServiceSlice:
@@ -139,19 +140,19 @@ def test_a_udp_port_is_not_connected_to() -> None:
 NODE = {"target": TargetKind.NODE}
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("changes", "measured"),
-    [
-        ({}, True),
-        ({"action": Action.CRASH}, True),
-        ({"pdb": BudgetMode.EXERCISE}, True),
-        ({**NODE, "action": Action.DRAIN, "pdb": BudgetMode.BYPASS}, True),
-        ({**NODE, "action": Action.REBOOT}, True),
-        ({**NODE, "action": Action.REBOOT, "pdb": BudgetMode.BYPASS}, False),
-        ({"target": TargetKind.ETCD, "action": Action.KILL}, False),
-        ({"shutdown_probe": False}, False),
-        ({"dry_run": True}, False),
-    ],
+    {
+        "eviction": ({}, True),
+        "crash": ({"action": Action.CRASH}, True),
+        "budget drill": ({"pdb": BudgetMode.EXERCISE}, True),
+        "drain with bypass": ({**NODE, "action": Action.DRAIN, "pdb": BudgetMode.BYPASS}, True),
+        "reboot": ({**NODE, "action": Action.REBOOT}, True),
+        "reboot with bypass": ({**NODE, "action": Action.REBOOT, "pdb": BudgetMode.BYPASS}, False),
+        "etcd kill": ({"target": TargetKind.ETCD, "action": Action.KILL}, False),
+        "probe turned off": ({"shutdown_probe": False}, False),
+        "dry run": ({"dry_run": True}, False),
+    },
 )
 def test_kills_that_evict_or_crash_pods_are_measured(
     changes: dict[str, Any], *, measured: bool
@@ -240,18 +241,30 @@ def test_a_port_that_cannot_take_requests_is_only_connected_to(
     assert why in chosen.why
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("changes", "why"),
-    [
-        ({"spec": {"clusterIP": "None"}}, "no cluster IP"),
-        ({"spec": {"selector": None}}, "no selector"),
-        ({"endpoint": {"targetRef": {"uid": "canary"}}}, "not this workload's"),
-        ({"endpoint": {"addresses": ["127.0.0.2"]}}, "not this workload's"),
-        ({"endpoint": {**ENDPOINT, "addresses": ["127.0.0.66"]}}, "not this workload's"),
-        ({"spec": {"sessionAffinity": "ClientIP"}}, "only some of its pods"),
-        ({"spec": {"internalTrafficPolicy": "Local"}}, "only some of its pods"),
-        ({"endpoint": {**ENDPOINT, "hints": {"forZones": [{"name": "a"}]}}}, "only some"),
-    ],
+    {
+        "headless": ({"spec": {"clusterIP": "None"}}, "no cluster IP"),
+        "no selector": ({"spec": {"selector": None}}, "no selector"),
+        "another pod": ({"endpoint": {"targetRef": {"uid": "canary"}}}, "not this workload's"),
+        "endpoint without a pod": (
+            {"endpoint": {"addresses": ["127.0.0.2"]}},
+            "not this workload's",
+        ),
+        "another address": (
+            {"endpoint": {**ENDPOINT, "addresses": ["127.0.0.66"]}},
+            "not this workload's",
+        ),
+        "session affinity": ({"spec": {"sessionAffinity": "ClientIP"}}, "only some of its pods"),
+        "local traffic policy": (
+            {"spec": {"internalTrafficPolicy": "Local"}},
+            "only some of its pods",
+        ),
+        "zone hints": (
+            {"endpoint": {**ENDPOINT, "hints": {"forZones": [{"name": "a"}]}}},
+            "only some",
+        ),
+    },
 )
 def test_nothing_is_sent_that_would_reach_others_or_miss_the_victim(
     changes: dict[str, Any], why: str

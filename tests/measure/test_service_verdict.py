@@ -26,6 +26,7 @@ from chaosd.measure.service_check import (
 from chaosd.measure.serving import Serving
 from chaosd.measure.shutdown import EndpointSnapshot, Sample
 from tests.evidence.kills import checked
+from tests.support.tables import named_rows
 
 WEB = Serving("web", 8080, "main")
 UNPROBED = replace(WEB, unprobed="container main has no readiness probe")
@@ -130,28 +131,46 @@ def test_failures_without_a_control_are_inconclusive(seen: dict[str, Any], why: 
     assert why in measured.why
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("seen", "why"),
-    [
-        ({"tries": [attempt for attempt in tries() if not 1 < attempt.at < 3]}, "all the time"),
-        ({"tries": tries(end=10)}, "all the time"),
-        ({"recovered_at": None, "tries": tries(end=61)}, "not back"),
-        ({"snapshots": snapshots(lambda at: 2 < at < 9)}, "no serving endpoint"),
-        ({"served": UNPROBED}, "no readiness probe"),
-        ({"served": UNPROBED, "method": Method.PROBE_PATH}, "no readiness probe"),
-        ({"served": UNPROBED, "method": Method.ENDPOINTS}, "no readiness probe"),
-        ({"served": replace(WEB, alone=True)}, "for this pod alone"),
-        (
+    {
+        "gap in the requests": (
+            {"tries": [attempt for attempt in tries() if not 1 < attempt.at < 3]},
+            "all the time",
+        ),
+        "requests end early": ({"tries": tries(end=10)}, "all the time"),
+        "not recovered": ({"recovered_at": None, "tries": tries(end=61)}, "not back"),
+        "no serving endpoint": (
+            {"snapshots": snapshots(lambda at: 2 < at < 9)},
+            "no serving endpoint",
+        ),
+        "no readiness probe": ({"served": UNPROBED}, "no readiness probe"),
+        "no readiness probe, by probe path": (
+            {"served": UNPROBED, "method": Method.PROBE_PATH},
+            "no readiness probe",
+        ),
+        "no readiness probe, by endpoints": (
+            {"served": UNPROBED, "method": Method.ENDPOINTS},
+            "no readiness probe",
+        ),
+        "Service for one pod": ({"served": replace(WEB, alone=True)}, "for this pod alone"),
+        "always 404": (
             {"method": Method.PATH, "tries": [replace(attempt, status=404) for attempt in tries()]},
             "404",
         ),
-        ({"method": Method.ENDPOINTS, "snapshots": snapshots(lambda at: at == 3)}, "for a moment"),
-        ({"method": Method.ENDPOINTS, "snapshots": snapshots(end=2)}, "could not be read"),
-        (
+        "endpoints empty for a moment": (
+            {"method": Method.ENDPOINTS, "snapshots": snapshots(lambda at: at == 3)},
+            "for a moment",
+        ),
+        "snapshots end early": (
+            {"method": Method.ENDPOINTS, "snapshots": snapshots(end=2)},
+            "could not be read",
+        ),
+        "gap in the snapshots": (
             {"method": Method.ENDPOINTS, "snapshots": snapshots()[:12] + snapshots()[-5:]},
             "could not be read",
         ),
-    ],
+    },
 )
 def test_no_workload_passes_a_check_that_could_not_have_failed(
     seen: dict[str, Any], why: str

@@ -16,6 +16,7 @@ from tests.probes.prometheus import vector
 from tests.support.etcd_members.authority import Authority
 from tests.support.ports import steady_ports
 from tests.support.scenes.scene import configured
+from tests.support.tables import named_rows
 from tests.victims.etcd.stub import Pieces, Stub, http
 
 TOKEN = "s3cr3t"
@@ -50,26 +51,54 @@ def ask_url(asker: ProbeChecker, url: str, **more: Any) -> tuple[State, str]:
     return asker.ask(configured(), Probe(name="shop", url=url, **more))
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("answer", "state", "words"),
-    [
-        (http(vector("0.5")), State.HOLDS, "0.5, expected < 1"),
-        (http(vector("2")), State.FAILS, "2, expected < 1"),
-        (http(vector()), State.UNKNOWN, "no data"),
-        (http(vector("0", "0")), State.UNKNOWN, "2 values"),
-        (http(vector("NaN")), State.UNKNOWN, "NaN"),
-        (http(vector("soon")), State.UNKNOWN, "NaN"),
-        (http(b"<html>Sign in"), State.UNKNOWN, "not with a vector"),
-        (http({"status": "error", "error": "overload"}, 500), State.UNKNOWN, "overload"),
-        (http(b"", 302, Location="/login"), State.UNKNOWN, "it answers 302"),
-        (b"", State.UNKNOWN, "no complete answer"),
-        (http(vector("0") | {"warnings": [HINT, PARTIAL]}), State.UNKNOWN, "warns: receive"),
-        (http(vector("2") | {"warnings": [PARTIAL]}), State.UNKNOWN, "warns: receive"),
-        (http(vector("0") | {"warnings": ["PromQL warning: a mix"]}), State.UNKNOWN, "a mix"),
-        (http(vector("0") | {"isPartial": True}), State.UNKNOWN, "partial response"),
-        (http(vector("0") | {"warnings": [HINT]}), State.HOLDS, "0, expected < 1"),
-        (http(vector("0") | {"warnings": None, "infos": [HINT]}), State.HOLDS, "0, expected < 1"),
-    ],
+    {
+        "holds": (http(vector("0.5")), State.HOLDS, "0.5, expected < 1"),
+        "fails": (http(vector("2")), State.FAILS, "2, expected < 1"),
+        "no data": (http(vector()), State.UNKNOWN, "no data"),
+        "two values": (http(vector("0", "0")), State.UNKNOWN, "2 values"),
+        "NaN": (http(vector("NaN")), State.UNKNOWN, "NaN"),
+        "a word": (http(vector("soon")), State.UNKNOWN, "NaN"),
+        "login page": (http(b"<html>Sign in"), State.UNKNOWN, "not with a vector"),
+        "server error": (
+            http({"status": "error", "error": "overload"}, 500),
+            State.UNKNOWN,
+            "overload",
+        ),
+        "redirect": (http(b"", 302, Location="/login"), State.UNKNOWN, "it answers 302"),
+        "no answer": (b"", State.UNKNOWN, "no complete answer"),
+        "partial, would hold": (
+            http(vector("0") | {"warnings": [HINT, PARTIAL]}),
+            State.UNKNOWN,
+            "warns: receive",
+        ),
+        "partial, would fail": (
+            http(vector("2") | {"warnings": [PARTIAL]}),
+            State.UNKNOWN,
+            "warns: receive",
+        ),
+        "PromQL warning": (
+            http(vector("0") | {"warnings": ["PromQL warning: a mix"]}),
+            State.UNKNOWN,
+            "a mix",
+        ),
+        "partial flag": (
+            http(vector("0") | {"isPartial": True}),
+            State.UNKNOWN,
+            "partial response",
+        ),
+        "hint as a warning": (
+            http(vector("0") | {"warnings": [HINT]}),
+            State.HOLDS,
+            "0, expected < 1",
+        ),
+        "hint as info": (
+            http(vector("0") | {"warnings": None, "infos": [HINT]}),
+            State.HOLDS,
+            "0, expected < 1",
+        ),
+    },
 )
 def test_a_query_must_return_exactly_one_number(
     asker: ProbeChecker, answer: Pieces, state: State, words: str

@@ -9,6 +9,7 @@ import pytest
 
 from tests.cli.support import chaosd, config
 from tests.probes.experiments import VALUE, prometheus, translated
+from tests.support.tables import named_rows
 
 
 def http(tolerance: Any = 200, **provider: Any) -> dict[str, Any]:
@@ -41,22 +42,37 @@ def test_the_output_is_a_valid_configuration(tmp_path: Path) -> None:
     ]
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("probe", "why"),
-    [
-        (http(404), "from 200 to 299"),
-        (http({"type": "regex", "target": "body", "pattern": "ok"}), "from 200 to 299"),
-        (http(method="POST"), "sends a GET"),
-        (http(headers={"Authorization": "Bearer secret"}), "bearerTokenFile"),
-        (http(url="https://shop.example.com/${token}"), "${token} has no value"),
-        (http(verify_tls=False), "checks certificates"),
-        (prometheus("query", True), "jsonpath"),
-        (prometheus("query", {"path": VALUE, "expect": ["1", "1"]}), "one value"),
-        (prometheus("query", {"path": VALUE, "expect": "1"}, when="1 day ago"), "offset"),
-        (prometheus("compute_mean", [0, 1], window="a day ago"), "a window such as 10m"),
-        ({"provider": {"type": "process", "path": "true"}}, "only knows the providers"),
-        ("a word", "only knows the providers"),
-    ],
+    {
+        "expects 404": (http(404), "from 200 to 299"),
+        "regex on the body": (
+            http({"type": "regex", "target": "body", "pattern": "ok"}),
+            "from 200 to 299",
+        ),
+        "POST": (http(method="POST"), "sends a GET"),
+        "authorization header": (
+            http(headers={"Authorization": "Bearer secret"}),
+            "bearerTokenFile",
+        ),
+        "unset variable": (http(url="https://shop.example.com/${token}"), "${token} has no value"),
+        "TLS not verified": (http(verify_tls=False), "checks certificates"),
+        "no jsonpath": (prometheus("query", True), "jsonpath"),
+        "two values": (prometheus("query", {"path": VALUE, "expect": ["1", "1"]}), "one value"),
+        "query in the past": (
+            prometheus("query", {"path": VALUE, "expect": "1"}, when="1 day ago"),
+            "offset",
+        ),
+        "window in words": (
+            prometheus("compute_mean", [0, 1], window="a day ago"),
+            "a window such as 10m",
+        ),
+        "process provider": (
+            {"provider": {"type": "process", "path": "true"}},
+            "only knows the providers",
+        ),
+        "not a mapping": ("a word", "only knows the providers"),
+    },
 )
 def test_probes_without_an_equivalent_are_named_and_left_out(
     tmp_path: Path, probe: object, why: str

@@ -24,6 +24,7 @@ from chaosd.report.status import (
 )
 from tests.report.scene import START, VICTIM, configuration, nights, policy
 from tests.report.statuses import AROUND, HALT, ago, intent, ledger, open_intent, seen
+from tests.support.tables import named_rows
 
 
 def test_a_live_configuration_without_trouble_has_no_obstacle() -> None:
@@ -33,40 +34,55 @@ def test_a_live_configuration_without_trouble_has_no_obstacle() -> None:
     assert result.why_not == "none"
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("book", "settings", "conditions", "because"),
-    [
-        (ledger(halt=HALT), None, {}, "halted: by alice: deploy freeze"),
-        (ledger(), None, {"annotation_halt": "stop"}, "halted: by annotation: stop"),
-        (ledger(), configuration(halted=True), {}, "halted: by the configuration: halted: true"),
-        (ledger(paused={"web": HALT}), None, {}, "policyPaused: by alice: deploy freeze"),
-        (ledger(), None, {"problems": ("line 3: 25:00",)}, "configurationInvalid: line 3: 25:00"),
-        (ledger(leader=None), None, {}, "notLeading: no leader"),
-        (
+    {
+        "halted by a user": (ledger(halt=HALT), None, {}, "halted: by alice: deploy freeze"),
+        "halted by annotation": (
+            ledger(),
+            None,
+            {"annotation_halt": "stop"},
+            "halted: by annotation: stop",
+        ),
+        "halted by configuration": (
+            ledger(),
+            configuration(halted=True),
+            {},
+            "halted: by the configuration: halted: true",
+        ),
+        "paused": (ledger(paused={"web": HALT}), None, {}, "policyPaused: by alice: deploy freeze"),
+        "invalid configuration": (
+            ledger(),
+            None,
+            {"problems": ("line 3: 25:00",)},
+            "configurationInvalid: line 3: 25:00",
+        ),
+        "no leader": (ledger(leader=None), None, {}, "notLeading: no leader"),
+        "window closed": (
             ledger(),
             configuration(policy(windows=nights())),
             {},
             "windowClosed: outside every allow window (Mon-Sun 22:00-06:00 UTC)",
         ),
-        (
+        "concurrent limit": (
             ledger(open_intent()),
             None,
             {},
             "limitConcurrent: all policies: 1 of 1 not recovered yet",
         ),
-        (
+        "unrecovered": (
             ledger(open_intent(verdict=Verdict.NOT_RECOVERED)),
             configuration(limits=Limits(unrecovered=1)),
             {},
             "unrecovered: 1 workload did not recover: shop/Deployment/web",
         ),
-        (
+        "hourly limit": (
             ledger(intent(reserved_at=ago(minutes=30))),
             configuration(limits=Limits(per_hour=1)),
             {},
             "limitPerHour: all policies: 1 of 1 in the last 60 minutes",
         ),
-    ],
+    },
 )
 def test_each_obstacle_is_named(
     book: Ledger, settings: Configuration | None, conditions: dict[str, Any], because: str

@@ -13,6 +13,7 @@ from tests.risks import scans
 from tests.risks.repository import app, budget, deployment, documents, scan, write
 from tests.risks.sandboxed import lab_with
 from tests.risks.shop import CONTAINER, Json, findings, read, shop
+from tests.support.tables import named_rows
 
 
 def judged(
@@ -32,47 +33,59 @@ def variable(name: str, value: str) -> Json:
     return {"env": [{"name": name, "value": value}]}
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("change", "sign"),
-    [
-        ({"image": "mcr.microsoft.com/mssql/server:2022-latest"}, "mssql/server"),
-        ({"command": ["/usr/bin/redis-server"]}, "redis-server"),
-        (variable("DATABASE_URL", "sqlite:////srv/app.db"), "DATABASE_URL"),
-        (variable("KAFKA_BROKER_ID", "1"), "KAFKA_BROKER_ID"),
-        ({"resources": {"limits": {"nvidia.com/gpu": 1}}}, "nvidia.com/gpu"),
-        ({"image": "prom/snmp-exporter:v1"}, "every metric twice"),
-        ({"image": "x/sql_exporter", "args": ["--web.listen-address=:9399"]}, "every metric twice"),
-        ({"args": ["-promscrape.config=/etc/scrape.yaml"]}, "every metric again"),
-        ({"image": "otel/opentelemetry-collector-contrib:1"}, "polls twice"),
-        ({"image": "x/pubsub-emulator:1"}, "emulator"),
-        ({"image": "x/fake-gcs-server:1"}, "emulator"),
-        ({"image": "x/surrealdb:2"}, "data store"),
-        ({"name": "orders-db"}, "data store"),
-        ({"args": ["start", "master"]}, "only one"),
-        ({"image": "selenium/hub:4"}, "only one"),
-        ({"command": ["locust"]}, "double the load"),
-        ({"args": ["--sink=influxdb:http://db"]}, "every metric again"),
-        ({"name": "spark-master"}, "only one"),
-        ({"args": ["-jar", "tables.jar", "-inMemory"]}, "inmemory"),
-        ({"args": ["--data-dir", "/srv"]}, "data-dir"),
-        (variable("SESSION_STORE", "memory"), "session-store"),
-        ({"args": ["--db-path=sqlite://a.db"]}, "db-path"),
-        (variable("STORAGE_PATH", "rocksdb:///srv"), "storage-path"),
-        (variable("STORAGE_PATH", "memory://"), "storage-path"),
-        (variable("STORAGE_PATH", "memfs://a"), "storage-path"),
-        (variable("STORAGE_PATH", "${URL:-file://data}"), "storage-path"),
-        (variable("DB_PATH", "inmemory://a"), "db-path"),
-        (variable("DB_PATH", "jdbc:$(DRIVER)://a"), "db-path"),
-        (variable("DB_PATH", "duckdb://a.db"), "db-path"),
-        (variable("DB_PATH", "redis://localhost"), "db-path"),
-        (variable("DB_PATH", "postgres://shop:word@127.0.0.1:5432/shop"), "db-path"),
-        (variable("STORAGE_PATH", "http://[::1]:9000/x"), "storage-path"),
-        (variable("DATABASE_MODE", "master") | {"image": "x/database-node:1"}, "only one"),
-        (variable("SPARK_MODE", "master"), "only one"),
-        (variable("TRINO_NODE_ROLE", "coordinator"), "only one"),
-        (variable("SINK", "influxdb"), "every metric again"),
-        ({"image": "x/backup-operator-v2:1"}, "controller"),
-    ],
+    {
+        "SQL Server image": (
+            {"image": "mcr.microsoft.com/mssql/server:2022-latest"},
+            "mssql/server",
+        ),
+        "Redis command": ({"command": ["/usr/bin/redis-server"]}, "redis-server"),
+        "SQLite URL": (variable("DATABASE_URL", "sqlite:////srv/app.db"), "DATABASE_URL"),
+        "broker ID": (variable("KAFKA_BROKER_ID", "1"), "KAFKA_BROKER_ID"),
+        "GPU": ({"resources": {"limits": {"nvidia.com/gpu": 1}}}, "nvidia.com/gpu"),
+        "SNMP exporter": ({"image": "prom/snmp-exporter:v1"}, "every metric twice"),
+        "SQL exporter": (
+            {"image": "x/sql_exporter", "args": ["--web.listen-address=:9399"]},
+            "every metric twice",
+        ),
+        "scraper": ({"args": ["-promscrape.config=/etc/scrape.yaml"]}, "every metric again"),
+        "collector": ({"image": "otel/opentelemetry-collector-contrib:1"}, "polls twice"),
+        "emulator": ({"image": "x/pubsub-emulator:1"}, "emulator"),
+        "fake server": ({"image": "x/fake-gcs-server:1"}, "emulator"),
+        "image ends in db": ({"image": "x/surrealdb:2"}, "data store"),
+        "name ends in db": ({"name": "orders-db"}, "data store"),
+        "master argument": ({"args": ["start", "master"]}, "only one"),
+        "Selenium hub": ({"image": "selenium/hub:4"}, "only one"),
+        "load generator": ({"command": ["locust"]}, "double the load"),
+        "sink flag": ({"args": ["--sink=influxdb:http://db"]}, "every metric again"),
+        "master in the name": ({"name": "spark-master"}, "only one"),
+        "in-memory flag": ({"args": ["-jar", "tables.jar", "-inMemory"]}, "inmemory"),
+        "data directory": ({"args": ["--data-dir", "/srv"]}, "data-dir"),
+        "sessions in memory": (variable("SESSION_STORE", "memory"), "session-store"),
+        "SQLite flag": ({"args": ["--db-path=sqlite://a.db"]}, "db-path"),
+        "RocksDB URL": (variable("STORAGE_PATH", "rocksdb:///srv"), "storage-path"),
+        "memory URL": (variable("STORAGE_PATH", "memory://"), "storage-path"),
+        "memfs URL": (variable("STORAGE_PATH", "memfs://a"), "storage-path"),
+        "file URL as a default": (variable("STORAGE_PATH", "${URL:-file://data}"), "storage-path"),
+        "inmemory URL": (variable("DB_PATH", "inmemory://a"), "db-path"),
+        "variable JDBC driver": (variable("DB_PATH", "jdbc:$(DRIVER)://a"), "db-path"),
+        "DuckDB URL": (variable("DB_PATH", "duckdb://a.db"), "db-path"),
+        "store on localhost": (variable("DB_PATH", "redis://localhost"), "db-path"),
+        "store on IPv4 loopback": (
+            variable("DB_PATH", "postgres://shop:word@127.0.0.1:5432/shop"),
+            "db-path",
+        ),
+        "store on IPv6 loopback": (variable("STORAGE_PATH", "http://[::1]:9000/x"), "storage-path"),
+        "database master": (
+            variable("DATABASE_MODE", "master") | {"image": "x/database-node:1"},
+            "only one",
+        ),
+        "Spark master": (variable("SPARK_MODE", "master"), "only one"),
+        "Trino coordinator": (variable("TRINO_NODE_ROLE", "coordinator"), "only one"),
+        "sink variable": (variable("SINK", "influxdb"), "every metric again"),
+        "operator": ({"image": "x/backup-operator-v2:1"}, "controller"),
+    },
 )
 def test_no_second_pod_is_offered(change: Json, sign: str) -> None:
     manifests = shop({"Deployment": {"spec": {"replicas": 1}}})
@@ -175,26 +188,28 @@ def test_an_object_that_was_not_judged_is_a_gap(tmp_path: Path, text: str, gap: 
     assert [gap in sentence for sentence in unjudged] == ([True] if gap else [])
 
 
-@pytest.mark.parametrize(
+@named_rows(
     "change",
-    [
-        {"image": "x/local-news:1"},
-        {"image": "x/partner-hub:1", "args": ["--branch", "master"]},
-        {"image": "x/db-admin:1"},
-        {"image": "x/pgbouncer:1", "name": "db"},
-        {"args": ["--in-memory=false"]},
-        variable("STORAGE_PATH", "s3://bucket/x"),
-        variable("CACHE_BACKEND", "memory"),
-        variable("GIT_BRANCH", "master"),
-        variable("DB_ROLE", "master"),
-        variable("STORAGE_PATH", "hdfs:///x"),
-        variable("STORAGE_PATH", "s3://localhost-backups/x"),
-        variable("DB_PATH", "postgres://localhost:word@db/shop"),
-        variable("DB_PATH", "postgresql+asyncpg://db/shop"),
-        variable("STORAGE_PATH", "$(SCHEME)://bucket"),
-        variable("SESSION_STORE", "redis"),
-        {"ports": [*CONTAINER["ports"], {"name": "metrics", "containerPort": 9092}]},
-    ],
+    {
+        "local in the image": {"image": "x/local-news:1"},
+        "hub with a master branch": {"image": "x/partner-hub:1", "args": ["--branch", "master"]},
+        "database admin": {"image": "x/db-admin:1"},
+        "pooler named db": {"image": "x/pgbouncer:1", "name": "db"},
+        "in-memory turned off": {"args": ["--in-memory=false"]},
+        "S3 bucket": variable("STORAGE_PATH", "s3://bucket/x"),
+        "cache in memory": variable("CACHE_BACKEND", "memory"),
+        "Git branch": variable("GIT_BRANCH", "master"),
+        "role of its database": variable("DB_ROLE", "master"),
+        "HDFS": variable("STORAGE_PATH", "hdfs:///x"),
+        "bucket named localhost": variable("STORAGE_PATH", "s3://localhost-backups/x"),
+        "user named localhost": variable("DB_PATH", "postgres://localhost:word@db/shop"),
+        "remote URL with a driver": variable("DB_PATH", "postgresql+asyncpg://db/shop"),
+        "variable scheme": variable("STORAGE_PATH", "$(SCHEME)://bucket"),
+        "sessions in Redis": variable("SESSION_STORE", "redis"),
+        "metrics on the Kafka port": {
+            "ports": [*CONTAINER["ports"], {"name": "metrics", "containerPort": 9092}]
+        },
+    },
 )
 def test_what_only_resembles_a_store_gets_its_second_pod(change: Json) -> None:
     (finding,) = judged(CONTAINER | change)
@@ -214,55 +229,87 @@ def listening(name: str, image: str, port: int, *args: str) -> Json:
     return {"name": name, "image": image, "ports": [{"containerPort": port}], "args": args}
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("change", "port", "is_patched"),
-    [
-        ({}, 80, True),
-        ({}, 8443, False),
-        ({"image": "nginx:1", "ports": [{"containerPort": 8080}]}, 8080, False),
-        (variable("SERVER_PORT", "9000") | {"ports": [{"containerPort": 80}]}, 80, False),
-        (variable("METRICS_PORT", "9090"), 8080, True),
-        ({"args": ["--metrics-bind-address=:8443"]}, 8080, False),
-        ({"args": ["--metrics-bind-address", "0"]}, 8080, False),
-        ({"args": ["--metrics-bind-address=:8080"]}, 8080, True),
-        ({"args": ["--metrics-bind-address=$(POD_IP):8080"]}, 8080, True),
-        (variable("METRICS_BIND_ADDRESS", ""), 8080, True),
-        ({"args": ["--metrics-bind-address=:8443", "--port=8080"]}, 8080, True),
-        ({"args": ["--metrics-bind-address=:8443"]}, 3000, True),
-        (variable("LISTEN_ADDR", "127.0.0.1:8080"), 8080, False),
-        (variable("LISTEN_ADDR", "0.0.0.0:8080"), 8080, True),
-        (variable("API_ADDR", "localhost:8080"), 8080, True),
-        ({"command": ["sh", "-c", "serve --bind localhost:8080 --quiet"]}, 8080, False),
-        ({"image": "nginx:1"}, 80, True),
-        (variable("PORT", "8080") | {"image": "nginx:1"}, 8080, False),
-        ({"image": "nginx:1", "volumeMounts": [PAGES]}, 8080, False),
-        (
+    {
+        "HTTP port": ({}, 80, True),
+        "TLS port": ({}, 8443, False),
+        "nginx declares another port": (
+            {"image": "nginx:1", "ports": [{"containerPort": 8080}]},
+            8080,
+            False,
+        ),
+        "SERVER_PORT differs": (
+            variable("SERVER_PORT", "9000") | {"ports": [{"containerPort": 80}]},
+            80,
+            False,
+        ),
+        "METRICS_PORT differs": (variable("METRICS_PORT", "9090"), 8080, True),
+        "metrics moved": ({"args": ["--metrics-bind-address=:8443"]}, 8080, False),
+        "metrics off": ({"args": ["--metrics-bind-address", "0"]}, 8080, False),
+        "metrics on the port": ({"args": ["--metrics-bind-address=:8080"]}, 8080, True),
+        "metrics on the pod IP": ({"args": ["--metrics-bind-address=$(POD_IP):8080"]}, 8080, True),
+        "empty metrics address": (variable("METRICS_BIND_ADDRESS", ""), 8080, True),
+        "metrics moved, port set": (
+            {"args": ["--metrics-bind-address=:8443", "--port=8080"]},
+            8080,
+            True,
+        ),
+        "metrics moved, unrelated port": ({"args": ["--metrics-bind-address=:8443"]}, 3000, True),
+        "listens on loopback": (variable("LISTEN_ADDR", "127.0.0.1:8080"), 8080, False),
+        "listens everywhere": (variable("LISTEN_ADDR", "0.0.0.0:8080"), 8080, True),
+        "client of localhost": (variable("API_ADDR", "localhost:8080"), 8080, True),
+        "binds localhost in a shell": (
+            {"command": ["sh", "-c", "serve --bind localhost:8080 --quiet"]},
+            8080,
+            False,
+        ),
+        "nginx default": ({"image": "nginx:1"}, 80, True),
+        "nginx ignores PORT": (variable("PORT", "8080") | {"image": "nginx:1"}, 8080, False),
+        "nginx with pages": ({"image": "nginx:1", "volumeMounts": [PAGES]}, 8080, False),
+        "nginx with pages and config": (
             {"image": "nginx:1", "volumeMounts": [PAGES, {"name": "a", "mountPath": "/etc/x"}]},
             8080,
             True,
         ),
-        (variable("HTTP_PORT", "9000") | {"ports": [{"containerPort": 80}]}, 80, False),
-        (variable("HTTP_PORT", "9000") | {"ports": [{"containerPort": 5051}]}, 5051, True),
-        (GOSSIPS, 80, True),
-        (KNOWS_NAMESPACE, 80, True),
-        (GOSSIPS | KNOWS_NAMESPACE, 80, False),
-        ({"image": "nginx:1"}, 8080, False),
-        ({"image": "nginx:1", "volumeMounts": [{"name": "a", "mountPath": "/etc/x"}]}, 8080, True),
-        ({"image": "nginxinc/nginx-unprivileged:1"}, 8080, True),
-        ({"image": "x/shop-influxdb-amd64:1"}, 8086, True),
-        ({}, 7313, False),
-        ({"image": "redis:7"}, 6379, True),
-        ({"image": "x/backup-operator"}, 8080, False),
-        ({"args": ["--listen", ":7313"]}, 7313, True),
-        ({"args": ["--listen", ":7313"]}, 80, False),
-        ({"args": ["--redis-port=6379"]}, 80, True),
-        ({"livenessProbe": {"httpGet": {"port": 443}}}, 443, True),
-        (variable("PORT", "443"), 443, True),
-        (variable("PORT", "3000"), 80, False),
-        (variable("PORT", "3000") | {"ports": [{"containerPort": 80}]}, 80, False),
-        (variable("QUORUM_VOTERS", "1@web:9093"), 80, False),
-        (variable("QUORUM_VOTERS", "1@localhost:9093"), 80, True),
-    ],
+        "HTTP_PORT differs": (
+            variable("HTTP_PORT", "9000") | {"ports": [{"containerPort": 80}]},
+            80,
+            False,
+        ),
+        "HTTP_PORT beside another port": (
+            variable("HTTP_PORT", "9000") | {"ports": [{"containerPort": 5051}]},
+            5051,
+            True,
+        ),
+        "gossips": (GOSSIPS, 80, True),
+        "knows its namespace": (KNOWS_NAMESPACE, 80, True),
+        "gossips and knows its namespace": (GOSSIPS | KNOWS_NAMESPACE, 80, False),
+        "nginx on another port": ({"image": "nginx:1"}, 8080, False),
+        "nginx with config": (
+            {"image": "nginx:1", "volumeMounts": [{"name": "a", "mountPath": "/etc/x"}]},
+            8080,
+            True,
+        ),
+        "unprivileged nginx": ({"image": "nginxinc/nginx-unprivileged:1"}, 8080, True),
+        "InfluxDB default": ({"image": "x/shop-influxdb-amd64:1"}, 8086, True),
+        "unknown port": ({}, 7313, False),
+        "Redis default": ({"image": "redis:7"}, 6379, True),
+        "operator": ({"image": "x/backup-operator"}, 8080, False),
+        "listen flag matches": ({"args": ["--listen", ":7313"]}, 7313, True),
+        "listen flag differs": ({"args": ["--listen", ":7313"]}, 80, False),
+        "port of a dependency": ({"args": ["--redis-port=6379"]}, 80, True),
+        "port of the liveness probe": ({"livenessProbe": {"httpGet": {"port": 443}}}, 443, True),
+        "PORT matches": (variable("PORT", "443"), 443, True),
+        "PORT differs": (variable("PORT", "3000"), 80, False),
+        "PORT differs from the declared": (
+            variable("PORT", "3000") | {"ports": [{"containerPort": 80}]},
+            80,
+            False,
+        ),
+        "quorum through its Service": (variable("QUORUM_VOTERS", "1@web:9093"), 80, False),
+        "quorum on localhost": (variable("QUORUM_VOTERS", "1@localhost:9093"), 80, True),
+    },
 )
 def test_a_probe_needs_a_port_that_will_open(change: Json, port: int, is_patched: bool) -> None:
     manifests = shop({})

@@ -5,8 +5,6 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from typing import Any
 
-import pytest
-
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import recent_trials
 from chaosd.findings import Finding, Risks
@@ -16,6 +14,7 @@ from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.risks.night import Night
 from chaosd.risks.proof import with_proof
 from chaosd.risks.rules import CERTIFICATE
+from tests.support.tables import named_rows
 
 WEB, CART = "shop/Deployment/web", "shop/Deployment/cart"
 NOW = datetime(2026, 12, 20, tzinfo=UTC)
@@ -45,18 +44,21 @@ def proof(*kills: Kill, zone: str = "UTC", now: datetime = NOW, **more: str) -> 
     return found.proof
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("kills", "expected"),
-    [
-        ((), "not tested"),
-        ((kill(1, workload=CART),), "not tested"),
-        ((kill(1, "inconclusive"), kill(2, "forgiven"), kill(3, unclear=True)), "not tested"),
-        (
+    {
+        "no kills": ((), "not tested"),
+        "another workload": ((kill(1, workload=CART),), "not tested"),
+        "no clear verdict": (
+            (kill(1, "inconclusive"), kill(2, "forgiven"), kill(3, unclear=True)),
+            "not tested",
+        ),
+        "changed since": (
             (kill(1, shown=DO_NOT_DISRUPT, revision=Revision("1", "aaaa")),),
             "not tested since it changed",
         ),
-        ((kill(1), kill(2)), "recovered from 2 evictions, serving not measured"),
-        (
+        "not measured": ((kill(1), kill(2)), "recovered from 2 evictions, serving not measured"),
+        "survived two actions": (
             (
                 kill(1, shown=DO_NOT_DISRUPT),
                 kill(2, shown=DO_NOT_DISRUPT),
@@ -64,22 +66,22 @@ def proof(*kills: Kill, zone: str = "UTC", now: datetime = NOW, **more: str) -> 
             ),
             "survived 1 of 1 crash; survived 2 of 2 evictions",
         ),
-        (
+        "partly measured": (
             (kill(1), kill(2, shown=DO_NOT_DISRUPT)),
             "survived 1 of 1 eviction and recovered from 1 more eviction, serving not measured",
         ),
-        (
+        "did not recover": (
             (kill(1, "notRecovered"), kill(3, "notRecovered"), kill(4, shown=DO_NOT_DISRUPT)),
             "survived 1 of 3 evictions; it did not recover from the eviction on 3 December",
         ),
-        (
+        "did not keep serving": (
             (kill(3, shown=EMPTY), kill(1, shown=Shown((Weakness("noReadyEndpoint", "20 s"),)))),
             (
                 "survived 0 of 2 evictions; it did not keep serving during the eviction on 3"
                 " December: Service web had no serving pod for 20 s"
             ),
         ),
-    ],
+    },
 )
 def test_findings_are_linked_to_the_kills_of_their_workload(
     kills: tuple[Kill, ...], expected: str

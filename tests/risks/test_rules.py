@@ -30,6 +30,7 @@ from tests.risks.shop import (
     read,
     shop,
 )
+from tests.support.tables import named_rows
 
 HOST = "kubernetes.io/hostname"
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
@@ -184,55 +185,74 @@ def test_a_weakness_is_found_and_its_advice_fixes_it(
     assert findings(build_census(located(fixed(manifests.values(), found)))) == []
 
 
-@pytest.mark.parametrize(
+@named_rows(
     "changes",
-    [
-        {},
-        {**ALONE, "Service": None},
-        {"Deployment": {"spec": {"replicas": 0}}, "PodDisruptionBudget": None},
-        {"Deployment": {"spec": {"replicas": 1, "strategy": {"type": "Recreate"}}}},
-        {"Deployment": {"spec": {"replicas": 1, "template": {"spec": {"volumes": [CLAIM]}}}}},
-        SERVING_ONE,
-        container(image="k8s.gcr.io/pause:3.2"),
-        container(image="bitnami/minideb:bookworm"),
-        store("redis/redis-stack-server:7"),
-        alone(containers=[{"name": "main", "command": ["sh", "-c", "run --leader-elect=true"]}]),
-        alone(containers=[{"name": "main", "env": [{"name": "LEADER_ELECT", "value": "true"}]}]),
-        {"ScaledObject": keda()},
-        ONE | service_port(name="tcp-prometheus-servicemonitor"),
-        container(readinessProbe=None) | service_port(targetPort="grpc"),
-        container(livenessProbe=TCP),
-        hook() | {VALIDATING: ignoring(HOOK, "all")},
-        hook() | {VALIDATING: ignoring(HOOK, "certificate-expires, webhook-blocks-pods")},
-        store("docker.io/library/redis:7-alpine"),
-        {"HorizontalPodAutoscaler": {**SCALED, "spec": {**SCALED["spec"], "minReplicas": 2}}},
-        {**ALONE, "Service": None, "metrics": METRICS},
-        {"Deployment": {"metadata": {"labels": {"addonmanager.kubernetes.io/mode": "Reconcile"}}}}
+    {
+        "healthy": {},
+        "one pod, no Service": {**ALONE, "Service": None},
+        "scaled to zero": {"Deployment": {"spec": {"replicas": 0}}, "PodDisruptionBudget": None},
+        "one pod with Recreate": {
+            "Deployment": {"spec": {"replicas": 1, "strategy": {"type": "Recreate"}}}
+        },
+        "one pod with a claim": {
+            "Deployment": {"spec": {"replicas": 1, "template": {"spec": {"volumes": [CLAIM]}}}}
+        },
+        "leader election argument": SERVING_ONE,
+        "k8s.gcr.io image": container(image="k8s.gcr.io/pause:3.2"),
+        "Bitnami minideb": container(image="bitnami/minideb:bookworm"),
+        "Redis Stack": store("redis/redis-stack-server:7"),
+        "leader election in a shell": alone(
+            containers=[{"name": "main", "command": ["sh", "-c", "run --leader-elect=true"]}]
+        ),
+        "leader election variable": alone(
+            containers=[{"name": "main", "env": [{"name": "LEADER_ELECT", "value": "true"}]}]
+        ),
+        "KEDA": {"ScaledObject": keda()},
+        "one pod, metrics port": ONE | service_port(name="tcp-prometheus-servicemonitor"),
+        "no probe, undeclared port": container(readinessProbe=None)
+        | service_port(targetPort="grpc"),
+        "TCP liveness": container(livenessProbe=TCP),
+        "webhook ignores all": hook() | {VALIDATING: ignoring(HOOK, "all")},
+        "webhook ignores by name": hook()
+        | {VALIDATING: ignoring(HOOK, "certificate-expires, webhook-blocks-pods")},
+        "Redis": store("docker.io/library/redis:7-alpine"),
+        "autoscaler keeps two": {
+            "HorizontalPodAutoscaler": {**SCALED, "spec": {**SCALED["spec"], "minReplicas": 2}}
+        },
+        "only a metrics Service": {**ALONE, "Service": None, "metrics": METRICS},
+        "managed add-on": {
+            "Deployment": {"metadata": {"labels": {"addonmanager.kubernetes.io/mode": "Reconcile"}}}
+        }
         | {"PodDisruptionBudget": None},
-        {"Deployment": {"metadata": {"annotations": {IGNORE_RISKS: "no-budget, one-replica"}}}}
+        "ignored by name": {
+            "Deployment": {"metadata": {"annotations": {IGNORE_RISKS: "no-budget, one-replica"}}}
+        }
         | {"PodDisruptionBudget": None},
-        {
+        "ignored in the template": {
             "Deployment": {
                 "spec": {"template": {"metadata": {"annotations": {IGNORE_RISKS: "[all]"}}}}
             }
         }
         | {"PodDisruptionBudget": None},
-        container(image="bitnami/nginx:latest"),
-        container(image="bitnami/nginx"),
-        container(image="registry.example/bitnami/nginx:1"),
-        container(readinessProbe=None) | {"Service": {"spec": {"publishNotReadyAddresses": True}}},
-        container(readinessProbe=None) | {"Service": None, "udp": UDP},
-        container(
+        "Bitnami latest": container(image="bitnami/nginx:latest"),
+        "Bitnami without a tag": container(image="bitnami/nginx"),
+        "Bitnami mirror": container(image="registry.example/bitnami/nginx:1"),
+        "publishes unready pods": container(readinessProbe=None)
+        | {"Service": {"spec": {"publishNotReadyAddresses": True}}},
+        "only UDP": container(readinessProbe=None) | {"Service": None, "udp": UDP},
+        "patient liveness probe": container(
             livenessProbe={"httpGet": {"path": "/ready", "port": "http"}, "failureThreshold": 10}
         ),
-        hook(failurePolicy="Ignore"),
-        hook(objectSelector={"matchLabels": {"gate": "yes"}}),
-        hook(matchConditions=[{"name": "some", "expression": "false"}]),
-        hook(rules=[{"apiGroups": ["apps"], "operations": ["*"], "resources": ["*"]}]),
-        hook(namespaceSelector=SPARED),
-        hook(clientConfig={"url": "https://gate.example.com"}),
-        {VALIDATING: HOOK},
-    ],
+        "webhook fails open": hook(failurePolicy="Ignore"),
+        "webhook selects objects": hook(objectSelector={"matchLabels": {"gate": "yes"}}),
+        "webhook with conditions": hook(matchConditions=[{"name": "some", "expression": "false"}]),
+        "webhook not for pods": hook(
+            rules=[{"apiGroups": ["apps"], "operations": ["*"], "resources": ["*"]}]
+        ),
+        "webhook spares namespaces": hook(namespaceSelector=SPARED),
+        "external webhook": hook(clientConfig={"url": "https://gate.example.com"}),
+        "webhook with several pods": {VALIDATING: HOOK},
+    },
 )
 def test_nothing_is_reported_without_a_risk_or_a_remedy(
     changes: dict[str, Json | None],

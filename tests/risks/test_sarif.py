@@ -14,6 +14,7 @@ from chaosd.risks.rules import RULES
 from tests.cli.support import chaosd
 from tests.risks.repository import CASES, app, budget, documents, scan, write
 from tests.risks.shop import container, pods, shop
+from tests.support.tables import named_rows
 
 
 def run_of(path: Path | str, *options: object) -> Any:
@@ -94,18 +95,27 @@ SCALER = {
 
 
 @pytest.mark.parametrize("form", ["yaml", "list", "json"])
-@pytest.mark.parametrize(
+@named_rows(
     ("changes", "expected"),
-    [
-        ({"Deployment": {"spec": {"replicas": 1}}}, "replicas: 1"),
-        ({"HorizontalPodAutoscaler": SCALER}, "minReplicas: 1"),
-        ({"PodDisruptionBudget": {"spec": {"maxUnavailable": 0}}}, "maxUnavailable: 0"),
-        ({"PodDisruptionBudget": {"spec": {"maxUnavailable": 5}}}, "maxUnavailable: 5"),
-        (container(image="bitnami/nginx:1"), "image: bitnami"),
-        (container(readinessProbe=None), "name: main"),
-        (container(livenessProbe={"httpGet": {"path": "/ready"}}), "livenessProbe:"),
-        (pods(nodeSelector={"kubernetes.io/hostname": "a"}), "hostname: a"),
-    ],
+    {
+        "one replica": ({"Deployment": {"spec": {"replicas": 1}}}, "replicas: 1"),
+        "autoscaler minimum": ({"HorizontalPodAutoscaler": SCALER}, "minReplicas: 1"),
+        "budget allows none": (
+            {"PodDisruptionBudget": {"spec": {"maxUnavailable": 0}}},
+            "maxUnavailable: 0",
+        ),
+        "budget allows all": (
+            {"PodDisruptionBudget": {"spec": {"maxUnavailable": 5}}},
+            "maxUnavailable: 5",
+        ),
+        "Bitnami image": (container(image="bitnami/nginx:1"), "image: bitnami"),
+        "no readiness probe": (container(readinessProbe=None), "name: main"),
+        "liveness like readiness": (
+            container(livenessProbe={"httpGet": {"path": "/ready"}}),
+            "livenessProbe:",
+        ),
+        "pinned to a node": (pods(nodeSelector={"kubernetes.io/hostname": "a"}), "hostname: a"),
+    },
 )
 def test_a_result_is_on_the_line_of_its_cause(
     tmp_path: Path, changes: Any, expected: str, form: str

@@ -14,6 +14,7 @@ from chaosd.sandbox.pods import NEVER_READY, START
 from tests.sandbox.support import MERGE, PODS, World, make_world
 from tests.support import scenarios
 from tests.support.clock import VirtualClock
+from tests.support.tables import named_rows
 
 
 def pod_named(world: World, name: str = "p") -> dict[str, Any]:
@@ -123,31 +124,31 @@ def test_readiness_follows_the_annotation() -> None:
     assert is_ready(pod_named(world))
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("node", "pod_spec", "bound"),
-    [
-        ({}, {}, True),
-        ({"labels": {"pool": "a"}}, {"nodeSelector": {"pool": "a"}}, True),
-        ({"labels": {"pool": "a"}}, {"nodeSelector": {"pool": "b"}}, False),
-        ({"taints": [{"key": "k", "effect": "NoSchedule"}]}, {}, False),
-        ({"taints": [{"key": "k", "effect": "PreferNoSchedule"}]}, {}, True),
-        (
+    {
+        "no constraints": ({}, {}, True),
+        "selector matches": ({"labels": {"pool": "a"}}, {"nodeSelector": {"pool": "a"}}, True),
+        "selector differs": ({"labels": {"pool": "a"}}, {"nodeSelector": {"pool": "b"}}, False),
+        "tainted": ({"taints": [{"key": "k", "effect": "NoSchedule"}]}, {}, False),
+        "soft taint": ({"taints": [{"key": "k", "effect": "PreferNoSchedule"}]}, {}, True),
+        "tolerates the key": (
             {"taints": [{"key": "k", "effect": "NoSchedule"}]},
             {"tolerations": [{"key": "k", "operator": "Exists"}]},
             True,
         ),
-        (
+        "tolerates another value": (
             {"taints": [{"key": "k", "value": "v", "effect": "NoExecute"}]},
             {"tolerations": [{"key": "k", "value": "w", "effect": "NoExecute"}]},
             False,
         ),
-        (
+        "tolerates the value": (
             {"taints": [{"key": "k", "value": "v", "effect": "NoExecute"}]},
             {"tolerations": [{"key": "k", "value": "v", "effect": "NoExecute"}]},
             True,
         ),
-        ({"pods": 0}, {}, False),
-    ],
+        "full node": ({"pods": 0}, {}, False),
+    },
 )
 def test_where_a_pod_may_run(node: dict[str, Any], pod_spec: dict[str, Any], bound: bool) -> None:
     """Node selectors, taints and tolerations, room."""

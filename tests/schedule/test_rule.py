@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from chaosd.schedule.week import parse_clock, parse_days
 from chaosd.schedule.windows import Always, Dates, Holidays, Rule, Weekly, describe
+from tests.support.tables import named_rows
 
 
 @pytest.mark.parametrize(
@@ -102,23 +103,29 @@ def test_times_of_day_that_are_refused(text: str, end: bool, advice: str) -> Non
     assert advice in str(caught.value)
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("rule", "text"),
-    [
-        (Weekly(frozenset(range(5)), 32_400, 61_200), "Mon-Fri 09:00-17:00 Europe/Berlin"),
-        (Weekly(frozenset({5, 6}), 0, 86_400), "Sat,Sun 00:00-24:00 Europe/Berlin"),
-        (Weekly(frozenset({4, 5, 6, 0}), 79_200, 21_600), "Fri-Mon 22:00-06:00 Europe/Berlin"),
-        (
+    {
+        "weekdays": (
+            Weekly(frozenset(range(5)), 32_400, 61_200),
+            "Mon-Fri 09:00-17:00 Europe/Berlin",
+        ),
+        "weekend": (Weekly(frozenset({5, 6}), 0, 86_400), "Sat,Sun 00:00-24:00 Europe/Berlin"),
+        "wraps the week": (
+            Weekly(frozenset({4, 5, 6, 0}), 79_200, 21_600),
+            "Fri-Mon 22:00-06:00 Europe/Berlin",
+        ),
+        "named days": (
             Weekly(frozenset({0, 2, 3, 4}), 0, 60, "tiny"),
             "'tiny' (Mon,Wed-Fri 00:00-00:01 Europe/Berlin)",
         ),
-        (Dates(date(2026, 12, 18), date(2027, 1, 4)), "2026-12-18 to 2027-01-04"),
-        (Dates(date(2026, 12, 24), date(2026, 12, 24), "eve"), "'eve' (2026-12-24)"),
-        (Dates(date(4, 12, 24), date(4, 1, 1)), "12-24 to 01-01 each year"),
-        (Holidays("DE", "BE"), "holidays DE BE"),
-        (Holidays("FR"), "holidays FR"),
-        (Always(), "always"),
-    ],
+        "date range": (Dates(date(2026, 12, 18), date(2027, 1, 4)), "2026-12-18 to 2027-01-04"),
+        "named date": (Dates(date(2026, 12, 24), date(2026, 12, 24), "eve"), "'eve' (2026-12-24)"),
+        "yearly": (Dates(date(4, 12, 24), date(4, 1, 1)), "12-24 to 01-01 each year"),
+        "regional holidays": (Holidays("DE", "BE"), "holidays DE BE"),
+        "national holidays": (Holidays("FR"), "holidays FR"),
+        "always": (Always(), "always"),
+    },
 )
 def test_rules_in_words(rule: Rule, text: str) -> None:
     """The words are those of the configuration."""

@@ -21,6 +21,7 @@ from chaosd.schedule.windows import (
     strikeable_intervals,
     strikeable_until,
 )
+from tests.support.tables import named_rows
 
 SECOND = timedelta(seconds=1)
 MOMENT = timedelta(microseconds=1)
@@ -119,48 +120,68 @@ def test_every_layer_must_allow_and_one_rule_per_layer_is_enough() -> None:
     assert len(opening(windows, z("2026-11-21T13:00")).because) == 2
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("rule", "zone", "expected"),
-    [
+    {
         # a window that wraps belongs to the day it starts on (2026-11-20 is a Friday)
-        (
+        "overnight": (
             weekly("Fri", "22:00", "06:00"),
             "UTC",
             ["2026-11-20T22:00/2026-11-21T06:00", "2026-11-27T22:00/2026-11-28T06:00"],
         ),
-        (
+        "weekend": (
             weekly("Sat,Sun", "00:00", "24:00"),
             "UTC",
             ["2026-11-21T00:00/2026-11-23T00:00", "2026-11-28T00:00/2026-11-30T00:00"],
         ),
-        (weekly("Sun", "20:00", "24:00"), "UTC", ["2026-11-22T20:00/2026-11-23T00:00"]),
-        (weekly("Sun", "20:00", "00:00"), "UTC", ["2026-11-22T20:00/2026-11-23T00:00"]),
-        (weekly("Sun", "23:00", "22:59"), "UTC", ["2026-11-22T23:00/2026-11-23T22:59"]),
-        (weekly("Mon-Sun", "00:00", "24:00"), "UTC", ["2026-11-20T00:00/2026-11-29T12:00"]),
-        (weekly("Thu", "09:00", "17:00"), "Asia/Kolkata", ["2026-11-26T03:30/2026-11-26T11:30"]),
-        (
+        "until 24:00": (
+            weekly("Sun", "20:00", "24:00"),
+            "UTC",
+            ["2026-11-22T20:00/2026-11-23T00:00"],
+        ),
+        "until 00:00": (
+            weekly("Sun", "20:00", "00:00"),
+            "UTC",
+            ["2026-11-22T20:00/2026-11-23T00:00"],
+        ),
+        "almost a day": (
+            weekly("Sun", "23:00", "22:59"),
+            "UTC",
+            ["2026-11-22T23:00/2026-11-23T22:59"],
+        ),
+        "all week": (
+            weekly("Mon-Sun", "00:00", "24:00"),
+            "UTC",
+            ["2026-11-20T00:00/2026-11-29T12:00"],
+        ),
+        "Kolkata": (
+            weekly("Thu", "09:00", "17:00"),
+            "Asia/Kolkata",
+            ["2026-11-26T03:30/2026-11-26T11:30"],
+        ),
+        "New York": (
             weekly("Wed", "09:00", "17:00"),
             "America/New_York",
             ["2026-11-25T14:00/2026-11-25T22:00"],
         ),
-        (
+        "Lord Howe": (
             weekly("Wed", "09:00", "17:00"),
             "Australia/Lord_Howe",
             ["2026-11-24T22:00/2026-11-25T06:00"],
         ),
-        (
+        "last day included": (
             Dates(date(2026, 11, 1), date(2026, 11, 20)),
             "UTC",
             ["2026-11-20T00:00/2026-11-21T00:00"],
         ),
-        (
+        "far future": (
             Dates(date(2026, 11, 28), date(9999, 12, 31)),
             "Pacific/Apia",
             ["2026-11-27T11:00/2026-11-29T12:00"],
         ),
-        (Dates(date(2026, 11, 2), date(2026, 11, 1)), "UTC", []),
-        (Holidays("US"), "America/New_York", ["2026-11-26T05:00/2026-11-27T05:00"]),
-    ],
+        "reversed dates": (Dates(date(2026, 11, 2), date(2026, 11, 1)), "UTC", []),
+        "Thanksgiving": (Holidays("US"), "America/New_York", ["2026-11-26T05:00/2026-11-27T05:00"]),
+    },
 )
 def test_when_rules_hold(rule: Rule, zone: str, expected: list[str]) -> None:
     """Days, wraps, 24:00 and zones, from Friday 2026-11-20 to noon of Sunday 11-29."""

@@ -12,6 +12,7 @@ from chaosd.k8s.pods import ContainerStatus, Pod
 from chaosd.ledger.ledger import Verdict, Victim
 from chaosd.victims.recovery import explain_unready_pod, find_disturbance, find_pod_rejection
 from tests.ledger.ledgers import WEB, intent
+from tests.support.tables import named_rows
 from tests.victims.subjects import NOW, ago, pod, workload
 
 KILLED = intent(
@@ -37,27 +38,31 @@ WEBHOOK = 'admission webhook "policy.example" denied the request: no'
 SECURITY = 'pods "web-x2k4p" is forbidden: violates PodSecurity "restricted:latest": runAsNonRoot'
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("changes", "pods", "why"),
-    [
-        ({"generation": 5}, TWO, "its spec was changed after the kill, as by a rollout"),
-        ({"generation": 6, "desired": 5}, TWO, "it was scaled from 3 to 5 pods"),
-        ({"uid": "w-2"}, TWO, "it was deleted and recreated"),
-        (
+    {
+        "rollout": ({"generation": 5}, TWO, "its spec was changed after the kill, as by a rollout"),
+        "scaled": ({"generation": 6, "desired": 5}, TWO, "it was scaled from 3 to 5 pods"),
+        "recreated": ({"uid": "w-2"}, TWO, "it was deleted and recreated"),
+        "long minReadySeconds": (
             {"min_ready_seconds": 600},
             TWO,
             "its minReadySeconds, 600, are no shorter than the policy's deadline",
         ),
-        (kept_out(QUOTA), TWO, "exceeded quota: small, used: pods=3, limited: pods=3"),
-        (kept_out(WEBHOOK), TWO, WEBHOOK),
-        ({}, (pod(2), pod(3, deleting=True)), "web-3 was deleted, too"),
-        (
+        "quota": (kept_out(QUOTA), TWO, "exceeded quota: small, used: pods=3, limited: pods=3"),
+        "webhook": (kept_out(WEBHOOK), TWO, WEBHOOK),
+        "sibling deleted": ({}, (pod(2), pod(3, deleting=True)), "web-3 was deleted, too"),
+        "siblings replaced": (
             {},
             (pod(2), pod(8, created=NOW), pod(9, created=NOW)),
             "other pods of it were replaced, too: there are web-8, web-9",
         ),
-        ({}, (pod(2), pod(3, ready=False, node="n2")), "web-3 is on node n2, which is not Ready"),
-    ],
+        "another node down": (
+            {},
+            (pod(2), pod(3, ready=False, node="n2")),
+            "web-3 is on node n2, which is not Ready",
+        ),
+    },
 )
 def test_an_unrelated_change_leaves_the_kill_without_a_verdict(
     changes: dict[str, Any], pods: tuple[Pod, ...], why: str

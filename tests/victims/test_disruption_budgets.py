@@ -8,6 +8,7 @@ from chaosd.k8s.budgets import Budget
 from chaosd.k8s.pods import Phase
 from chaosd.k8s.selector import Selector, from_label_selector
 from chaosd.victims.budgets import budget_reasons, budgets_of
+from tests.support.tables import named_rows
 from tests.victims.node_subjects import FINISHED
 from tests.victims.subjects import budget, pod, texts
 
@@ -15,45 +16,45 @@ NEEDS = "disruptionBudget: the disruption budget web needs 2 healthy pods and ha
 SEVERAL = "severalBudgets: budgets all, web all cover it, and the Eviction API takes one at most"
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("budgets", "expected"),
-    [
-        ([], []),
-        ([budget()], []),
-        (
+    {
+        "none": ([], []),
+        "allows one": ([budget()], []),
+        "allows none": (
             [budget(disruptions_allowed=0, current_healthy=2)],
             [f"{NEEDS} 2 currently"],
         ),
-        (
+        "negative allowance": (
             [budget(disruptions_allowed=-1, current_healthy=1)],
             [f"{NEEDS} 1 currently"],
         ),
-        (
+        "waits for a sibling": (
             [budget(disruptions_allowed=0, disrupted_pods=frozenset({"web-2"}))],
             [f"{NEEDS} 3 currently, waiting for web-2 to terminate"],
         ),
-        (
+        "granted already": (
             [budget(disrupted_pods=frozenset({"web-1"}))],
             ["disruptionBudget: budget web has granted this pod's eviction already"],
         ),
-        ([budget(disrupted_pods=frozenset({"web-2"}))], []),
-        (
+        "granted to a sibling": ([budget(disrupted_pods=frozenset({"web-2"}))], []),
+        "stale": (
             [budget(generation=2)],
             ["budgetStale: the status of budget web is of generation 1, its spec of 2"],
         ),
-        (
+        "never observed": (
             [budget(observed_generation=0)],
             ["budgetStale: the status of budget web is of generation 0, its spec of 1"],
         ),
-        (
+        "sync failed": (
             [budget(disruptions_allowed=0, observed_generation=0, sync_failed="no scale")],
             ["disruptionBudget: the disruption budget web can't be computed: no scale"],
         ),
-        (
+        "two budgets": (
             [budget("web"), budget("all", selector=Selector())],
             [SEVERAL],
         ),
-        (
+        "all reasons at once": (
             [budget("web", disruptions_allowed=0), budget("all", generation=2)],
             [
                 SEVERAL,
@@ -61,7 +62,7 @@ SEVERAL = "severalBudgets: budgets all, web all cover it, and the Eviction API t
                 "budgetStale: the status of budget all is of generation 1, its spec of 2",
             ],
         ),
-    ],
+    },
 )
 def test_budgets(budgets: list[Budget], expected: list[str]) -> None:
     """Every way in which the Eviction API would refuse, with its figures."""

@@ -11,6 +11,7 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.selector import Selector
 from chaosd.reasons import Code
 from chaosd.victims.opt_in import UNMARKED
+from tests.support.tables import named_rows
 from tests.victims.subjects import APP, OPTED_IN, ago, codes, custom, sift, texts, workload
 
 
@@ -19,29 +20,33 @@ def test_a_workload_that_is_fine_has_no_reasons() -> None:
     assert sift().reasons(workload(), UNMARKED) == ()
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("namespaces", "name", "expected"),
-    [
-        ((), "shop", []),
-        (("shop",), "shop", []),
-        (("sho",), "shop", [Code.NAMESPACE_NOT_SELECTED]),
-        (("shop",), "shop-2", [Code.NAMESPACE_NOT_SELECTED]),
-        (("shop",), "Shop", [Code.NAMESPACE_NOT_SELECTED]),
-        (("blog", "team-*"), "team-red", []),
-        (("blog", "team-*"), "my-team-red", [Code.NAMESPACE_NOT_SELECTED]),
-        (("team-?",), "team-1", []),
-        (("*",), "shop", []),
-        (("*", "!production"), "shop", []),
-        (("!shop",), "blog", []),
-        (("shop", "!sh*"), "shop", [Code.NAMESPACE_NOT_SELECTED]),
-        (("!blog",), "kube-system", [Code.SYSTEM_NAMESPACE]),
-        ((), "kube-system", [Code.SYSTEM_NAMESPACE]),
-        (("*",), "kube-system", [Code.SYSTEM_NAMESPACE]),
-        (("kube-*",), "kube-system", [Code.SYSTEM_NAMESPACE]),
-        (("shop",), "kube-system", [Code.NAMESPACE_NOT_SELECTED, Code.SYSTEM_NAMESPACE]),
-        (("kube-system",), "kube-system", []),
-        (("*", "kube-system"), "kube-system", []),
-    ],
+    {
+        "no list": ((), "shop", []),
+        "exact name": (("shop",), "shop", []),
+        "shorter pattern": (("sho",), "shop", [Code.NAMESPACE_NOT_SELECTED]),
+        "longer name": (("shop",), "shop-2", [Code.NAMESPACE_NOT_SELECTED]),
+        "another case": (("shop",), "Shop", [Code.NAMESPACE_NOT_SELECTED]),
+        "glob": (("blog", "team-*"), "team-red", []),
+        "glob is anchored": (("blog", "team-*"), "my-team-red", [Code.NAMESPACE_NOT_SELECTED]),
+        "question mark": (("team-?",), "team-1", []),
+        "star": (("*",), "shop", []),
+        "star with an exclusion": (("*", "!production"), "shop", []),
+        "only an exclusion": (("!shop",), "blog", []),
+        "exclusion wins": (("shop", "!sh*"), "shop", [Code.NAMESPACE_NOT_SELECTED]),
+        "system, only an exclusion": (("!blog",), "kube-system", [Code.SYSTEM_NAMESPACE]),
+        "system, no list": ((), "kube-system", [Code.SYSTEM_NAMESPACE]),
+        "system by star": (("*",), "kube-system", [Code.SYSTEM_NAMESPACE]),
+        "system by glob": (("kube-*",), "kube-system", [Code.SYSTEM_NAMESPACE]),
+        "system not listed": (
+            ("shop",),
+            "kube-system",
+            [Code.NAMESPACE_NOT_SELECTED, Code.SYSTEM_NAMESPACE],
+        ),
+        "system by name": (("kube-system",), "kube-system", []),
+        "system by star and name": (("*", "kube-system"), "kube-system", []),
+    },
 )
 def test_namespaces(namespaces: tuple[str, ...], name: str, expected: list[Code]) -> None:
     """Globs select namespaces, but kube-system only when it is named in full."""

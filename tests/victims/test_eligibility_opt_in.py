@@ -19,33 +19,34 @@ from chaosd.victims.opt_in import (
     opt_in_state,
 )
 from chaosd.victims.target import Scope
+from tests.support.tables import named_rows
 from tests.victims.subjects import APP, OPTED_IN, codes, node, policy, sift, texts, workload
 
 YES, NO = OPTED_IN, {"chaosd.io/enabled": "false"}
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("on_workload", "on_pod", "on_namespace", "expected"),
-    [
-        (YES, None, {}, []),
-        (YES, {}, {}, []),
-        ({}, YES, {}, []),
-        ({}, {}, YES, []),
-        (YES, YES, YES, []),
-        ({}, {}, {}, [Code.NOT_OPTED_IN]),
-        ({}, None, {}, [Code.NOT_OPTED_IN]),
-        ({"chaosd.io/enabled": "disabled"}, {}, YES, [Code.VETOED]),
-        ({"chaosd.io/enabled": "True"}, YES, {}, [Code.VETOED]),
-        (YES, {"chaosd.io/enabled": ""}, {}, [Code.VETOED]),
-        ({"other/enabled": "true"}, {}, {}, [Code.NOT_OPTED_IN]),
-        (NO, YES, YES, [Code.VETOED]),
-        (YES, NO, YES, [Code.VETOED]),
-        (YES, YES, NO, [Code.VETOED]),
-        (NO, {}, {}, [Code.NOT_OPTED_IN, Code.VETOED]),
-        ({"chaosd.io/enabled": "False"}, YES, {}, [Code.VETOED]),
-        (YES, YES, None, [Code.UNREADABLE]),
-        ({}, NO, None, [Code.NOT_OPTED_IN, Code.UNREADABLE, Code.VETOED]),
-    ],
+    {
+        "workload, no pod": (YES, None, {}, []),
+        "workload": (YES, {}, {}, []),
+        "pod": ({}, YES, {}, []),
+        "namespace": ({}, {}, YES, []),
+        "all three": (YES, YES, YES, []),
+        "nobody": ({}, {}, {}, [Code.NOT_OPTED_IN]),
+        "nobody, no pod": ({}, None, {}, [Code.NOT_OPTED_IN]),
+        "unknown value": ({"chaosd.io/enabled": "disabled"}, {}, YES, [Code.VETOED]),
+        "capitalized True": ({"chaosd.io/enabled": "True"}, YES, {}, [Code.VETOED]),
+        "empty value": (YES, {"chaosd.io/enabled": ""}, {}, [Code.VETOED]),
+        "another key": ({"other/enabled": "true"}, {}, {}, [Code.NOT_OPTED_IN]),
+        "workload vetoes": (NO, YES, YES, [Code.VETOED]),
+        "pod vetoes": (YES, NO, YES, [Code.VETOED]),
+        "namespace vetoes": (YES, YES, NO, [Code.VETOED]),
+        "only a veto": (NO, {}, {}, [Code.NOT_OPTED_IN, Code.VETOED]),
+        "capitalized False": ({"chaosd.io/enabled": "False"}, YES, {}, [Code.VETOED]),
+        "unreadable namespace": (YES, YES, None, [Code.UNREADABLE]),
+        "all reasons at once": ({}, NO, None, [Code.NOT_OPTED_IN, Code.UNREADABLE, Code.VETOED]),
+    },
 )
 def test_opting_in(
     on_workload: dict[str, str],

@@ -16,6 +16,7 @@ from tests.support import scenarios
 from tests.support.intents import ID
 from tests.support.lab import Lab
 from tests.support.sandbox import Denial, Rule
+from tests.support.tables import named_rows
 from tests.victims.helpers import (
     BOTH,
     CRASH,
@@ -63,20 +64,25 @@ def fenced(lab: Lab, action: StepAction, change: Change, after: timedelta) -> St
 
 
 @BOTH
-@pytest.mark.parametrize(
+@named_rows(
     ("change", "early", "late", "detail"),
-    [
-        (ended(0), KILLED, KILLED, "as it was told"),
-        (ended(3), REFUSED, REFUSED, "as it was told"),
-        (ended(2), FAILED, FAILED, "as it was told"),
-        (ended(4), None, REFUSED, "as it was told"),
-        (ended(1), None, FAILED, "as it was told, and nothing was killed"),
-        (ended(137), None, FAILED, "as it was told, and nothing was killed"),
-        (past_its_deadline, None, FAILED, "the helper pod Failed, and nothing was killed"),
-        (nothing, None, None, ""),
-        (pulling, None, None, ""),
-        (running, None, None, ""),
-    ],
+    {
+        "exit 0": (ended(0), KILLED, KILLED, "as it was told"),
+        "exit 3": (ended(3), REFUSED, REFUSED, "as it was told"),
+        "exit 2": (ended(2), FAILED, FAILED, "as it was told"),
+        "exit 4": (ended(4), None, REFUSED, "as it was told"),
+        "exit 1": (ended(1), None, FAILED, "as it was told, and nothing was killed"),
+        "exit 137": (ended(137), None, FAILED, "as it was told, and nothing was killed"),
+        "past its deadline": (
+            past_its_deadline,
+            None,
+            FAILED,
+            "the helper pod Failed, and nothing was killed",
+        ),
+        "no change": (nothing, None, None, ""),
+        "pulling": (pulling, None, None, ""),
+        "running": (running, None, None, ""),
+    },
 )
 def test_the_helpers_exit_gives_the_outcome(
     lab: Lab,

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import pytest
 from msgspec.structs import replace
 
 from chaosd.ledger.ledger import StepAction, StepState
 from chaosd.victims import helper
+from tests.support.tables import named_rows
 from tests.victims.helpers import (
     EARLY,
     LATE,
@@ -25,19 +25,19 @@ from tests.victims.helpers import (
 KILLED, REFUSED, UNCLEAR = StepState.KILLED, StepState.REFUSED, StepState.UNCLEAR
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("change", "early", "late"),
-    [
-        (ended(0), KILLED, None),
-        (ended(2), StepState.FAILED, None),
-        (ended(3), REFUSED, None),
-        (ended(4), None, REFUSED),
-        (ended(137), None, UNCLEAR),
-        (past_its_deadline, None, UNCLEAR),
-        (made_not, None, UNCLEAR),
-        (restart, UNCLEAR, None),
-        (pulling, None, UNCLEAR),
-    ],
+    {
+        "exit 0": (ended(0), KILLED, None),
+        "exit 2": (ended(2), StepState.FAILED, None),
+        "exit 3": (ended(3), REFUSED, None),
+        "exit 4": (ended(4), None, REFUSED),
+        "exit 137": (ended(137), None, UNCLEAR),
+        "past its deadline": (past_its_deadline, None, UNCLEAR),
+        "no helper pod": (made_not, None, UNCLEAR),
+        "machine restarted": (restart, UNCLEAR, None),
+        "pulling": (pulling, None, UNCLEAR),
+    },
 )
 def test_the_helpers_report_decides_the_result(
     change: Change, early: StepState | None, late: StepState | None

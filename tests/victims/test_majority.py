@@ -19,6 +19,7 @@ from tests.support.scenes.drains import drains
 from tests.support.scenes.helper_side import HELPER
 from tests.support.scenes.process import Hook
 from tests.support.scenes.scene import LEDGER, Scene, configured, only, policy
+from tests.support.tables import named_rows
 
 SLOW = Timings(schedule=(0, 0), start=(20, 20), stop=(2, 2))
 TWO = policy(take=Take(2))
@@ -56,18 +57,18 @@ def annotate(scene: Scene, value: str) -> None:
         item["metadata"].setdefault("annotations", {})[ALLOW_OUTAGE] = value
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("taking", "fill"),
-    [
-        (TWO, nats(3)),
-        (TWO, nats(3, allowed=2)),
-        (policy(take=Take(2), pdb=BudgetMode.BYPASS), nats(3)),
-        (policy(take=Take(50, is_percent=True)), nats(4)),
-        (DRILL, nats(3, allowed=2)),
-        (DRAIN, nats(3, on_n1=2)),
-        (DRAIN, nats(3, allowed=2, on_n1=2)),
-        (drains(pdb=BudgetMode.BYPASS), nats(3, allowed=1, on_n1=2)),
-    ],
+    {
+        "two of three": (TWO, nats(3)),
+        "two within the budget": (TWO, nats(3, allowed=2)),
+        "two with bypass": (policy(take=Take(2), pdb=BudgetMode.BYPASS), nats(3)),
+        "half of four": (policy(take=Take(50, is_percent=True)), nats(4)),
+        "budget drill": (DRILL, nats(3, allowed=2)),
+        "drain": (DRAIN, nats(3, on_n1=2)),
+        "drain within the budget": (DRAIN, nats(3, allowed=2, on_n1=2)),
+        "drain with bypass": (drains(pdb=BudgetMode.BYPASS), nats(3, allowed=1, on_n1=2)),
+    },
 )
 def test_the_majority_goes_only_with_consent(
     taking: Policy, fill: Callable[[Cluster], None]

@@ -11,6 +11,7 @@ from chaosd.k8s.pods import Taint
 from chaosd.k8s.selector import Selector
 from chaosd.reasons import Code
 from chaosd.victims.node.eligibility import NodeFilter
+from tests.support.tables import named_rows
 from tests.victims.node_subjects import DRAINED, MASTER, USUAL, node, policy
 from tests.victims.subjects import ALWAYS, NOW, OPTED_IN, ago, codes, texts
 
@@ -64,16 +65,16 @@ def test_opting_in(labels: dict[str, str], opt_in: OptIn, expected: list[str]) -
     assert item.selected(node(labels=labels)) is not bool(expected)
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("changes", "expected"),
-    [
-        ({"ready": False}, ["nodeNotReady: its Ready condition is not True"]),
-        ({"deleting": True}, ["nodeNotReady: it is being deleted"]),
-        (
+    {
+        "not Ready": ({"ready": False}, ["nodeNotReady: its Ready condition is not True"]),
+        "being deleted": ({"deleting": True}, ["nodeNotReady: it is being deleted"]),
+        "cordoned": (
             {"unschedulable": True},
             ["unschedulable: somebody cordoned it; kubectl uncordon n1 when they are done"],
         ),
-        (
+        "drain taint": (
             {"taints": DRAINED},
             [
                 (
@@ -82,7 +83,7 @@ def test_opting_in(labels: dict[str, str], opt_in: OptIn, expected: list[str]) -
                 )
             ],
         ),
-        (
+        "drain taint without an intent": (
             {"taints": (Taint("chaosd.io/drain"),)},
             [
                 (
@@ -91,11 +92,11 @@ def test_opting_in(labels: dict[str, str], opt_in: OptIn, expected: list[str]) -
                 )
             ],
         ),
-        (
+        "Karpenter taint": (
             {"taints": (Taint("karpenter.sh/disrupted", "", "NoSchedule"),)},
             ["unschedulable: its taint karpenter.sh/disrupted says that it is about to go"],
         ),
-        (
+        "spot interruption": (
             {"taints": (Taint("aws-node-termination-handler/spot-itn", "1", "NoExecute"),)},
             [
                 (
@@ -104,18 +105,18 @@ def test_opting_in(labels: dict[str, str], opt_in: OptIn, expected: list[str]) -
                 )
             ],
         ),
-        ({"taints": (Taint("team", "a", "NoSchedule"),)}, []),
-        ({"created": ago(minutes=9)}, ["tooYoung: 9m old, minAge is 10m"]),
-        (
+        "unrelated taint": ({"taints": (Taint("team", "a", "NoSchedule"),)}, []),
+        "too young": ({"created": ago(minutes=9)}, ["tooYoung: 9m old, minAge is 10m"]),
+        "do-not-disrupt": (
             {"annotations": {"karpenter.sh/do-not-disrupt": "true"}},
             ["doNotDisrupt: the node says karpenter.sh/do-not-disrupt: true"],
         ),
-        ({"annotations": {"karpenter.sh/do-not-disrupt": "false"}}, []),
-        (
+        "do-not-disrupt false": ({"annotations": {"karpenter.sh/do-not-disrupt": "false"}}, []),
+        "do-not-disrupt duration": (
             {"annotations": {"karpenter.sh/do-not-disrupt": "4h"}},
             ["doNotDisrupt: the node says karpenter.sh/do-not-disrupt: 4h"],
         ),
-    ],
+    },
 )
 def test_the_state_of_a_node(changes: dict[str, object], expected: list[str]) -> None:
     """Whatever is wrong with a node is told in words that say what."""

@@ -14,6 +14,7 @@ from chaosd.reasons import Code, Reasons
 from chaosd.victims.eligibility import Filter, unhealthy_reasons
 from chaosd.victims.opt_in import UNMARKED, OptInState
 from chaosd.victims.pod.drawn import DrawnWorkload
+from tests.support.tables import named_rows
 from tests.victims.node_subjects import DRAINED
 from tests.victims.subjects import (
     APP,
@@ -53,43 +54,52 @@ def test_a_pod_that_is_fine_has_no_reasons() -> None:
     assert judged(pod()) == ()
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("changes", "expected"),
-    [
-        ({"ready": False}, ["notReady: its Ready condition is not True"]),
-        ({"phase": Phase.PENDING, "ready": False}, ["notReady: its phase is Pending"]),
-        ({"phase": "Unknown"}, ["notReady: its phase is Unknown"]),
-        ({"phase": Phase.SUCCEEDED, "ready": False}, ["finished: its phase is Succeeded"]),
-        ({"phase": Phase.FAILED, "ready": False}, ["finished: its phase is Failed"]),
-        ({"deleting": True}, ["terminating: it is terminating"]),
-        ({"created": ago(minutes=3)}, ["tooYoung: 3m old, minAge is 10m"]),
-        (
+    {
+        "not Ready": ({"ready": False}, ["notReady: its Ready condition is not True"]),
+        "pending": ({"phase": Phase.PENDING, "ready": False}, ["notReady: its phase is Pending"]),
+        "unknown phase": ({"phase": "Unknown"}, ["notReady: its phase is Unknown"]),
+        "succeeded": (
+            {"phase": Phase.SUCCEEDED, "ready": False},
+            ["finished: its phase is Succeeded"],
+        ),
+        "failed": ({"phase": Phase.FAILED, "ready": False}, ["finished: its phase is Failed"]),
+        "terminating": ({"deleting": True}, ["terminating: it is terminating"]),
+        "too young": ({"created": ago(minutes=3)}, ["tooYoung: 3m old, minAge is 10m"]),
+        "critical priority": (
             {"priority_class": "system-node-critical"},
             ["criticalPriority: its priority class is system-node-critical"],
         ),
-        ({"owner": None}, ["noController: nothing would bring it back"]),
-        (
+        "no controller": ({"owner": None}, ["noController: nothing would bring it back"]),
+        "do-not-disrupt": (
             {"annotations": {"karpenter.sh/do-not-disrupt": "true"}},
             ["doNotDisrupt: the pod says karpenter.sh/do-not-disrupt: true"],
         ),
-        (
+        "mirror annotation": (
             {"annotations": {"kubernetes.io/config.mirror": "0f"}},
             ["mirrorPod: a static pod: its kubelet runs it, whatever the API says"],
         ),
-        (
+        "owned by a node": (
             {"owner": Owner("Node", "n1", "n-1")},
             ["mirrorPod: a static pod: its kubelet runs it, whatever the API says"],
         ),
-        ({"namespace": "chaosd", "name": "chaosd-0"}, ["ownPod: it is chaosd itself"]),
-        ({"labels": {"chaosd.io/helper": "crash"}}, ["ownPod: a helper pod of chaosd"]),
-        ({"namespace": "chaosd", "name": "web-0"}, []),
-        ({"namespace": "shop", "name": "chaosd-0"}, []),
-        (
+        "chaosd itself": (
+            {"namespace": "chaosd", "name": "chaosd-0"},
+            ["ownPod: it is chaosd itself"],
+        ),
+        "helper": ({"labels": {"chaosd.io/helper": "crash"}}, ["ownPod: a helper pod of chaosd"]),
+        "neighbor of chaosd": ({"namespace": "chaosd", "name": "web-0"}, []),
+        "named like chaosd": ({"namespace": "shop", "name": "chaosd-0"}, []),
+        "veto": (
             {"labels": {**APP, "chaosd.io/enabled": "false"}},
             ["vetoed: the pod says chaosd.io/enabled=false"],
         ),
-        ({"labels": {"component": "etcd"}}, ["looksLikeEtcd: label component=etcd"]),
-    ],
+        "looks like etcd": (
+            {"labels": {"component": "etcd"}},
+            ["looksLikeEtcd: label component=etcd"],
+        ),
+    },
 )
 def test_a_pods_own_reasons(changes: dict[str, object], expected: list[str]) -> None:
     """Whatever is wrong with a pod is told in words that say what."""
@@ -185,43 +195,43 @@ def test_every_sign_of_etcd_is_reported() -> None:
     ]
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("pods", "expected"),
-    [
-        ([pod(1), pod(2), pod(3)], []),
-        ([pod(1), pod(2), pod(3), pod(4, phase=Phase.FAILED, ready=False)], []),
-        ([pod(1), pod(2)], ["notAllReady: 2 of 3 pods Ready"]),
-        (
+    {
+        "all Ready": ([pod(1), pod(2), pod(3)], []),
+        "extra failed pod": ([pod(1), pod(2), pod(3), pod(4, phase=Phase.FAILED, ready=False)], []),
+        "one missing": ([pod(1), pod(2)], ["notAllReady: 2 of 3 pods Ready"]),
+        "one unready": (
             [pod(1), pod(2), pod(3, ready=False)],
             ["notAllReady: 2 of 3 pods Ready, not web-3"],
         ),
-        (
+        "extra terminating pod": (
             [pod(1), pod(2), pod(3), pod(4, deleting=True)],
             ["terminating: terminating: web-4"],
         ),
-        (
+        "one terminating": (
             [pod(1), pod(2), pod(3, deleting=True)],
             [
                 "terminating: terminating: web-3",
                 "notAllReady: 2 of 3 pods Ready",
             ],
         ),
-        ([pod(1), pod(2), pod(3), pod(4)], ["rollout: 4 pods where 3 are desired"]),
-        (
+        "one too many": ([pod(1), pod(2), pod(3), pod(4)], ["rollout: 4 pods where 3 are desired"]),
+        "two unready": (
             [pod(1), pod(2, ready=False), pod(3, ready=False)],
             [
                 "notAllReady: 1 of 3 pods Ready, not web-2, web-3",
                 "tooFewReplicas: 1 Ready, minReplicas is 2",
             ],
         ),
-        (
+        "no pods": (
             [],
             [
                 "notAllReady: 0 of 3 pods Ready",
                 "tooFewReplicas: 0 Ready, minReplicas is 2",
             ],
         ),
-    ],
+    },
 )
 def test_siblings(pods: list[Pod], expected: list[str]) -> None:
     """The pods themselves must be as complete as the status said."""

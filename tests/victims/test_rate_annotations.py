@@ -16,6 +16,7 @@ from chaosd.schedule.times import Every, MeanTime, Rate
 from chaosd.victims.opt_in import UNMARKED
 from chaosd.victims.rate import annotation_reasons, rate_of
 from chaosd.victims.target import Candidate
+from tests.support.tables import named_rows
 from tests.victims.subjects import policy, sift, texts, workload
 
 KEY = WorkloadKey("shop", "Deployment", "web")
@@ -53,18 +54,18 @@ MEAN_TOO_SHORT = f"{MEAN_TIME}=1d: shorter than the policy's 5d, may only be lon
 GAP_TOO_SHORT = f"{MIN_GAP}=1h: shorter than the policy's 12h, may only be longer"
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("annotations", "detail"),
-    [
-        (annotated("1d"), MEAN_TOO_SHORT),
-        (annotated(gap="1h"), GAP_TOO_SHORT),
-        (annotated("10d", "1h"), GAP_TOO_SHORT),
-        (annotated("soon"), f"{MEAN_TIME}=soon: not a duration: write one such as"),
-        (annotated(""), f"{MEAN_TIME}=: not a duration"),
-        (annotated(gap="-1d"), f"{MIN_GAP}=-1d: not a duration"),
-        (annotated(gap="0s"), f"{MIN_GAP}=0s: zero is too short"),
-        (annotated("x" * 99), f"{MEAN_TIME}={'x' * 60}...: not a duration"),
-    ],
+    {
+        "short mean": (annotated("1d"), MEAN_TOO_SHORT),
+        "short gap": (annotated(gap="1h"), GAP_TOO_SHORT),
+        "good mean, short gap": (annotated("10d", "1h"), GAP_TOO_SHORT),
+        "a word": (annotated("soon"), f"{MEAN_TIME}=soon: not a duration: write one such as"),
+        "empty": (annotated(""), f"{MEAN_TIME}=: not a duration"),
+        "negative gap": (annotated(gap="-1d"), f"{MIN_GAP}=-1d: not a duration"),
+        "zero gap": (annotated(gap="0s"), f"{MIN_GAP}=0s: zero is too short"),
+        "long text": (annotated("x" * 99), f"{MEAN_TIME}={'x' * 60}...: not a duration"),
+    },
 )
 def test_annotations_that_are_bad(annotations: dict[str, str], detail: str) -> None:
     """A rate is never raised, and a typo excludes the workload instead of being ignored."""

@@ -12,6 +12,7 @@ from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.rate import MTBF_LABEL, rate_of
 from tests.support import scenarios
 from tests.support.lab import Lab
+from tests.support.tables import named_rows
 from tests.victims.scopes import MEAN, scope
 
 WEB = WorkloadKey("shop", "Deployment", "web")
@@ -30,24 +31,40 @@ def read_web(namespace, only, **workload):
 
 
 @pytest.mark.parametrize("only", [None, WEB])
-@pytest.mark.parametrize(
+@named_rows(
     ("namespace", "workload", "days"),
-    [
-        ({"labels": {MTBF_LABEL: "30"}}, {}, 42),
-        ({"annotations": {MEAN_TIME: "20d"}}, {}, 20),
-        ({"labels": {MEAN_TIME: "20d"}}, {}, 20),
-        ({"labels": {MTBF_LABEL: "30"}}, {"labels": {MEAN_TIME: "20d"}}, 42),
-        ({"annotations": {MEAN_TIME: "20d"}}, {"labels": {MTBF_LABEL: "30"}}, 42),
-        ({"labels": {MTBF_LABEL: "30"}, "annotations": {MTBF_LABEL: "5"}}, {}, 42),
-        ({"labels": {MTBF_LABEL: "1"}}, {}, 5),
-        ({}, {"pod_annotations": {MEAN_TIME: "20d"}}, 20),
-        ({}, {"pod_labels": {MTBF_LABEL: "30"}}, 42),
-        ({}, {"pod_annotations": {MTBF_LABEL: "30"}}, 42),
-        ({}, {"labels": {MEAN_TIME: "60d", MTBF_LABEL: "1"}}, 60),
-        ({}, {"pod_annotations": {MEAN_TIME: "6d"}, "labels": {MTBF_LABEL: "30"}}, 42),
-        ({}, {"labels": {MEAN_TIME: "6d", MTBF_LABEL: "30"}}, 42),
-        ({}, {"pod_labels": {MTBF_LABEL: "30"}, "labels": {MTBF_LABEL: "10"}}, 14),
-    ],
+    {
+        "namespace mtbf label": ({"labels": {MTBF_LABEL: "30"}}, {}, 42),
+        "namespace annotation": ({"annotations": {MEAN_TIME: "20d"}}, {}, 20),
+        "namespace label": ({"labels": {MEAN_TIME: "20d"}}, {}, 20),
+        "namespace is longer": ({"labels": {MTBF_LABEL: "30"}}, {"labels": {MEAN_TIME: "20d"}}, 42),
+        "workload is longer": (
+            {"annotations": {MEAN_TIME: "20d"}},
+            {"labels": {MTBF_LABEL: "30"}},
+            42,
+        ),
+        "namespace says both": (
+            {"labels": {MTBF_LABEL: "30"}, "annotations": {MTBF_LABEL: "5"}},
+            {},
+            42,
+        ),
+        "namespace below the policy": ({"labels": {MTBF_LABEL: "1"}}, {}, 5),
+        "pod annotation": ({}, {"pod_annotations": {MEAN_TIME: "20d"}}, 20),
+        "pod mtbf label": ({}, {"pod_labels": {MTBF_LABEL: "30"}}, 42),
+        "pod mtbf annotation": ({}, {"pod_annotations": {MTBF_LABEL: "30"}}, 42),
+        "mean longer than mtbf": ({}, {"labels": {MEAN_TIME: "60d", MTBF_LABEL: "1"}}, 60),
+        "mtbf longer than pod mean": (
+            {},
+            {"pod_annotations": {MEAN_TIME: "6d"}, "labels": {MTBF_LABEL: "30"}},
+            42,
+        ),
+        "mtbf longer than mean": ({}, {"labels": {MEAN_TIME: "6d", MTBF_LABEL: "30"}}, 42),
+        "workload mtbf before pod mtbf": (
+            {},
+            {"pod_labels": {MTBF_LABEL: "30"}, "labels": {MTBF_LABEL: "10"}},
+            14,
+        ),
+    },
 )
 def test_the_mean_time_is_followed(namespace, workload, days, only):
     web = read_web(namespace, only, **workload)

@@ -14,6 +14,7 @@ from chaosd.k8s.workloads import Workload
 from chaosd.ledger.ledger import Victim
 from chaosd.victims.recovery import judge_recovery
 from chaosd.victims.target import Recovery
+from tests.support.tables import named_rows
 from tests.victims.subjects import NOW, ago, bare_pod, custom, pod, workload
 
 THREE = [pod(2), pod(3), pod(4)]
@@ -24,28 +25,53 @@ def seen(of: Workload | None, pods: Sequence[Pod], desired_then: int = 3) -> Rec
     return judge_recovery(of, pods, EVICTED, desired_then, NOW)
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("pods", "whole", "ready", "detail"),
-    [
-        (THREE, True, 3, "3 of 3 pods Ready"),
-        ([*THREE, pod(5)], True, 4, "4 of 3 pods Ready"),
-        (THREE[:2], False, 2, "2 of 3 pods Ready"),
-        ([*THREE[:2], pod(4, ready=False)], False, 2, "2 of 3 pods Ready"),
-        ([*THREE[:2], pod(4, deleting=True)], False, 2, "2 of 3 pods Ready"),
-        ([*THREE[:2], pod(4, phase=Phase.FAILED)], False, 2, "2 of 3 pods Ready"),
-        ([*THREE, pod(5, deleting=True)], True, 3, "3 of 3 pods Ready"),
-        ([pod(1, deleting=True), *THREE], True, 3, "3 of 3 pods Ready"),
-        ([pod(1, deleting=True), *THREE[:2]], False, 2, "2 of 3 pods Ready"),
-        (
+    {
+        "replaced": (THREE, True, 3, "3 of 3 pods Ready"),
+        "one extra": ([*THREE, pod(5)], True, 4, "4 of 3 pods Ready"),
+        "no replacement": (THREE[:2], False, 2, "2 of 3 pods Ready"),
+        "replacement unready": ([*THREE[:2], pod(4, ready=False)], False, 2, "2 of 3 pods Ready"),
+        "replacement terminating": (
+            [*THREE[:2], pod(4, deleting=True)],
+            False,
+            2,
+            "2 of 3 pods Ready",
+        ),
+        "replacement failed": (
+            [*THREE[:2], pod(4, phase=Phase.FAILED)],
+            False,
+            2,
+            "2 of 3 pods Ready",
+        ),
+        "extra pod terminating": ([*THREE, pod(5, deleting=True)], True, 3, "3 of 3 pods Ready"),
+        "victim terminating, replaced": (
+            [pod(1, deleting=True), *THREE],
+            True,
+            3,
+            "3 of 3 pods Ready",
+        ),
+        "victim terminating, not replaced": (
+            [pod(1, deleting=True), *THREE[:2]],
+            False,
+            2,
+            "2 of 3 pods Ready",
+        ),
+        "victim has a finalizer": (
             [pod(1, deleting=True, finalizers=("x/y",)), *THREE],
             False,
             3,
             "3 of 3 pods Ready, web-1 is kept by its finalizer x/y",
         ),
-        ([pod(1), *THREE[:2]], False, 2, "2 of 3 pods Ready, web-1 is still there"),
+        "victim still there": (
+            [pod(1), *THREE[:2]],
+            False,
+            2,
+            "2 of 3 pods Ready, web-1 is still there",
+        ),
         # A StatefulSet's pod comes back under its name, with a UID of its own.
-        ([pod(1, uid="p-9"), *THREE[:2]], True, 3, "3 of 3 pods Ready"),
-    ],
+        "same name, new UID": ([pod(1, uid="p-9"), *THREE[:2]], True, 3, "3 of 3 pods Ready"),
+    },
 )
 def test_recovery_is_judged_by_pods(
     pods: Sequence[Pod], whole: bool, ready: int, detail: str
@@ -145,23 +171,38 @@ def seen_after(of: Workload | None, victim: Pod | None, others: Sequence[Pod]) -
 NOT_YET = "3 of 3 pods Ready, container app of web-1 has not restarted"
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("victim", "others", "whole", "detail"),
-    [
-        (crashed("c-2"), THREE[:2], True, "3 of 3 pods Ready"),
-        (crashed("c-1"), THREE[:2], False, NOT_YET),
-        (crashed(""), THREE[:2], False, NOT_YET),
-        (pod(1), THREE[:2], False, NOT_YET),
-        (crashed("c-2", ready=False), THREE[:2], False, "2 of 3 pods Ready, web-1 is not"),
-        (crashed("c-2", ready=False), THREE, False, "3 of 3 pods Ready, web-1 is not"),
-        (crashed("c-2"), THREE[:1], False, "2 of 3 pods Ready"),
+    {
+        "restarted": (crashed("c-2"), THREE[:2], True, "3 of 3 pods Ready"),
+        "same container": (crashed("c-1"), THREE[:2], False, NOT_YET),
+        "no container ID": (crashed(""), THREE[:2], False, NOT_YET),
+        "no container status": (pod(1), THREE[:2], False, NOT_YET),
+        "restarted, unready": (
+            crashed("c-2", ready=False),
+            THREE[:2],
+            False,
+            "2 of 3 pods Ready, web-1 is not",
+        ),
+        "unready among enough pods": (
+            crashed("c-2", ready=False),
+            THREE,
+            False,
+            "3 of 3 pods Ready, web-1 is not",
+        ),
+        "sibling missing": (crashed("c-2"), THREE[:1], False, "2 of 3 pods Ready"),
         # Somebody deleted it, or it ended for good: what replaces it counts.
-        (None, THREE[:2], False, "2 of 3 pods Ready"),
-        (None, THREE, True, "3 of 3 pods Ready"),
-        (crashed("c-2", deleting=True), THREE, True, "3 of 3 pods Ready"),
-        (crashed("", phase=Phase.FAILED), THREE[:2], False, "2 of 3 pods Ready"),
-        (crashed("", phase=Phase.FAILED), THREE, True, "3 of 3 pods Ready"),
-    ],
+        "deleted": (None, THREE[:2], False, "2 of 3 pods Ready"),
+        "deleted and replaced": (None, THREE, True, "3 of 3 pods Ready"),
+        "terminating and replaced": (
+            crashed("c-2", deleting=True),
+            THREE,
+            True,
+            "3 of 3 pods Ready",
+        ),
+        "failed": (crashed("", phase=Phase.FAILED), THREE[:2], False, "2 of 3 pods Ready"),
+        "failed and replaced": (crashed("", phase=Phase.FAILED), THREE, True, "3 of 3 pods Ready"),
+    },
 )
 def test_after_a_crash(victim: Pod | None, others: Sequence[Pod], whole: bool, detail: str) -> None:
     """The container runs under another ID and its pod is Ready again, as many as are desired."""

@@ -27,6 +27,7 @@ from chaosd.victims.rights import (
 from chaosd.victims.target import Right
 from tests.support.lab import Lab
 from tests.support.sandbox import Denial
+from tests.support.tables import named_rows
 
 WINDOWS = Windows("UTC")
 BYPASS = {"pdb": BudgetMode.BYPASS}
@@ -61,22 +62,22 @@ EVICT, DELETE, FENCE = "create pods/eviction", "delete pods", "patch pods/status
 TAINT, HELP = "patch nodes", "create pods"
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("changes", "may"),
-    [
-        ({}, {EVICT, FENCE}),
-        (BYPASS, {DELETE, FENCE}),
-        ({"action": Action.CRASH}, {HELP}),
-        ({"action": Action.FREEZE}, {HELP, EVICT, FENCE}),
-        (NODE, {TAINT, EVICT, FENCE}),
-        (NODE | BYPASS, {TAINT, DELETE, FENCE}),
-        (NODE | {"action": Action.REBOOT}, {TAINT, EVICT, FENCE, HELP}),
-        (NODE | BYPASS | {"action": Action.REBOOT}, {HELP}),
-        (NODE | BYPASS | {"action": Action.TERMINATE}, set()),
-        (ETCD, {EVICT, FENCE, HELP}),
-        (ETCD | BYPASS, {DELETE, FENCE, HELP}),
-        (ETCD | {"action": Action.MOVE_LEADER}, set()),
-    ],
+    {
+        "evict": ({}, {EVICT, FENCE}),
+        "evict with bypass": (BYPASS, {DELETE, FENCE}),
+        "crash": ({"action": Action.CRASH}, {HELP}),
+        "freeze": ({"action": Action.FREEZE}, {HELP, EVICT, FENCE}),
+        "drain": (NODE, {TAINT, EVICT, FENCE}),
+        "drain with bypass": (NODE | BYPASS, {TAINT, DELETE, FENCE}),
+        "reboot": (NODE | {"action": Action.REBOOT}, {TAINT, EVICT, FENCE, HELP}),
+        "reboot with bypass": (NODE | BYPASS | {"action": Action.REBOOT}, {HELP}),
+        "terminate with bypass": (NODE | BYPASS | {"action": Action.TERMINATE}, set()),
+        "etcd": (ETCD, {EVICT, FENCE, HELP}),
+        "etcd with bypass": (ETCD | BYPASS, {DELETE, FENCE, HELP}),
+        "move leader": (ETCD | {"action": Action.MOVE_LEADER}, set()),
+    },
 )
 def test_a_policy_may_change_only_what_its_action_takes(
     changes: dict[str, Any], may: set[str]

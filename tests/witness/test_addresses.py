@@ -13,6 +13,7 @@ from chaosd.witness.postgresql import PostgreSQL
 from chaosd.witness.postgresql_url import to_driver_url
 from chaosd.witness.redis import Redis, Server
 from chaosd.witness.store import Unusable
+from tests.support.tables import named_rows
 from tests.witness.running import witnessing
 from tests.witness.servers import PASSWORD, Postgres, Servers, running_servers
 
@@ -31,19 +32,25 @@ def store(address: str, server: Postgres) -> PostgreSQL:
     return PostgreSQL(address.replace("PORT", str(server.port)), Password(default=PASSWORD), run=7)
 
 
-@pytest.mark.parametrize(
+@named_rows(
     "address",
-    [
-        f"{URL}?connect_timeout=10",
-        f"{URL}?keepalives=1&keepalives_idle=30&tcp_user_timeout=9&client_encoding=auto",
-        f"{URL}?channel_binding=prefer&gssencmode=disable&sslsni=1",
-        f" {URL}\n",
-        JDBC,
-        f"{JDBC}&ssl=false&ApplicationName=shop&socketTimeout=5&targetServerType=primary",
-        KEYWORDS,
-        KEYWORDS.replace("host", "hostaddr"),
-        f"{KEYWORDS} connect_timeout = 10 options='-c synchronous_commit=local'",
-    ],
+    {
+        "connect timeout": f"{URL}?connect_timeout=10",
+        "TCP and encoding options": (
+            f"{URL}?keepalives=1&keepalives_idle=30&tcp_user_timeout=9&client_encoding=auto"
+        ),
+        "security options": f"{URL}?channel_binding=prefer&gssencmode=disable&sslsni=1",
+        "surrounding whitespace": f" {URL}\n",
+        "JDBC": JDBC,
+        "JDBC with options": (
+            f"{JDBC}&ssl=false&ApplicationName=shop&socketTimeout=5&targetServerType=primary"
+        ),
+        "keywords": KEYWORDS,
+        "hostaddr": KEYWORDS.replace("host", "hostaddr"),
+        "keywords with spaces and quotes": (
+            f"{KEYWORDS} connect_timeout = 10 options='-c synchronous_commit=local'"
+        ),
+    },
 )
 def test_it_writes_to_postgresql(primary: Postgres, address: str) -> None:
     with witnessing(store(address, primary)) as witness:
@@ -59,18 +66,18 @@ def test_it_does_not_fall_back_from_tls(primary: Postgres, address: str) -> None
     assert "rejected SSL" in witness.logged("witness.write_failed")[0]["error"]
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("address", "name", "value"),
-    [
-        (f"{JDBC}&ssl=true", "sslmode", "verify-full"),
-        (f"{JDBC}&ssl", "sslmode", "verify-full"),
-        (f"{JDBC}&sslmode=verify-ca&ssl=true", "sslmode", "verify-ca"),
-        (f"{URL}?sslmode=verify-full&ssl=true", "sslmode", "verify-full"),
-        (f"{URL}?synchronous_commit=local", "synchronous_commit", "local"),
-        (f"{URL}?sslpassword=released", "sslpassword", "released"),
-        (r"host=db dbname='it\'s a&b'", "dbname", "it's a&b"),
-        ("host=::1,db", "host", "[::1],db"),
-    ],
+    {
+        "JDBC ssl": (f"{JDBC}&ssl=true", "sslmode", "verify-full"),
+        "JDBC bare ssl": (f"{JDBC}&ssl", "sslmode", "verify-full"),
+        "JDBC sslmode wins": (f"{JDBC}&sslmode=verify-ca&ssl=true", "sslmode", "verify-ca"),
+        "URL sslmode wins": (f"{URL}?sslmode=verify-full&ssl=true", "sslmode", "verify-full"),
+        "server setting": (f"{URL}?synchronous_commit=local", "synchronous_commit", "local"),
+        "sslpassword": (f"{URL}?sslpassword=released", "sslpassword", "released"),
+        "quoted value": (r"host=db dbname='it\'s a&b'", "dbname", "it's a&b"),
+        "several hosts": ("host=::1,db", "host", "[::1],db"),
+    },
 )
 def test_an_option_keeps_its_meaning(address: str, name: str, value: str) -> None:
     url = to_driver_url(address.replace("PORT", "1"), {})
@@ -103,28 +110,31 @@ def test_nor_is_one_in_a_variable_or_a_service_file(tmp_path: Path) -> None:
         to_driver_url(None, {"PGSERVICE": "db", "PGSERVICEFILE": str(file)})
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("address", "error"),
-    [
-        (f"{JDBC}&password=hunter2", "use a file"),
-        (f"{JDBC};Password=hunter2", "use a file"),
-        (f"{JDBC}&sslpassword=hunter2", "use a file"),
-        (f"{URL}?pass%77ord=hunter2", "use a file"),
-        (f"{URL}?scram_client_key=hunter2", "use a file"),
-        ("jdbc:postgresql://me@azure:hunter2@db/db", "use a file"),
-        ("jdbc:postgresql://me:hunter2/x@db/db", "use a file"),
-        (" postgresql://me:hunter2?x@db/db", "use a file"),
-        ("host=db password = 'hunter2'", "use a file"),
-        ("host=db password=&hunter2", "use a file"),
-        ("dbname=postgresql://me:hunter2@db", "use a file"),
-        ("host=me:hunter2@db", "a name or an address"),
-        ("host=db hunter2", "NAME=VALUE"),
-        ("host=db user= 'hunter2", "NAME=VALUE"),
-        (f"{URL}?hunter2", "NAME=VALUE"),
-        (f"{URL}#?sslmode=require", "%23"),
-        (f"{URL}?hostaddr=127.0.0.1", "either a host or hostaddr"),
-        (f"{URL}?sslrootcert=system&sslmode=require", "needs sslmode=verify-full"),
-    ],
+    {
+        "JDBC password": (f"{JDBC}&password=hunter2", "use a file"),
+        "after a semicolon": (f"{JDBC};Password=hunter2", "use a file"),
+        "JDBC sslpassword": (f"{JDBC}&sslpassword=hunter2", "use a file"),
+        "encoded name": (f"{URL}?pass%77ord=hunter2", "use a file"),
+        "SCRAM key": (f"{URL}?scram_client_key=hunter2", "use a file"),
+        "at sign in the user": ("jdbc:postgresql://me@azure:hunter2@db/db", "use a file"),
+        "slash in the password": ("jdbc:postgresql://me:hunter2/x@db/db", "use a file"),
+        "question mark in the password": (" postgresql://me:hunter2?x@db/db", "use a file"),
+        "quoted keyword": ("host=db password = 'hunter2'", "use a file"),
+        "ampersand in the password": ("host=db password=&hunter2", "use a file"),
+        "URL as dbname": ("dbname=postgresql://me:hunter2@db", "use a file"),
+        "password in the host": ("host=me:hunter2@db", "a name or an address"),
+        "bare keyword": ("host=db hunter2", "NAME=VALUE"),
+        "open quote": ("host=db user= 'hunter2", "NAME=VALUE"),
+        "bare URL option": (f"{URL}?hunter2", "NAME=VALUE"),
+        "fragment": (f"{URL}#?sslmode=require", "%23"),
+        "host and hostaddr": (f"{URL}?hostaddr=127.0.0.1", "either a host or hostaddr"),
+        "system CA without verification": (
+            f"{URL}?sslrootcert=system&sslmode=require",
+            "needs sslmode=verify-full",
+        ),
+    },
 )
 def test_a_refusal_repeats_no_password(address: str, error: str) -> None:
     with pytest.raises(Unusable, match=error) as refusal:

@@ -19,6 +19,7 @@ from chaosd.report.logs.log import Repeats, mask_varying
 from chaosd.report.status import Status, StatusInputs, current_status, status
 from tests.report.scene import START, Scene, Time, configuration, nights, policy
 from tests.report.statuses import HALT, drain, draining, ledger
+from tests.support.tables import named_rows
 
 QUIET = status(ledger(), configuration(), Conditions(START), known=StatusInputs(holder="x"))
 BLIND = status(None, configuration(), Conditions(START), ledger_problem="it is gone")
@@ -158,18 +159,28 @@ def look(settings: Configuration | None = None, at: datetime = START, **store: o
     return status(ledger(**store), settings or configuration(), Conditions(at))
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("before", "now", "event", "level"),
-    [
-        (QUIET, look(halt=HALT), "halted", "warning"),
-        (look(halt=HALT), QUIET, "halt taken back", "warning"),
-        (QUIET, look(paused={"web": HALT}), "paused", "warning"),
-        (look(paused={"web": HALT}), QUIET, "resumed", "warning"),
-        (QUIET, look(configuration(policy(windows=nights()))), "window closed", "info"),
-        (look(configuration(policy(windows=nights()))), QUIET, "window opened", "info"),
-        (QUIET, BLIND, "the ledger can't be used: no kills", "error"),
-        (BLIND, QUIET, "the ledger can be used again", "info"),
-    ],
+    {
+        "halted": (QUIET, look(halt=HALT), "halted", "warning"),
+        "halt lifted": (look(halt=HALT), QUIET, "halt taken back", "warning"),
+        "paused": (QUIET, look(paused={"web": HALT}), "paused", "warning"),
+        "resumed": (look(paused={"web": HALT}), QUIET, "resumed", "warning"),
+        "window closed": (
+            QUIET,
+            look(configuration(policy(windows=nights()))),
+            "window closed",
+            "info",
+        ),
+        "window opened": (
+            look(configuration(policy(windows=nights()))),
+            QUIET,
+            "window opened",
+            "info",
+        ),
+        "ledger lost": (QUIET, BLIND, "the ledger can't be used: no kills", "error"),
+        "ledger back": (BLIND, QUIET, "the ledger can be used again", "info"),
+    },
 )
 def test_a_change_is_one_line(before: Status, now: Status, event: str, level: str) -> None:
     """What begins or ends is logged when it does, and not at every check."""

@@ -11,20 +11,21 @@ from chaosd.report.pages.page import away, clock, heading_and_detail, seconds, w
 from chaosd.report.status import Obstacle, WhyNot
 from chaosd.text import several
 from tests.report.scene import START
+from tests.support.tables import named_rows
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("ahead", "shown"),
-    [
-        (timedelta(0), "now"),
-        (timedelta(milliseconds=900), "now"),
-        (timedelta(seconds=42), "in 42s"),
-        (timedelta(seconds=-42), "42s ago"),
-        (timedelta(minutes=9, seconds=3), "in 9m3s"),
-        (timedelta(minutes=200, seconds=3), "in 3h20m"),
-        (timedelta(days=-3, minutes=-5), "3d ago"),
-        (timedelta(days=40, hours=3), "in 40d"),
-    ],
+    {
+        "now": (timedelta(0), "now"),
+        "under a second": (timedelta(milliseconds=900), "now"),
+        "seconds ahead": (timedelta(seconds=42), "in 42s"),
+        "seconds ago": (timedelta(seconds=-42), "42s ago"),
+        "minutes ahead": (timedelta(minutes=9, seconds=3), "in 9m3s"),
+        "hours ahead": (timedelta(minutes=200, seconds=3), "in 3h20m"),
+        "days ago": (timedelta(days=-3, minutes=-5), "3d ago"),
+        "weeks ahead": (timedelta(days=40, hours=3), "in 40d"),
+    },
 )
 def test_relative_times(ahead: timedelta, shown: str) -> None:
     """As exactly as people want to know."""

@@ -19,6 +19,7 @@ from chaosd.report.pages.page import text
 from tests.daemon.reading import Page
 from tests.evidence.kills import API, DOWN, KEPT, NEW, NOW, WEB, checked, kill
 from tests.report.rendering import shown
+from tests.support.tables import named_rows
 
 BEFORE = Revision("1", "before")
 SURVIVED = [checked(days, KEPT) for days in range(1, 6)]
@@ -47,24 +48,54 @@ def linked_kills(page: Page) -> list[str]:
     return [link.removeprefix("kills/") for link in links if link.startswith("kills/")]
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("kills", "standing", "words", "linked"),
-    [
-        (SURVIVED, Standing.SURVIVED, "survived 5 of 5 back in 14 s", 0),
-        ([*SURVIVED[:4], kill(9)], Standing.FEW, "4 of 4 too few to rely on 1 more not", 0),
-        ([*SURVIVED, checked(7, DOWN), checked(8, DOWN)], Standing.FAILED, "failed 2 of 7", 5),
-        ([kill(1, None), kill(2, None)], Standing.FAILED, "failed 2 of 2 untested", 0),
-        ([checked(1, KEPT, with_data=(WEB,))], Standing.RECOVERED, "1 of 1 data not checked", 0),
-        ([kill(2), kill(1)], Standing.UNMEASURED, "not measured recovered 2 of 2", 1),
-        (
+    {
+        "survived": (SURVIVED, Standing.SURVIVED, "survived 5 of 5 back in 14 s", 0),
+        "too few": (
+            [*SURVIVED[:4], kill(9)],
+            Standing.FEW,
+            "4 of 4 too few to rely on 1 more not",
+            0,
+        ),
+        "some failed": (
+            [*SURVIVED, checked(7, DOWN), checked(8, DOWN)],
+            Standing.FAILED,
+            "failed 2 of 7",
+            5,
+        ),
+        "never recovered": (
+            [kill(1, None), kill(2, None)],
+            Standing.FAILED,
+            "failed 2 of 2 untested",
+            0,
+        ),
+        "data not checked": (
+            [checked(1, KEPT, with_data=(WEB,))],
+            Standing.RECOVERED,
+            "1 of 1 data not checked",
+            0,
+        ),
+        "not measured": (
+            [kill(2), kill(1)],
+            Standing.UNMEASURED,
+            "not measured recovered 2 of 2",
+            1,
+        ),
+        "changed since": (
             [checked(days, KEPT, revision=BEFORE) for days in (3, 2, 4)],
             Standing.CHANGED,
             "changed since the test on Dec 13",
             1,
         ),
-        ([kill(1, verdict="inconclusive", revision=BEFORE)], Standing.UNTESTED, "untested", None),
-        ([checked(91, KEPT)], Standing.UNTESTED, "untested", None),
-    ],
+        "inconclusive before a change": (
+            [kill(1, verdict="inconclusive", revision=BEFORE)],
+            Standing.UNTESTED,
+            "untested",
+            None,
+        ),
+        "too long ago": ([checked(91, KEPT)], Standing.UNTESTED, "untested", None),
+    },
 )
 def test_a_cell_says_what_was_seen_and_links_to_its_kill(
     kills: list[Kill], standing: Standing, words: str, linked: int | None

@@ -23,6 +23,7 @@ from tests.report.rendering import AROUND, HERE, home, look, shown
 from tests.report.scene import START, nights
 from tests.report.statuses import drain
 from tests.support.etcd import health, reply
+from tests.support.tables import named_rows
 
 NOW = datetime(2026, 3, 4, 12, tzinfo=UTC)
 
@@ -30,53 +31,53 @@ NOW = datetime(2026, 3, 4, 12, tzinfo=UTC)
 # ---- the sentence at the top
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("changes", "expected", "sentence", "why"),
-    [
-        ({}, "live", "Pods can be killed now, by policy web", ""),
-        (
+    {
+        "live": ({}, "live", "Pods can be killed now, by policy web", ""),
+        "halted": (
             {"ledger": msgspec.structs.replace(led(), halt=STOP)},
             "calm",
             "Nothing can be killed now",
             "halted by ann: release",
         ),
-        (
+        "dry run": (
             {"configuration": configuration(policy(dry_run=True))},
             "calm",
             "Nothing can be killed now",
             "every policy is a dry run: nothing is touched",
         ),
-        (
+        "invalid configuration": (
             {"conditions": msgspec.structs.replace(AROUND, problems=("line 3: no",))},
             "trouble",
             "Nothing can be killed now",
             "configuration invalid line 3: no",
         ),
-        (
+        "unreadable ledger": (
             {"ledger": None, "ledger_problem": "the ledger is gone"},
             "trouble",
             "Nothing can be killed now",
             "ledger unreadable the ledger is gone",
         ),
-        (
+        "no configuration": (
             {"configuration": None},
             "trouble",
             "Unknown whether anything can be killed now",
             "no configuration was read here",
         ),
-        (
+        "no policy": (
             {"configuration": dataclasses.replace(configuration(), policies=())},
             "calm",
             "Nothing can be killed now",
             "there is no policy",
         ),
-        (
+        "halted during an action": (
             {"ledger": reserved(led(), intent()), "configuration": configuration(halted=True)},
             "live",
             "Nothing new can be killed now, 1 action under way",
             "halted by the configuration: halted: true",
         ),
-    ],
+    },
 )
 def test_whether_anything_can_be_killed(
     changes: dict[str, object], expected: str, sentence: str, why: str

@@ -17,6 +17,7 @@ from chaosd.risks.blockers.drain import Cause, CoveredPods, DrainedPod, Survey
 from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT
 from chaosd.risks.cluster import HOSTNAME, MANAGER_LABELS, Cluster, NodeSummary
 from chaosd.risks.objects import Budget
+from tests.support.tables import named_rows
 
 Json = dict[str, Any]
 
@@ -242,19 +243,25 @@ def test_another_operators_budget_is_not_permanent() -> None:
     assert not only_blocker(*database, pod("b")).always
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("items", "expected"),
-    [
-        ([pod()], [(12, "its only pod")]),
-        ([pod(), pod()], [(12, "all of its 2 pods")]),
-        ([pod(creationTimestamp=ago(days=1))], [(None, "its only pod")]),
-        ([pod(), pod("b")], []),
-        ([budget(disruptionsAllowed=1), pod(), pod()], []),
-        ([budget(), pod()], []),
-        ([pod(spec=DISK)], [(None, "its volume is on that node: it waits until the node is back")]),
-        ([pod(kind=None)], [(None, "no controller recreates the pod, so it is gone for good")]),
-        ([pod(kind="Job")], []),
-    ],
+    {
+        "only pod": ([pod()], [(12, "its only pod")]),
+        "all pods": ([pod(), pod()], [(12, "all of its 2 pods")]),
+        "unknown startup time": ([pod(creationTimestamp=ago(days=1))], [(None, "its only pod")]),
+        "a pod elsewhere": ([pod(), pod("b")], []),
+        "budget allows one": ([budget(disruptionsAllowed=1), pod(), pod()], []),
+        "budget allows none": ([budget(), pod()], []),
+        "local volume": (
+            [pod(spec=DISK)],
+            [(None, "its volume is on that node: it waits until the node is back")],
+        ),
+        "no controller": (
+            [pod(kind=None)],
+            [(None, "no controller recreates the pod, so it is gone for good")],
+        ),
+        "Job": ([pod(kind="Job")], []),
+    },
 )
 def test_which_workloads_are_down_and_for_how_long(
     items: list[DrainedPod | Budget], expected: object

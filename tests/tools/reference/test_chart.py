@@ -7,10 +7,10 @@ import tomllib
 from collections.abc import Iterator
 from typing import Any
 
-import pytest
 import yaml
 from jsonschema import Draft202012Validator
 
+from tests.support.tables import named_rows
 from tests.tools.reference.inputs import CHART, ROOT, VALUES
 from tools.reference.chart import values_schema
 
@@ -32,19 +32,21 @@ def test_values_meet_their_schema() -> None:
     Draft202012Validator(values_schema()).validate(VALUES)
 
 
-@pytest.mark.parametrize(
+@named_rows(
     "wrong",
-    [
-        {"replicaCount": 3},
-        {"image": {"repo": "x"}},
-        {"image": {"digest": "sha256:1"}},
-        {"config": {"dryrun": True, "policies": []}},
-        {"config": {"policies": [], "limits": {"perHour": 0}}},
-        {"config": {"policies": [], "windows": {"deny": [{"holidays": {"country": False}}]}}},
-        {"config": {}},
-        {"runAsUser": 0},
-        {"http": {"port": 70_000}},
-    ],
+    {
+        "unknown key": {"replicaCount": 3},
+        "unknown image key": {"image": {"repo": "x"}},
+        "short digest": {"image": {"digest": "sha256:1"}},
+        "misspelled config key": {"config": {"dryrun": True, "policies": []}},
+        "limit of zero": {"config": {"policies": [], "limits": {"perHour": 0}}},
+        "country as a boolean": {
+            "config": {"policies": [], "windows": {"deny": [{"holidays": {"country": False}}]}}
+        },
+        "no policies key": {"config": {}},
+        "root user": {"runAsUser": 0},
+        "port too high": {"http": {"port": 70_000}},
+    },
 )
 def test_wrong_values_are_refused(wrong: dict[str, Any]) -> None:
     """Helm says so before anything is installed."""

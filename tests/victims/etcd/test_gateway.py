@@ -15,6 +15,7 @@ from chaosd.calls import Answered, CallFailed, ServerFault, Unanswered
 from chaosd.config.model import EtcdCluster
 from chaosd.victims.etcd.gateway import HttpGateway
 from chaosd.victims.etcd.health import Alarm, Header, Listed, MemberReply, Status
+from tests.support.tables import named_rows
 from tests.victims.etcd.stub import (
     ALARMS,
     BRIEF,
@@ -178,27 +179,45 @@ def test_the_leader_is_moved_by_one_request() -> None:
     assert json.loads(moved.body) == {"targetID": "8598423449531376191"}
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("answer", "kind"),
-    [
-        (b"", Unanswered),
-        ([b"HTTP/1.1 200 OK\r\nContent-Length: 90\r\n\r\n{", b""], Unanswered),
-        (http(b"<html>OK</html>"), Unanswered),
-        (http(b"[]"), Unanswered),
-        (http(b"", 302, Location="http://127.0.0.1:1/"), Unanswered),
-        (http(b"", 307, Location="/elsewhere"), Unanswered),
-        (http(b"<html>Not found</html>", 404), Unanswered),
-        (http(b"Bad gateway", 502), Unanswered),
-        (http({"code": 1, "message": "context canceled"}, 499), Unanswered),
-        (http({"code": 2, "message": "etcdserver: request timed out"}, 500), ServerFault),
-        (http({"code": 14, "message": "etcdserver: no leader"}, 503), ServerFault),
-        (http({"code": 4, "message": "context deadline exceeded"}, 504), ServerFault),
-        (http(NOT_LEADER, 400), Answered),
-        (http({"error": "etcdserver: not leader", "code": 9}, 400), Answered),
-        (http({"code": 9, "message": "etcdserver: bad leader transferee"}, 400), Answered),
-        (http({"code": 7, "message": "etcdserver: permission denied"}, 403), Answered),
-        (http({"code": 8, "message": "etcdserver: too many requests"}, 429), Answered),
-    ],
+    {
+        "no answer": (b"", Unanswered),
+        "cut short": ([b"HTTP/1.1 200 OK\r\nContent-Length: 90\r\n\r\n{", b""], Unanswered),
+        "HTML": (http(b"<html>OK</html>"), Unanswered),
+        "JSON list": (http(b"[]"), Unanswered),
+        "redirect 302": (http(b"", 302, Location="http://127.0.0.1:1/"), Unanswered),
+        "redirect 307": (http(b"", 307, Location="/elsewhere"), Unanswered),
+        "not found": (http(b"<html>Not found</html>", 404), Unanswered),
+        "bad gateway": (http(b"Bad gateway", 502), Unanswered),
+        "canceled": (http({"code": 1, "message": "context canceled"}, 499), Unanswered),
+        "timed out": (
+            http({"code": 2, "message": "etcdserver: request timed out"}, 500),
+            ServerFault,
+        ),
+        "no leader": (http({"code": 14, "message": "etcdserver: no leader"}, 503), ServerFault),
+        "deadline exceeded": (
+            http({"code": 4, "message": "context deadline exceeded"}, 504),
+            ServerFault,
+        ),
+        "not leader": (http(NOT_LEADER, 400), Answered),
+        "not leader in the error field": (
+            http({"error": "etcdserver: not leader", "code": 9}, 400),
+            Answered,
+        ),
+        "bad transferee": (
+            http({"code": 9, "message": "etcdserver: bad leader transferee"}, 400),
+            Answered,
+        ),
+        "permission denied": (
+            http({"code": 7, "message": "etcdserver: permission denied"}, 403),
+            Answered,
+        ),
+        "too many requests": (
+            http({"code": 8, "message": "etcdserver: too many requests"}, 429),
+            Answered,
+        ),
+    },
 )
 def test_a_move_is_sent_once_and_only_etcd_says_that_nothing_happened(
     answer: Pieces, kind: type[CallFailed]

@@ -13,6 +13,7 @@ from chaosd.config.model import MemberRole
 from chaosd.reasons import Code
 from chaosd.victims.etcd.health import MAX_LAG, ClusterHealth, Listed, MemberReply, role_reasons
 from tests.support.etcd import health, reply
+from tests.support.tables import named_rows
 
 LEARNER = Listed(9, "etcd-9", is_learner=True)
 
@@ -42,18 +43,30 @@ def test_figures(voters: int, quorum: int, margin: int) -> None:
     assert codes(seen) == few
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("changes", "code", "detail"),
-    [
-        ({"error": "refused"}, Code.ETCD_UNHEALTHY, "2 of 3 voters healthy, not etcd-b (b)"),
-        ({"cluster_id": 0xD}, Code.ETCD_DISAGREES, "they are of 2 clusters: c, d"),
-        ({"of": "ab"}, Code.ETCD_DISAGREES, "2 different member lists"),
-        ({"leader": "c"}, Code.ETCD_DISAGREES, "name 2 leaders: a, c"),
-        ({"leader": ""}, Code.ETCD_NO_LEADER, "no leader is known to b"),
-        ({"alarms": {"b": "NOSPACE"}}, Code.ETCD_ALARM, "alarm NOSPACE on etcd-b (b)"),
-        ({"alarms": {"7": "CORRUPT"}}, Code.ETCD_ALARM, "alarm CORRUPT on 7"),
-        ({"applied": 3999}, Code.ETCD_LAG, "etcd-b (b) by 1001 entries"),
-    ],
+    {
+        "unreachable": (
+            {"error": "refused"},
+            Code.ETCD_UNHEALTHY,
+            "2 of 3 voters healthy, not etcd-b (b)",
+        ),
+        "another cluster": (
+            {"cluster_id": 0xD},
+            Code.ETCD_DISAGREES,
+            "they are of 2 clusters: c, d",
+        ),
+        "another member list": ({"of": "ab"}, Code.ETCD_DISAGREES, "2 different member lists"),
+        "another leader": ({"leader": "c"}, Code.ETCD_DISAGREES, "name 2 leaders: a, c"),
+        "no leader": ({"leader": ""}, Code.ETCD_NO_LEADER, "no leader is known to b"),
+        "alarm": ({"alarms": {"b": "NOSPACE"}}, Code.ETCD_ALARM, "alarm NOSPACE on etcd-b (b)"),
+        "alarm on an unknown member": (
+            {"alarms": {"7": "CORRUPT"}},
+            Code.ETCD_ALARM,
+            "alarm CORRUPT on 7",
+        ),
+        "lagging": ({"applied": 3999}, Code.ETCD_LAG, "etcd-b (b) by 1001 entries"),
+    },
 )
 def test_what_one_member_says(changes: dict[str, Any], code: Code, detail: str) -> None:
     """One reason, with its figures, whoever would be killed."""

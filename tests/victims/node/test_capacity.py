@@ -16,6 +16,7 @@ from chaosd.k8s.quantity import Resources
 from chaosd.k8s.scheduling import are_tolerated
 from chaosd.reasons import Code, Reasons
 from chaosd.victims.node.capacity import capacity_reasons
+from tests.support.tables import named_rows
 from tests.victims import subjects
 from tests.victims.subjects import codes, texts
 
@@ -55,25 +56,25 @@ def test_no_pods_always_fit() -> None:
     assert fits([]) == ()
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("changes", "used", "enough"),
-    [
-        ({"cpu": 4000}, [], True),
-        ({"cpu": 4001}, [], False),
-        ({"memory": 8}, [], True),
-        ({"memory": 9}, [], False),
-        ({"cpu": 1000}, [placed(cpu=2000), placed(cpu=1000)], True),
-        ({"cpu": 1000}, [placed(cpu=2000), placed(cpu=1001)], False),
-        ({"memory": 3}, [placed(memory=5)], True),
-        ({"memory": 4}, [placed(memory=5)], False),
-        ({"cpu": 4000}, [placed("n2", cpu=4000)], True),
-        ({"cpu": 0, "memory": 0}, [placed()] * 9, True),
-        ({"cpu": 0, "memory": 0}, [placed()] * 10, False),
-        ({"cpu": 0}, [placed(cpu=5000)], True),
-        ({"memory": 0}, [placed(memory=9)], True),
-        ({"cpu": 0}, [placed(memory=8)], False),
-        ({"cpu": 4000}, [placed(cpu=4000, phase=Phase.SUCCEEDED)], True),
-    ],
+    {
+        "all CPU": ({"cpu": 4000}, [], True),
+        "too much CPU": ({"cpu": 4001}, [], False),
+        "all memory": ({"memory": 8}, [], True),
+        "too much memory": ({"memory": 9}, [], False),
+        "remaining CPU": ({"cpu": 1000}, [placed(cpu=2000), placed(cpu=1000)], True),
+        "over the remaining CPU": ({"cpu": 1000}, [placed(cpu=2000), placed(cpu=1001)], False),
+        "remaining memory": ({"memory": 3}, [placed(memory=5)], True),
+        "over the remaining memory": ({"memory": 4}, [placed(memory=5)], False),
+        "used on another node": ({"cpu": 4000}, [placed("n2", cpu=4000)], True),
+        "last pod slot": ({"cpu": 0, "memory": 0}, [placed()] * 9, True),
+        "no pod slot": ({"cpu": 0, "memory": 0}, [placed()] * 10, False),
+        "needs no CPU": ({"cpu": 0}, [placed(cpu=5000)], True),
+        "needs no memory": ({"memory": 0}, [placed(memory=9)], True),
+        "needs no CPU, memory full": ({"cpu": 0}, [placed(memory=8)], False),
+        "used by a finished pod": ({"cpu": 4000}, [placed(cpu=4000, phase=Phase.SUCCEEDED)], True),
+    },
 )
 def test_requests_are_compared_with_free_capacity(
     changes: dict[str, int], used: list[Pod], enough: bool
@@ -126,25 +127,29 @@ def test_node_selectors(selector: dict[str, str], enough: bool) -> None:
     assert (not fits([pod(node_selector=selector)], node())) is enough
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("toleration", "taint", "tolerates"),
-    [
-        (Toleration("team", "Equal", "a"), TEAM, True),
-        (Toleration("team", "", "a"), TEAM, True),
-        (Toleration("team", "Equal", "b"), TEAM, False),
-        (Toleration("other", "Equal", "a"), TEAM, False),
-        (Toleration("team", "Exists"), TEAM, True),
-        (Toleration("other", "Exists"), TEAM, False),
-        (EVERYTHING, TEAM, True),
-        (Toleration("", "Equal", ""), Taint("", "", "NoSchedule"), True),
-        (Toleration("", "Equal", "a"), TEAM, False),
-        (Toleration("team", "Equal", "a", "NoSchedule"), TEAM, True),
-        (Toleration("team", "Equal", "a", "NoExecute"), TEAM, False),
-        (Toleration("team", "Exists", "", "NoExecute"), Taint("team", "a", "NoExecute"), True),
-        (Toleration(operator="Exists", effect="NoExecute"), TEAM, False),
-        (Toleration("team", "Gt", "0"), Taint("team", "1", "NoSchedule"), False),
-        (Toleration("x", "Equal"), Taint("team", "a", "PreferNoSchedule"), True),
-    ],
+    {
+        "equal": (Toleration("team", "Equal", "a"), TEAM, True),
+        "default operator": (Toleration("team", "", "a"), TEAM, True),
+        "another value": (Toleration("team", "Equal", "b"), TEAM, False),
+        "another key": (Toleration("other", "Equal", "a"), TEAM, False),
+        "key exists": (Toleration("team", "Exists"), TEAM, True),
+        "another key exists": (Toleration("other", "Exists"), TEAM, False),
+        "everything": (EVERYTHING, TEAM, True),
+        "both keys empty": (Toleration("", "Equal", ""), Taint("", "", "NoSchedule"), True),
+        "empty key with a value": (Toleration("", "Equal", "a"), TEAM, False),
+        "same effect": (Toleration("team", "Equal", "a", "NoSchedule"), TEAM, True),
+        "another effect": (Toleration("team", "Equal", "a", "NoExecute"), TEAM, False),
+        "NoExecute": (
+            Toleration("team", "Exists", "", "NoExecute"),
+            Taint("team", "a", "NoExecute"),
+            True,
+        ),
+        "any key, another effect": (Toleration(operator="Exists", effect="NoExecute"), TEAM, False),
+        "Gt operator": (Toleration("team", "Gt", "0"), Taint("team", "1", "NoSchedule"), False),
+        "soft taint": (Toleration("x", "Equal"), Taint("team", "a", "PreferNoSchedule"), True),
+    },
 )
 def test_tolerations(toleration: Toleration, taint: Taint, tolerates: bool) -> None:
     """By key, value and effect, as the documentation of Kubernetes has them."""

@@ -15,6 +15,7 @@ from chaosd.k8s.pods import Phase, Pod
 from chaosd.reasons import Code, Reasons
 from chaosd.victims.node.blockers import Surroundings, is_left_by_drain, pods_reasons
 from chaosd.victims.opt_in import OptInState
+from tests.support.tables import named_rows
 from tests.victims.node_subjects import ACTIONS, DAEMON, FINISHED, HARDER, MIRROR, PODS, USUAL
 from tests.victims.subjects import OWN, codes, container, pod, texts
 
@@ -36,22 +37,25 @@ def judged(
     return pods_reasons([(pod, of) for pod in pods], said, action, rules)
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("changes", "left"),
-    [
-        ({}, False),
-        (DAEMON, True),
-        ({"owner": Owner("DaemonSet", "agent", "d-1", "apps.example.com/v1")}, True),
-        ({"owner": Owner("StatefulSet", "db", "s-1", "apps/v1")}, False),
-        ({"owner": None}, False),
-        (MIRROR, True),
-        (FINISHED, True),
-        ({"phase": Phase.FAILED}, True),
-        ({"phase": Phase.PENDING}, False),
-        ({"phase": Phase.UNKNOWN}, False),
-        ({"deleting": True}, False),
-        ({"owner": None, "labels": {"chaosd.io/helper": "crash"}}, True),
-    ],
+    {
+        "ordinary": ({}, False),
+        "DaemonSet": (DAEMON, True),
+        "DaemonSet of another group": (
+            {"owner": Owner("DaemonSet", "agent", "d-1", "apps.example.com/v1")},
+            True,
+        ),
+        "StatefulSet": ({"owner": Owner("StatefulSet", "db", "s-1", "apps/v1")}, False),
+        "no owner": ({"owner": None}, False),
+        "mirror": (MIRROR, True),
+        "finished": (FINISHED, True),
+        "failed": ({"phase": Phase.FAILED}, True),
+        "pending": ({"phase": Phase.PENDING}, False),
+        "unknown phase": ({"phase": Phase.UNKNOWN}, False),
+        "terminating": ({"deleting": True}, False),
+        "helper": ({"owner": None, "labels": {"chaosd.io/helper": "crash"}}, True),
+    },
 )
 def test_the_pods_that_a_drain_skips(changes: dict[str, object], left: bool) -> None:
     """What would come back at once, is not really there, or has ended."""
@@ -66,20 +70,20 @@ def test_pods_that_are_fine_have_no_reasons(action: Action) -> None:
     assert judged([], action=action) == ()
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("changes", "expected"),
-    [
-        ({"labels": VETO}, ["vetoed: the pod says chaosd.io/enabled=False: shop/web-1"]),
-        (
+    {
+        "veto": ({"labels": VETO}, ["vetoed: the pod says chaosd.io/enabled=False: shop/web-1"]),
+        "do-not-disrupt": (
             {"annotations": DO_NOT},
             ["doNotDisrupt: the pod says karpenter.sh/do-not-disrupt: true: shop/web-1"],
         ),
-        (
+        "do-not-disrupt duration": (
             {"annotations": {"karpenter.sh/do-not-disrupt": "30m"}},
             ["doNotDisrupt: the pod says karpenter.sh/do-not-disrupt: 30m: shop/web-1"],
         ),
-        ({"annotations": {"karpenter.sh/do-not-disrupt": "false"}}, []),
-        (
+        "do-not-disrupt false": ({"annotations": {"karpenter.sh/do-not-disrupt": "false"}}, []),
+        "unsafe to evict": (
             {"annotations": UNSAFE},
             [
                 (
@@ -88,25 +92,28 @@ def test_pods_that_are_fine_have_no_reasons(action: Action) -> None:
                 )
             ],
         ),
-        ({"annotations": {"cluster-autoscaler.kubernetes.io/safe-to-evict": "true"}}, []),
-        ({"owner": None}, ["noController: nothing would bring back: shop/web-1"]),
-        (
+        "safe to evict": (
+            {"annotations": {"cluster-autoscaler.kubernetes.io/safe-to-evict": "true"}},
+            [],
+        ),
+        "no controller": ({"owner": None}, ["noController: nothing would bring back: shop/web-1"]),
+        "hostPath": (
             {"host_paths": ("logs",)},
             ["localStorage: data on the node itself (hostPath): shop/web-1"],
         ),
-        (
+        "emptyDir": (
             {"empty_dirs": ("cache",)},
             ["localStorage: data in an emptyDir, spared unless node.emptyDir is true: shop/web-1"],
         ),
-        (
+        "looks like etcd": (
             {"labels": {"app": "etcd"}},
             ["looksLikeEtcd: what looks like etcd runs here (label app=etcd): shop/web-1"],
         ),
-        (
+        "chaosd itself": (
             {"namespace": "chaosd", "name": "chaosd-0"},
             ["ownPod: chaosd itself runs here: chaosd/chaosd-0"],
         ),
-    ],
+    },
 )
 @pytest.mark.parametrize("action", ACTIONS)
 def test_reasons_from_a_pod(
@@ -164,32 +171,35 @@ def test_all_pods_of_chaosd_are_its_own() -> None:
     assert judged([pod(labels=labels, phase=Phase.FAILED)]) == ()
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("said", "expected"),
-    [
-        (Surroundings(namespaces={"shop": OptInState({})}), []),
-        (Surroundings(namespaces={"shop": OptInState({"chaosd.io/enabled": "true"})}), []),
-        (Surroundings(namespaces={"other": OptInState(VETO)}), []),
-        (
+    {
+        "no label": (Surroundings(namespaces={"shop": OptInState({})}), []),
+        "namespace opts in": (
+            Surroundings(namespaces={"shop": OptInState({"chaosd.io/enabled": "true"})}),
+            [],
+        ),
+        "another namespace vetoes": (Surroundings(namespaces={"other": OptInState(VETO)}), []),
+        "namespace vetoes": (
             Surroundings(namespaces={"shop": OptInState(VETO)}),
             ["vetoed: namespace shop says chaosd.io/enabled=False: shop/web-1"],
         ),
-        (
+        "workload vetoes": (
             Surroundings(workloads={WEB: OptInState(VETO)}),
             ["vetoed: shop/Deployment/web says chaosd.io/enabled=False: shop/web-1"],
         ),
-        (Surroundings(workloads={CHAOSD: OptInState(VETO)}), []),
-        (
+        "another workload vetoes": (Surroundings(workloads={CHAOSD: OptInState(VETO)}), []),
+        "default veto, custom opt-in": (
             Surroundings(opt_in=OptIn("tier", "web"), namespaces={"shop": OptInState(VETO)}),
             ["vetoed: namespace shop says chaosd.io/enabled=False: shop/web-1"],
         ),
-        (
+        "custom veto": (
             Surroundings(
                 opt_in=OptIn("tier", "web"), namespaces={"shop": OptInState({"tier": "false"})}
             ),
             ["vetoed: namespace shop says tier=false: shop/web-1"],
         ),
-    ],
+    },
 )
 def test_vetoes_around_a_pod(said: Surroundings, expected: list[str]) -> None:
     """Its workload and its namespace speak for it, by the label that is configured."""

@@ -14,6 +14,7 @@ from chaosd.k8s.pods import Phase, Pod
 from chaosd.k8s.selector import Selector
 from chaosd.victims.budgets import budget_reasons
 from chaosd.victims.node.blockers import budget_reasons_of, is_left_by_drain
+from tests.support.tables import named_rows
 from tests.victims.node_subjects import ACTIONS, DAEMON, FINISHED, HARDER, MIRROR, PODS
 from tests.victims.subjects import budget, codes, pod, texts
 
@@ -24,18 +25,18 @@ def blocked(pods: Iterable[Pod], *budgets: Budget, action: Action = Action.DRAIN
     return texts(budget_reasons_of(pods, budgets, action))
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("budgets", "expected"),
-    [
-        ([], []),
-        ([budget()], []),
-        ([budget(namespace="other", disruptions_allowed=0)], []),
-        ([budget(selector=None, disruptions_allowed=0)], []),
-        (
+    {
+        "none": ([], []),
+        "allows one": ([budget()], []),
+        "another namespace": ([budget(namespace="other", disruptions_allowed=0)], []),
+        "no selector": ([budget(selector=None, disruptions_allowed=0)], []),
+        "allows none": (
             [budget(disruptions_allowed=0, current_healthy=2)],
             [f"{NEEDS}: shop/web-1, shop/web-2, shop/web-3"],
         ),
-        (
+        "two budgets": (
             [budget(), budget("all", selector=Selector())],
             [
                 (
@@ -44,7 +45,7 @@ def blocked(pods: Iterable[Pod], *budgets: Budget, action: Action = Action.DRAIN
                 )
             ],
         ),
-        (
+        "stale": (
             [budget(generation=2)],
             [
                 (
@@ -53,30 +54,30 @@ def blocked(pods: Iterable[Pod], *budgets: Budget, action: Action = Action.DRAIN
                 )
             ],
         ),
-        (
+        "granted already": (
             [budget(disrupted_pods=frozenset({"web-2"}))],
             ["disruptionBudget: budget web has granted this pod's eviction already: shop/web-2"],
         ),
-        ([budget(desired_healthy=0, disruptions_allowed=3)], []),
-    ],
+        "allows all": ([budget(desired_healthy=0, disruptions_allowed=3)], []),
+    },
 )
 def test_budgets_before_a_drain(budgets: list[Budget], expected: list[str]) -> None:
     """One that allows one now is enough for all of its pods here."""
     assert blocked([pod(1), pod(2), pod(3)], *budgets) == expected
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("changes", "free"),
-    [
-        ({}, False),
-        ({"phase": Phase.PENDING, "ready": False}, True),
-        ({"ready": False}, True),
-        ({"deleting": True}, True),
-        ({"labels": {"app": "other"}}, True),
-        (FINISHED, True),
-        (DAEMON, True),
-        (MIRROR, True),
-    ],
+    {
+        "ordinary": ({}, False),
+        "pending": ({"phase": Phase.PENDING, "ready": False}, True),
+        "unready": ({"ready": False}, True),
+        "terminating": ({"deleting": True}, True),
+        "not selected": ({"labels": {"app": "other"}}, True),
+        "finished": (FINISHED, True),
+        "DaemonSet": (DAEMON, True),
+        "mirror": (MIRROR, True),
+    },
 )
 def test_which_pods_need_a_budget(changes: dict[str, object], free: bool) -> None:
     """Only what would be evicted, and what its budget does not let go for not being Ready."""

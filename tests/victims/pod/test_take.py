@@ -26,6 +26,7 @@ from tests.support.scenes import troubles as on
 from tests.support.scenes.probe_scene import Watched, probed
 from tests.support.scenes.process import Hook, Process, die
 from tests.support.scenes.scene import LEDGER, START, Scene, configured, only, policy
+from tests.support.tables import named_rows
 
 SLOW = Timings(schedule=(0, 0), start=(20, 20), stop=(2, 2))
 HALF = Take(50, is_percent=True)
@@ -95,25 +96,40 @@ def one_vetoed(cluster: Cluster) -> None:
         item["metadata"]["labels"]["chaosd.io/enabled"] = "false"
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("taking", "fill", "limits", "why"),
-    [
-        (takes(HALF), shop(2, "true"), None, "its budget lets only 2 pods go at once"),
-        (takes(HALF, BudgetMode.BYPASS), shop(2), None, "more than its budget allows"),
-        (EVERYTHING, shop(), None, "outageNotAllowed"),
-        (EVERYTHING, shop(None, "yes"), None, "outageNotAllowed"),
-        (takes(Take(6)), shop(None, "true"), None, "needs pdb: bypass"),
-        (takes(Take(7)), shop(), None, "takes 7 pods, and the workload has 6"),
-        (EVERYTHING, one_vetoed, None, "takes 6 pods, and only 5 may be killed"),
-        (takes(HALF), shop(), Limits(per_hour=2), "limitPerHour"),
-        (takes(HALF), shop(), Limits(per_day=2), "limitPerDay"),
-        (
+    {
+        "over the budget": (
+            takes(HALF),
+            shop(2, "true"),
+            None,
+            "its budget lets only 2 pods go at once",
+        ),
+        "bypass without consent": (
+            takes(HALF, BudgetMode.BYPASS),
+            shop(2),
+            None,
+            "more than its budget allows",
+        ),
+        "all without consent": (EVERYTHING, shop(), None, "outageNotAllowed"),
+        "misspelled consent": (EVERYTHING, shop(None, "yes"), None, "outageNotAllowed"),
+        "all without bypass": (takes(Take(6)), shop(None, "true"), None, "needs pdb: bypass"),
+        "more than there are": (
+            takes(Take(7)),
+            shop(),
+            None,
+            "takes 7 pods, and the workload has 6",
+        ),
+        "one vetoed": (EVERYTHING, one_vetoed, None, "takes 6 pods, and only 5 may be killed"),
+        "hourly limit": (takes(HALF), shop(), Limits(per_hour=2), "limitPerHour"),
+        "daily limit": (takes(HALF), shop(), Limits(per_day=2), "limitPerDay"),
+        "concurrent limit": (
             takes(HALF),
             shop(),
             Limits(concurrent=2),
             "takes 3 pods, and limits.concurrent is 2",
         ),
-    ],
+    },
 )
 def test_no_pod_is_killed_unless_all_may_be(
     taking: Policy, fill: Callable[[Cluster], None], limits: Limits | None, why: str
