@@ -31,6 +31,10 @@ def restarts(pod: Json) -> int:
     return sum(status["restartCount"] for status in pod["status"].get("containerStatuses", ()))
 
 
+def _path_of(pod: Json) -> str:
+    return f"/api/v1/namespaces/{pod['metadata']['namespace']}/pods/{pod['metadata']['name']}"
+
+
 class Cluster:
     """Of its first three workers, two run chaosd and most workloads. Tests that take a whole node
     take the third, ``spare_node``, one test at a time."""
@@ -80,6 +84,14 @@ class Cluster:
         response = self._api.get(path)
         return response.text if response.is_success else None
 
+    def read_log(self, pod: Json) -> str | None:
+        """The log of a pod's first container. None if it can't be read to its end."""
+        container = pod["spec"]["containers"][0]["name"]
+        try:
+            return self.get_text(f"{_path_of(pod)}/log?container={container}")
+        except httpx.TransportError:
+            return None
+
     def apply(self, namespace: str, manifests: Sequence[Json]) -> None:
         items = json.dumps({"apiVersion": "v1", "kind": "List", "items": manifests})
         self.kubectl("apply", "--validate=false", "-n", namespace, "-f", "-", stdin=items)
@@ -120,6 +132,12 @@ class Cluster:
         """Wait until a workload is healthy, and return the UIDs of its pods."""
         pods = self.ready_pods(namespace, f"app={workload.name}", workload.replicas)
         return {pod["metadata"]["uid"] for pod in pods}
+
+    def wait_until_serving(self, namespace: str, workload: Workload) -> None:
+        """Wait until each pod answers a request. Without an HTTP probe, it is Ready before that."""
+        pods = self.ready_pods(namespace, f"app={workload.name}", workload.replicas)
+        paths = [f"{_path_of(pod)}:8080/proxy/" for pod in pods]
+        until(lambda: None not in map(self.get_text, paths), f"answers from {paths}", PATIENCE)
 
     def deploy(
         self, namespace: str, workload: Workload, affinity: Json | None = None, opt_in: bool = True

@@ -9,17 +9,23 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster import Cluster, connect
+from tests.e2e.disturbance import pytest_terminal_summary, referee  # noqa: F401 - for pytest
 from tests.e2e.release import Release, new_release
 
 _VARIABLES = ("E2E_KUBECONFIG", "E2E_IMAGE", "E2E_WORKLOAD_IMAGE")
+_FIRST = ("test_upgrade.py", "test_tutorial.py")
+"""Long tests. The worker with the spare node's tests is the last to finish, and xdist hands it
+others too, if any still wait when it has two left. The truth table stays last, when it is calm."""
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Give these tests more time, and let those that take the spare node take turns."""
+    items.sort(key=lambda item: item.path.name not in _FIRST)
     for item in items:
         if item.path.is_relative_to(Path(__file__).parent):
-            item.add_marker(pytest.mark.timeout(1200))
+            plays = 2 if "referee" in item.fixturenames else 1
+            item.add_marker(pytest.mark.timeout(1200 * plays))
         if "spare_node" in item.fixturenames:
             item.add_marker(pytest.mark.xdist_group("spare-node"))
 

@@ -12,6 +12,7 @@ from pathlib import Path
 import yaml
 
 from tests.e2e.cluster import PATIENCE, Cluster
+from tests.e2e.logs import parse_events
 from tests.e2e.manifests import Json
 from tests.support.waiting import until
 
@@ -138,8 +139,8 @@ class Release:
         wanted = {"event": event, **fields}.items()
 
         def read() -> list[Json] | None:
-            logged = (json.loads(line) for line in self.log().splitlines() if line.startswith("{"))
-            lines = [line for line in logged if wanted <= line.items()]
+            logged = parse_events([self.cluster.read_log(pod) for pod in self.pods()])
+            lines = [line for line in logged or () if wanted <= line.items()]
             return lines if len(lines) >= count else None
 
         return until(read, f"{count} x {dict(wanted)} in the log", PATIENCE)
@@ -160,10 +161,12 @@ def new_release(cluster: Cluster, folder: Path) -> Iterator[Release]:
         for name in (release.shop, release.helpers)
     ]
     cluster.apply("default", namespaces)
-    yield release
-    print(release.log(tail=300))
-    release.helm("uninstall", "chaosd", "--no-hooks", "--ignore-not-found")
-    cluster.kubectl(
-        *("delete", "namespace", release.namespace, release.shop, release.helpers),
-        *("--ignore-not-found", "--wait=false"),
-    )
+    try:
+        yield release
+    finally:
+        print(release.log(tail=300))
+        release.helm("uninstall", "chaosd", "--no-hooks", "--ignore-not-found")
+        cluster.kubectl(
+            *("delete", "namespace", release.namespace, release.shop, release.helpers),
+            *("--ignore-not-found", "--wait=false"),
+        )

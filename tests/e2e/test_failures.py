@@ -10,6 +10,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from tests.e2e.cluster import PATIENCE, Cluster, is_ready, restarts
+from tests.e2e.logs import complete_lines
 from tests.e2e.manifests import Json, Workload, python
 from tests.e2e.outside import kill_helper, run_outside
 from tests.e2e.release import Release
@@ -156,7 +157,7 @@ def read_wins(chaosd: Release, workload: Workload) -> list[tuple[float, str]]:
     for pod in chaosd.cluster.pods(chaosd.shop, f"app={workload.name}"):
         name = pod["metadata"]["name"]
         log = chaosd.cluster.run("kubectl", "-n", chaosd.shop, "logs", name, check=False).stdout
-        times = (line.split()[1] for line in log.splitlines() if line.startswith("leading "))
+        times = (line.split()[1] for line in complete_lines(log) if line.startswith("leading "))
         wins += [(float(time), name) for time in times]
     return sorted(wins)
 

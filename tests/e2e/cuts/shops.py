@@ -3,18 +3,30 @@
 from __future__ import annotations
 
 import json
+import select
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import IO
 
+from tests.e2e.cuts.calls import Met
 from tests.e2e.manifests import Json
 from tests.e2e.outside import run_outside
 from tests.e2e.release import Release
 from tests.e2e.stores.manifests import OPT_IN, service
 from tests.e2e.stores.place import Place
+from tests.support.waiting import until
 
-Calls = list[tuple[float, str]]
-"""When each request was sent, and whether it was `ok`, `failed` or `hung`."""
+
+class Caller:
+    met: Met
+    """Set when it has stopped."""
+
+    def __init__(self, output: IO[str]) -> None:
+        self._output = output
+
+    def wait_for_failure(self) -> None:
+        until(lambda: select.select([self._output], [], [], 0)[0], "a failed request")
 
 
 def deploy_shop(place: Place, style: str, dependency: str, **variables: str) -> None:
@@ -30,24 +42,18 @@ def deploy_shop(place: Place, style: str, dependency: str, **variables: str) -> 
 
 
 @contextmanager
-def calling(place: Place, app: str, path: str = "/orders") -> Iterator[dict[str, Calls]]:
-    """After the block, the result has what the client met at each pod."""
+def calling(place: Place, app: str, path: str = "/orders") -> Iterator[Caller]:
+    """Call each pod during the block, and four times after it."""
     pods = {pod["metadata"]["name"]: pod["status"]["podIP"] for pod in place.wait_for(app, 2)}
     in_pod = ("kubectl", "-n", place.namespace, "exec", "-i", "deployment/client", "--")
     command = [*in_pod, "python", "caller.py", *(f"http://{ip}:8080{path}" for ip in pods.values())]
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-    met: dict[str, Calls] = {}
     with subprocess.Popen(command, env=place.cluster.environ, text=True, **pipes) as client:
         assert client.stdout.readline() == "started\n"
-        yield met
-        met.update(zip(pods, json.loads(client.communicate(timeout=60)[0]), strict=True))
-
-
-def calls_of_victim(met: dict[str, Calls], victim: str) -> Calls:
-    """The other pod must have answered every request."""
-    calls = met.pop(victim.partition("/")[2])
-    assert {result for others in met.values() for _, result in others} == {"ok"}
-    return calls
+        caller = Caller(client.stdout)
+        yield caller
+        report = json.loads(client.communicate(timeout=60)[0].splitlines()[-1])
+        caller.met = Met(dict(zip(pods, report["calls"], strict=True)), report["stalls"])
 
 
 def cut(chaosd: Release, place: Place, workload: str, policy: str = "cut") -> tuple[Json, Json]:

@@ -9,7 +9,7 @@ import time
 import pytest
 
 from tests.e2e.cluster import PATIENCE, is_ready
-from tests.e2e.cuts.shops import calling, calls_of_victim, deploy_shop
+from tests.e2e.cuts.shops import calling, deploy_shop
 from tests.e2e.manifests import SLEEP, bare_pod
 from tests.e2e.outside import kill_helper, run_outside
 from tests.e2e.stores.manifests import service
@@ -20,13 +20,11 @@ pytestmark = pytest.mark.full
 HOLD = 40
 
 
-@pytest.fixture
-def resolver(place):
+def deploy_resolver(place):
     """An app that answers 503 after a second or two without DNS."""
     place.apply([service("primary", {"app": "db"}, {"postgresql": 5432})])
     deploy_shop(place, "resolver", "dns", RES_OPTIONS="timeout:1 attempts:1")
     place.wait_for("resolver", 2)
-    return place
 
 
 def begin_cut(chaosd):
@@ -37,10 +35,13 @@ def begin_cut(chaosd):
     return victim, helper["spec"]["nodeName"], time.time()
 
 
-def last_failure(met, victim):
-    calls = calls_of_victim(met, victim)
+def last_failure(calls):
     assert [result for _, result in calls[-3:]] == ["ok"] * 3
     return max(sent for sent, result in calls if result != "ok")
+
+
+def wait_out_the_hold(began):
+    time.sleep(max(0, began + HOLD + 2 - time.time()))
 
 
 def start_inspectors(place):
@@ -55,47 +56,74 @@ def start_inspectors(place):
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "stopped"])
-def test_traffic_is_back_without_daemon_and_helper(chaosd, resolver, number):
-    start_inspectors(resolver)
-    # kube-proxy keeps changing the rules in its tables. A cut has rules only in one of its own.
-    tables = {node: resolver.run(node, "nft", "list", "tables") for node in chaosd.cluster.workers}
-    with calling(resolver, "resolver") as met:
-        victim, node, began = begin_cut(chaosd)
-        assert resolver.run(node, "nft", "list", "tables") == tables[node]
-        chaosd.kubectl("scale", "deployment/chaosd", "--replicas=0")
-        until(lambda: not chaosd.pods(), "the daemon's end", PATIENCE)
-        kill_helper(chaosd, number)
-        signalled = time.time()
-        assert "MAY BE CUT OFF" in run_outside(chaosd, "status")[1]
-        time.sleep(began + HOLD + 10 - signalled)
-    failed = last_failure(met, victim)
-    print(f"{number.name} by {signalled - began:.0f} s, last failure at {failed - began:.0f} s")
-    assert failed <= began + HOLD
-    assert (failed <= signalled) == (number is signal.SIGKILL)
+def test_traffic_is_back_without_daemon_and_helper(play, number):
+    def scene(chaosd, place):
+        deploy_resolver(place)
+        start_inspectors(place)
+        # kube-proxy keeps changing the rules in its tables. A cut has rules only in one of its own.
+        tables = {node: place.run(node, "nft", "list", "tables") for node in chaosd.cluster.workers}
+        with calling(place, "resolver") as caller:
+            victim, node, began = begin_cut(chaosd)
+            assert place.run(node, "nft", "list", "tables") == tables[node]
+            chaosd.kubectl("scale", "deployment/chaosd", "--replicas=0")
+            until(lambda: not chaosd.pods(), "the daemon's end", PATIENCE)
+            caller.wait_for_failure()
+            kill_helper(chaosd, number)
+            signalled = time.time()
+            assert "MAY BE CUT OFF" in run_outside(chaosd, "status")[1]
+            wait_out_the_hold(began)
+
+        def check(calls):
+            failed = last_failure(calls)
+            print(f"signal by {signalled - began:.0f} s, last failure at {failed - began:.0f} s")
+            assert failed <= began + HOLD
+            assert (failed <= signalled) == (number is signal.SIGKILL)
+
+        return caller.met.compare(victim, check)
+
+    play(scene)
 
 
 @pytest.mark.parametrize("command", [("halt", "--reason=a test"), ("undo", "--all")], ids=max)
-def test_traffic_is_back_when_a_command_has_confirmed(chaosd, resolver, command):
-    with calling(resolver, "resolver") as met:
-        victim, _, began = begin_cut(chaosd)
-        time.sleep(5)
-        assert run_outside(chaosd, *command)[0] == 0
-        confirmed = time.time()
-        time.sleep(8)
-    assert last_failure(met, victim) <= confirmed < began + HOLD
+def test_traffic_is_back_when_a_command_has_confirmed(play, command):
+    def scene(chaosd, place):
+        deploy_resolver(place)
+        with calling(place, "resolver") as caller:
+            victim, _, began = begin_cut(chaosd)
+            caller.wait_for_failure()
+            until(lambda: "ChaosCut" in place.cluster.event_reasons(place.namespace), "its report")
+            assert run_outside(chaosd, *command)[0] == 0
+            confirmed = time.time()
+
+        def check(calls):
+            assert last_failure(calls) <= confirmed < began + HOLD
+
+        return caller.met.compare(victim, check)
+
+    play(scene)
 
 
-def test_a_rollback_during_a_cut_harms_and_blames_nothing(chaosd, resolver, tmp_path):
+def test_a_rollback_during_a_cut_harms_and_blames_nothing(play, tmp_path):
     check_out("657edd85", tmp_path, "deploy/chart")
-    before = {pod["metadata"]["uid"] for pod in resolver.pods("app=resolver")}
-    select = {"namespaces": [resolver.namespace], "minAge": "0s"}
-    older = chaosd.live(chaosd.policy("evict", select=select))
-    with calling(resolver, "resolver") as met:
-        victim, _, began = begin_cut(chaosd)
-        chart = str(tmp_path / "deploy/chart")
-        chaosd.install(older, "--set-string=image.tag=657edd85", chart=chart)
-        until(lambda: not chaosd.ask("status")["openIntents"], "the intent's end", PATIENCE)
-        time.sleep(max(0, began + HOLD + 10 - time.time()))
-    assert last_failure(met, victim) <= began + HOLD
-    assert {pod["metadata"]["uid"] for pod in resolver.pods("app=resolver")} == before
-    assert chaosd.kills()[0].get("verdict") != "notRecovered"
+
+    def scene(chaosd, place):
+        deploy_resolver(place)
+        before = {pod["metadata"]["uid"] for pod in place.pods("app=resolver")}
+        select = {"namespaces": [place.namespace], "minAge": "0s"}
+        older = chaosd.live(chaosd.policy("evict", select=select))
+        with calling(place, "resolver") as caller:
+            victim, _, began = begin_cut(chaosd)
+            caller.wait_for_failure()
+            chart = str(tmp_path / "deploy/chart")
+            chaosd.install(older, "--set-string=image.tag=657edd85", chart=chart)
+            until(lambda: not chaosd.ask("status")["openIntents"], "the intent's end", PATIENCE)
+            wait_out_the_hold(began)
+        assert {pod["metadata"]["uid"] for pod in place.pods("app=resolver")} == before
+        assert chaosd.kills()[0].get("verdict") != "notRecovered"
+
+        def check(calls):
+            assert last_failure(calls) <= began + HOLD
+
+        return caller.met.compare(victim, check)
+
+    play(scene)

@@ -5,11 +5,12 @@ from __future__ import annotations
 import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
+from functools import partial
 
 import pytest
 
 from tests.e2e.cluster import restarts
-from tests.e2e.cuts.shops import calling, calls_of_victim, cut, deploy_shop
+from tests.e2e.cuts.shops import calling, cut, deploy_shop
 from tests.e2e.manifests import Workload
 from tests.e2e.outside import run_outside
 from tests.e2e.stores.stores import Patroni, eventually
@@ -35,33 +36,47 @@ def start(place, store):
     store.set_up(place)
 
 
-def test_gunicorn_without_its_database_or_dns(chaosd, place):
-    start(place, Patroni())
-    for style, (dependency, *_) in SHOPS.items():
-        deploy_shop(place, style, dependency)
+def cut_shop(chaosd, place, style):
+    with calling(place, style) as caller:
+        verdict, kill = cut(chaosd, place, f"Deployment/{style}")
+    pod = kill["shown"]["cutPod"]
+    print(f"{style}:", kill["shown"]["cut"], pod)
+    assert (verdict["result"], set(verdict["weaknesses"])) == SHOPS[style][2:], style
+    assert pod.get("restarts", 0) == sum(map(restarts, place.pods(f"app={style}")))
+    ended = datetime.fromisoformat(kill["at"]).timestamp() + kill["times"]["undone"]
 
-    def check(style):
-        with calling(place, style) as met:
-            verdict, kill = cut(chaosd, place, f"Deployment/{style}")
-        calls = calls_of_victim(met, kill["victim"])
+    def check(calls):
         worst = max((result for _, result in calls), key=("ok", "failed", "hung").index)
-        ended = datetime.fromisoformat(kill["at"]).timestamp() + kill["times"]["undone"]
         failed_for = max([0, *(sent - ended for sent, result in calls if result != "ok")])
-        pod = kill["shown"]["cutPod"]
-        print(f"{style}: {worst} until {failed_for:.0f} s after the end", kill["shown"]["cut"], pod)
-        assert (worst, verdict["result"], set(verdict["weaknesses"])) == SHOPS[style][1:], style
-        assert pod.get("restarts", 0) == sum(map(restarts, place.pods(f"app={style}")))
+        print(f"{style}: {worst} until {failed_for:.0f} s after the end")
+        assert worst == SHOPS[style][1], style
         assert (failed_for > 60) == (verdict["result"] == "failed")
         assert failed_for <= pod.get("wellAfter", failed_for) + 3
 
-    for style in SHOPS:
-        place.wait_for(style, 2)
-    with ThreadPoolExecutor(len(SHOPS)) as pool:
-        list(pool.map(check, SHOPS))
-    assert "a request hung" in " ".join(run_outside(chaosd, "report")[1].split())
+    return caller.met.compare(kill["victim"], check)
 
 
-def test_traefik_keeps_its_routes_without_the_api_server(cluster, chaosd, place):
+def test_gunicorn_without_its_database_or_dns(play):
+    def scene(chaosd, place):
+        start(place, Patroni())
+        for style, (dependency, *_) in SHOPS.items():
+            deploy_shop(place, style, dependency)
+        for style in SHOPS:
+            place.wait_for(style, 2)
+        with ThreadPoolExecutor(len(SHOPS)) as pool:
+            for mismatches in pool.map(partial(cut_shop, chaosd, place), SHOPS):
+                yield from mismatches
+        assert "a request hung" in " ".join(run_outside(chaosd, "report")[1].split())
+
+    play(scene)
+
+
+def test_traefik_keeps_its_routes_without_the_api_server(play):
+    play(cut_traefik)
+
+
+def cut_traefik(chaosd, place):
+    cluster = chaosd.cluster
     backend = Workload("backend")
     command = ingress.traefik_command(place.namespace, {backend: 8080})
     traefik = Workload("traefik", command, check_path="/", service_account="traefik", cpu="100m")
@@ -69,15 +84,23 @@ def test_traefik_keeps_its_routes_without_the_api_server(cluster, chaosd, place)
     place.apply([*ingress.permissions(), ingress.ingress_of(backend)])
     place.apply(traefik.manifests(cluster.extra_image("truth"), cluster.steady_affinity))
     place.annotate("Deployment/traefik", {"chaosd.io/cut": "apiserver"})
-    with calling(place, "traefik", "/") as met:
+    with calling(place, "traefik", "/") as caller:
         verdict, kill = cut(chaosd, place, "Deployment/traefik")
-    assert {result for _, result in calls_of_victim(met, kill["victim"])} == {"ok"}
     assert (verdict["result"], verdict["weaknesses"]) == ("survived", [])
     print("traefik:", kill["shown"]["cut"], kill["shown"]["cutPod"])
 
+    def check(calls):
+        assert {result for _, result in calls} == {"ok"}
+
+    return caller.met.compare(kill["victim"], check)
+
 
 @pytest.mark.parametrize("has_failsafe", [False, True])
-def test_patroni_without_the_api_server(chaosd, place, has_failsafe):
+def test_patroni_without_the_api_server(play, has_failsafe):
+    play(partial(cut_patroni, has_failsafe=has_failsafe))
+
+
+def cut_patroni(chaosd, place, has_failsafe):
     store = Patroni(is_synchronous=True)
     start(place, store)
     edit = ("patronictl", "-c", "/tmp/patroni.yaml", "edit-config", "--force", "--quiet")
@@ -98,5 +121,7 @@ def test_patroni_without_the_api_server(chaosd, place, has_failsafe):
         f"failsafe {has_failsafe}: {met}, {outage}", kill["shown"]["cut"], kill["shown"]["cutPod"]
     )
     assert (verdict["result"], witnessed["lost"], met.lost) == ("survived", 0, 0)
-    assert (outage == 0) == (met.outage == 0) == has_failsafe
-    assert abs(outage - met.outage) <= max(2, 0.2 * met.outage)
+    if has_failsafe:
+        return met.expect_no_outage(outage)
+    assert min(outage, met.outage) > 0
+    return met.compare_outage(outage)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
+from tests.e2e.disturbance import Mismatch
 from tests.e2e.manifests import Json
 from tests.e2e.stores.scenes import Expected, Step
 from tests.e2e.stores.writer import Met
@@ -40,7 +41,13 @@ class Outcome:
     def result(self) -> str:
         return self.answer["verdict"]["result"]
 
-    def find_errors(self) -> Iterator[str]:
+    def find_mismatches(self) -> Iterator[Mismatch]:
+        """A disturbance can explain the length of an outage, and never a result or a loss."""
+        yield from map(Mismatch, self._find_errors())
+        if self.step.expected not in (*REFUSALS, Expected.RECOVERS):
+            yield from self.met.compare_outage(self.witnessed.get("outage", 0.0))
+
+    def _find_errors(self) -> Iterator[str]:
         yield from self._check_scene()
         if code := REFUSALS.get(self.step.expected):
             yield from self._check_refusal(code)
@@ -52,7 +59,6 @@ class Outcome:
             yield f"the lasting result is {self.revised}, not failed"
         if self.step.expected is not Expected.RECOVERS:
             yield from self._check_loss()
-            yield from self._check_outage()
         elif "data" not in [spot["code"] for spot in self.answer["verdict"]["blindSpots"]]:
             yield "it doesn't say that the data wasn't checked"
 
@@ -82,11 +88,6 @@ class Outcome:
             yield f"the witness lost {lost} writes, and the client {self.met.lost}"
         if self.met.lost and "dataLost" not in self.explained:
             yield "the store isn't spared after its loss"
-
-    def _check_outage(self) -> Iterator[str]:
-        theirs, ours = self.witnessed.get("outage", 0.0), self.met.outage
-        if abs(theirs - ours) > max(2, 0.2 * ours):
-            yield f"the outage was {theirs:.1f} s for the witness, and {ours:.1f} s for the client"
 
     def as_row(self) -> str:
         """A row of the table in docs/testing-databases.md."""

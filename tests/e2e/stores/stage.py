@@ -50,12 +50,14 @@ class Stage:
         self._witness = ""
         self._refusal: list[Json] = []
 
-    def play(self) -> Iterator[Outcome]:
+    def set_up(self) -> None:
         place = self.place
         client = place.site.deployment(place.site.container("client", *SLEEP))
         place.apply([*scripts_and_password(), client, *self._store.manifests(place.site)])
         place.wait_for("client")
         self._store.set_up(place)
+
+    def play(self) -> Iterator[Outcome]:
         for step in self._scene.steps:
             self._prepare(step)
             yield self._explain(self._kill(step))

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import json
 import subprocess
+from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import pairwise
 
+from tests.e2e.disturbance import Mismatch, Stall, count_seconds, describe_stalls, overlaps
+from tests.e2e.manifests import Json
 from tests.e2e.stores.place import Place
 from tests.e2e.stores.stores import Store
 
@@ -21,10 +24,41 @@ class Met:
     """None if the store never answered again."""
     gaps: tuple[tuple[float, float], ...]
     """When each outage began, and its seconds."""
+    stalls: tuple[Stall, ...] = ()
 
     @property
     def outage(self) -> float:
         return sum(seconds for _, seconds in self.gaps)
+
+    def compare_outage(self, witnessed: float) -> Iterator[Mismatch]:
+        excess = abs(witnessed - self.outage) - max(2, 0.2 * self.outage)
+        if excess > 0:
+            yield self._mismatch(witnessed, excess)
+
+    def expect_no_outage(self, witnessed: float) -> Iterator[Mismatch]:
+        if excess := max(witnessed, self.outage):
+            yield self._mismatch(witnessed, excess)
+
+    def _mismatch(self, witnessed: float, excess: float) -> Mismatch:
+        # A gap counts in full once it is over the minimum, so a stall can add that much more.
+        explained = count_seconds((start - _MIN_GAP, end) for start, end in self.stalls)
+        outages = f"{witnessed:.1f} s for the witness, and {self.outage:.1f} s for the client"
+        disturbance = describe_stalls(self.stalls) if excess <= explained else None
+        return Mismatch(f"the outage was {outages}", disturbance)
+
+
+def read_report(report: Json, since: float) -> Met:
+    """Only the outages and stalls that ended after ``since`` count."""
+    times = pairwise([*report["acknowledged"], report["ended"]])
+    gaps = [(a, round(b - a, 2)) for a, b in times if b > since and b - a > _MIN_GAP]
+    # While writes fail, a slow login may be the kill's doing.
+    logins = [
+        (a, b)
+        for a, b in report["slowLogins"]
+        if not overlaps(report["failed"], a - _MIN_GAP, b + _MIN_GAP)
+    ]
+    stalls = [(a, b) for a, b in (*report["stalls"], *logins) if b > since and a < report["ended"]]
+    return Met(len(report["acknowledged"]), report["lost"], tuple(gaps), tuple(stalls))
 
 
 class Writer:
@@ -42,9 +76,6 @@ class Writer:
         assert self._process.stdout.readline() == "started\n"
 
     def stop(self, since: float) -> Met:
-        """Read all writes back. Only the outages that ended after ``since`` count."""
+        """Read all writes back, and return what the client met after ``since``."""
         output, _ = self._process.communicate(timeout=120)
-        report = json.loads(output)
-        times = pairwise([*report["acknowledged"], report["ended"]])
-        gaps = [(a, round(b - a, 2)) for a, b in times if b > since and b - a > _MIN_GAP]
-        return Met(len(report["acknowledged"]), report["lost"], tuple(gaps))
+        return read_report(json.loads(output), since)

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from tests.e2e.cluster import Cluster
+from tests.e2e.disturbance import overlaps
 from tests.e2e.manifests import Workload
 
 CONTROL = Workload("control", replicas=1)
@@ -25,6 +26,9 @@ _BOUNDS = {
 }
 """Seconds of failing requests below which callers were served, and above which they were not. The
 limits are 1 s, 3 s and 15 s. Near them, two clients that sample may fairly differ."""
+_TIMEOUT = 2
+"""Seconds that the client waits for an answer."""
+CONTROL_FAILED = "requests for the control failed at the same time"
 
 Request = tuple[float, str | None]
 """When it began, and its error."""
@@ -32,9 +36,10 @@ Request = tuple[float, str | None]
 
 @dataclass(frozen=True)
 class Met:
-    """``served`` is "yes", "no", "noService", "borderline", or "disturbed" if requests for the
-    control failed too. ``seconds`` is the longest run of failures. ``slow`` counts the slow
-    requests on kept connections, and ``lost`` those of them that failed."""
+    """``served`` is "yes", "no", "noService", "borderline", or "disturbed" if that depends on
+    requests that failed together with the control's. ``explained`` counts those. ``seconds`` is the
+    longest run of failures. ``slow`` counts the slow requests on kept connections, and ``lost``
+    those of them that failed."""
 
     served: str
     requests: int = 0
@@ -43,6 +48,12 @@ class Met:
     failed_at: tuple[float, ...] = ()
     slow: int = 0
     lost: int = 0
+    explained: int = 0
+
+    @property
+    def disturbance(self) -> str | None:
+        """What the control met, if it explains every failed request."""
+        return CONTROL_FAILED if 0 < self.explained == len(self.failed_at) else None
 
 
 def judge(
@@ -52,18 +63,23 @@ def judge(
     slow: Sequence[Request] = (),
 ) -> Met:
     failed_at = [started for started, error in service if error]
-    seconds = _longest_run(failed_at, _MAX_FREEZE_GAP if action == "freeze" else _MAX_GAP)
-    served_below, failed_above = _BOUNDS[action]
-    if seconds < served_below:
-        served = "yes"
-    elif any(error and failed_at[0] - 1 <= at <= failed_at[-1] + 1 for at, error in control):
+    stalls = [(started, started + _TIMEOUT) for started, error in control if error]
+    unexplained = [at for at in failed_at if not overlaps(stalls, at, at + _TIMEOUT)]
+    served, seconds = _grade(action, failed_at)
+    if served != _grade(action, unexplained)[0]:
         served = "disturbed"
-    else:
-        served = "no" if seconds > failed_above else "borderline"
     errors = Counter(error for _, error in service if error)
     lost = sum(error is not None for _, error in slow)
     figures = (len(service), dict(errors), round(seconds, 2), tuple(failed_at), len(slow), lost)
-    return Met(served, *figures)
+    return Met(served, *figures, explained=len(failed_at) - len(unexplained))
+
+
+def _grade(action: str, failed_at: Sequence[float]) -> tuple[str, float]:
+    seconds = _longest_run(failed_at, _MAX_FREEZE_GAP if action == "freeze" else _MAX_GAP)
+    served_below, failed_above = _BOUNDS[action]
+    if seconds < served_below:
+        return "yes", seconds
+    return "no" if seconds > failed_above else "borderline", seconds
 
 
 def _longest_run(times: Sequence[float], max_gap: float) -> float:

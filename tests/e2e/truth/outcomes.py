@@ -13,13 +13,16 @@ from dataclasses import asdict, dataclass
 from itertools import product
 from pathlib import Path
 
+from tests.e2e.disturbance import Mismatch
 from tests.e2e.manifests import Json
-from tests.e2e.truth.callers import Met
+from tests.e2e.truth.callers import CONTROL_FAILED, Met
 from tests.e2e.truth.cases import CASES, WEAKNESSES, Case
 from tests.e2e.truth.servers import BUSY, IN_FLIGHT, SERVERS
 
 _CASES = {case.workload.name: case for case in (*CASES, *SERVERS, *BUSY)}
 _DEFINITE = ("yes", "no", "noService")
+_ALWAYS_FOUND = {"ignoresSigterm", "preStopUsesGracePeriod"}
+"""These come from the pod's own status, so a busy machine can't hide them."""
 
 
 @dataclass(frozen=True)
@@ -66,11 +69,36 @@ class Outcome:
     def weaknesses(self) -> set[str]:
         return set(self.fixes)
 
+    def find_mismatches(self) -> Iterator[Mismatch]:
+        """Yield all that keeps this row from passing. No disturbance excuses an untruth."""
+        met = self.met
+        errors = (*self.find_untruths(), *self._find_omissions(), *self._find_surprises())
+        for text in errors:
+            yield Mismatch(f"{self.name}: {text}", details=str(self))
+        if met.served == "disturbed":
+            yield Mismatch(f"{self.name}: requests failed for {met.seconds} s", CONTROL_FAILED)
+        # A freeze costs requests until the probe notices. An eviction must cost none.
+        still_fails = met.served == "no" if self.case.action == "freeze" else met.failed_at
+        if self.is_fixed and still_fails:
+            text = f"{self.name}: after the fix, requests still failed: {met.errors}"
+            yield Mismatch(text, met.disturbance, str(self))
+
+    def _find_omissions(self) -> Iterator[str]:
+        missed = {*self.case.has} - self.weaknesses
+        for code in sorted(missed & _ALWAYS_FOUND):
+            yield f"{code} wasn't found"
+        for words in () if missed else self.case.advice:
+            if words not in " ".join(self.fixes.values()):
+                yield f"no suggested fix says {words!r}"
+
     def find_untruths(self) -> Iterator[str]:
         """Yield everything that chaosd said and that isn't so."""
         case, met = self.case, self.met.served
         if self.said in _DEFINITE and met in _DEFINITE and self.said != met:
             yield f"chaosd says served={self.said}, and the client met served={met}"
+        # A disturbance adds failures. It can't take away those that the workload is built to have.
+        if (self.said, met, case.served) == ("yes", "disturbed", "no"):
+            yield "chaosd says served=yes, and the client met the outage that was expected"
         if self.kill["verdict"] == "notRecovered":
             yield "it recovered, and chaosd says that it did not"
         for code in sorted(self.weaknesses - {*case.has, *case.may_have, *case.hides}):
@@ -107,7 +135,7 @@ class Outcome:
         if results != ([self.case.best] if self.said in ("yes", "noService") else []):
             yield f"the history says served={self.said}, and the report {results}"
 
-    def find_surprises(self) -> Iterator[str]:
+    def _find_surprises(self) -> Iterator[str]:
         """Yield what the clients met and the case doesn't expect, whatever chaosd said."""
         case, met = self.case, self.met
         if case.served == "no" and met.served == "yes":
@@ -116,10 +144,6 @@ class Outcome:
             is_flawed = bool(IN_FLIGHT & {*case.has, *case.hides})
             if is_flawed != bool(met.lost):
                 yield f"{met.lost} of {met.slow} slow requests were lost"
-        # A freeze costs requests until the probe notices. An eviction must cost none.
-        still_fails = met.served == "no" if case.action == "freeze" else met.failed_at
-        if self.is_fixed and still_fails:
-            yield f"after the fix, requests still failed: {met.errors}"
 
 
 def save(file: Path, outcomes: Iterable[Outcome]) -> None:

@@ -119,7 +119,10 @@ class Table:
     def _wait_until_warm(self) -> None:
         for workload in (CONTROL, *(case.workload for case in self._cases)):
             self._cluster.pod_uids(self._shop, workload)
-        time.sleep(_WARM_UP_SECONDS)  # some servers are Ready before they serve, on purpose
+        time.sleep(_WARM_UP_SECONDS)  # no event says that kube-proxy and DNS know all pods
+        for workload in (case.workload for case in self._cases):
+            if "http_server.py" in workload.command and workload.probe != "http":
+                self._cluster.wait_until_serving(self._shop, workload)
 
     def _kill(self, cases: Sequence[Case]) -> None:
         """Ask for one kill, and call the workloads that it hits until they have recovered."""

@@ -6,14 +6,16 @@ import re
 import time
 from collections.abc import Mapping
 from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
 
 from tests.e2e.cluster import Cluster
+from tests.e2e.disturbance import Mismatch, Referee
 from tests.e2e.manifests import SLEEP, Json, Workload, bare_pod, python
-from tests.e2e.release import Release
+from tests.e2e.release import Release, new_release
 from tests.e2e.truth import ingress
-from tests.e2e.truth.callers import CONTROL, Client
+from tests.e2e.truth.callers import CONTROL, Client, judge
 from tests.support.waiting import until
 
 _START_SECONDS = 40
@@ -38,7 +40,7 @@ def install(cluster: Cluster, chaosd: Release) -> None:
     for workload in (CONTROL, SOUND, CRASHED, QUIET, BACKEND, PROXY):
         cluster.apply(shop, workload.manifests(image, cluster.steady_affinity))
         cluster.pod_uids(shop, workload)
-    time.sleep(_START_SECONDS)
+    cluster.wait_until_serving(shop, CRASHED)
     prometheus = {"url": f"http://prometheus.{shop}.svc.cluster.local:9090", "alerts": "none"}
     policies = (chaosd.policy("evict"), chaosd.policy("crash"))
     chaosd.install(chaosd.live(*policies, prometheus=prometheus))
@@ -65,13 +67,22 @@ def errors_of_others(shown: Json) -> Mapping[str, int]:
 
 @pytest.mark.full
 def test_real_traffic_shows_a_crash_and_names_a_caller_that_stays_ready(
-    cluster: Cluster, chaosd: Release
+    cluster: Cluster, referee: Referee, tmp_path: Path
 ) -> None:
+    def play() -> list[Mismatch]:
+        with new_release(cluster, tmp_path) as chaosd:
+            return kill_and_compare(cluster, chaosd)
+
+    referee.play(play)
+
+
+def kill_and_compare(cluster: Cluster, chaosd: Release) -> list[Mismatch]:
     install(cluster, chaosd)
-    errors = {}
+    met, errors = {}, {}
 
     def count_errors(workload: Workload, client: Client) -> None:
-        errors[workload] = sum(error is not None for _, error in client.stop()["service"])
+        met[workload] = judge("evict", **client.stop())
+        errors[workload] = len(met[workload].failed_at)
 
     with ExitStack() as clients:
         for workload, port in ROUTES.items():
@@ -85,12 +96,17 @@ def test_real_traffic_shows_a_crash_and_names_a_caller_that_stays_ready(
         )
     print(errors, sound, crashed, backend, sep="\n")
 
-    assert (errors[SOUND], errors[QUIET]) == (0, 0)
-    assert "failsRequests" in sound["passed"]
+    # chaosd may report the errors that a sound workload really had.
+    hurt = {workload.name: met[workload] for workload in (SOUND, QUIET) if errors[workload]}
+    assert SOUND.name in hurt or "failsRequests" in sound["passed"]
     (said,) = (w["said"] for w in crashed["weaknesses"] if w["code"] == "keepsFailingRequests")
     counted = int(re.search(r"(\d+) errors", said)[1])
     assert counted == pytest.approx(errors[CRASHED], rel=0.1)
     others = errors_of_others(backend)
     assert 100 < others[PROXY.name] <= errors[PROXY]
-    assert others.keys() == {PROXY.name}
-    assert errors_of_others(sound) == {}, "the proxy began to fail only after a later kill"
+    assert others.keys() - hurt.keys() == {PROXY.name}
+    assert errors_of_others(sound).keys() <= hurt.keys(), "the proxy failed only after a later kill"
+    return [
+        Mismatch(f"requests for {name} failed: {calls.errors}", calls.disturbance)
+        for name, calls in hurt.items()
+    ]

@@ -4,6 +4,7 @@ Shares no code and no driver with chaosd or its witnesses. Writes five numbers a
 the other, on a connection that it keeps until an error. Prints "started" after 15 acknowledged
 writes. When its input ends, or after 15 minutes, it reads all numbers back, and prints as JSON when
 each was acknowledged and how many of those are missing (null if the store doesn't answer).
+It adds when writes failed, when its control stalled, and when PostgreSQL was slow to log it in.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ import time
 from contextlib import closing, suppress
 
 import psycopg2
+from control import Control
 from wire import Nats, Redis, RefusedError
 
 ERRORS = (OSError, psycopg2.Error)
@@ -26,10 +28,10 @@ MAX_SECONDS = 900
 
 
 class Postgresql:
-    def __init__(self, host):
+    def __init__(self, host, timeout=1):
         password = os.environ["PASSWORD"]
         self._connection = psycopg2.connect(host=host, user="shop", password=password, async_=True)
-        self._wait(1)
+        self._wait(timeout)
 
     def _wait(self, seconds):
         """libpq has no timeout for a query, so wait on its socket."""
@@ -105,17 +107,19 @@ class Queue(Redis):
 
 
 def write_until(stop, connect):
-    """Return the time of each acknowledgement, by the number that was written."""
-    acknowledged = {}
+    """Return the time of each acknowledgement, by the number that was written, and the failures."""
+    acknowledged, failed = {}, []
     connection = None
     deadline = time.monotonic() + MAX_SECONDS
     number = 0
     while not stop.wait(0.2) and time.monotonic() < deadline:
         number += 1
+        began = time.time()
         try:
             connection = connection or connect()
             connection.write(number)
         except ERRORS:
+            failed.append((began, time.time()))
             if connection:
                 connection.close()
             connection = None
@@ -123,7 +127,13 @@ def write_until(stop, connect):
         acknowledged[number] = time.time()
         if len(acknowledged) == 15:
             sys.stdout.write("started\n")
-    return acknowledged
+    return acknowledged, failed
+
+
+def log_in(host):
+    """The witness renews its connection, and a starved PostgreSQL is slow to start a backend."""
+    with suppress(*ERRORS):
+        Postgresql(host, timeout=5).close()
 
 
 def count_lost(acknowledged, connect):
@@ -139,10 +149,18 @@ def main(kind, host):
     store = {"postgresql": Postgresql, "redis": Sentinel, "nats": JetStream, "queue": Queue}[kind]
     stop = threading.Event()
     threading.Thread(target=lambda: (sys.stdin.read(), stop.set()), daemon=True).start()
-    acknowledged = write_until(stop, lambda: store(host))
-    ended = time.time()
-    lost = count_lost(acknowledged, lambda: store(host))
-    json.dump({"acknowledged": [*acknowledged.values()], "ended": ended, "lost": lost}, sys.stdout)
+    control = Control()
+    logins = Control(lambda: log_in(host), pause=1) if store is Postgresql else None
+    acknowledged, failed = write_until(stop, lambda: store(host))
+    report = {
+        "acknowledged": [*acknowledged.values()],
+        "failed": failed,
+        "ended": time.time(),
+        "stalls": control.stop(),
+        "slowLogins": logins.stop() if logins else [],
+        "lost": count_lost(acknowledged, lambda: store(host)),
+    }
+    json.dump(report, sys.stdout)
 
 
 if __name__ == "__main__":

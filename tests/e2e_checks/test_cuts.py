@@ -1,0 +1,26 @@
+"""What a stall explains in a cut."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.e2e.cuts.calls import Met
+
+CALLS = {"victim": [(0, 1, "failed"), (50, 51, "ok")], "other": [(0, 1, "ok")]}
+
+
+def check(calls):
+    assert [sent for sent, result in calls if result != "ok"] == [0]
+
+
+def test_a_stall_that_changed_nothing_needs_no_replay():
+    assert Met(CALLS, [(0, 60)]).compare("shop/victim", check) == []
+
+
+@pytest.mark.parametrize("pod", CALLS)
+def test_a_stall_explains_only_a_request_that_was_under_way(pod):
+    calls = CALLS | {pod: [*CALLS[pod], (60, 65, "hung")]}
+    (mismatch,) = Met(calls, [(61, 64)]).compare("shop/victim", check)
+    assert mismatch.disturbance == "the control stalled for 3.0 s"
+    with pytest.raises(AssertionError):
+        Met(calls, [(20, 30)]).compare("shop/victim", check)
