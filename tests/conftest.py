@@ -38,9 +38,13 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     return True if collection_path in real and not config.getoption("--real") else None
 
 
+def pytest_configure() -> None:
+    """Simulations make millions of objects, and hardly any cycles."""
+    gc.set_threshold(50_000)
+
+
 def pytest_collection_finish() -> None:
     """Spare the garbage collector from walking all modules and tests again and again."""
-    gc.collect()
     gc.freeze()
 
 

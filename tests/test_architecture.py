@@ -11,6 +11,7 @@ import re
 import sys
 import tomllib
 from collections.abc import Iterator
+from functools import cache
 from importlib.metadata import packages_distributions
 from pathlib import Path
 from typing import Any
@@ -95,19 +96,38 @@ THREADS = re.compile(
 )
 
 
+parse = cache(ast.parse)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _forget_trees() -> Iterator[None]:
+    yield
+    parse.cache_clear()
+
+
+def statements(node: ast.AST) -> Iterator[ast.AST]:
+    """Like `ast.walk`, without the expressions, which are most of a tree."""
+    yield node
+    for block in ("body", "orelse", "finalbody", "handlers", "cases"):
+        for child in getattr(node, block, ()):
+            yield from statements(child)
+
+
 def package_of(path: Path) -> str:
     """Return a module's package: the first part of its path below `chaosd/`."""
     return path.relative_to(PACKAGE).parts[0]
 
 
 def modules_in(*packages: str) -> list[Path]:
-    return [path for path in MODULES if package_of(path) in packages]
+    return [
+        path for path in MODULES if any(path.is_relative_to(PACKAGE / name) for name in packages)
+    ]
 
 
 def bindings(tree: ast.AST) -> dict[str, str]:
     """What each imported name of a module stands for: `dt` -> `datetime.datetime`."""
     names: dict[str, str] = {}
-    for node in ast.walk(tree):
+    for node in statements(tree):
         if isinstance(node, ast.Import):
             for alias in node.names:
                 # `import a.b` binds `a`; `import a.b as c` binds `a.b`.
@@ -131,7 +151,7 @@ def dotted(node: ast.expr, names: dict[str, str]) -> str | None:
 
 def imported(tree: ast.AST) -> Iterator[tuple[int, str]]:
     """The line and full name of everything that a module imports."""
-    for node in ast.walk(tree):
+    for node in statements(tree):
         if isinstance(node, ast.Import):
             yield from ((node.lineno, alias.name) for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
@@ -151,7 +171,7 @@ def uses(tree: ast.AST) -> Iterator[tuple[int, str]]:
 
 def impurities(source: str) -> Iterator[tuple[int, str]]:
     """The line and kind of everything in a module that makes its answers depend on the world."""
-    tree = ast.parse(source)
+    tree = parse(source)
     names = bindings(tree)
     for line, name in imported(tree):
         if name.partition(".")[0] not in PURE_IMPORTS:
@@ -247,7 +267,7 @@ def test_nothing_below_the_daemon_starts_a_thread_or_sleeps() -> None:
             path,
             (
                 (number, f"uses {name}")
-                for number, name in uses(ast.parse(path.read_text()))
+                for number, name in uses(parse(path.read_text()))
                 if THREADS.match(name) and (path, name) != RETRY_SLEEP
             ),
         )
@@ -259,7 +279,7 @@ def test_functions_fit_a_screen() -> None:
     """A function can be read without scrolling; a file is as long as its subject."""
     violations = []
     for path in sorted(path for folder in FOLDERS for path in (ROOT / folder).rglob("*.py")):
-        for node in ast.walk(ast.parse(path.read_text())):
+        for node in statements(parse(path.read_text())):
             if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
                 length = (node.end_lineno or node.lineno) - node.lineno + 1
                 if length > MAX_FUNCTION_LINES:
@@ -282,7 +302,7 @@ def test_no_module_imports_a_test_module() -> None:
         f"{path.relative_to(ROOT)}:{line} imports {name}"
         for folder in FOLDERS
         for path in sorted((ROOT / folder).rglob("*.py"))
-        for line, name in imported(ast.parse(path.read_text()))
+        for line, name in imported(parse(path.read_text()))
         if any(part.startswith("test_") for part in name.split("."))
     ]
     assert violations == []
@@ -320,7 +340,7 @@ def test_everything_imported_is_a_declared_dependency() -> None:
     distributions = packages_distributions()
     violations = set()
     for path in MODULES:
-        for line, name in imported(ast.parse(path.read_text())):
+        for line, name in imported(parse(path.read_text())):
             top = name.partition(".")[0]
             if top in sys.stdlib_module_names or top == "chaosd":
                 continue

@@ -15,8 +15,7 @@ class ManualClock:
 
     def now(self) -> datetime:
         """The time last set."""
-        with self._lock:
-            return self._now
+        return self._now
 
     def advance(self, by: float | timedelta) -> datetime:
         """Advance by seconds or a timedelta, and return the new time."""

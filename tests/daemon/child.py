@@ -15,6 +15,7 @@ import httpx
 from tests.daemon.bell import PATIENCE
 from tests.daemon.launch import STACKS, Forked, Launched
 from tests.daemon.site import Site
+from tests.support import plain_http
 from tests.support.outputs import total, with_values
 
 T = TypeVar("T")
@@ -122,7 +123,7 @@ class Child:
 
     def get(self, path: str) -> httpx.Response:
         """One GET."""
-        return httpx.get(self.address + path, timeout=PATIENCE)
+        return plain_http.get(self.address + path)
 
     def metric(self, name: str, **labels: str) -> float:
         """The sum of a metric's samples that have these labels."""

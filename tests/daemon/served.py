@@ -16,7 +16,7 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.server import AcceleratedClock
 from tests.daemon.inside import START, Inside
 from tests.daemon.site import Site
-from tests.support import scenarios
+from tests.support import plain_http, scenarios
 from tests.support.sandbox import Faults
 
 SPEED = 20.0
@@ -115,7 +115,7 @@ def served(
         if started:
             daemon.process.start()
         try:
-            with httpx.Client(base_url=server.address, timeout=60) as client:
+            with plain_http.client(base_url=server.address) as client:
                 yield Served(site, daemon, client, answers.web)
         finally:
             daemon.process.stop() if started else daemon.process.stop_serving()

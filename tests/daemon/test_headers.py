@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-import httpx
 import pytest
 from starlette.responses import PlainTextResponse
 from starlette.routing import Route
@@ -13,6 +12,7 @@ from starlette.routing import Route
 from chaosd.daemon.pages import wants_html
 from chaosd.daemon.web import Answers, application, listen
 from chaosd.serving import HttpServer
+from tests.support import plain_http
 
 
 @pytest.mark.parametrize(
@@ -67,6 +67,6 @@ def page() -> Iterator[str]:
 )
 def test_the_page_is_served_only_for_known_host_names(page: str, host: str, status: int) -> None:
     """So no web site can read it through a browser, by a name of its own that leads here."""
-    answer = httpx.get(page, headers={"Host": host})
+    answer = plain_http.get(page, headers={"Host": host})
     assert answer.status_code == status
     assert ("the page" in answer.text) is (status == 200)

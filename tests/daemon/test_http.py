@@ -14,6 +14,7 @@ from prometheus_client.parser import text_string_to_metric_families as text_metr
 from chaosd.daemon.web import Answers, listen, serve
 from chaosd.report.metrics.metrics import Metrics
 from chaosd.serving import HttpServer
+from tests.support import plain_http
 
 PATHS = ("/metrics", "/healthz", "/readyz", "/")
 
@@ -75,7 +76,7 @@ def told(process: Told) -> Told:
 
 @pytest.fixture(scope="module")
 def client(process: Told) -> Iterator[httpx.Client]:
-    with serving(process) as server, httpx.Client(base_url=server.address, timeout=20) as opened:
+    with serving(process) as server, plain_http.client(base_url=server.address) as opened:
         yield opened
 
 
@@ -158,14 +159,14 @@ def test_the_port_is_free_again_after_the_end(told: Told) -> None:
     """A daemon that is started again can have it."""
     with serving(told) as server:
         port = int(server.address.rpartition(":")[2])
-        httpx.get(f"{server.address}/healthz")
+        plain_http.get(f"{server.address}/healthz")
     with serving(told, port=port) as server:
-        assert httpx.get(f"{server.address}/healthz").status_code == 200
+        assert plain_http.get(f"{server.address}/healthz").status_code == 200
 
 
 def test_an_idle_client_does_not_delay_shutdown(told: Told) -> None:
     """Connections that are kept open, or never said anything, are closed."""
-    with serving(told) as server, httpx.Client(base_url=server.address) as client:
+    with serving(told) as server, plain_http.client(base_url=server.address) as client:
         assert client.get("/healthz").status_code == 200
         silent = socket.create_connection(where(server))
     silent.close()
@@ -200,7 +201,7 @@ def test_localhost_means_ipv4_and_ipv6_loopback(told: Told) -> None:
         pytest.skip("this machine has no IPv6 loopback")
     with serving(told, host="localhost") as server:
         other = server.address.replace("127.0.0.1", "[::1]")
-        assert httpx.get(f"{server.address}/readyz").text == "ok\n"
-        assert httpx.get(f"{other}/readyz").text == "ok\n"
+        assert plain_http.get(f"{server.address}/readyz").text == "ok\n"
+        assert plain_http.get(f"{other}/readyz").text == "ok\n"
     with serving(told, host="::1") as server:
         assert server.address.startswith("http://[::1]:")

@@ -20,6 +20,7 @@ from tests.daemon.child import LEFT_OPEN
 from tests.daemon.hold import Hold
 from tests.daemon.inside import START, Inside
 from tests.daemon.site import FILE, Site, only_web
+from tests.support import plain_http
 from tests.support.sandbox import Faults, Rule
 
 SPEED = 5.0
@@ -83,14 +84,14 @@ def test_the_process_serves_its_endpoints(tmp_path: Path) -> None:
         pages = daemon.process.answers(daemon.metrics)
         daemon.process.http.append(serve(pages, "127.0.0.1", 0))
         address = daemon.process.http[0].address
-        with httpx.Client(base_url=address, timeout=PATIENCE) as client:
+        with plain_http.client(base_url=address) as client:
             site.until(lambda: client.get("/readyz").status_code == 200)
             site.until(lambda: "killed" in client.get("/").text)
             site.until(lambda: "chaosd_leader 1.0" in client.get("/metrics").text)
             assert client.get("/healthz").text == "ok\n"
         daemon.stop()
         with pytest.raises(httpx.ConnectError):
-            httpx.get(f"{address}/healthz")
+            plain_http.get(f"{address}/healthz")
 
 
 def test_stopping_waits_until_the_attempt_under_way_is_settled(tmp_path: Path) -> None:

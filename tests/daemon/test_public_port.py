@@ -9,6 +9,7 @@ import pytest
 
 from chaosd.daemon.web import serve
 from tests.daemon.served import served
+from tests.support import plain_http
 
 
 @pytest.fixture(scope="module")
@@ -40,7 +41,7 @@ def test_only_loopback_clients_get_the_page(
     ports: dict[str, str], source: str, destination: str, headers: dict[str, str], status: int
 ) -> None:
     """Not other pods, nor sidecars on their behalf. Everybody gets metrics and health."""
-    with httpx.Client(
+    with plain_http.client(
         base_url=ports[destination],
         headers={"Host": "localhost:8080", **headers},
         transport=httpx.HTTPTransport(local_address=source),

@@ -15,6 +15,7 @@ from tests.cli.support import chaosd, config
 from tests.daemon.child import Child
 from tests.daemon.launch import Executed
 from tests.daemon.site import FILE, Site
+from tests.support import plain_http
 from tests.support.sandbox import Denial, Rule
 
 
@@ -70,16 +71,16 @@ def test_other_machines_get_metrics_and_health_alone(tmp_path: Path) -> None:
         serving = child.says("serving")
         public = f"http://127.0.0.2:{serving['address'].rpartition(':')[2]}"
         page_port = serving["page"].rpartition(":")[2]
-        assert httpx.get(f"{public}/healthz", headers={"Host": "10.0.0.7"}).text == "ok\n"
-        assert "chaosd_build_info" in httpx.get(f"{public}/metrics").text
-        assert "port-forward deployment/chaosd 8081\n" in httpx.get(public).text
+        assert plain_http.get(f"{public}/healthz", headers={"Host": "10.0.0.7"}).text == "ok\n"
+        assert "chaosd_build_info" in plain_http.get(f"{public}/metrics").text
+        assert "port-forward deployment/chaosd 8081\n" in plain_http.get(public).text
         for path in ("/api/v1/status", "/api/v1/explain?target=shop/Deployment/web", "/why"):
-            assert httpx.get(f"{public}{path}").status_code == 404
+            assert plain_http.get(f"{public}{path}").status_code == 404
             assert child.get(path).status_code != 404
         forwarded = public.replace("127.0.0.2", "127.0.0.1")
-        assert "canKill" in httpx.get(f"{forwarded}/api/v1/status").json()
+        assert "canKill" in plain_http.get(f"{forwarded}/api/v1/status").json()
         with pytest.raises(httpx.ConnectError):
-            httpx.get(f"http://127.0.0.2:{page_port}/")
+            plain_http.get(f"http://127.0.0.2:{page_port}/")
 
 
 def test_a_flood_of_silent_connections_leaves_it_working(tmp_path: Path) -> None:
@@ -93,7 +94,7 @@ def test_a_flood_of_silent_connections_leaves_it_working(tmp_path: Path) -> None
             host, port = serving["page" if number % 2 else "address"][7:].split(":")
             held.enter_context(socket.create_connection((host, int(port)), timeout=60))
         for address in (serving["address"], serving["page"]):
-            assert httpx.get(f"{address}/healthz", timeout=60).text == "ok\n"
+            assert plain_http.get(f"{address}/healthz").text == "ok\n"
         before = len(site.removals())
         child.until(lambda: len(site.removals()) > before)
         site.write(FILE + "cluster: renamed\n")

@@ -18,7 +18,6 @@ from tests.support.scenes.process import Process
 from tests.support.scenes.scene import START, Scene, codes, configured, policy
 
 MINUTE = timedelta(minutes=1)
-IDLE = ("reload",)
 WEB_ALONE = Select(min_age=timedelta(0), kinds=("Deployment",))
 OFTEN = MeanTime(timedelta(minutes=40), timedelta(minutes=2))
 
@@ -47,7 +46,7 @@ def test_every_slot_is_attempted_once_in_its_order() -> None:
         ),
         on.shop,
     )
-    process = scene.process(without=IDLE).start()
+    process = scene.process(dozes=True).start()
     scene.run(3600)
     assert attempted(process) == due(scene, scene.now())
     assert len(attempted(process)) > 18
@@ -90,7 +89,7 @@ def test_a_stopping_process_plans_nothing_more() -> None:
 def test_a_slot_that_was_planned_late_runs_only_if_it_is_still_on_time() -> None:
     """The cluster could not be surveyed for a while: slots of then are counted, and not run."""
     scene = Scene(configured(policy(schedule=OFTEN), survey_every=MINUTE), on.shop)
-    process = scene.process(without=IDLE).start()
+    process = scene.process(dozes=True).start()
     scene.fault(do="status", status=500, path="^/apis/apps/v1/deployments$", skip=6)
     scene.run(3600)
     scene.sandbox.api.faults.clear()
@@ -112,7 +111,7 @@ def test_a_policy_that_cannot_be_surveyed_holds_up_no_other() -> None:
     mean = policy("mean", schedule=OFTEN, select=sets)
     every = policy("every", schedule=Every(timedelta(seconds=30)), select=WEB_ALONE)
     scene = Scene(configured(mean, every, survey_every=MINUTE), on.shop)
-    process = scene.process()
+    process = scene.process(dozes=True)
     scene.fault(do="status", status=500, path="/statefulsets$")
     scene.run(1800)
     assert any("plan policy mean" in failure for failure in process.tape.failures)
@@ -129,7 +128,7 @@ def test_a_policy_that_cannot_be_surveyed_holds_up_no_other() -> None:
 def test_mean_time_slots_name_their_workload_and_follow_the_pure_schedule() -> None:
     """Each workload that opted in has slots of its own, at the very seconds."""
     scene = Scene(configured(policy(schedule=OFTEN)), on.shop)
-    process = scene.process(without=IDLE).start()
+    process = scene.process(dozes=True).start()
     scene.run(3600)
     assert attempted(process) == due(scene, scene.now(), [on.WEB, on.CART])
     assert any(on.WEB in item for item in attempted(process))
@@ -139,7 +138,7 @@ def test_mean_time_slots_name_their_workload_and_follow_the_pure_schedule() -> N
 def test_a_workload_that_opts_in_later_is_planned_from_the_next_survey_on() -> None:
     """Labelling it is enough."""
     scene = Scene(configured(policy(schedule=OFTEN), survey_every=5 * MINUTE), late_comer)
-    process = scene.process(without=IDLE).start()
+    process = scene.process(dozes=True).start()
     scene.run(1000)
     assert attempted(process) == []
     with scene.cluster.edit("deployments.apps", "shop", "web") as item:
@@ -164,7 +163,7 @@ def at(action_id: str) -> datetime:
 def test_a_workload_that_went_away_is_gone_at_its_slot() -> None:
     """It was planned before it was deleted."""
     scene = Scene(configured(policy(schedule=OFTEN)), on.web(3, opt_in=True))
-    process = scene.process()
+    process = scene.process(dozes=True)
     while not process.planned:
         scene.run(60)
     scene.cluster.remove("deployments.apps", "shop", "web")
@@ -184,7 +183,7 @@ def annotated(cluster: Cluster) -> None:
 def test_annotations_lower_the_rate_and_never_raise_it() -> None:
     """Half as often as the policy says; more often than it says is not planned at all."""
     scene = Scene(configured(policy(schedule=OFTEN)), annotated)
-    process = scene.process(without=IDLE).start()
+    process = scene.process(dozes=True).start()
     scene.run(3600)
     slower = [Rate(on.WEB, 2 * OFTEN.mean, OFTEN.min_gap)]
     slots = policy_slots(scene.configuration, "scene", {"web": slower}, START, scene.now())
@@ -203,7 +202,7 @@ def with_hours(cluster: Cluster) -> None:
 def test_team_windows_are_planned_ahead() -> None:
     """A plan made while they are closed has the kills of when they are open, and no others."""
     scene = Scene(configured(policy(schedule=OFTEN)), with_hours)
-    process = scene.process(without=IDLE).start()
+    process = scene.process(dozes=True).start()
     rates = survey_rates(scene.configuration, process.context.targets, scene.now())
     until = START + timedelta(hours=5)
     slots = [*policy_slots(scene.configuration, "scene", rates, scene.now(), until)]
@@ -220,7 +219,7 @@ def test_the_gap_holds_between_the_kills_of_a_workload() -> None:
     scene = Scene(
         configured(policy(schedule=close), limits=Limits(concurrent=5)), on.web(4, opt_in=True)
     )
-    process = scene.process(without=IDLE).start()
+    process = scene.process(dozes=True).start()
     scene.run(2 * 3600)
     kills = [removal.at for removal in scene.sandbox.removals()]
     assert len(kills) > 5

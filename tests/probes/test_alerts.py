@@ -9,7 +9,6 @@ from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
 
-import httpx
 import pytest
 
 from chaosd.config import model
@@ -17,6 +16,7 @@ from chaosd.loading.load import load_text
 from chaosd.probes.ask import ProbeChecker
 from chaosd.probes.judge import NO_ALERTS, State, probes
 from tests.probes.prometheus import ask, samples
+from tests.support import plain_http
 from tests.support.scenes.scene import configured
 from tests.support.waiting import until
 from tests.tools.monitoring.alertmanager import alertmanager
@@ -120,8 +120,8 @@ def test_the_documented_alertmanager_probe(no_rules: Prometheus, tmp_path: Path)
 
         def fire(name: str, severity: str) -> None:
             alert = {"labels": {"alertname": name, "severity": severity}}
-            httpx.post(f"{url}/api/v2/alerts", json=[alert]).raise_for_status()
-            until(lambda: name in httpx.get(f"{url}/api/v2/alerts").text)
+            plain_http.post(f"{url}/api/v2/alerts", json=[alert]).raise_for_status()
+            until(lambda: name in plain_http.get(f"{url}/api/v2/alerts").text)
 
         state, detail = ask_for_alerts(alone)
         assert state is State.UNKNOWN

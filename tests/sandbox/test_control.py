@@ -14,6 +14,7 @@ from chaosd.sandbox.journal import MAX_TEXT, Journal
 from chaosd.sandbox.server import SandboxServer
 from tests.sandbox.manual import PAGE
 from tests.sandbox.support import MERGE, PODS, shop
+from tests.support import plain_http
 
 FAULTS = "/sandbox/faults"
 DENIALS = "/sandbox/denials"
@@ -30,7 +31,7 @@ def test_the_documented_curl_commands_work() -> None:
     form = {"Content-Type": "application/x-www-form-urlencoded"}
     with (
         SandboxServer(world.cluster, controllers=None) as server,
-        httpx.Client(base_url=server.url, headers={"User-Agent": "me"}) as client,
+        plain_http.client(base_url=server.url, headers={"User-Agent": "me"}) as client,
     ):
         client.post(FAULTS, content=bodies[FAULTS], headers=form).raise_for_status()
         with pytest.raises(httpx.TransportError):

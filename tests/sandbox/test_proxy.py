@@ -11,7 +11,6 @@ from datetime import timedelta
 from functools import partial
 from http.client import HTTPConnection
 
-import httpx
 import pytest
 
 from chaosd.sandbox.cluster import Cluster
@@ -24,7 +23,7 @@ from chaosd.sandbox.server import HttpPods, SandboxServer
 from chaosd.sandbox.services import SERVICE_LABEL, SLICES
 from tests.sandbox.freezes import freeze
 from tests.sandbox.support import PODS, World, make_world
-from tests.support import scenarios
+from tests.support import plain_http, scenarios
 from tests.support.clock import VirtualClock
 from tests.support.waiting import until
 
@@ -189,7 +188,7 @@ def test_a_deleted_service_refuses(stack: ExitStack) -> None:
 def test_the_services_of_the_demo_answer_through_the_api_server() -> None:
     cluster = demo(Cluster(VirtualClock().now, salt=secrets.randbits(24)))
     server = SandboxServer(cluster, controllers=partial(Controllers, kubelet=HttpPods))
-    with server, httpx.Client(base_url=server.url, timeout=30) as client:
+    with server, plain_http.client(base_url=server.url) as client:
 
         def status(namespace: str, name: str) -> int:
             return client.get(f"/api/v1/namespaces/{namespace}/services/{name}/proxy").status_code

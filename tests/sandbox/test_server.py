@@ -20,6 +20,7 @@ from chaosd.sandbox.examples import demo
 from chaosd.sandbox.objects import is_deleting, is_ready
 from chaosd.sandbox.server import AcceleratedClock
 from tests.sandbox.support import PODS
+from tests.support import plain_http
 from tests.support.sandbox import Rule, SandboxServer
 
 SPEED = 50.0
@@ -35,7 +36,7 @@ def server() -> Iterator[SandboxServer]:
 
 @pytest.fixture
 def client(server: SandboxServer) -> Iterator[httpx.Client]:
-    with httpx.Client(base_url=server.url, timeout=20) as opened:
+    with plain_http.client(base_url=server.url) as opened:
         yield opened
 
 
@@ -108,7 +109,7 @@ def test_a_delay_is_cut_by_the_timeout(server: SandboxServer, client: httpx.Clie
 def test_stopping_does_not_wait_for_delays() -> None:
     """A request that hangs in a fault does not hold the server."""
     cluster = demo(Cluster(AcceleratedClock().now))
-    with SandboxServer(cluster) as server, httpx.Client(base_url=server.url) as client:
+    with SandboxServer(cluster) as server, plain_http.client(base_url=server.url) as client:
         server.api.faults.add(Rule(do="delay", seconds=3600))
         hanging = threading.Thread(target=lambda: client.get(PODS, timeout=60))
         hanging.start()

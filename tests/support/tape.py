@@ -9,6 +9,27 @@ from chaosd.reasons import Reasons
 from chaosd.report.status import current_status
 
 
+class Changes:
+    """Picks the observations whose status is worth building. A daemon builds one every second or
+    so, which would be a quarter of what a simulation costs."""
+
+    def __init__(self) -> None:
+        self._last: object = None
+
+    def has_news(self, context: Any) -> bool:
+        """Whether the ledger, the configuration, the leader or the minute has changed."""
+        version = context.store.last
+        before = self._last
+        self._last = (
+            version and version.document,
+            context.observer.ledger_error,
+            context.loaded.fingerprint,
+            context.leading,
+            context.clock.boot() // 60,
+        )
+        return self._last != before
+
+
 @dataclass
 class Tape:
     """A Report that remembers what it was told, for one process."""
@@ -18,7 +39,16 @@ class Tape:
     verdicts: list[tuple[str, str]] = field(default_factory=list)
     lines: list[str] = field(default_factory=list)
     failures: list[str] = field(default_factory=list)
-    last_status: Any = None
+    _changes: Changes = field(default_factory=Changes)
+    _status: Any = None
+    _unbuilt: Any = None
+
+    @property
+    def last_status(self) -> Any:
+        """The status of the last observation. If that had no news, it is built now."""
+        if self._unbuilt:
+            self._build_status()
+        return self._status
 
     def attempted(
         self, policy: str, target: str, action_id: str, result: str, reasons: Reasons
@@ -35,7 +65,12 @@ class Tape:
         self.verdicts.append((intent.id, str(intent.verdict)))
 
     def observed(self, context: Any) -> None:
-        self.last_status = current_status(context)
+        self._unbuilt = context
+        if self._changes.has_news(context):
+            self._build_status()
+
+    def _build_status(self) -> None:
+        self._status, self._unbuilt = current_status(self._unbuilt), None
 
     def noted(self, what: str, **fields: object) -> None:
         self.lines.append(f"{what} {fields}")

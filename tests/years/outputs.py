@@ -7,6 +7,7 @@ import io
 import re
 from collections.abc import Iterator
 from contextlib import redirect_stderr, redirect_stdout, suppress
+from functools import lru_cache
 from importlib import import_module
 from typing import Any
 from urllib.parse import urlencode
@@ -18,6 +19,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from chaosd.cli.commands import COMMANDS
 from chaosd.cli.session import Session
+from chaosd.config.model import Configuration
 from chaosd.daemon.evidence_watch import EvidenceWatch
 from chaosd.daemon.web import API, application
 from chaosd.daemon.wiring import ExternalClients, connect
@@ -29,6 +31,7 @@ from chaosd.kube.clock import ServerClock
 from chaosd.kube.documents import RISKS_NAME
 from chaosd.kube.resources import DEPLOYMENTS
 from chaosd.ledger.ledger import Ledger
+from chaosd.loading.load import load_text
 from chaosd.measure.ending import PodExit, evaluate_ending
 from chaosd.measure.readiness import suggest_probe
 from chaosd.measure.samples import ServiceSamples
@@ -114,9 +117,17 @@ def measurements(world: World, namespace: str, name: str) -> Iterator[str]:
             yield suggest_probe(container, 80, samples.route.request, 30, is_blind=is_blind)
 
 
+@lru_cache(maxsize=1)
+def _parse(text: bytes) -> Configuration | None:
+    return load_text(text, {}).configuration
+
+
 class _Session(Session):
     def __init__(self, world: World, output: Any) -> None:
         super().__init__(world.file, output=output)
+        # Parsing the same file for each of thousands of commands would take half of their time.
+        if configuration := _parse(world.file.read_bytes()):
+            self.source, self.configuration = str(world.file), configuration
         # The address is only printed: requests never leave this process.
         kubeconfig = write_kubeconfig(world.file.with_name("kubeconfig"), "http://sandbox.invalid")
         self.connection = connect(

@@ -30,6 +30,7 @@ from chaosd.sandbox.scenarios import HTTP, TemplateOptions, add
 from tests.support import scenarios
 from tests.support.daemon import Daemon
 from tests.support.sandbox import Api
+from tests.support.tape import Changes
 from tests.years.checks import Rules, Schedule
 from tests.years.hostile import LABEL, LARGE, NAME, Edit, Json, edits_of, hostile_fields
 from tests.years.outputs import check_outputs, check_stored
@@ -191,6 +192,7 @@ class WatchedReporter(Reporter):
         self.log = io.StringIO()
         self.attempts: list[tuple[str, str, Reasons]] = []
         self._year = year
+        self._changes = Changes()
         logger = configure(year.now, stream=self.log, root=logging.Logger("libraries"))  # noqa: LOG001
         super().__init__(self.metrics, logger, year.now)
 
@@ -200,6 +202,10 @@ class WatchedReporter(Reporter):
         super().attempted(policy, target, action_id, result, reasons)
         self.attempts.append((action_id, result, reasons))
         self._year.tell(f"{action_id} {result} {ascii([*map(str, reasons)])[:300]}")
+
+    def observed(self, context: Any) -> None:
+        if self._changes.has_news(context):
+            super().observed(context)
 
     def failed(self, what: str | Operation, error: BaseException) -> None:
         """Only a failed request, or what people did to the ledger, may make something fail."""

@@ -26,6 +26,9 @@ from tests.support.witnesses import SimulatedNetwork
 if TYPE_CHECKING:
     from tests.support.scenes.scene import Scene
 
+_DOZE_SECONDS = {"lead": 9, "plan": 9, "observe": 300, "reload": 300}
+"""Just often enough to keep the Lease, and to plan each slot before its time."""
+
 
 def die() -> NoReturn:
     """As with SIGKILL, in the middle of a request."""
@@ -107,7 +110,8 @@ class Ended:
 
 class Process(Daemon):
     """One process. Its threads are moved on by hand (:meth:`step`), or by :meth:`Scene.run`, but
-    for those that it is ``without`` (hours of virtual time are quicker so)."""
+    for those that it is ``without`` (hours of virtual time are quicker so). One that ``dozes``
+    polls less often while no intent is open."""
 
     def __init__(
         self,
@@ -121,8 +125,10 @@ class Process(Daemon):
         cloud: Ec2 = Ec2(),  # noqa: B008 - asks nobody
         without: Sequence[str] = (),
         settings: Settings | None = None,
+        dozes: bool = False,
     ) -> None:
         self.scene = scene
+        self._dozes = dozes
         self.alive, self.awake = True, True
         self.ended: list[Ended] = []
         clock = ServerClock(Off(scene.clock, off).now, scene.clock.boot)
@@ -152,7 +158,14 @@ class Process(Daemon):
 
     def act(self) -> None:
         """Let the thread go on that is due first."""
-        super().step(self.due()[1])
+        _, thread = self.due()
+        super().step(thread)
+        if not (self._dozes and self.context.leading):
+            return
+        if thread == "attempts":
+            self.wakes["observe"] = self.boot()
+        elif thread in _DOZE_SECONDS and not self.context.open_intents():
+            self.wakes[thread] = self.boot() + _DOZE_SECONDS[thread]
 
     @property
     def planned(self) -> list[Slot]:

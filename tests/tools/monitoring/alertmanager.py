@@ -9,6 +9,7 @@ from pathlib import Path
 
 import httpx
 
+from tests.support import plain_http
 from tests.support.ports import steady_ports
 from tests.support.waiting import until
 from tests.tools.monitoring.prometheus import program
@@ -32,7 +33,7 @@ def alertmanager(folder: Path) -> Iterator[str]:
     def ready() -> bool:
         assert process.poll() is None, (folder / "log").read_text()
         with suppress(httpx.TransportError):
-            return httpx.get(f"{url}/-/ready").status_code == 200
+            return plain_http.get(f"{url}/-/ready").status_code == 200
         return False
 
     try:

@@ -13,6 +13,7 @@ import httpx
 import pytest
 import yaml
 
+from tests.support import plain_http
 from tests.support.ports import steady_ports
 from tests.support.waiting import until
 
@@ -75,7 +76,7 @@ class Prometheus:
             "--log.level=warn",
         ]
         # One client for all queries: making one takes longer than most queries.
-        self._client = httpx.Client(base_url=self.url, timeout=60)
+        self._client = plain_http.client(base_url=self.url)
         self._log = self._settings.with_suffix(".log").open("w")
         self._process = subprocess.Popen(command, stdout=self._log, stderr=subprocess.STDOUT)
         try:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import cache
 from typing import Any, NamedTuple
 
 import yaml
@@ -37,6 +38,7 @@ class Case(NamedTuple):
     every: str = "1m"
 
 
+@cache
 def alerts() -> dict[str, Json]:
     """The alerting rules by name."""
     groups = yaml.safe_load(ALERTS.read_text())["groups"]

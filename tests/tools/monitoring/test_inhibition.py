@@ -6,9 +6,9 @@ import re
 from pathlib import Path
 from typing import Any
 
-import httpx
 import yaml
 
+from tests.support import plain_http
 from tests.support.waiting import until
 from tests.tools.monitoring.alertmanager import alertmanager
 from tests.tools.monitoring.prometheus import rules_hold
@@ -60,11 +60,11 @@ def test_alertmanager_holds_back_what_a_kill_explains(tmp_path: Path) -> None:
         {"alertname": "CheckoutErrorBudgetBurn", **new},
     ]
     with alertmanager(tmp_path) as url:
-        sent = httpx.post(f"{url}/api/v2/alerts", json=[{"labels": item} for item in firing])
+        sent = plain_http.post(f"{url}/api/v2/alerts", json=[{"labels": item} for item in firing])
         assert sent.status_code == 200, sent.text
 
         def held_back() -> list[dict[str, str]] | None:
-            alerts = httpx.get(f"{url}/api/v2/alerts").json()
+            alerts = plain_http.get(f"{url}/api/v2/alerts").json()
             held = [alert["labels"] for alert in alerts if alert["status"]["inhibitedBy"]]
             return held if len(alerts) == len(firing) and held else None
 

@@ -1,0 +1,19 @@
+"""httpx for plain HTTP on loopback."""
+
+from __future__ import annotations
+
+import ssl
+from functools import partial
+from typing import Any
+
+import httpx
+
+from tests.support.waiting import PATIENCE
+
+# By default, each client loads all public CAs, which costs many times what its request does. And it
+# waits for 5 s, which a busy machine can exceed.
+_OPTIONS: dict[str, Any] = {"verify": ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), "timeout": PATIENCE}
+
+client = partial(httpx.Client, **_OPTIONS)
+get = partial(httpx.get, **_OPTIONS)
+post = partial(httpx.post, **_OPTIONS)
