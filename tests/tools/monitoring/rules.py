@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import cache
+from pathlib import Path
 from typing import Any, NamedTuple
 
 import yaml
@@ -39,13 +40,30 @@ class Case(NamedTuple):
 
 
 @cache
+def _groups() -> list[Json]:
+    return yaml.safe_load(ALERTS.read_text())["groups"]
+
+
 def alerts() -> dict[str, Json]:
     """The alerting rules by name."""
-    groups = yaml.safe_load(ALERTS.read_text())["groups"]
-    return {rule["alert"]: rule for group in groups for rule in group["rules"] if "alert" in rule}
+    rules = (rule for group in _groups() for rule in group["rules"])
+    return {rule["alert"]: rule for rule in rules if "alert" in rule}
 
 
-def document(case: Case) -> Json:
+def _rule_file(alert: str, folder: Path) -> Path:
+    """The rules that can affect an alert. Evaluating the others would take most of the time."""
+    if "ALERTS" in alerts()[alert]["expr"]:
+        return ALERTS
+    groups = [
+        {**group, "rules": [rule for rule in group["rules"] if rule.get("alert") in (None, alert)]}
+        for group in _groups()
+    ]
+    path = folder / "rules.yaml"
+    path.write_text(yaml.safe_dump({"groups": groups}))
+    return path
+
+
+def document(case: Case, folder: Path) -> Json:
     """The file that promtool takes.
 
     https://prometheus.io/docs/prometheus/latest/configuration/unit_testing_rules/
@@ -62,7 +80,7 @@ def document(case: Case) -> Json:
             }
         )
     return {
-        "rule_files": [str(ALERTS)],
+        "rule_files": [str(_rule_file(case.alert, folder))],
         "evaluation_interval": case.every,
         "tests": [
             {

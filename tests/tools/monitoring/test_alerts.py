@@ -375,7 +375,7 @@ CASES = (
 @pytest.mark.parametrize("case", CASES, ids=lambda case: f"{case.alert}: {case.name}")
 def test_an_alert_fires_as_its_case_expects(tmp_path: Path, case: Case) -> None:
     """It fires with these labels and these words, or it doesn't."""
-    rules_hold(tmp_path, document(case))
+    rules_hold(tmp_path, document(case, tmp_path))
 
 
 def test_each_alert_is_shown_to_fire_and_not_to_fire() -> None:
