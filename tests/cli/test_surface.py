@@ -126,7 +126,7 @@ def test_a_command_answers_as_described(shop: Shop, name: str) -> None:
 def test_the_routes_answer_as_described(tmp_path: Path) -> None:
     with served(tmp_path) as daemon:
         daemon.ready()
-        (kill, *_) = daemon.site.until(lambda: daemon.json("kills")["kills"], "a kill")
+        (kill, *_) = daemon.until(lambda: daemon.json("kills")["kills"], "a kill")
         routes = ROUTES | {"/api/v1/kill": f"/api/v1/kill?id={kill['intent']}"}
         answers = {name: daemon.get(route) for name, route in routes.items()}
     assert [name for name in answers if not answers[name].is_success] == ["/api/v1 error"]

@@ -1,4 +1,4 @@
-"""Daemons inside the test's own process: real threads and real HTTP, on an accelerated clock."""
+"""Daemons inside the test's own process: real HTTP, on an accelerated or a virtual clock."""
 
 from __future__ import annotations
 
@@ -21,6 +21,7 @@ from chaosd.report.metrics.metrics import Metrics
 from chaosd.report.status import current_status
 from chaosd.sandbox.server import AcceleratedClock
 from tests.daemon.site import Site
+from tests.support.clock import VirtualClock
 from tests.support.outputs import samples, total, with_values
 
 START = datetime.fromisoformat("2026-03-04T10:00:00Z")
@@ -38,7 +39,7 @@ class Inside:
     def __init__(
         self,
         site: Site,
-        clock: AcceleratedClock,
+        clock: AcceleratedClock | VirtualClock,
         name: str,
         grace: float = GRACE,
         watchers: Mapping[str, Callable[[], datetime]] = MappingProxyType({}),
@@ -46,7 +47,10 @@ class Inside:
         self.name = name
         self.metrics = Metrics("inside")
         self._out = io.StringIO()
-        paced = ServerClock(clock.now, speed=clock.speed)
+        if isinstance(clock, VirtualClock):
+            paced, speed = clock.server, 1.0
+        else:
+            paced, speed = ServerClock(clock.now, speed=clock.speed), clock.speed
         logger = configure(
             clock.now, stream=self._out, terminal=False, root=logging.getLogger(f"inside-{name}")
         )
@@ -55,7 +59,7 @@ class Inside:
             clock=paced,
             observe=self.metrics.observe_request,
             environ={},
-            retry=_retry(clock.speed),
+            retry=_retry(speed),
         )
         self.reporter = Reporter(self.metrics, logger, clock.now)
         settings = FileSettings(site.file, {}, clock.now)

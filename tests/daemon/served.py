@@ -1,10 +1,14 @@
-"""A daemon on a simulated cluster that serves its page and its API over real HTTP."""
+"""A daemon on a simulated cluster that serves its page and its API over real HTTP.
+
+Its time is virtual, and passes only in :meth:`Served.until`. So no lease runs out and no attempt is
+too slow, however busy the machine is.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -13,13 +17,13 @@ import httpx
 
 from chaosd.daemon.web import Web, serve
 from chaosd.sandbox.cluster import Cluster
-from chaosd.sandbox.server import AcceleratedClock
 from tests.daemon.inside import START, Inside
 from tests.daemon.site import Site
 from tests.support import plain_http, scenarios
+from tests.support.clock import VirtualClock
 from tests.support.sandbox import Faults
 
-SPEED = 20.0
+_MAX_WAIT_SECONDS = 1800
 HTML = {"Accept": "text/html,application/xhtml+xml;q=0.9,*/*;q=0.8"}
 FILE = """
 cluster: test <b>eu</b>
@@ -65,6 +69,27 @@ class Served:
     daemon: Inside
     client: httpx.Client
     web: Web
+    clock: VirtualClock
+    _wakes: dict[str, datetime] = field(default_factory=dict)
+
+    def pass_second(self) -> None:
+        """Do what the cluster and the daemon's threads would do in the next second."""
+        now = self.clock.advance(1)
+        process = self.daemon.process
+        self.site.sandbox.controllers.step()
+        for name, step in process.steps.items():
+            if self._wakes.get(name, now) <= now:
+                self._wakes[name] = step()
+        process.timetable.run()
+        self.site.sandbox.controllers.step()
+
+    def until(self, ask: Callable[[], Any], what: object = "") -> Any:
+        """Let time pass until the answer is true, and return it."""
+        for _ in range(_MAX_WAIT_SECONDS):
+            if answer := ask():
+                return answer
+            self.pass_second()
+        raise AssertionError(f"it never came: {what}\n{self.daemon.lines[-20:]}")
 
     @property
     def address(self) -> str:
@@ -83,7 +108,7 @@ class Served:
 
     def ready(self) -> None:
         """Wait until the daemon is."""
-        self.site.until(lambda: self.get("/readyz").status_code == 200, self.daemon.lines)
+        self.until(lambda: self.get("/readyz").status_code == 200, "ready")
 
     def json(self, name: str, **query: str | int) -> Any:
         """An answer of the API."""
@@ -102,20 +127,19 @@ def served(
     fill: Callable[[Cluster], None] = shop,
     at: datetime = START,
 ) -> Iterator[Served]:
-    """Serve from ``at`` on; ``started``: its loops run too."""
-    clock = AcceleratedClock(at, SPEED)
-    with Site(
-        folder, text, fill=fill, faults=faults, now=clock.now, speed=SPEED, patient=True
-    ) as site:
+    """Serve from ``at`` on; ``started``: each of its loops has run once."""
+    clock = VirtualClock(at)
+    with Site(folder, text, fill=fill, faults=faults, now=clock.now) as site:
         daemon = Inside(site, clock, "served")
         answers = daemon.process.answers(daemon.metrics)
         assert answers.web
         server = serve(answers, "127.0.0.1", 0)
         daemon.process.http.append(server)
-        if started:
-            daemon.process.start()
         try:
             with plain_http.client(base_url=server.address) as client:
-                yield Served(site, daemon, client, answers.web)
+                result = Served(site, daemon, client, answers.web, clock)
+                if started:
+                    result.pass_second()
+                yield result
         finally:
-            daemon.process.stop() if started else daemon.process.stop_serving()
+            daemon.process.stop_serving()

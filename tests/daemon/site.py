@@ -6,7 +6,6 @@ import secrets
 import threading
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
-from functools import partial
 from pathlib import Path
 from typing import Any, Self
 
@@ -113,8 +112,8 @@ class Site:
         self._patient = patient
         witness = RingingWitness(self.cluster, self.bell)
         self.api = Api(self.cluster, faults, journal=witness, sleep=self._sleep)
-        # As the checks of the promises want it; the server has controllers of its own.
-        self.sandbox = Sandbox(self.cluster, Controllers(self.cluster), self.api, witness)
+        controllers = Controllers(self.cluster, timings, kubelet)
+        self.sandbox = Sandbox(self.cluster, controllers, self.api, witness)
         tls = Authority(folder).issue("server") if secure else None
         certificate: dict[str, Any] = {}
         if tls:
@@ -123,7 +122,7 @@ class Site:
             self.cluster,
             speed=speed,
             api=self.api,
-            controllers=partial(Controllers, timings=timings, kubelet=kubelet),
+            controllers=lambda _: controllers,
             **certificate,
         )
         self.kubeconfig = write_kubeconfig(

@@ -37,10 +37,9 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
     """A daemon that has killed as often as it may, and surveyed."""
     with served(tmp_path_factory.mktemp("shop")) as result:
         result.ready()
-        # On a busy machine, an attempt that is too slow for the fast clock is listed as refused.
-        result.site.until(lambda: result.json("kills", result="killed")["total"] == 2, "two kills")
-        result.site.until(lambda: not result.json("plan")["unknown"], "a survey")
-        result.site.until(lambda: not result.json("status")["openIntents"], "all recovered")
+        result.until(lambda: result.json("kills", result="killed")["total"] == 2, "two kills")
+        result.until(lambda: not result.json("plan")["unknown"], "a survey")
+        result.until(lambda: not result.json("status")["openIntents"], "all recovered")
         yield result
 
 
@@ -266,7 +265,7 @@ def test_a_ledger_that_is_gone(tmp_path: Path) -> None:
     with served(tmp_path) as result:
         result.ready()
         result.site.cluster.remove("configmaps", "chaosd", "chaosd-ledger")
-        result.site.until(lambda: result.get("/readyz").status_code == 503)
+        result.until(lambda: result.get("/readyz").status_code == 503)
         assert "ledger is gone" in problem(result.get("/api/v1/kills"), 503)["detail"]
         assert "ledger is gone" in result.json("status")["ledgerProblem"]
 
@@ -278,7 +277,7 @@ def test_a_halt_shows_at_once(tmp_path: Path) -> None:
         result.ready()
         given_ = Halt("eve", why, result.daemon.context.clock.now())
         LedgerStore(result.daemon.connection.ledger).change(lambda ledger: halt(ledger, given_))
-        result.site.until(lambda: result.json("status")["halts"])
+        result.until(lambda: result.json("status")["halts"])
         assert result.json("status")["halts"][0]["why"] == why
         page = result.html("/")
         assert "<script>alert" not in page

@@ -35,8 +35,8 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
     """A daemon that has killed, and surveyed."""
     with served(tmp_path_factory.mktemp("shop")) as result:
         result.ready()
-        result.site.until(lambda: result.json("kills")["kills"], "a kill")
-        result.site.until(lambda: not result.json("plan")["unknown"], "a survey")
+        result.until(lambda: result.json("kills")["kills"], "a kill")
+        result.until(lambda: not result.json("plan")["unknown"], "a survey")
         yield result
 
 
@@ -253,7 +253,7 @@ def test_a_configuration_that_became_invalid(tmp_path: Path) -> None:
         result.site.write(
             FILE.replace("every: 40s", "every: soon").replace("perDay: 2", "perDay: no")
         )
-        result.site.until(lambda: result.json("status")["problems"])
+        result.until(lambda: result.json("status")["problems"])
         words = look(result, "/").words
         assert re.search(r"Nothing (new )?can be killed now", words)
         assert "configuration invalid" in words

@@ -39,7 +39,7 @@ def test_the_owner_is_notified_once_whoever_leads(tmp_path: Path) -> None:
         (folder / "The-Web-Team").write_text(hook)
         (folder / "platform").write_text("json://127.0.0.1:1/secret-path")
         context = result.daemon.context
-        result.site.until(lambda: context.leading and context.current is not None, "it leads")
+        result.until(lambda: context.leading and context.current is not None, "it leads")
         bad = kill(
             context.clock.now(), verdict=Verdict.NOT_RECOVERED, closed_at=context.clock.now()
         )

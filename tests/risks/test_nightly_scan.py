@@ -52,7 +52,7 @@ def test_the_findings_of_the_nightly_scan(tmp_path: Path, keys: str) -> None:
     with served(tmp_path, text, fill=strict, at=DUE + timedelta(minutes=1)) as found:
         found.ready()
         context = found.daemon.context
-        found.site.until(lambda: context.leading, "it leads")
+        found.until(lambda: context.leading, "it leads")
         assert "Nothing is known yet" in Page(found.html("/risks")).words
         watch = watching(found)
         watch.step()
@@ -61,7 +61,7 @@ def test_the_findings_of_the_nightly_scan(tmp_path: Path, keys: str) -> None:
         assert f"{SHY} " in page.words
         assert "maxUnavailable: 1" in page.words
         rule = "budget-never-allows"
-        found.site.until(lambda: found.daemon.total("chaosd_risks", rule=rule) == 1, "the gauge")
+        found.until(lambda: found.daemon.total("chaosd_risks", rule=rule) == 1, "the gauge")
         (worst,) = found.json("risks")["worst"]
         assert (worst["about"], worst["owner"]) == (SHY, "payments")
         known, context.night.risks = context.night.risks, Risks()
@@ -76,7 +76,7 @@ def test_without_its_permissions_there_is_no_scan(tmp_path: Path) -> None:
     with served(tmp_path, f"seed: x\n{FILE}", at=DUE + timedelta(minutes=1)) as found:
         found.ready()
         context = found.daemon.context
-        found.site.until(lambda: context.leading, "it leads")
+        found.until(lambda: context.leading, "it leads")
         assert context.loaded.configuration is not None
         for permission in permissions_for_risks(context.loaded.configuration):
             plural, _, group = permission.resource.partition(".")
@@ -93,7 +93,7 @@ def test_it_says_which_rules_it_skipped(tmp_path: Path) -> None:
         found.site.server.api.access.deny(Denial("list", "", "services"))
         found.ready()
         context = found.daemon.context
-        found.site.until(lambda: context.leading, "it leads")
+        found.until(lambda: context.leading, "it leads")
         watching(found).step()
         context.night.risks = Risks()
         watching(found).step()
@@ -110,7 +110,7 @@ def test_a_failed_scan_is_repeated_and_one_that_crashed_the_process_is_not(tmp_p
     with served(tmp_path, f"seed: x\n{FILE}", at=DUE + timedelta(minutes=1)) as found:
         found.ready()
         context = found.daemon.context
-        found.site.until(lambda: context.leading, "it leads")
+        found.until(lambda: context.leading, "it leads")
         found.site.server.api.faults.add(Rule("status", path="/services$", status=500))
         watch = watching(found)
         with pytest.raises(ServerFault):
@@ -124,7 +124,7 @@ def test_a_failed_scan_is_repeated_and_one_that_crashed_the_process_is_not(tmp_p
             watch.step()
             return context.night.risks.at is not None
 
-        found.site.until(looked, "it looks again")
+        found.until(looked, "it looks again")
 
 
 def test_findings_that_are_too_large_are_not_kept() -> None:
@@ -140,6 +140,6 @@ def test_the_scan_does_not_run_by_day(tmp_path: Path) -> None:
     """A daemon that starts then waits for the night."""
     with served(tmp_path, f"seed: x\n{FILE}", at=DUE + timedelta(hours=6)) as found:
         found.ready()
-        found.site.until(lambda: found.daemon.context.leading, "it leads")
+        found.until(lambda: found.daemon.context.leading, "it leads")
         watching(found).step()
         assert found.daemon.context.night.risks.at is None

@@ -274,7 +274,7 @@ def test_the_nightly_scan(tmp_path: Path) -> None:
     with served(tmp_path, f"seed: x\n{FILE}", fill=fill, at=DUE + timedelta(minutes=1)) as daemon:
         daemon.ready()
         context = daemon.daemon.context
-        daemon.site.until(lambda: context.leading, "it leads")
+        daemon.until(lambda: context.leading, "it leads")
         watching(daemon).step()
         scanned = context.night.risks
         context.night.risks = Risks()
