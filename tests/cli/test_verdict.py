@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import _thread
+import signal
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
@@ -20,22 +20,24 @@ from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, 
 from chaosd.ledger.store import LedgerStore
 from tests.cli.shop import WEB, Shop, leading
 from tests.cli.support import Answer, chaosd
-from tests.support.waiting import until
+from tests.daemon.launch import Forked
+from tests.support.waiting import PATIENCE, until
 
 API = "shop/Deployment/api"
+
+
+def killed(shop: Shop) -> list[Intent]:
+    return [kill for kill in shop.ledger().intents.values() if kill.result is Result.KILLED]
 
 
 @contextmanager
 def after_the_kill(shop: Shop, do: Callable[[Intent], object]) -> Iterator[None]:
     """A chaosd leads until it has killed, and then ``do`` is called."""
 
-    def killed() -> list[Intent]:
-        return [kill for kill in shop.ledger().intents.values() if kill.result is Result.KILLED]
-
     def act() -> None:
         with leader:
-            until(killed)
-        do(killed()[0])
+            until(lambda: killed(shop))
+        do(killed(shop)[0])
 
     leader = ExitStack()
     leader.enter_context(leading(shop))
@@ -150,10 +152,17 @@ def test_a_ledger_that_is_lost_after_the_kill_is_not_taken_for_no_kill(shop: Sho
 
 @pytest.mark.usefixtures("_hears_the_terminal")
 def test_ctrl_c_says_that_the_kill_goes_on(shop: Shop) -> None:
-    with after_the_kill(shop, lambda _: _thread.interrupt_main()):
-        answer = ask(shop)
-    assert answer.code == 130
-    assert "`chaosd halt` stops it" in answer.out
+    arguments = ("attempt", "web", "--target", WEB, "--verdict")
+    with leading(shop):
+        command = Forked(arguments, KUBECONFIG=str(shop.kubeconfig))
+        try:
+            until(lambda: killed(shop))
+        finally:
+            command.send(signal.SIGINT)
+            with command.output:
+                printed = command.output.read()
+    assert command.wait(PATIENCE) == 130, printed
+    assert "`chaosd halt` stops it" in printed
 
 
 @pytest.mark.parametrize(
