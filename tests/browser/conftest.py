@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 
 import pytest
@@ -11,7 +10,8 @@ from playwright.sync_api import Browser
 from chaosd.cli.sandbox import Stage
 from tests.browser.stages import recovered, staged
 from tests.browser.visit import Visitor, visiting
-from tools.pictures.chromium import MISSING, chromium, running
+from tests.support.missing import INSTALL, lacks
+from tools.pictures.chromium import chromium, running
 
 
 @pytest.fixture(scope="session")
@@ -19,9 +19,7 @@ def browser() -> Iterator[Browser]:
     """The system's Chromium. Without one the tests are skipped; in CI that is a failure."""
     result = chromium()
     if result is None:
-        if os.environ.get("CI"):
-            pytest.fail(MISSING)
-        pytest.skip(MISSING)
+        lacks("Chromium (or set CHROMIUM)", INSTALL + "chromium")
     with running(result) as browser:
         yield browser
 

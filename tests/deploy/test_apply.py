@@ -25,9 +25,10 @@ from chaosd.loading.load import load_text
 from chaosd.victims.helper import CAPABILITIES, NAME, pod_manifest
 from chaosd.victims.rights import find_missing_permissions, needed_permissions
 from tests.deploy.configurations import CONFIGURATIONS, ENDPOINTS, HELPER, live, members, policy
-from tests.deploy.tools import CHART, ROOT, Helm, Json, find, lacks
+from tests.deploy.tools import CHART, ROOT, Helm, Json, find
 from tests.real.control_plane import ControlPlane, binary, require_binaries
 from tests.real.kubeconfig import write_kubeconfig
+from tests.support.missing import lacks
 from tests.support.releases import FIRST, SECOND, check_out
 from tests.support.scenes import cuts, troubles
 from tests.support.scenes.freezes import scene_of
@@ -128,7 +129,7 @@ def cluster(request: pytest.FixtureRequest) -> Cluster:
 def monitors(cluster: Cluster) -> Iterator[None]:
     """The CRDs of the Prometheus operator, from its Go module."""
     if shutil.which("go") is None:
-        lacks("GO IS MISSING, and with it the CRDs of the Prometheus operator")
+        lacks("Go", "it fetches the CRDs of the Prometheus operator")
     command = ["go", "mod", "download", "-json", OPERATOR]
     done = subprocess.run(command, capture_output=True, text=True, check=False, cwd="/")
     assert done.returncode == 0, done.stdout + done.stderr

@@ -23,8 +23,9 @@ from packaging.utils import canonicalize_name
 from chaosd.loading.load import load_text
 from tests.daemon.site import Site
 from tests.deploy.dockerfile import Builder, Image, base_images, instructions
-from tests.deploy.tools import ROOT, Helm, find, lacks
+from tests.deploy.tools import ROOT, Helm, find
 from tests.support.lock_files import locked
+from tests.support.missing import lacks
 
 DOCKERFILE = ROOT / "Dockerfile"
 USER = 65532
@@ -194,7 +195,7 @@ def pod(built: Built, tmp_path: Path) -> Iterator[Pod]:
     """A pod on a simulated cluster, where some workloads have opted in."""
     probe = subprocess.run([*NOBODY, "id", "-u"], capture_output=True, text=True, check=False)
     if probe.stdout.strip() != str(USER):
-        lacks(f"USER NAMESPACES ARE MISSING, so nothing can be made read-only: {probe.stderr}")
+        lacks("user namespaces", f"nothing can be made read-only: {probe.stderr}")
     with Site(tmp_path) as site:
         running = Pod(built, site, "--listen", "127.0.0.1:0", "--page-port", "0")
         try:

@@ -6,10 +6,11 @@ import os
 import shutil
 import subprocess
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any
 
-import pytest
 import yaml
+
+from tests.support.missing import lacks
 
 ROOT = Path(__file__).parents[2]
 CHART = ROOT / "deploy" / "chart"
@@ -27,15 +28,8 @@ def find(name: str) -> Path:
     places = os.pathsep.join([*given[:-1], str(TOOLS), *given[-1:]])
     result = shutil.which(name, path=places)
     if result is None:
-        lacks(f"{name} IS MISSING: `make tools-deploy` gets it")
+        lacks(name, "`make tools-deploy` gets it")
     return Path(result)
-
-
-def lacks(what: str) -> NoReturn:
-    """Skip, saying what is missing; in CI nothing may be missing."""
-    if "CI" in os.environ:
-        pytest.fail(what)
-    pytest.skip(what)
 
 
 class Refused(Exception):

@@ -26,15 +26,16 @@ from tests.helper.networks import (
     reaches,
     receive,
 )
+from tests.support.missing import find_program, lacks
 from tests.support.waiting import until
 
 
 @pytest.fixture(autouse=True, scope="module")
 def _real_parts() -> None:
-    has_programs = all(shutil.which(name, path=PATH) for name in ("nft", "ip", "unshare"))
-    if not has_programs or subprocess.run([*APART, "true"], check=False).returncode:
-        missing = "CUTS ARE NOT TESTED: that needs nft, ip and user namespaces"
-        (pytest.fail if os.environ.get("CI") else pytest.skip)(missing)
+    for name, package in (("nft", "nftables"), ("ip", "iproute2"), ("unshare", "util-linux")):
+        find_program(name, package, PATH)
+    if subprocess.run([*APART, "true"], check=False).returncode:
+        lacks("user namespaces", "the helper's cuts need them")
 
 
 def nft_of(helper: subprocess.Popen[str]) -> int:

@@ -20,6 +20,7 @@ from chaosd.helper.__main__ import World, main
 from chaosd.helper.processes import reread
 from tests.helper.machines import CONTAINER, OTHER, rfc3339
 from tests.helper.real_processes import OPEN_PROCESS, ROOT, SLEEP, Processes, never
+from tests.support.missing import lacks
 from tests.support.waiting import until
 
 # The first process of a pid namespace of its own, with a child.
@@ -91,7 +92,7 @@ def test_the_first_process_of_a_namespace_ends_with_all_in_it(processes: Process
     """As a container does whose main process is killed from outside."""
     probe = subprocess.run([*INSIDE, "true"], capture_output=True, check=False)
     if probe.returncode != 0:
-        pytest.skip(f"no pid namespace can be made here: {probe.stderr.decode().strip()}")
+        lacks("PID namespaces", probe.stderr.decode().strip())
     outside = processes.start([*INSIDE, FAMILY])
     first = until(lambda: next(iter(children_of(outside.pid)), None))
     [child] = until(lambda: children_of(first))

@@ -8,7 +8,6 @@ from __future__ import annotations
 import json
 import os
 import secrets
-import shutil
 import signal
 import ssl
 import subprocess
@@ -20,8 +19,6 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, ClassVar
 
-import pytest
-
 from chaosd.k8s.meta import Object
 from chaosd.kube.api import Api
 from chaosd.kube.clock import ServerClock
@@ -29,6 +26,7 @@ from chaosd.kube.resources import NODES
 from chaosd.kube.transport import ApiServer
 from tests.real.keeper import Keeper
 from tests.real.kubeconfig import write_kubeconfig
+from tests.support.missing import find_program, lacks
 from tests.support.ports import steady_ports
 from tests.support.waiting import until
 
@@ -59,13 +57,9 @@ def binary(name: str, environ: Mapping[str, str] = os.environ) -> Path | None:
 def require_binaries() -> None:
     """Skip the test where tools are missing; fail it in CI, where that must not go unseen."""
     missing = [name for name in BINARIES if binary(name) is None]
-    if shutil.which("openssl") is None:
-        missing.append("openssl (a package of your system)")
     if missing:
-        words = f"NO REAL CONTROL PLANE: `make tools` (it needs Go) builds {', '.join(missing)}"
-        if os.environ.get("CI"):
-            pytest.fail(words)
-        pytest.skip(words)
+        lacks(", ".join(missing), "run `make tools`, which needs Go")
+    find_program("openssl", "openssl")
 
 
 class ControlPlane:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import shutil
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -16,6 +14,7 @@ from chaosd.sandbox.examples import demo
 from chaosd.sandbox.objects import annotations_of, labels_of
 from chaosd.sandbox.server import AcceleratedClock, SandboxServer
 from tests.support import scenarios
+from tests.support.missing import find_program
 
 Kubectl = Callable[..., str]
 SPEED = 20.0
@@ -23,13 +22,7 @@ SPEED = 20.0
 
 @pytest.fixture(scope="module")
 def binary() -> str:
-    result = shutil.which("kubectl")
-    if result is None:
-        message = "kubectl is not on PATH: nothing checks that it works on the sandbox"
-        if os.environ.get("CI"):
-            pytest.fail(message)
-        pytest.skip(message)
-    return result
+    return find_program("kubectl", "kubernetes-client")
 
 
 @pytest.fixture(scope="module")

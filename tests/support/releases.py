@@ -7,7 +7,7 @@ import tarfile
 from io import BytesIO
 from pathlib import Path
 
-from tests.deploy.tools import lacks
+from tests.support.missing import lacks
 
 FIRST = "8e440519"
 SECOND = "0b362c58"
@@ -22,7 +22,7 @@ def check_out(commit: str, folder: Path, *paths: str) -> Path:
     root = Path(__file__).parents[2]
     archive = subprocess.run(command, cwd=root, capture_output=True, check=False)
     if archive.returncode:
-        lacks(f"COMMIT {commit} IS MISSING: `git fetch --unshallow` gets it")
+        lacks(f"commit {commit}", "`git fetch --unshallow` gets it")
     with tarfile.open(fileobj=BytesIO(archive.stdout)) as files:
         files.extractall(folder, filter="data")
     return folder

@@ -15,7 +15,8 @@ from typing import Any
 
 import redis
 
-from tests.deploy.tools import ROOT, lacks
+from tests.deploy.tools import ROOT
+from tests.support.missing import find_program
 from tests.support.ports import steady_ports
 from tests.support.waiting import until
 
@@ -26,12 +27,9 @@ _UNPRIVILEGED: dict[str, Any] = {"user": "nobody"} if _IS_ROOT else {}
 """PostgreSQL and PgBouncer refuse to run as root."""
 
 
-def find_program(name: str, package: str) -> str:
-    versions = sorted(map(str, Path("/usr/lib/postgresql").glob("*/bin")), reverse=True)
-    path = shutil.which(name, path=os.pathsep.join([*versions, os.environ["PATH"], "/usr/sbin"]))
-    if path is None:
-        lacks(f"{name} IS MISSING. On Debian, as root: apt-get install {package}")
-    return path
+def find_server(name: str, package: str) -> str:
+    versions = sorted(Path("/usr/lib/postgresql").glob("*/bin"), reverse=True)
+    return find_program(name, package, *versions)
 
 
 def is_listening(port: int) -> bool:
@@ -67,7 +65,7 @@ class Postgres(Process):
         super().kill(number)
 
     def psql(self, *arguments: str, script: str | None = None) -> str:
-        command = [find_program("psql", "postgresql"), "-XAtq", "-v", "ON_ERROR_STOP=1"]
+        command = [find_server("psql", "postgresql"), "-XAtq", "-v", "ON_ERROR_STOP=1"]
         command += ["-h", "127.0.0.1", "-p", str(self.port), "-U", "postgres", *arguments]
         done = subprocess.run(command, input=script, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stderr
@@ -80,7 +78,7 @@ class Postgres(Process):
         self.psql(script=f"ALTER SYSTEM SET {name} = '{value}'; SELECT pg_reload_conf();")
 
     def wait(self) -> None:
-        command = [find_program("pg_isready", "postgresql"), "-qh127.0.0.1", f"-p{self.port}"]
+        command = [find_server("pg_isready", "postgresql"), "-qh127.0.0.1", f"-p{self.port}"]
         until(lambda: subprocess.run([*command, "-Upostgres"], check=False).returncode == 0)
 
 
@@ -108,7 +106,7 @@ class Servers:
         return folder
 
     def run(self, program: str, *arguments: str) -> None:
-        command = [find_program(program, "postgresql openssl"), *arguments]
+        command = [find_server(program, "postgresql openssl"), *arguments]
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL, cwd="/", **_UNPRIVILEGED)
 
     def certificates(self) -> Path:
@@ -141,7 +139,7 @@ class Servers:
 
     def _postgres(self, folder: Path) -> Postgres:
         (port,) = steady_ports(1)
-        command = [find_program("postgres", "postgresql"), "-Ddata", "-h127.0.0.1", f"-p{port}"]
+        command = [find_server("postgres", "postgresql"), "-Ddata", "-h127.0.0.1", f"-p{port}"]
         command += ["-F", "-cunix_socket_directories=", "-cwal_level=logical"]
         server = Postgres(folder, port, [*command, "-cshared_buffers=16MB"])
         self._stack.callback(server.kill)
@@ -164,7 +162,7 @@ server_round_robin = 1
 server_reset_query_always = 1
 """
         folder = self.folder({"ini": settings, "users": f'"chaosd_witness" "{PASSWORD}"\n'})
-        pooler = Process(folder, port, [find_program("pgbouncer", "pgbouncer"), "ini"])
+        pooler = Process(folder, port, [find_server("pgbouncer", "pgbouncer"), "ini"])
         self._stack.callback(pooler.kill)
         return pooler
 
@@ -193,7 +191,7 @@ write_function_list = 'nextval,setval'
             settings += f"backend_port{number} = {server.port}\n"
             settings += f"backend_weight{number} = {number}\n"
         (folder / "conf").write_text(settings)
-        command = [find_program("pgpool", "pgpool2"), "-n", f"-f{folder}/conf", f"-F{folder}/pcp"]
+        command = [find_server("pgpool", "pgpool2"), "-n", f"-f{folder}/conf", f"-F{folder}/pcp"]
         pooler = Process(folder, port, command)
         self._stack.callback(pooler.kill, signal.SIGINT)  # which ends its children too
         return pooler
@@ -210,14 +208,14 @@ write_function_list = 'nextval,setval'
     def _redis(self, settings: list[str], *flags: str) -> RedisServer:
         (port,) = steady_ports(1)
         folder = self.folder({"conf": "\n".join([f"port {port}", "bind 127.0.0.1", *settings])})
-        program = os.environ.get("REDIS_SERVER") or find_program("redis-server", "redis-server")
+        program = os.environ.get("REDIS_SERVER") or find_server("redis-server", "redis-server")
         server = RedisServer(folder, port, [program, "conf", *flags])
         self._stack.callback(server.kill)
         return server
 
     def nats(self) -> Process:
         (port,) = steady_ports(1)
-        command = [find_program("nats-server", "nats-server"), "-js", "-sd", "data"]
+        command = [find_server("nats-server", "nats-server"), "-js", "-sd", "data"]
         server = Process(self.folder(), port, [*command, "-a", "127.0.0.1", "-p", str(port)])
         self._stack.callback(server.kill)
         return server

@@ -18,14 +18,7 @@ from chaosd.witness.store import Rejected, Status, StoreError, Unusable
 from chaosd.witness.writes import Write
 from tests.support.waiting import until
 from tests.witness.running import QUICK, witnessing
-from tests.witness.servers import (
-    PASSWORD,
-    Postgres,
-    Process,
-    Servers,
-    find_program,
-    running_servers,
-)
+from tests.witness.servers import PASSWORD, Postgres, Process, Servers, find_server, running_servers
 
 WAITING = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
 SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'chaosd_witness'"
@@ -151,7 +144,7 @@ def test_backups_and_logical_clients_are_no_replicas(servers: Servers, primary: 
     archive = ["pg_receivewal", "--synchronous", f"-D{servers.folder()}"]
     changes = ["pg_recvlogical", "-dchaosd_witness", "-Schanges", "--start", "-f/dev/null"]
     clients = [
-        subprocess.Popen([find_program(name, "postgresql"), *flags, *source])
+        subprocess.Popen([find_server(name, "postgresql"), *flags, *source])
         for name, *flags in (archive, changes)
     ]
     try:

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import os
 import re
-import shutil
 import subprocess
 from datetime import timedelta
 from typing import Any
@@ -33,6 +31,7 @@ from tests.history.kills import frozen_leader
 from tests.report.etcd_scene import backed_up, drilled, saw, standing, with_sizes
 from tests.report.scene import CART, START, WEB, Scene, configuration, nights, policy
 from tests.report.witness_stories import LOST
+from tests.support.missing import find_program
 from tests.support.scenes.cuts import as_cut
 
 OPEN_METRICS = "application/openmetrics-text; version=1.0.0; charset=utf-8"
@@ -112,14 +111,15 @@ def test_the_names_follow_the_conventions() -> None:
             assert {sample.name for sample in entry.samples} == {f"{entry.name}_total"}
 
 
-@pytest.mark.skipif(
-    not shutil.which("promtool") and "CI" not in os.environ, reason="promtool is not installed"
-)
 def test_promtool_lint_passes() -> None:
     """Prometheus' own linter agrees."""
     body, _ = busy().metrics.render()
     done = subprocess.run(
-        ["promtool", "check", "metrics"], input=body, capture_output=True, check=False, timeout=120
+        [find_program("promtool", "prometheus"), "check", "metrics"],
+        input=body,
+        capture_output=True,
+        check=False,
+        timeout=120,
     )
     assert (done.returncode, done.stdout, done.stderr) == (0, b"", b"")
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import shutil
 import subprocess
 from pathlib import Path
 from random import Random
@@ -23,6 +21,7 @@ from tests.risks.repository import (
     scan,
     write,
 )
+from tests.support.missing import find_program
 
 AUTOSCALER = """\
 apiVersion: autoscaling/v2
@@ -73,13 +72,10 @@ def test_an_overlay_is_judged_with_its_changes(tmp_path: Path, text: str) -> Non
     assert answer.json["unread"] == []
 
 
-@pytest.mark.skipif(
-    not shutil.which("kubectl") and "CI" not in os.environ, reason="KUBECTL IS MISSING"
-)
 @pytest.mark.parametrize("text", OVERLAYS)
 def test_kustomize_gives_the_same_objects(tmp_path: Path, text: str) -> None:
     folder = overlay(tmp_path, text)
-    command = ["kubectl", "kustomize", str(folder)]
+    command = [find_program("kubectl", "kubernetes-client"), "kustomize", str(folder)]
     rendered = subprocess.run(command, capture_output=True, text=True, check=True).stdout
     expected = {type(item): item for item, _ in parse("-", rendered)[0]}
     assert {type(item): item for item, _ in render(folder).objects} == expected

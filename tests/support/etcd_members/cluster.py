@@ -9,7 +9,6 @@ and also when the tests are killed.
 
 from __future__ import annotations
 
-import os
 import ssl
 import subprocess
 import tempfile
@@ -19,13 +18,13 @@ from pathlib import Path
 from typing import Any, Self
 
 import httpx
-import pytest
 
 from tests.real.control_plane import binary
 from tests.real.keeper import Keeper
 from tests.support.etcd_members.authority import Authority, Tls
 from tests.support.etcd_members.member import Member
 from tests.support.etcd_members.network import PeerNetwork
+from tests.support.missing import lacks
 from tests.support.ports import steady_ports
 from tests.support.waiting import until
 
@@ -39,10 +38,7 @@ def require_etcd() -> None:
     """Skip the test where etcd is missing; fail it in CI, where that must not go unseen."""
     missing = [name for name in BINARIES if binary(name) is None]
     if missing:
-        words = f"NO REAL ETCD: `make tools` (it needs Go) builds {' and '.join(missing)}"
-        if os.environ.get("CI"):
-            pytest.fail(words)
-        pytest.skip(words)
+        lacks(", ".join(missing), "run `make tools`, which needs Go")
 
 
 class EtcdCluster:

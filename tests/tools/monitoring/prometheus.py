@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import os
-import shutil
 import subprocess
 from datetime import datetime
 from pathlib import Path
 from typing import Any, Self
 
 import httpx
-import pytest
 import yaml
 
 from tests.support import plain_http
+from tests.support.missing import find_program
 from tests.support.ports import steady_ports
 from tests.support.waiting import until
 
@@ -22,14 +20,7 @@ Json = dict[str, Any]
 
 def program(name: str) -> str:
     """The path of ``prometheus``, ``promtool`` or ``prometheus-alertmanager``."""
-    result = shutil.which(name)
-    if result is None:
-        package = "prometheus" if name == "promtool" else name
-        what = f"{name} IS MISSING. On Debian, as root: apt-get install {package}"
-        if "CI" in os.environ:
-            pytest.fail(what)
-        pytest.skip(what)
-    return result
+    return find_program(name, "prometheus" if name == "promtool" else name)
 
 
 def run(*arguments: str | Path, given: str = "") -> str:
