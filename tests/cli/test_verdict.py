@@ -156,7 +156,7 @@ def test_ctrl_c_says_that_the_kill_goes_on(shop: Shop) -> None:
     with leading(shop):
         command = Forked(arguments, KUBECONFIG=str(shop.kubeconfig))
         try:
-            until(lambda: killed(shop))
+            until(lambda: killed(shop) or command.ended() is not None)
         finally:
             command.send(signal.SIGINT)
             with command.output:

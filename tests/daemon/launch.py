@@ -112,6 +112,8 @@ def _become(arguments: Sequence[str], environ: dict[str, str], writer: Connectio
     for number in (1, 2):
         os.dup2(writer.fileno(), number)
     writer.close()
+    # The inherited object still takes its descriptor for pytest's file, and would seek in the pipe.
+    sys.stdout = os.fdopen(1, "w", buffering=1, closefd=False)
     os.environ.clear()
     os.environ.update(environ)
     signal.signal(signal.SIGINT, signal.default_int_handler)
