@@ -16,9 +16,11 @@ PYTHON ?= $(shell for need in ensurepip sys; do \
 	&& { echo "$$python"; exit; }; done; done)
 
 export PIP_DISABLE_PIP_VERSION_CHECK := 1
+# Many containers set this. Each of the tests' thousands of processes would then compile chaosd again.
+unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help find-python venv test lint types contracts tests test-real test-browser test-deploy \
+.PHONY: help find-python venv test lint types contracts tests test-slow test-real test-browser test-deploy \
 	test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts truth-table \
 	tools tools-go tools-deploy walks planted fmt demo bench bench-page bench-largest bench-real soak-etcd docs site pictures monitoring manifests audit lock clean
 
@@ -28,7 +30,7 @@ help: ## List the targets
 demo: $(READY) ## Watch chaosd kill pods in a simulated cluster (a minute)
 	$(BIN)/chaosd sandbox --demo
 
-test: lint types contracts tests ## Run every check: lint, types, contracts, tests
+test: lint types contracts tests ## Run lint, types, contracts and the quick tests
 
 lint: $(READY) ## Check style and formatting
 	$(BIN)/ruff check .
@@ -38,13 +40,17 @@ types: $(READY) ## Check types
 	$(BIN)/mypy
 
 contracts: $(READY) ## Check which package imports which
-	$(BIN)/lint-imports --no-cache
+	$(BIN)/lint-imports --no-cache --no-logo
 
-tests: $(READY) ## Run all tests (WORKERS=2 at a time)
-	$(BIN)/pytest -q -n $(WORKERS)
+tests: $(READY) ## Run the quick tests (WORKERS=2 for two cores)
+	$(BIN)/pytest -q -m "not slow" -n $$(($(WORKERS) + 1)) --dist worksteal
+
+# These tests wait for half of their time.
+test-slow: $(READY) ## Run the tests that need real time or a long simulation
+	$(BIN)/pytest -q -m slow -n $$((2 * $(WORKERS))) --dist worksteal --timeout 900
 
 walks: $(READY) ## Let every request go wrong in every way, and more random weeks pass (minutes)
-	$(BIN)/pytest -q --walks -n $(WORKERS) --dist worksteal tests/years
+	$(BIN)/pytest -q --walks -n $(WORKERS) --dist worksteal --timeout 3600 tests/years
 
 planted: $(READY) ## Plant bugs into a copy of the code, and check that the tests catch each one
 	$(BIN)/python -m tests.planted

@@ -11,6 +11,8 @@ from typing import Any
 import pytest
 from hypothesis import HealthCheck, settings
 
+from tests.support.summary import Summary
+
 # A slow machine is no failure, and a run of CI can be repeated as it was.
 settings.register_profile(
     "chaosd",
@@ -38,9 +40,9 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     return True if collection_path in real and not config.getoption("--real") else None
 
 
-def pytest_configure() -> None:
-    """Simulations make millions of objects, and hardly any cycles."""
-    gc.set_threshold(50_000)
+def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.register(Summary(config))
+    gc.set_threshold(50_000)  # simulations make millions of objects, and hardly any cycles
 
 
 def pytest_collection_finish() -> None:

@@ -14,6 +14,8 @@ from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import StepAction
 from chaosd.victims.pod.actions import POD_ACTIONS
 
+pytestmark = pytest.mark.static
+
 PACKAGE = Path(__file__).parent.parent / "chaosd"
 HOMES = (
     *(f"victims/pod/{action}.py" for action in POD_ACTIONS),

@@ -21,6 +21,8 @@ from packaging.requirements import Requirement
 
 from tests.support.lock_files import locked
 
+pytestmark = pytest.mark.static
+
 ROOT = Path(__file__).parent.parent
 PACKAGE = ROOT / "chaosd"
 MODULES = sorted(PACKAGE.rglob("*.py"))

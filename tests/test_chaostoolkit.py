@@ -17,6 +17,8 @@ from tests.daemon.inside import Inside
 from tests.daemon.launch import environment
 from tests.daemon.site import FILE, Site, only_web
 
+pytestmark = pytest.mark.slow
+
 pytest.importorskip("chaoslib", reason="Chaos Toolkit needs Python 3.12")
 
 PAGE = Path(__file__).parent.parent / "docs" / "chaos-toolkit.md"

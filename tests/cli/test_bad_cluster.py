@@ -81,6 +81,7 @@ def test_an_unusable_kubeconfig(tmp_path: Path, command: str, make: Any, words: 
     assert "s3cr3t" not in line
 
 
+@pytest.mark.slow
 def test_an_unreachable_api_server(tmp_path: Path) -> None:
     """The address that refuses is named, to who looks and to who acts."""
     with socket.create_server(("127.0.0.1", 0)) as taken:

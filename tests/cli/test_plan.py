@@ -75,6 +75,7 @@ def test_text_is_a_table_with_a_sum(tmp_path: Path) -> None:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "words"),
     [

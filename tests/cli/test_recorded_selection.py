@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 
+import pytest
+
 from tests.cli.support import chaosd
 from tests.risks.recorded import load, serving
 from tests.risks.repository import CASES
@@ -25,6 +27,7 @@ def test_a_plan_follows_the_rate_of_a_namespace(tmp_path):
     assert 1 <= answer.out.count("monkey/Deployment/a") <= 20
 
 
+@pytest.mark.slow
 def test_the_schema_states_no_limit_on_policies_that_check_does_not_have(tmp_path):
     policy = {"target": "pod", "action": "evict", "schedule": {"every": "1d"}}
     file = tmp_path / "many.yaml"

@@ -33,6 +33,7 @@ def configuration(scenario: str) -> Configuration:
     return loaded.configuration
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("_hears_the_terminal")
 @pytest.mark.parametrize("asked", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
 def test_the_sandbox_cleans_up_on_a_signal(tmp_path: Path, asked: signal.Signals) -> None:
@@ -49,6 +50,7 @@ def test_the_sandbox_cleans_up_on_a_signal(tmp_path: Path, asked: signal.Signals
     assert [*tmp_path.iterdir()] == []
 
 
+@pytest.mark.slow
 def test_it_outlives_its_terminal_when_told_to(tmp_path: Path) -> None:
     """As by nohup, which has SIGHUP ignored."""
     before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
@@ -63,6 +65,7 @@ def test_it_outlives_its_terminal_when_told_to(tmp_path: Path) -> None:
     assert "stopping" in output
 
 
+@pytest.mark.slow
 def test_a_demo_ends_on_a_signal(tmp_path: Path) -> None:
     """Cut short it has shown nothing: exit 130, as an interrupted command, and nothing is left."""
     with started(tmp_path, "--demo") as process:

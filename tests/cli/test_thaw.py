@@ -67,6 +67,7 @@ def test_it_is_thawed_without_a_ledger(shop: Shop, pod: str, everything: bool) -
     assert f"pod {pod} is not frozen any more" in answer.out
 
 
+@pytest.mark.slow
 def test_an_unconfirmed_thaw_fails_and_says_what_to_do(shop: Shop, pod: str) -> None:
     shop.server.api.access.deny(Denial("create", "", "pods"))
     answer = shop.say("undo", pod, "--timeout", "1")

@@ -62,6 +62,7 @@ def test_it_kills_once_when_the_other_kill_is_over(shop: Shop, is_sent: bool) ->
     ]
 
 
+@pytest.mark.slow
 def test_a_turn_that_does_not_come_kills_nothing(shop: Shop) -> None:
     shop.write(shop.holding(other_kill(shop, is_sent=True)))
     with leading(shop):

@@ -126,6 +126,7 @@ def test_without_a_leader_there_is_still_a_report(shop: Shop) -> None:
     assert shop.ledger().requests == {}
 
 
+@pytest.mark.slow
 def test_a_timeout_is_inconclusive(shop: Shop) -> None:
     with leading(shop):
         answer = ask(shop, "--timeout", "1", "-o", "json")
@@ -150,6 +151,7 @@ def test_a_ledger_that_is_lost_after_the_kill_is_not_taken_for_no_kill(shop: Sho
         assert ask(shop).code == 4
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("_hears_the_terminal")
 def test_ctrl_c_says_that_the_kill_goes_on(shop: Shop) -> None:
     arguments = ("attempt", "web", "--target", WEB, "--verdict")

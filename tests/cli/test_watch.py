@@ -18,7 +18,7 @@ from chaosd.ledger.ledger import Ledger
 from tests.cli.shop import FILE, Shop
 from tests.support.waiting import PATIENCE
 
-pytestmark = pytest.mark.usefixtures("_hears_the_terminal")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("_hears_the_terminal")]
 
 
 @contextmanager

@@ -6,11 +6,14 @@ from functools import partial
 from itertools import groupby
 
 import msgspec
+import pytest
 
 from chaosd.sandbox.objects import field, find_condition
 from tests.contract.manifests import Json, config_map, pod
 from tests.contract.site import PARTIAL, Place
 from tests.support.waiting import until
+
+pytestmark = pytest.mark.slow
 
 OURS = "metadata.name!=kube-root-ca.crt"
 

@@ -23,6 +23,8 @@ from tests.daemon.site import FILE, Site, only_web
 from tests.support import plain_http
 from tests.support.sandbox import Faults, Rule
 
+pytestmark = pytest.mark.slow
+
 SPEED = 5.0
 """A lease lasts for seconds of real time, too."""
 EVICTION = "create /api/v1/namespaces/shop/pods/*/eviction"

@@ -18,6 +18,8 @@ from tests.daemon.site import FILE, Site
 from tests.support import plain_http
 from tests.support.sandbox import Denial, Rule
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("listen", "host", "port"),

@@ -7,12 +7,16 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from chaosd.sandbox.cluster import Cluster
 from tests.daemon.child import Child
 from tests.daemon.launch import Forked, in_a_pod
 from tests.daemon.site import FILE, Site
 from tests.support import scenarios
 from tests.support.sandbox import Denial
+
+pytestmark = pytest.mark.slow
 
 DRAINS = """
 dryRun: false

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.daemon.child import Child
 from tests.daemon.site import FILE, Site
 from tests.daemon.together import together
 from tests.loading.volume import Volume
+
+pytestmark = pytest.mark.slow
 
 
 def mounted(site: Site) -> Volume:

@@ -6,11 +6,15 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
+import pytest
+
 from tests.daemon.child import Child
 from tests.daemon.hold import Hold, When
 from tests.daemon.launch import Executed
 from tests.daemon.site import Site, only_web
 from tests.daemon.together import together
+
+pytestmark = pytest.mark.slow
 
 LEDGER_PATCH = "patch /api/v1/namespaces/chaosd/configmaps/chaosd-ledger"
 SURVEY = "list /apis/apps/v1/deployments"

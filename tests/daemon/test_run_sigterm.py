@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.daemon.child import LEFT_OPEN, Child
 from tests.daemon.hold import Hold
 from tests.daemon.site import Site, only_web
+
+pytestmark = pytest.mark.slow
 
 EVICTION = "create /api/v1/namespaces/shop/pods/*/eviction"
 LOOK, CHANGE = (

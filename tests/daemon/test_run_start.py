@@ -14,6 +14,8 @@ from tests.real.kubeconfig import write_kubeconfig
 from tests.support.ports import steady_ports
 from tests.support.sandbox import Rule, SandboxServer
 
+pytestmark = pytest.mark.slow
+
 WAITING = "waiting for the API server: nothing is killed"
 
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from datetime import timedelta
 from pathlib import Path
 
+import pytest
+
 from chaosd.cli.sandbox import Stage
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.sandbox.cluster import Change, Cluster
@@ -14,6 +16,8 @@ from tests.support.marks import linux_only
 from tests.support.scenes.witnesses import DB, SETS
 from tests.support.waiting import until
 from tools.benchmarks.crowd import silent
+
+pytestmark = pytest.mark.slow
 
 FILE = """
 dryRun: false

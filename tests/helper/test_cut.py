@@ -29,6 +29,8 @@ from tests.helper.networks import (
 from tests.support.missing import find_program, lacks
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True, scope="module")
 def _real_parts() -> None:

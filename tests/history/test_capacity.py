@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from datetime import timedelta
 
+import pytest
 from msgspec.structs import replace
 
 from chaosd.config.types import MAX_KILLS_PER_DAY
@@ -45,6 +46,7 @@ def outcomes(kill: Kill) -> list[object]:
     ]
 
 
+@pytest.mark.slow
 def test_a_thousand_kills_a_day_are_all_kept() -> None:
     kills = measured_kills(MAX_KILLS_PER_DAY * PERIOD.days, 2000)
     kept = stored(kills)

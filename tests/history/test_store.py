@@ -191,6 +191,7 @@ def _filled_with(kills: Iterable[Kill]) -> int:
     return _bytes(Piece(1).plus(kills).encode())
 
 
+@pytest.mark.slow
 def test_sizes() -> None:
     """500 workloads with 40 kills each, 10,000 with sums, and the most that the ledger allows:
     1,000 kills a day. All fit, with space to spare."""

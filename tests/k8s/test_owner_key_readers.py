@@ -12,6 +12,8 @@ import pytest
 import chaosd
 from chaosd.k8s import owner_keys
 
+pytestmark = pytest.mark.static
+
 PACKAGE = Path(chaosd.__file__).parent
 NAMES = {name for name, value in vars(owner_keys).items() if value in [*owner_keys.TABLE]}
 # The sandbox plays the cluster and its tenants.

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 
+import pytest
+
 from chaosd.config.model import Limits
 from chaosd.kill.halt import resume_now
 from chaosd.ledger.ledger import Verdict
@@ -23,6 +25,7 @@ def kills(scene: Scene) -> list[datetime]:
     return [removal.at for removal in scene.sandbox.removals()]
 
 
+@pytest.mark.slow
 def test_two_days_under_three_leaders_with_skewed_clocks() -> None:
     """One machine is 26 hours ahead and one 40 seconds behind; each leads by turns, after an
     orderly end or a crash of the one before. At each attempt the cluster loses a pod if limits

@@ -152,6 +152,7 @@ def naive(case: Case) -> Iterator[PlannedKill]:
                 yield PlannedKill(slot.at, slot.policy, slot.workload, one.dry_run)
 
 
+@pytest.mark.slow
 @settings(max_examples=40)
 @given(cases())
 def test_a_forecast_equals_a_simple_reference_loop(case: Case) -> None:
@@ -257,6 +258,7 @@ def test_a_policy_whose_workloads_or_seed_are_not_known_is_named() -> None:
     assert (nothing.kills, set(nothing.unknown)) == ((), {"web", "mean"})
 
 
+@pytest.mark.slow
 def test_the_forecast_is_bounded_so_that_a_page_can_wait_for_it() -> None:
     """A policy that tries every second under a limit that is long used up, or very many workloads:
     what was not checked is not claimed."""

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from chaosd.evidence.conclusion import conclude
 from tests.measure.kills import PROBED, Kills, web
 from tests.support.marks import linux_only
+
+pytestmark = pytest.mark.slow
 
 
 @linux_only

@@ -326,6 +326,7 @@ def test_a_job_that_finished_meanwhile_is_closed() -> None:
 # ------------------------------------------------------------------ what it costs
 
 
+@pytest.mark.slow
 def test_a_workload_that_never_recovers_costs_few_requests() -> None:
     """A check of the workload once a minute, beside what leading costs. If it heals after all, that
     is seen within a minute."""

@@ -26,7 +26,7 @@ def two(cluster: Cluster) -> None:
 def struck_once() -> Scene:
     """One kill an hour is allowed, and one was made a little after its scheduled time."""
     scene = Scene(configured(limits=Limits(per_hour=1)), shop)
-    leader = scene.leader(without=("plan",))
+    leader = scene.leader(without=("plan",), dozes=True)
     slot = scene.now()
     scene.run(LATE)
     assert leader.attempt(slot).result == "killed"
@@ -70,7 +70,7 @@ def test_a_slot_that_is_tried_again_is_reported_once() -> None:
     is not, and each is told once."""
     limits = Limits(per_hour=2, concurrent=10)
     scene = Scene(configured(policy(count=2), limits=limits), two)
-    leader = scene.leader(without=("plan",))
+    leader = scene.leader(without=("plan",), dozes=True)
     before = scene.now()
     scene.run(LATE)
     leader.attempt(before, workload="shop/Deployment/web")
@@ -101,7 +101,7 @@ def test_slots_that_wait_at_the_same_time_each_resume_correctly() -> None:
         return policy(name, count=2, limits=own, select=Select(names=name, min_age=timedelta(0)))
 
     scene = Scene(configured(*map(twice, names)), fill)
-    leader = scene.leader(without=("plan",))
+    leader = scene.leader(without=("plan",), dozes=True)
     before = scene.now()
     scene.run(LATE)
     for name in names:

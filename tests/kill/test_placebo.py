@@ -64,6 +64,7 @@ def test_a_run_that_was_not_stored_is_reserved_again(status: int) -> None:
     assert begin(scene, process)
 
 
+@pytest.mark.slow
 def test_a_daemon_makes_them_by_itself() -> None:
     """Some time after a kill; ``chaosd status`` doesn't take it for the policy's last attempt."""
 
@@ -217,6 +218,7 @@ def lived(runs: int, seed: int) -> Scene:
     return scene
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_placebo_runs_rarely_blame_the_kill_wrongly(seed: int) -> None:
     """In 300 runs together, with something else going wrong during half of them: at most 1%. What

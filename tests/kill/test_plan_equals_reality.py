@@ -161,6 +161,7 @@ def lived(seed: str) -> Life:
     return life
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_forecast_equals_what_the_daemon_does(seed: str) -> None:
     """Every kill of every policy at its very second, and none else, over days."""
@@ -168,6 +169,7 @@ def test_the_forecast_equals_what_the_daemon_does(seed: str) -> None:
     assert life.kills() == life.forecast(END)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_simulated_span_exercises_every_limit(seed: str) -> None:
     """Every policy kills, and limits and gaps each stop some slot: it is no empty test."""
@@ -180,6 +182,7 @@ def test_the_simulated_span_exercises_every_limit(seed: str) -> None:
     assert gaps
 
 
+@pytest.mark.slow
 def test_another_seed_is_another_schedule() -> None:
     """And the same seed draws the same workloads of the cluster again."""
     first, second = (lived(seed) for seed in SEEDS)
@@ -192,6 +195,7 @@ def test_another_seed_is_another_schedule() -> None:
     assert struck == before[: len(struck)]
 
 
+@pytest.mark.slow
 def test_a_restart_in_the_middle_changes_nothing() -> None:
     """Limits and gaps are in the ledger, and the schedule has no memory."""
     life = Life.begin(SEEDS[0])

@@ -169,6 +169,7 @@ def wordy_day(kills: int) -> Ledger:
     return replace(led(), outcomes=outcomes)
 
 
+@pytest.mark.slow
 def test_a_full_ledger_abridges_its_oldest_kills_and_still_counts_them() -> None:
     before = wordy_day(1000)
     ledger, text = fit(before)

@@ -238,6 +238,7 @@ def test_an_untouched_ledger_is_acted_on() -> None:
     assert len(scene.victims()) >= len(RIGHTFUL)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("field", _fields(Intent))
 def test_a_forged_field_of_a_running_action(field: str) -> None:
     """It can keep the reboot from going on, and do no more than that."""
@@ -248,6 +249,7 @@ def test_a_forged_field_of_a_running_action(field: str) -> None:
         _run(scene, harm)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("field", ["victim", "steps", "undo", "action", "workload"])
 def test_a_forged_field_of_a_termination(field: str) -> None:
     """The cloud is told of no other machine."""
@@ -285,6 +287,7 @@ def forged(scene: Scene) -> Iterator[Intent]:
                     )
 
 
+@pytest.mark.slow
 def test_a_forged_action() -> None:
     """One after the other, in a cluster where nothing else is under way."""
     scene, _, harm = begun()

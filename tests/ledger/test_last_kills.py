@@ -43,6 +43,7 @@ def pruned(ledger: Ledger, now: datetime, gaps: dict[str, timedelta] | None) -> 
     return prune(ledger, now, longest_retention(CONFIGURATION), needs_of(CONFIGURATION, rates))
 
 
+@pytest.mark.slow
 def test_two_years_of_200_kills_a_day_among_15_000_changing_workloads() -> None:
     """Every second kill is a dry run. One workload in 20 asks for a longer gap, and opts out for
     some weeks at a time. The ledger is pruned weekly, so it holds more than a daemon's would."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 
 import msgspec
+import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
@@ -20,6 +21,8 @@ from chaosd.ledger.store import decode, encode
 from chaosd.schedule.times import intent_id
 from tests.ledger.ledgers import NOW, SECOND, action, configuration, intent, policy, used
 from tests.ledger.witness import Witness
+
+pytestmark = pytest.mark.slow
 
 POLICIES = {
     "web": policy("web", limits=Limits(2, 4, 2), cooldown=HOUR),

@@ -19,6 +19,7 @@ from tests.ledger.ledgers import NOW, led
 from tests.support.tables import named_rows
 
 
+@pytest.mark.slow
 @given(ledgers())
 def test_a_ledger_survives_a_round_trip(ledger: Ledger) -> None:
     """Every ledger comes back as it was, and what is under way can be read without the rest."""

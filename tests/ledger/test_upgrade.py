@@ -282,6 +282,7 @@ def ledger_with_a_held_node() -> str:
     return held()[1].context.store.read().document.text
 
 
+@pytest.mark.slow
 def test_after_a_rollback_to_format_2_nothing_is_killed_and_nodes_return(tmp_path: Path) -> None:
     seen = run_release(SECOND, DAEMON_OF_FORMAT_2, ledger_with_a_held_node(), tmp_path)
     assert seen == {"attempt": "skipped", "victims": [], "taints": [], "unchanged": True}

@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -69,6 +70,7 @@ def test_any_values_under_known_keys(values: dict[str, Any]) -> None:
     assert is_one_or_the_other(load_text(yaml.safe_dump(values), {}, NOW))
 
 
+@pytest.mark.slow
 @given(st.data())
 @settings(max_examples=60)
 def test_an_example_with_one_value_replaced(data: st.DataObject) -> None:

@@ -205,6 +205,7 @@ def skip(scene: Scene, process: Process, seconds: float) -> None:
     process.step("lead", "observe", "aftermath")
 
 
+@pytest.mark.slow
 def test_placebo_runs_among_flapping_neighbours_report_hardly_any_weakness() -> None:
     scene = shop(flapping)
     process = measuring(scene)

@@ -90,6 +90,7 @@ def test_a_cut_that_ended_early_rules_nothing_out():
     assert find_weaknesses(SPAN, watch(), "dns", is_complete=False).passed == {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("behaviour", "outcome", "codes", "most_requests"),
     [
@@ -113,6 +114,7 @@ def test_a_whole_cut(tmp_path, behaviour, outcome, codes, most_requests):
     assert 0 < shown.cut_pod.requests <= most_requests
 
 
+@pytest.mark.slow
 def test_the_kubelets_event_tells_why_a_container_restarted_during_a_cut(tmp_path):
     fill = web(2, PROBED, notes={"chaosd.io/cut": "dns"})
     kills = Kills(tmp_path, fill, EVICT.replace("evict", "cut, hold: 12s"))

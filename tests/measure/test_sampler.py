@@ -9,6 +9,8 @@ from pathlib import Path
 from threading import Thread
 from typing import Any
 
+import pytest
+
 from chaosd.cli.sandbox import Stage
 from chaosd.ledger.ledger import Intent
 from chaosd.measure.sampler import ShutdownProbe
@@ -24,6 +26,8 @@ from tests.support.marks import linux_only
 from tests.support.sandbox import Faults, Rule
 from tests.support.waiting import until
 from tools.benchmarks.crowd import silent
+
+pytestmark = pytest.mark.slow
 
 FILE = """
 dryRun: false

@@ -33,7 +33,7 @@ from tests.support import scenarios
 from tests.support.marks import linux_only
 from tests.support.sandbox import Denial
 
-pytestmark = linux_only
+pytestmark = [pytest.mark.slow, linux_only]
 
 
 @pytest.mark.parametrize(

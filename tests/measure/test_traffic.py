@@ -122,6 +122,7 @@ def served(cluster: Cluster) -> None:
     scenarios.endpoints(cluster, "shop", "late")
 
 
+@pytest.mark.slow
 def test_a_kill_records_the_errors_that_users_saw(server: Server, tmp_path: Path) -> None:
     """Beside what the pods themselves showed."""
     text = FILE.replace("every: 1s", "every: 10s").replace("perDay: 100", "perDay: 1")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
 from msgspec.structs import replace
 
 from chaosd.ledger.ledger import Ledger, Verdict
@@ -29,6 +30,7 @@ def messenger(found: Served) -> Messenger:
     return Messenger(found.daemon.context, connection.api, connection.namespace, tuple)
 
 
+@pytest.mark.slow
 def test_the_owner_is_notified_once_whoever_leads(tmp_path: Path) -> None:
     """An address that fails keeps nobody else from hearing of it, and is in no log line."""
     posts: list[dict[str, Any]] = []

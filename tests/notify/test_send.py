@@ -17,6 +17,7 @@ from tests.notify.receivers import mail_server, webhook
 LINES = "Add:\n  spec:\n    replicas: 2 # <two> & more"
 
 
+@pytest.mark.slow
 def test_a_webhook_and_a_mailbox() -> None:
     """Lines to add keep their indentation."""
     posts: list[dict[str, Any]] = []
@@ -37,6 +38,7 @@ def test_a_refusal_reports_only_its_status(status: int) -> None:
         assert send(hook, "x", "y") == f"the service answered {status}"
 
 
+@pytest.mark.slow
 def test_a_hanging_service_times_out() -> None:
     """It accepts the connection, and never answers."""
     began = time.monotonic()

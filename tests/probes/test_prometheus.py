@@ -21,6 +21,8 @@ from tests.support.scenes.scene import Scene, codes, configured
 from tests.support.waiting import until
 from tests.tools.monitoring.prometheus import Prometheus, program
 
+pytestmark = pytest.mark.slow
+
 ALERTS = [
     {"alert": "KubeAPIDown", "expr": "vector(1)", "labels": {"severity": "critical"}},
     {"alert": "ChaosdNotRecovered", "expr": "vector(1)", "labels": {"severity": "own"}},

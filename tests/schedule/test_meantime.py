@@ -88,6 +88,7 @@ def kills(name: str, mean: int, gap: int) -> tuple[int, tuple[datetime, ...]]:
     return workloads, tuple(at for at in result if at > START)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "mean", "gap"), CASES)
 def test_the_mean_matches_the_configured_one(name: str, mean: int, gap: int) -> None:
     """Over simulated years, the calendar time per kill is within 2% of the mean."""

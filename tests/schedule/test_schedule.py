@@ -90,6 +90,7 @@ def test_a_weekly_attempt_comes_in_office_hours(seed: int) -> None:
     assert all(strikeable_until(OFFICE, DEADLINE, slot.at) for slot in result)
 
 
+@pytest.mark.slow
 @given(
     st.builds(
         lambda hours, part: Every(hours * HOUR, hours * part // 100 * HOUR),
@@ -133,6 +134,7 @@ ZONES = ("UTC", "Europe/Berlin", "America/New_York", "Australia/Lord_Howe", "Ame
 RATES = tuple(Rate(f"shop/Deployment/{name}", 30 * HOUR, 2 * HOUR) for name in "abcde")
 
 
+@pytest.mark.slow
 @given(st.one_of(CRONS, EVERIES, MEANS), st.sampled_from(ZONES), STARTS, st.integers(0, 5_760))
 def test_a_span_is_the_sum_of_its_parts(
     schedule: Schedule, zone: str, after: datetime, minutes: int

@@ -26,6 +26,7 @@ METRICS = {
 REDIS = "redis --url redis://127.0.0.1:1"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["postgresql", "redis"])
 def test_it_serves_the_contract_until_sigterm(servers: Servers, tmp_path: Path, kind: str) -> None:
     (port,) = steady_ports(1)

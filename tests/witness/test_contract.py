@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import nats
+import pytest
 
 from chaosd.witness.credentials import Password
 from chaosd.witness.metrics import serve_metrics
@@ -18,6 +19,8 @@ from tests.support.ports import steady_ports
 from tests.witness.reading import Reader
 from tests.witness.running import QUICK, program, witnessing
 from tests.witness.servers import DEPLOY, Servers
+
+pytestmark = pytest.mark.slow
 
 
 def test_chaosd_waits_for_a_loss_that_takes_many_read_backs_to_confirm(servers: Servers) -> None:

@@ -22,6 +22,8 @@ from tests.support.waiting import until
 from tests.witness.running import QUICK, witnessing
 from tests.witness.servers import PASSWORD, RedisServer, Servers
 
+pytestmark = pytest.mark.slow
+
 
 def store(server: RedisServer, password: str = PASSWORD) -> Redis:
     return at(f"redis://chaosd-witness@127.0.0.1:{server.port}", password=password)

@@ -128,6 +128,7 @@ def scene(number: int) -> list[Edit]:
     return edits
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", range(SCENES))
 def test_kills_halts_and_answers_go_on_whatever_the_tenant_writes(
     number: int, tmp_path: Path
@@ -165,6 +166,7 @@ def test_kills_halts_and_answers_go_on_whatever_the_tenant_writes(
     assert year.counts["nodes put back"], story
 
 
+@pytest.mark.slow
 def test_a_cut_ends_when_the_tenant_writes_everything_at_once(tmp_path: Path) -> None:
     """By itself: in a scene, the values in its Services often spare the pod."""
     year = YearWithTenant(0, tmp_path)
@@ -178,6 +180,7 @@ def test_a_cut_ends_when_the_tenant_writes_everything_at_once(tmp_path: Path) ->
     assert not year.cluster.all("pods", HELPERS)
 
 
+@pytest.mark.slow
 def test_thousands_of_finalizers_on_a_victim_leave_room_for_a_halt(tmp_path: Path) -> None:
     """By themselves: in a scene, another value can end the recovery before they are noticed."""
     year = YearWithTenant(0, tmp_path)
@@ -197,6 +200,7 @@ def settled_year(folder: Path) -> YearWithTenant:
     return year
 
 
+@pytest.mark.slow
 def test_no_value_breaks_the_preparation_of_a_service_check(tmp_path: Path) -> None:
     """One value at a time, so that none hides another."""
     year = settled_year(tmp_path)
@@ -210,7 +214,7 @@ def test_no_value_breaks_the_preparation_of_a_service_check(tmp_path: Path) -> N
     assert any("grpc" in fix or "httpGet" in fix for fix in fixes)
 
 
-@pytest.mark.timeout(1800)
+@pytest.mark.slow
 def test_each_value_alone_can_be_scanned_and_explained(
     request: pytest.FixtureRequest, tmp_path: Path
 ) -> None:
@@ -231,7 +235,7 @@ def test_each_value_alone_can_be_scanned_and_explained(
             run_command(year, command, options)
 
 
-@pytest.mark.timeout(900)
+@pytest.mark.slow
 def test_every_promise_holds_beside_the_tenant(request: pytest.FixtureRequest) -> None:
     """With faults and people too: `python -m tests.years --tenant`."""
     is_thorough = request.config.getoption("--walks")

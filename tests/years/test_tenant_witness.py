@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 from chaosd.ledger.witnessed import MAX_NUMBER
 from chaosd.sandbox.scenarios import witness
 from chaosd.victims.witness.samples import Answer, sample_reason
@@ -63,6 +65,7 @@ def test_no_value_breaks_the_search_for_a_witness(tmp_path: Path) -> None:
     assert found == {True, False}
 
 
+@pytest.mark.slow
 def test_the_worst_numbers_spare_only_their_workload(tmp_path: Path) -> None:
     year = YearWithTenantsWitness(0, tmp_path)
     year.is_undisturbed = True

@@ -10,13 +10,14 @@ from tests.years.victims import KINDS
 from tests.years.walk import Walk, trials
 from tests.years.world import FAULTS
 
+pytestmark = pytest.mark.slow
+
 LIKE_OTHERS = ("freeze", "cut", "take", "leader", "controlPlane", "witnessed")
 """These send their requests as a crash or an eviction does. Without `make walks`, they only meet
 the faults that leave the outcome open."""
 LEFT_OPEN = ("late", "crash after")
 
 
-@pytest.mark.timeout(900)
 @pytest.mark.parametrize("fault", FAULTS)
 @pytest.mark.parametrize("action", [action for action in KINDS if action not in LIKE_OTHERS])
 def test_a_request_goes_wrong(
@@ -27,7 +28,6 @@ def test_a_request_goes_wrong(
         Walk(action, tmp_path, fault, index).live()
 
 
-@pytest.mark.timeout(900)
 @pytest.mark.parametrize("action", LIKE_OTHERS)
 def test_a_request_of_a_freeze_a_take_or_a_leaders_kill_goes_wrong(
     action: str, tmp_path: Path, request: pytest.FixtureRequest

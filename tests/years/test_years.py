@@ -15,12 +15,13 @@ from tests.years.witnessed import YearWithWitness
 from tests.years.world import Call
 from tests.years.year import START, Year, lived
 
+pytestmark = pytest.mark.slow
+
 SEEDS = (*range(1, 9), 42, 58)
 WANTED = {"kills", "refusals", "takeovers", "fences", "nodes put back", "halts kept"}
 WANTED |= {"history checks without a leader", "histories lost", "ledgers mended"}
 
 
-@pytest.mark.timeout(900)
 def test_every_promise_holds_whatever_goes_wrong(request: pytest.FixtureRequest) -> None:
     """In as many years as it takes to put each to the test; with `make walks`, in all. `python -m
     tests.years --seed N` tells one of these stories again, and without it tries new seeds: one that
@@ -33,7 +34,6 @@ def test_every_promise_holds_whatever_goes_wrong(request: pytest.FixtureRequest)
     assert counts.keys() >= WANTED, counts
 
 
-@pytest.mark.timeout(900)
 def test_nothing_stays_frozen_or_goes_without_consent(request: pytest.FixtureRequest) -> None:
     """The same for freezes, several pods and leaders: `python -m tests.years --failures`."""
     wanted = {"freezes", "cuts", "helpers killed", "pods taken beyond a budget", "leaders killed"}
@@ -46,7 +46,6 @@ def test_nothing_stays_frozen_or_goes_without_consent(request: pytest.FixtureReq
     assert counts.keys() >= wanted, counts
 
 
-@pytest.mark.timeout(900)
 def test_a_witness_is_obeyed_and_never_misreported(request: pytest.FixtureRequest) -> None:
     """The same for a database with a witness: `python -m tests.years --witness`."""
     wanted = {"spared for witnessUnsafe", "spared for dataLost", "results survived"}
@@ -60,7 +59,6 @@ def test_a_witness_is_obeyed_and_never_misreported(request: pytest.FixtureReques
     assert counts.keys() >= wanted, counts
 
 
-@pytest.mark.timeout(900)
 def test_chaosd_never_causes_the_outage(request: pytest.FixtureRequest) -> None:
     """The same beside pods that fail by themselves: `python -m tests.years --outages`."""
     wanted = {f"last pods reserved: {action}" for action in ("evict", "crash", "freeze", "cut")}

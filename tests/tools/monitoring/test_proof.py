@@ -53,6 +53,7 @@ def named(prometheus: Prometheus) -> set[str]:
     return {re.sub(r"_(bucket|count|sum)$", "", name) for name in prometheus.metrics()}
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_every_expression_has_data(prometheus: Prometheus) -> None:
     """Each of every panel, alert and variable parses, names only what is there, and had data that
@@ -60,6 +61,7 @@ def test_every_expression_has_data(prometheus: Prometheus) -> None:
     assert [result for item in EVERY if (result := wrong(item, prometheus))] == []
 
 
+@pytest.mark.slow
 def test_every_metric_has_a_series(prometheus: Prometheus) -> None:
     """What is declared is served by a process that has something to tell."""
     missing = {metric.name for metric in DECLARED} - named(prometheus)

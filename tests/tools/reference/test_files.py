@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tools.reference.files import wanted
+
+pytestmark = pytest.mark.static
 
 
 def test_generated_files_are_up_to_date() -> None:

@@ -17,6 +17,8 @@ from tools.reference.surface.answers import shape_facts
 from tools.reference.surface.inputs import schema_facts
 from tools.reference.surface.python import PUBLIC, object_facts
 
+pytestmark = pytest.mark.static
+
 
 def test_everything_that_was_promised_is_still_there() -> None:
     promised = {line for line in recorded() if not line.startswith(OBJECT)}
