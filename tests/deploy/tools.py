@@ -10,6 +10,7 @@ from typing import Any
 
 import yaml
 
+from tests.real.go import RARE_GC
 from tests.support.missing import lacks
 
 ROOT = Path(__file__).parents[2]
@@ -32,6 +33,11 @@ def find(name: str) -> Path:
     return Path(result)
 
 
+def parse_objects(text: str) -> list[Json]:
+    """Parse manifests with libyaml, which is many times faster than PyYAML's own parser."""
+    return [item for item in yaml.load_all(text, yaml.CSafeLoader) if item]
+
+
 class Refused(Exception):
     """Helm did not render; the message is what it said."""
 
@@ -43,11 +49,12 @@ class Helm:
     def __init__(self, path: Path, cluster: Path | None = None) -> None:
         self.path = path
         self._cluster = cluster
+        self._rendered: dict[tuple[str, str], str] = {}
 
     def run(self, *arguments: str, values: Json | None = None) -> str:
         """What helm prints; raises Refused. Sees no kubeconfig but the one that is given."""
         given = {"image": {"repository": IMAGE}, **(values or {})}
-        environ = {"PATH": os.environ.get("PATH", ""), "HOME": "/nonexistent"}
+        environ = {"PATH": os.environ.get("PATH", ""), "HOME": "/nonexistent", **RARE_GC}
         done = subprocess.run(
             [self.path, *arguments, "--values", "-"],
             input=yaml.safe_dump(given),
@@ -61,16 +68,20 @@ class Helm:
         return done.stdout
 
     def text(self, values: Json | None = None, namespace: str = NAMESPACE) -> str:
-        """The rendered manifests, with their comments."""
+        """The rendered manifests, with their comments. Without a cluster they are cached."""
         arguments = ["template", "chaosd", str(CHART), "--namespace", namespace]
         if self._cluster:
             # As an upgrade: an install would refuse what kubectl has applied before.
             arguments += ["--dry-run=server", "--is-upgrade", f"--kubeconfig={self._cluster}"]
-        return self.run(*arguments, values=values)
+            return self.run(*arguments, values=values)
+        key = (namespace, repr(values or {}))
+        if key not in self._rendered:
+            self._rendered[key] = self.run(*arguments, values=values)
+        return self._rendered[key]
 
     def objects(self, values: Json | None = None, namespace: str = NAMESPACE) -> list[Json]:
         """The rendered objects."""
-        return [item for item in yaml.safe_load_all(self.text(values, namespace)) if item]
+        return parse_objects(self.text(values, namespace))
 
     def one(self, kind: str, values: Json | None = None) -> Json:
         """The only object of a kind."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
@@ -18,9 +19,38 @@ from tests.real.control_plane import ControlPlane, binary
 from tests.real.daemon import Daemon
 from tests.real.etcd_daemon import FILE, NAMESPACE, Running
 from tests.real.shop import Shop
+from tests.real.spent_budget import SpentBudget
 from tests.support.etcd_members import require_etcd
 from tests.support.sandbox import SandboxServer
 from tests.support.waiting import until
+
+HERE = Path(__file__).parent
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Order this folder's files. xdist keeps the order with ``--no-loadscope-reorder``.
+
+    An idle control plane costs CPU, so files that don't need the shared one run before it starts.
+    Those with long timeouts come early, so that the workers finish together.
+    """
+    files = defaultdict(list)
+    for item in items:
+        files[item.path].append(item)
+
+    def rank(path: Path) -> tuple[bool, bool, float]:
+        if path.parent != HERE:
+            return True, False, 0
+        marks = [mark for item in files[path] for mark in item.iter_markers("timeout")]
+        timeout = max((mark.args[0] for mark in marks), default=0)
+        return _is_used("control_plane", files[path]), _is_used("real", files[path]), -timeout
+
+    ranks = {path: rank(path) for path in files}
+    items.sort(key=lambda item: ranks[item.path])
+
+
+def _is_used(fixture: str, items: list[pytest.Item]) -> bool:
+    return any(fixture in getattr(item, "fixturenames", ()) for item in items)
 
 
 @pytest.fixture(scope="session")
@@ -28,6 +58,19 @@ def real(control_plane: ControlPlane, tmp_path_factory: pytest.TempPathFactory) 
     """The control plane as the contract sees it, with nodes."""
     with real_site(control_plane, tmp_path_factory.mktemp("real")) as site:
         yield site
+
+
+@pytest.fixture(scope="session")
+def spent_budget(real: Site) -> SpentBudget:
+    """A budget that its controller restores after two minutes."""
+    return SpentBudget(real)
+
+
+@pytest.fixture(autouse=True)
+def _spend_the_budget_early(request: pytest.FixtureRequest) -> None:
+    """Let those two minutes pass while other tests run."""
+    if "real" in request.fixturenames and _is_used("spent_budget", request.session.items):
+        request.getfixturevalue("spent_budget")
 
 
 @pytest.fixture

@@ -24,6 +24,8 @@ from chaosd.kube.api import Api
 from chaosd.kube.clock import ServerClock
 from chaosd.kube.resources import NODES
 from chaosd.kube.transport import ApiServer
+from tests.real.audit_log import AuditLog
+from tests.real.go import RARE_GC
 from tests.real.keeper import Keeper
 from tests.real.kubeconfig import write_kubeconfig
 from tests.support.missing import find_program, lacks
@@ -191,20 +193,9 @@ class ControlPlane:
         path = self._folder / f"{name}.log"
         return f"{name}: ...{path.read_text(errors='replace')[-3000:]}"
 
-    def audited(self, user: str = CHAOSD, since: int = 0) -> list[dict[str, Any]]:
-        """What a user (CHAOSD, or a ServiceAccount) asked, and what was answered, in the order of
-        the answers; ``since`` an earlier :meth:`audit_size`."""
-        if not self._audit.exists():
-            return []
-        with self._audit.open() as log:
-            log.seek(since)
-            whole = (line for line in log if line.endswith("\n"))
-            result = [json.loads(line) for line in whole if f'"{user}"' in line]
-        return [item for item in result if item["user"]["username"] == user]
-
-    def audit_size(self) -> int:
-        """How long the audit log is, in bytes."""
-        return self._audit.stat().st_size if self._audit.exists() else 0
+    def follow_audit_log(self, user: str = CHAOSD) -> AuditLog:
+        """Follow the requests of a user (CHAOSD, or a ServiceAccount) from now on."""
+        return AuditLog(self._audit, user)
 
     def add_node(self, name: str, labels: Mapping[str, str]) -> None:
         """A node that kwok looks after; returns when it is Ready and takes pods."""
@@ -236,7 +227,7 @@ class ControlPlane:
         forget what it holds in memory of the past.
         """
         endpoint = f"--endpoints=http://127.0.0.1:{self._etcd_port}"
-        command = [str(binary("etcdctl")), endpoint]
+        command = [str(binary("etcdctl")), endpoint, "--dial-timeout=60s", "--command-timeout=60s"]
         seen = subprocess.run(
             [*command, "get", "none", "--write-out=json"], check=True, capture_output=True
         )
@@ -258,6 +249,7 @@ class ControlPlane:
             f"{self.visitor_token},{self.VISITOR},{self.VISITOR}\n"
             f'{self.chaosd_token},{self.CHAOSD},{self.CHAOSD},"system:masters"\n'
         )
+        self._audit.touch()
         accounts = "system:serviceaccounts"
         rules: list[dict[str, Any]] = [
             {"level": "Metadata", "users": [self.CHAOSD]},
@@ -272,7 +264,7 @@ class ControlPlane:
         command = binary(name)
         assert command is not None, f"{name} is missing"
         # kwok keeps a folder at home.
-        environ = {**os.environ, "HOME": str(self._folder)}
+        environ = {**RARE_GC, **os.environ, "HOME": str(self._folder)}
         with (self._folder / f"{name}.log").open("ab") as log:
             process = subprocess.Popen(
                 [str(command), *arguments],

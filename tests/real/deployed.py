@@ -13,15 +13,14 @@ from shutil import rmtree
 from threading import Thread
 from typing import Any
 
-import yaml
-
 from chaosd.ledger import store
 from chaosd.ledger.ledger import Intent, Ledger, Result, Verdict
 from tests.contract.manifests import Json
 from tests.contract.site import Place, Site
-from tests.deploy.tools import IMAGE, Helm, find
+from tests.deploy.tools import IMAGE, Helm, find, parse_objects
 from tests.real.control_plane import ControlPlane, binary
 from tests.real.daemon import Daemon, environment
+from tests.real.go import RARE_GC
 from tests.support.waiting import until
 
 _FIELDS = ("name", "namespace")
@@ -108,10 +107,10 @@ class Deployed:
         **values: Any,
     ) -> None:
         self.plane = plane
-        self._audit = plane.audit_size()
         self.home = home or chaosd_namespace(site)
         self.account = self.home.name
         self.user = f"system:serviceaccount:{self.home.name}:{self.account}"
+        self._audit = plane.follow_audit_log(self.user)
         self._helm = Helm(find("helm"), plane.kubeconfig)
         self._folder = folder
         image = {"repository": IMAGE, "digest": "sha256:" + 64 * "a"}
@@ -130,7 +129,7 @@ class Deployed:
         """Upgrade to another configuration, rights included, and let the pods' volume follow."""
         values = {**self._values, "config": config}
         text = self._helm.text(values, self.home.name)
-        self.objects = [item for item in yaml.safe_load_all(text) if item]
+        self.objects = parse_objects(text)
         self.kubectl("apply", "--validate=strict", "--filename=-", given=text)
         self._mount()
 
@@ -148,6 +147,7 @@ class Deployed:
         done = subprocess.run(
             [*command, *arguments],
             input=given,
+            env=RARE_GC | environment(),
             capture_output=True,
             text=True,
             check=False,
@@ -277,11 +277,11 @@ class Deployed:
 
     def listen_anew(self) -> None:
         """Forget what it asked for until now."""
-        self._audit = self.plane.audit_size()
+        self._audit = self.plane.follow_audit_log(self.user)
 
     def audited(self) -> list[Json]:
         """What its ServiceAccount asked of the API server, and what was answered."""
-        return self.plane.audited(self.user, self._audit)
+        return self._audit.read()
 
     def struck(self) -> list[tuple[str, str, int]]:
         """Each eviction and deletion that it asked for: verb, namespace/name, and the answer."""

@@ -14,6 +14,7 @@ from tests.contract.manifests import OPT_IN, Json, budget, deployment, stateful_
 from tests.contract.site import Site
 from tests.real.control_plane import ControlPlane, binary
 from tests.real.daemon import Daemon, command, environment
+from tests.real.go import RARE_GC
 from tests.real.kubeconfig import write_kubeconfig
 from tests.real.promises import Eviction, Span, Story, broken_promises
 
@@ -65,7 +66,7 @@ class Shop:
         self.file = folder / "chaosd.yaml"
         self.file.write_text(file.format(namespace=place.name))
         self.kubeconfig = self.kubeconfig_for(plane.url)
-        self._before = len(plane.audited())
+        self._audit = plane.follow_audit_log()
 
     def open(self, name: str, replicas: int = 3) -> None:
         """One more Deployment that opted in."""
@@ -96,7 +97,12 @@ class Shop:
         """What an administrator's kubectl says."""
         line = [str(binary("kubectl")), "--kubeconfig", str(self._plane.kubeconfig), *args]
         done = subprocess.run(
-            line, check=False, capture_output=True, text=True, timeout=120, env=environment()
+            line,
+            check=False,
+            capture_output=True,
+            text=True,
+            timeout=120,
+            env=RARE_GC | environment(),
         )
         assert done.returncode == 0, done.stderr
         return done.stdout
@@ -125,7 +131,7 @@ class Shop:
 
     def audited(self) -> list[Json]:
         """What chaosd asked for since the shop has been there, in the order of the answers."""
-        return self._plane.audited()[self._before :]
+        return self._audit.read()
 
     def denied(self) -> list[Json]:
         """What chaosd asked for and was not allowed."""

@@ -12,6 +12,7 @@ from tests.contract.site import Site
 from tests.real.control_plane import ControlPlane
 from tests.real.deployed import Deployed, live, policy
 from tests.real.proxy import EVICTION, Proxy
+from tests.real.spent_budget import SpentBudget
 from tests.support.waiting import until
 
 GIVEN_UP_AFTER = 120
@@ -19,16 +20,12 @@ GIVEN_UP_AFTER = 120
 
 
 @pytest.mark.timeout(300)
-def test_a_used_up_budget_recovers(real: Site) -> None:
+def test_a_used_up_budget_recovers(spent_budget: SpentBudget) -> None:
     """Two minutes after an eviction that only spent it, the controller takes the allowance back."""
-    place = real.namespace()
-    place.workload("deployments", deployment("web", 3))
-    place.budget(budget("web", minAvailable=2), 3)
-    name = place.pod()["metadata"]["name"]
-    assert place.evict(name, {"preconditions": {"uid": "another"}}).status == 409
-    assert place.evict(name).status == 429
-    burnt = place.budget_when("web", disruptionsAllowed=0)
-    assert list(burnt["disruptedPods"]) == [name]
+    place, name = spent_budget.place, spent_budget.pod
+    assert spent_budget.with_wrong_uid.status == 409
+    assert spent_budget.afterwards.status == 429
+    assert list(spent_budget.status["disruptedPods"]) == [name]
 
     def back() -> bool:
         item = place.get("poddisruptionbudgets", "web") or {}

@@ -40,7 +40,8 @@ Json = dict[str, Any]
 
 
 def etcdctl(url: str, *arguments: str, value: bytes = b"") -> None:
-    command = [str(binary("etcdctl")), f"--endpoints={url}", *arguments]
+    patient = ("--dial-timeout=60s", "--command-timeout=60s")
+    command = [str(binary("etcdctl")), f"--endpoints={url}", *patient, *arguments]
     subprocess.run(command, input=value, check=True, capture_output=True)
 
 
@@ -85,7 +86,7 @@ def others(good: bytes, tmp_path_factory: pytest.TempPathFactory) -> dict[str, b
     snapshots = {}
     flags = (f"--data-dir={folder}/data", f"--listen-peer-urls={peer}", "--unsafe-no-fsync")
     with running(str(binary("etcd")), *listen, *flags):
-        etcdctl(url, "--dial-timeout=60s", "--command-timeout=60s", "get", "anything")
+        etcdctl(url, "get", "anything")
         snapshots["no keys"] = save(url, folder / "1")
         etcdctl(url, "put", "/vault/key", SECRET)
         snapshots["of an application"] = save(url, folder / "2")

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import signal
 import time
+from collections.abc import Iterator
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
 import pytest
 
-from tests.contract.site import STRATEGIC, Site
-from tests.real.control_plane import ControlPlane
+from tests.contract.site import STRATEGIC
+from tests.contract.sites import real_site
+from tests.real.control_plane import ControlPlane, running_control_plane
 from tests.real.proxy import EVICTION
 from tests.real.scene import Scene, ends
 from tests.support.waiting import until
@@ -36,13 +38,23 @@ def report_ready(scene: Scene) -> None:
             place.admin.call("PATCH", place.path("pods", name, "status"), body, kind=STRATEGIC)
 
 
+@pytest.fixture
+def plane() -> Iterator[ControlPlane]:
+    """A control plane of its own, because the outage leaves every pod in it unready."""
+    with running_control_plane() as plane:
+        yield plane
+
+
+@pytest.fixture
+def scene(plane: ControlPlane, tmp_path: Path) -> Iterator[Scene]:
+    with real_site(plane, tmp_path) as site:
+        yield Scene(site, plane, tmp_path)
+
+
 @pytest.mark.timeout(400)
-def test_the_api_server_freezes_for_a_minute(
-    real: Site, control_plane: ControlPlane, tmp_path: Path
-) -> None:
+def test_the_api_server_freezes_for_a_minute(plane: ControlPlane, scene: Scene) -> None:
     """An eviction waits in the frozen server all the time, and is done or not when it wakes up: the
     ledger says which. Nothing new begins meanwhile, and afterwards it goes on by itself."""
-    scene = Scene(real, control_plane, tmp_path)
     shop, proxy = scene.shop, scene.proxy
     with proxy, shop.daemon(proxy.url) as daemon:
         daemon.says("leading")
@@ -50,7 +62,7 @@ def test_the_api_server_freezes_for_a_minute(
         held = proxy.hold("POST", EVICTION)
         until(held.met, daemon)
         (intent,) = shop.ledger().unsettled()
-        control_plane.signal("kube-apiserver", signal.SIGSTOP)
+        plane.signal("kube-apiserver", signal.SIGSTOP)
         frozen = datetime.now(UTC)
         try:
             held.release()
@@ -58,8 +70,8 @@ def test_the_api_server_freezes_for_a_minute(
             assert daemon.get("/healthz") == "ok\n"
             thawed = datetime.now(UTC)
         finally:
-            control_plane.signal("kube-apiserver", signal.SIGCONT)
-        control_plane.recover()
+            plane.signal("kube-apiserver", signal.SIGCONT)
+        plane.recover()
         scene.settles(intent.id, daemon)
         assert not [
             intent for intent in shop.ledger().all_intents() if frozen < intent.reserved_at < thawed

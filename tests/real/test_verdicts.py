@@ -40,7 +40,7 @@ def test_a_bad_release_right_after_a_kill(
         (kill,) = until(partial(judged, shop, "web"), daemon)
         assert kill.verdict is Verdict.INCONCLUSIVE
         assert kill.seen == "its spec was changed after the kill, as by a rollout"
-        until(lambda: judged(shop, "db")[-1].reserved_at > kill.recover_by, daemon)
+        until(lambda: any(db.reserved_at > kill.recover_by for db in judged(shop, "db")), daemon)
         ledger = shop.ledger()
         assert (ledger.halt, ledger.paused) == (None, {})
         assert Verdict.NOT_RECOVERED not in {intent.verdict for intent in ledger.all_intents()}

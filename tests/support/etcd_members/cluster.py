@@ -129,7 +129,8 @@ class EtcdCluster:
     def etcdctl(self, *args: str, member: Member | None = None, tls: Tls | None = None) -> str:
         """What etcdctl prints, asking all members or this one, as the client or with other files.
         Raises subprocess.CalledProcessError; its ``stderr`` says why."""
-        command = [str(binary("etcdctl"))]
+        # The defaults, 2 s and 5 s, are too short for a busy machine.
+        command = [str(binary("etcdctl")), "--dial-timeout=30s", "--command-timeout=60s"]
         endpoints = self.endpoints if member is None else [member.client_url]
         command.append(f"--endpoints={','.join(endpoints)}")
         files = tls or self.tls

@@ -12,7 +12,7 @@ import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
+from functools import cached_property, partial
 
 from tests.support.loopback import Listening
 
@@ -21,11 +21,16 @@ _BLOCK = 65_536
 
 @dataclass(eq=False)
 class _Link:
-    """A connection through a proxy; ``source`` is "" where nobody known has it."""
+    """A connection through a proxy."""
 
-    source: str
+    find_source: Callable[[], str]
     target: str
     writers: list[asyncio.StreamWriter]
+
+    @cached_property
+    def source(self) -> str:
+        """The member that connected, or "". Finding it is costly, and only a partition asks."""
+        return self.find_source()
 
     def abort(self) -> None:
         for writer in self.writers:
@@ -70,9 +75,8 @@ class PeerNetwork(Listening):
 
     def _cut(self, link: _Link) -> bool:
         # Whoever is nobody known might be the one that is cut off.
-        return bool(self._isolated & {link.source, link.target}) or bool(
-            self._isolated and not link.source
-        )
+        cut_off = {"", *self._isolated}
+        return bool(self._isolated) and (link.target in cut_off or link.source in cut_off)
 
     async def _pass_on(
         self,
@@ -82,7 +86,7 @@ class PeerNetwork(Listening):
         writer: asyncio.StreamWriter,
     ) -> None:
         own, other = writer.get_extra_info("sockname")[1], writer.get_extra_info("peername")[1]
-        link = _Link(_owner(other, own, self._pids()), name, [writer])
+        link = _Link(lambda: _owner(other, own, self._pids()), name, [writer])
         self._links.add(link)
         try:
             if self._cut(link):
