@@ -3,15 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser
 
 from chaosd.cli.sandbox import Stage
+from tests.browser.launch import lean_browser
 from tests.browser.stages import recovered, staged
 from tests.browser.visit import Visitor, visiting
 from tests.support.missing import INSTALL, lacks
-from tools.pictures.chromium import chromium, running
+from tools.pictures.chromium import chromium
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Run the tests of the shared demo last: once started, it costs CPU until the end."""
+    here = Path(__file__).parent
+    items.sort(
+        key=lambda item: item.path.parent == here and "shop" in getattr(item, "fixturenames", ())
+    )
 
 
 @pytest.fixture(scope="session")
@@ -20,7 +31,7 @@ def browser() -> Iterator[Browser]:
     result = chromium()
     if result is None:
         lacks("Chromium (or set CHROMIUM)", INSTALL + "chromium")
-    with running(result) as browser:
+    with lean_browser(result) as browser:
         yield browser
 
 

@@ -10,7 +10,9 @@ from playwright.sync_api import Page
 
 def violations(page: Page) -> list[str]:
     """What axe finds, of any impact, each with its first elements."""
-    result = Axe().run(page).response["violations"]
+    # Axe.run would also send every check that passed through Playwright.
+    page.evaluate(Axe().axe_script)
+    result = page.evaluate("axe.run({resultTypes: ['violations']}).then(all => all.violations)")
     return [f"{item['impact']} {item['id']}: {item['help']}: {_elements(item)}" for item in result]
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 from playwright.sync_api import Page
 
@@ -10,8 +12,12 @@ from chaosd.daemon.web import serve
 from tests.browser.page_checks import violations
 from tests.browser.stages import annotated
 from tests.browser.visit import Visitor, still
+from tests.support.waiting import until
 
 HEADLINE = "() => document.querySelector('h1').textContent"
+_REFRESH_MS = 5_000
+_FOOTER = "document.getElementById('live').firstChild"
+"""A text node that every refresh replaces."""
 _WATCH_THE_HEADLINE = """
   () => {
     window.heard = [];
@@ -29,12 +35,36 @@ def newest(page: Page) -> str:
     return result
 
 
+def open_paused(visitor: Visitor, **options: Any) -> Page:
+    """Open the home page with its clock stopped, so that only :func:`refresh` updates it."""
+    page = still(visitor.tab(**options))
+    page.goto("/")
+    return page
+
+
+def refresh(page: Page) -> None:
+    """Let the page's timer go off, and wait until it has handled the answer or the failure."""
+    page.evaluate(f"window.footer = {_FOOTER}")
+    page.clock.run_for(_REFRESH_MS)
+    page.wait_for_function(f"() => window.footer !== {_FOOTER}")
+
+
+def refresh_until(page: Page, condition: str, arg: object = None) -> None:
+    """Refresh the page until a JavaScript function of ``arg`` returns true."""
+
+    def is_met() -> bool:
+        refresh(page)
+        return bool(page.evaluate(condition, arg))
+
+    until(is_met, condition, 150)
+
+
 def updated(page: Page, times: int = 1) -> None:
-    """Wait until the page has shown a newer state so many times."""
+    """Refresh until the page has shown a newer state so many times."""
     for _ in range(times):
         before = page.locator("#live").inner_text()
-        page.wait_for_function(
-            "before => document.getElementById('live').innerText !== before", arg=before
+        refresh_until(
+            page, "before => document.getElementById('live').innerText !== before", before
         )
 
 
@@ -52,7 +82,7 @@ def test_a_kill_appears_by_itself(visitor: Visitor) -> None:
 
 def test_a_refresh_keeps_typed_text(visitor: Visitor) -> None:
     """Text, cursor and focus."""
-    page = visitor.opened("/")
+    page = open_paused(visitor)
     field = page.get_by_role("searchbox")
     field.focus()
     page.keyboard.type("shop/Deployment/web")
@@ -64,17 +94,17 @@ def test_a_refresh_keeps_typed_text(visitor: Visitor) -> None:
 
 def test_a_refresh_keeps_the_focus_on_a_link(visitor: Visitor) -> None:
     """The element is another one, and has the focus and the outline again."""
-    page = visitor.opened("/")
+    page = open_paused(visitor)
     link = page.locator("#next tbody a").nth(1)
     link.focus()
     page.evaluate("window.old = document.activeElement")
-    page.wait_for_function("() => !window.old.isConnected")
+    refresh_until(page, "() => !window.old.isConnected")
     assert link.evaluate("one => one === document.activeElement")
 
 
 def test_a_refresh_keeps_the_scroll_position(visitor: Visitor) -> None:
     """Parts above grow and shrink by rows; what is on the screen does not move."""
-    page = visitor.opened("/", viewport={"width": 1280, "height": 500}, reduced_motion="reduce")
+    page = open_paused(visitor, viewport={"width": 1280, "height": 500}, reduced_motion="reduce")
     page.locator("#policies").evaluate("one => one.scrollIntoView()")
     page.evaluate("window.scrollBy(0, -20)")
     place = "document.getElementById('policies').getBoundingClientRect().top"
@@ -82,17 +112,17 @@ def test_a_refresh_keeps_the_scroll_position(visitor: Visitor) -> None:
     height = "document.getElementById('policies').offsetTop"
     before = page.evaluate(height)
     # Only while a kill recovers there is a row more, and the page looks now and then.
-    page.wait_for_function(f"before => {height} !== before", arg=before, timeout=150_000)
+    refresh_until(page, f"before => {height} !== before", before)
     assert page.evaluate(place) == pytest.approx(where, abs=2)
 
 
 def test_a_wide_table_stays_scrolled(visitor: Visitor) -> None:
     """With names too long for the screen, what was scrolled sideways stays so."""
-    page = visitor.opened("/", bypass_csp=True)
+    page = open_paused(visitor, bypass_csp=True)
     page.add_style_tag(content=".scroll table { width: 200vw }")
     page.evaluate("document.querySelector('#last .scroll').scrollLeft = 60")
     page.evaluate("window.old = document.querySelector('#last tbody tr')")
-    page.wait_for_function("() => !window.old.isConnected")
+    refresh_until(page, "() => !window.old.isConnected")
     assert page.evaluate("document.querySelector('#last .scroll').scrollLeft") == 60
 
 
@@ -100,15 +130,17 @@ def test_the_headline_is_read_out_when_it_changes(own: Visitor, stage: Stage) ->
     """And by kubectl alone it changes: a halt by an annotation is in the banner, with its reason.
     What stays the same is not said again at every check."""
     annotated(stage, {"chaosd.io/halt": "a drill"})
-    page = own.opened("/")
-    page.wait_for_function(f"{HEADLINE} === 'Nothing can be killed now'")
+    page = open_paused(own)
+    refresh_until(page, f"{HEADLINE} === 'Nothing can be killed now'")
     page.evaluate(_WATCH_THE_HEADLINE)
     updated(page, 2)
     assert page.evaluate("window.heard") == []
     annotated(stage, {"chaosd.io/halt": None})
-    page.wait_for_function(f"{HEADLINE}.startsWith('Pods can')")
+    refresh_until(page, f"{HEADLINE}.startsWith('Pods can')")
     annotated(stage, {"chaosd.io/halt": "smoke in the cellar"})
-    page.wait_for_function(f"{HEADLINE}.startsWith('Nothing')")
+    refresh_until(page, f"{HEADLINE}.startsWith('Nothing')")
+    # The demo's blackout window has the same headline, so the halt may come a refresh later.
+    refresh_until(page, "() => document.body.innerText.includes('smoke in the cellar')")
     now = page.get_by_role("region", name="Now", exact=True)
     now.get_by_text("smoke in the cellar").first.wait_for()
     heard = page.evaluate("window.heard")
@@ -136,15 +168,17 @@ def test_a_hidden_tab_sends_no_requests(visitor: Visitor) -> None:
 
 def test_a_daemon_that_is_gone_and_comes_back(own: Visitor, stage: Stage) -> None:
     """Nobody takes an old page for the truth: it says so in sight, and until when it was right."""
-    page = own.opened("/")
+    page = open_paused(own)
     updated(page)
     port = int(stage.address.rpartition(":")[2])
     stage.process.stop_serving()
+    refresh(page)
     alert = page.get_by_role("alert")
     alert.get_by_text("does not answer").wait_for()
     assert "As of" in alert.inner_text()
     due = page.locator("#because .due").all_inner_texts()
     assert all(text.startswith("The next attempt was due then") for text in due)
+    page.clock.resume()  # axe needs timers
     assert violations(page) == []
     assert page.locator(".banner-calm, .banner-live").count() == 0
     page.keyboard.press("End")

@@ -40,5 +40,6 @@ def test_the_search_is_a_form(visitor: Visitor) -> None:
     page = visitor.opened("/", java_script_enabled=False)
     page.get_by_role("searchbox").fill("shop/Deployment/search")
     page.get_by_role("button", name="Ask").click()
+    page.wait_for_url("**/why?*")
     assert page.url.endswith("/why?target=shop%2FDeployment%2Fsearch")
     assert "disruption budget" in page.get_by_role("main").inner_text()

@@ -9,15 +9,18 @@ from chaosd.cli.sandbox import Stage
 from chaosd.sandbox.pods import NEVER_READY
 from tests.browser.page_checks import violations, wider_than_the_screen
 from tests.browser.stages import annotated, staged, status_of
-from tests.browser.visit import PHONE, Visitor, visiting
+from tests.browser.visit import DESKTOP, PHONE, Visitor, visiting
 from tests.support.waiting import until
 
 
 def everywhere(visitor: Visitor, *said: str) -> Page:
-    """Each colour and size shows what is said, and axe finds nothing; returns the last page."""
+    """Each colour and size shows what is said, and axe finds nothing; returns the page."""
+    page = visitor.tab()
     for colours in ("light", "dark"):
-        for screen in (PHONE, {"width": 1280, "height": 900}):
-            page = visitor.opened("/", viewport=screen, color_scheme=colours)
+        for screen in (PHONE, DESKTOP):
+            page.set_viewport_size({"width": screen["width"], "height": screen["height"]})
+            page.emulate_media(color_scheme=colours)
+            page.goto("/")
             text = page.get_by_role("main").inner_text()
             assert [item for item in said if item not in text] == []
             assert violations(page) == []
