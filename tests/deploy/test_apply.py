@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import shutil
 import subprocess
 from collections.abc import Iterable, Iterator
+from contextlib import closing
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -24,9 +26,12 @@ from chaosd.ledger.ledger import StepAction
 from chaosd.loading.load import load_text
 from chaosd.victims.helper import CAPABILITIES, NAME, pod_manifest
 from chaosd.victims.rights import find_missing_permissions, needed_permissions
+from tests.contract.site import JSON, TIMEOUT
 from tests.deploy.configurations import CONFIGURATIONS, ENDPOINTS, HELPER, live, members, policy
 from tests.deploy.tools import CHART, ROOT, Helm, Json, find
-from tests.real.control_plane import ControlPlane, binary, require_binaries
+from tests.real.apply import apply
+from tests.real.control_plane import ControlPlane, binary, running_control_plane
+from tests.real.go import RARE_GC, tool_environment
 from tests.real.kubeconfig import write_kubeconfig
 from tests.support.missing import lacks
 from tests.support.releases import FIRST, SECOND, check_out
@@ -95,7 +100,14 @@ class Cluster:
     def run(self, *arguments: str, given: str = "") -> subprocess.CompletedProcess[str]:
         """Call kubectl with something on its standard input."""
         command = [*self._command, *arguments]
-        return subprocess.run(command, input=given, capture_output=True, text=True, check=False)
+        return subprocess.run(
+            command,
+            input=given,
+            capture_output=True,
+            text=True,
+            env=os.environ | tool_environment(self.plane.kubeconfig),
+            check=False,
+        )
 
     def apply(self, manifests: str, *arguments: str) -> None:
         """Apply with strict validation of fields; warnings, such as of Pod Security, are errors."""
@@ -113,10 +125,16 @@ class Cluster:
 
 
 @pytest.fixture(scope="module")
-def cluster(request: pytest.FixtureRequest) -> Cluster:
+def plane() -> Iterator[ControlPlane]:
+    """Ends with this file, because an idle control plane costs CPU."""
+    with running_control_plane() as plane:
+        yield plane
+
+
+@pytest.fixture(scope="module")
+def cluster(plane: ControlPlane) -> Cluster:
     """A real API server with the namespaces, where restricted pods alone are admitted."""
-    require_binaries()
-    result = Cluster(request.getfixturevalue("control_plane"))
+    result = Cluster(plane)
     levels = ("enforce", "warn")
     labels = {f"pod-security.kubernetes.io/{level}": "restricted" for level in levels}
     for name in ("chaosd", "shop", "team", "helpers"):
@@ -126,7 +144,7 @@ def cluster(request: pytest.FixtureRequest) -> Cluster:
 
 
 @pytest.fixture(scope="module")
-def monitors(cluster: Cluster) -> Iterator[None]:
+def monitors(cluster: Cluster) -> None:
     """The CRDs of the Prometheus operator, from its Go module."""
     if shutil.which("go") is None:
         lacks("Go", "it fetches the CRDs of the Prometheus operator")
@@ -143,9 +161,6 @@ def monitors(cluster: Cluster) -> Iterator[None]:
         # kubectl wait fails at once on a CRD that has no conditions yet.
         established = ("wait", "--for=condition=Established", crd, "--timeout=60s")
         until(partial(_succeeds, cluster, *established), crd)
-    yield
-    for name in MONITORS:
-        cluster.run("delete", f"crd/{name}.monitoring.coreos.com")
 
 
 def _succeeds(cluster: Cluster, *arguments: str) -> bool:
@@ -159,7 +174,7 @@ def test_the_server_accepts_the_rendered_chart(
     """Every field is known and valid, and the pod is restricted, with each switch on and off."""
     if name in ("pod monitor", "service monitor", "alerts"):
         request.getfixturevalue("monitors")
-    cluster.apply(helm.text(VARIANTS[name]), "--dry-run=server")
+    apply(cluster.plane, helm.objects(VARIANTS[name]), dryRun="All")
 
 
 @pytest.mark.parametrize("name", ["cluster.yaml", "namespaced.yaml", "halt.yaml"])
@@ -173,8 +188,8 @@ def test_the_server_accepts_the_witnesses(cluster: Cluster) -> None:
     """Also in a namespace that takes only restricted pods."""
     paths = sorted((ROOT / "deploy" / "witnesses").rglob("*.yaml"))
     assert paths
-    for path in paths:
-        cluster.apply(path.read_text(), "--dry-run=server", "--namespace=shop")
+    text = "\n---\n".join(path.read_text() for path in paths)
+    cluster.apply(text, "--dry-run=server", "--namespace=shop")
 
 
 @pytest.mark.parametrize(
@@ -189,14 +204,14 @@ def test_the_account_may_do_what_chaosd_needs(
     config = CONFIGURATIONS[name]
     account = name.replace(" ", "-")
     objects = helm.objects({"config": config, "fullnameOverride": account})
-    cluster.apply(dump(item for item in objects if item["kind"] == "ServiceAccount"))
+    apply(cluster.plane, (item for item in objects if item["kind"] == "ServiceAccount"))
     loaded = load_text(yaml.safe_dump(config), {})
     assert loaded.configuration is not None
     wanted = needed_permissions(loaded.configuration, "chaosd")
     transport = cluster.sign_in(account, tmp_path)
     api = Api(transport, ServerClock())
     assert find_missing_permissions(api, wanted) == wanted
-    cluster.apply(dump(item for item in objects if "Role" in item["kind"]))
+    apply(cluster.plane, (item for item in objects if "Role" in item["kind"]))
     # The server hears of new roles by a watch of its own.
     until(
         lambda: find_missing_permissions(api, wanted) == [],
@@ -288,12 +303,12 @@ ALLOWED_FIELDS = {
 
 
 @pytest.fixture(scope="module")
-def guarded(cluster: Cluster) -> Cluster:
+def guarded(cluster: Cluster, helm: Helm) -> Cluster:
     """The cluster with a namespace for helper pods, as the chart guards it."""
-    helm = Helm(find("helm"))
     label = "pod-security.kubernetes.io/enforce=privileged"
     cluster.run("label", "--overwrite", "namespace", "helpers", label)
     objects = helm.objects({"config": EVERY_ORDER})
+    # The manifests have the same names, and kubectl warns of objects that it didn't apply itself.
     cluster.apply(dump(item for item in objects if item["kind"] != "Deployment"))
     until(lambda: "denied" in make(cluster, changed(*ONE_THING["a volume"])))
     return cluster
@@ -313,9 +328,12 @@ def changed(path: tuple[str | int, ...] = (), value: Any = None) -> Json:
 
 def make(cluster: Cluster, pod: Json, account: str = "chaosd") -> str:
     """What the API server says to a ServiceAccount that makes this pod; nothing is made."""
-    user = f"--as=system:serviceaccount:chaosd:{account}"
-    done = cluster.run("create", "--dry-run=server", user, "-f", "-", given=yaml.safe_dump(pod))
-    return done.stdout + done.stderr
+    path = f"/api/v1/namespaces/{pod['metadata']['namespace']}/pods"
+    query = [("dryRun", "All"), ("fieldValidation", "Strict")]
+    headers = {"Content-Type": JSON, "Impersonate-User": f"system:serviceaccount:chaosd:{account}"}
+    with closing(ApiServer(str(cluster.plane.kubeconfig), environ={})) as server:
+        reply = server.send("POST", path, query, headers, json.dumps(pod).encode(), TIMEOUT)
+    return "created (server dry run)" if reply.status == 201 else json.loads(reply.body)["message"]
 
 
 def test_chaosds_own_helper_pods_are_admitted(guarded: Cluster) -> None:
@@ -352,7 +370,7 @@ def test_only_the_orders_of_the_policies_are_admitted(cluster: Cluster, helm: He
     cluster.run("create", "namespace", "freezers")
     values = {"config": live(policy(action="freeze"), helper=helper), "fullnameOverride": "icy"}
     objects = helm.objects(values)
-    cluster.apply(dump(item for item in objects if item["kind"] != "Deployment"))
+    apply(cluster.plane, (item for item in objects if item["kind"] != "Deployment"))
 
     def answer(action: StepAction) -> str:
         return make(cluster, pod_manifest(Helper(**helper), "trial", {}, action), "icy")
@@ -534,7 +552,7 @@ class Releases:
     """Helm on the cluster."""
 
     def __init__(self, cluster: Cluster, home: Path) -> None:
-        self.environ = {"HOME": str(home), "KUBECONFIG": str(cluster.plane.kubeconfig)}
+        self.environ = {"HOME": str(home), "KUBECONFIG": str(cluster.plane.kubeconfig), **RARE_GC}
 
     def say(self, *arguments: str, config: Json | None = None, chart: Path = CHART) -> str:
         """What Helm says to `helm ... chart`, whether it works or not."""

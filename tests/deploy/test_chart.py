@@ -10,6 +10,7 @@ import yaml
 from chaosd.loading.load import load_text
 from tests.deploy.configurations import HELPER
 from tests.deploy.tools import CHART, ROOT, Helm, Json, Refused
+from tests.support.tables import named_rows
 
 EXAMPLES = sorted((ROOT / "config").glob("*.yaml"))
 
@@ -122,28 +123,39 @@ def test_no_replicas(helm: Helm) -> None:
 # ---------------------------------------------------------------- wrong values
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("values", "says"),
-    [
-        ({"image": {"repository": ""}}, "image.repository is empty: build the image"),
-        ({"replicaCount": 3}, "/replicaCount"),
-        ({"replica": 1}, "'replica' not allowed"),
-        ({"etcdSecrets": ["Main"]}, "/etcdSecrets/0"),
-        ({"config": {"policies": [], "etcd": [{"name": "a"}]}}, "/config/etcd/0"),
-        ({"config": {"policies": [], "dryrun": False}}, "'dryrun' not allowed"),
-        ({"config": {"policies": [{"name": "web"}]}}, "'target', 'action', 'schedule'"),
-        ({"config": {"policies": [], "surveyEvery": "5 months"}}, "/config/surveyEvery"),
-        ({"config": {"policies": [], "surveyEvery": ""}}, "/config/surveyEvery"),
-        (
+    {
+        "no image": ({"image": {"repository": ""}}, "image.repository is empty: build the image"),
+        "three replicas": ({"replicaCount": 3}, "/replicaCount"),
+        "unknown value": ({"replica": 1}, "'replica' not allowed"),
+        "invalid Secret name": ({"etcdSecrets": ["Main"]}, "/etcdSecrets/0"),
+        "etcd without members": (
+            {"config": {"policies": [], "etcd": [{"name": "a"}]}},
+            "/config/etcd/0",
+        ),
+        "unknown configuration key": (
+            {"config": {"policies": [], "dryrun": False}},
+            "'dryrun' not allowed",
+        ),
+        "incomplete policy": (
+            {"config": {"policies": [{"name": "web"}]}},
+            "'target', 'action', 'schedule'",
+        ),
+        "invalid duration": (
+            {"config": {"policies": [], "surveyEvery": "5 months"}},
+            "/config/surveyEvery",
+        ),
+        "empty duration": ({"config": {"policies": [], "surveyEvery": ""}}, "/config/surveyEvery"),
+        "both monitors": (
             {"podMonitor": {"enabled": True}, "serviceMonitor": {"enabled": True}},
             "would read each metric twice",
         ),
-        (
+        "ServiceMonitor without a Service": (
             {"serviceMonitor": {"enabled": True}, "service": {"enabled": False}},
             "serviceMonitor.enabled needs service.enabled",
         ),
-    ],
-    ids=lambda item: item if isinstance(item, str) else "",
+    },
 )
 def test_wrong_values_are_named(helm: Helm, values: Json, says: str) -> None:
     """Helm refuses, and its message says which value it is."""

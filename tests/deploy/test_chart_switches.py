@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from chaosd.loading.load import load_text
-from tests.deploy.tools import CHART, ROOT, Helm, Json
+from tests.deploy.tools import CHART, ROOT, Helm, Json, parse_objects
 
 ALWAYS_THERE = {
     "ServiceAccount",
@@ -258,7 +258,7 @@ def test_the_network_policy_allows_egress_to_etcd(helm: Helm) -> None:
 def test_names(helm: Helm, release: str, values: Json, name: str) -> None:
     """They say whose they are; outside of the release's namespace they carry that namespace."""
     text = helm.run("template", release, str(CHART), "--namespace=ns", values=values)
-    objects = [item for item in yaml.safe_load_all(text) if item]
+    objects = parse_objects(text)
     here = {item["metadata"]["name"] for item in objects if item["metadata"].get("namespace")}
     away = {item["metadata"]["name"] for item in objects if not item["metadata"].get("namespace")}
     assert here == {name, f"{name}-config", f"{name}-own"}

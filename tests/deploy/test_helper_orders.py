@@ -10,6 +10,7 @@ import yaml
 
 from chaosd.actions import ACTIONS, Need
 from tests.deploy.tools import Helm, Json
+from tests.support.tables import named_rows
 
 HELPER = {"namespace": "helpers", "image": "registry.example/chaosd@sha256:" + 64 * "a"}
 ETCD = [
@@ -38,34 +39,49 @@ def allowed_orders(helm: Helm, values: Json) -> list[str]:
     return list(json.loads(allowed))
 
 
-@pytest.mark.parametrize(
+@named_rows(
     ("values", "orders"),
-    [
-        (config("evict"), "thaw"),
-        (config("cut"), "cut thaw"),
-        (config("cut", dryRun=True), "thaw"),
-        (config("freeze"), "freeze thaw"),
-        ({"configFile": yaml.safe_dump(config("freeze")["config"])}, "freeze thaw"),
-        (config("crash", target="controlPlane"), "crash thaw"),
-        (config("reboot", target="node"), "reboot thaw"),
-        (config("kill", target="etcd", clusters=["pods"]), "crash thaw"),
-        (config("kill", target="etcd", clusters=["hosts"]), "crash kill thaw"),
-        (config("freeze", dryRun=True), "thaw"),
-        (config("freeze", top={}), "thaw"),
-        (config("freeze", top={}) | env("CHAOSD_DRY_RUN", value=False), "freeze thaw"),
-        (config("freeze", top={}) | env("CHAOSD_DRY_RUN", **FROM_A_CONFIG_MAP), "freeze thaw"),
-        (config("freeze", top={"dryRun": True}) | env("CHAOSD_DRY_RUN", value=False), "thaw"),
-        (config("evict") | env("CHAOSD_POLICIES", **FROM_A_CONFIG_MAP), ALL),
-        (
+    {
+        "evict": (config("evict"), "thaw"),
+        "cut": (config("cut"), "cut thaw"),
+        "cut as a dry run": (config("cut", dryRun=True), "thaw"),
+        "freeze": (config("freeze"), "freeze thaw"),
+        "freeze in a file": (
+            {"configFile": yaml.safe_dump(config("freeze")["config"])},
+            "freeze thaw",
+        ),
+        "control plane crash": (config("crash", target="controlPlane"), "crash thaw"),
+        "reboot": (config("reboot", target="node"), "reboot thaw"),
+        "etcd in pods": (config("kill", target="etcd", clusters=["pods"]), "crash thaw"),
+        "etcd on hosts": (config("kill", target="etcd", clusters=["hosts"]), "crash kill thaw"),
+        "freeze as a dry run": (config("freeze", dryRun=True), "thaw"),
+        "dry run by default": (config("freeze", top={}), "thaw"),
+        "live by a variable": (
+            config("freeze", top={}) | env("CHAOSD_DRY_RUN", value=False),
+            "freeze thaw",
+        ),
+        "maybe live by a ConfigMap": (
+            config("freeze", top={}) | env("CHAOSD_DRY_RUN", **FROM_A_CONFIG_MAP),
+            "freeze thaw",
+        ),
+        "dry run despite a variable": (
+            config("freeze", top={"dryRun": True}) | env("CHAOSD_DRY_RUN", value=False),
+            "thaw",
+        ),
+        "policies from a ConfigMap": (
+            config("evict") | env("CHAOSD_POLICIES", **FROM_A_CONFIG_MAP),
+            ALL,
+        ),
+        "etcd from a variable": (
             config("kill", target="etcd", clusters=["x"]) | env("CHAOSD_ETCD", value="[]"),
             "crash kill thaw",
         ),
-        (
+        "another file is mounted": (
             config("evict")
             | {"extraVolumeMounts": [{"name": "mine", "mountPath": "/etc/chaosd/chaosd.yaml"}]},
             ALL,
         ),
-    ],
+    },
 )
 def test_only_the_orders_that_live_policies_may_need_and_always_a_thaw(
     helm: Helm, values: Json, orders: str

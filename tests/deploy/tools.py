@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-from tests.real.go import RARE_GC
+from tests.real.go import RARE_GC, tool_environment
 from tests.support.missing import lacks
 
 ROOT = Path(__file__).parents[2]
@@ -55,6 +55,8 @@ class Helm:
         """What helm prints; raises Refused. Sees no kubeconfig but the one that is given."""
         given = {"image": {"repository": IMAGE}, **(values or {})}
         environ = {"PATH": os.environ.get("PATH", ""), "HOME": "/nonexistent", **RARE_GC}
+        if self._cluster:
+            environ |= tool_environment(self._cluster)
         done = subprocess.run(
             [self.path, *arguments, "--values", "-"],
             input=yaml.safe_dump(given),
@@ -71,8 +73,10 @@ class Helm:
         """The rendered manifests, with their comments. Without a cluster they are cached."""
         arguments = ["template", "chaosd", str(CHART), "--namespace", namespace]
         if self._cluster:
-            # As an upgrade: an install would refuse what kubectl has applied before.
+            # As an upgrade: an install would refuse what was applied before.
             arguments += ["--dry-run=server", "--is-upgrade", f"--kubeconfig={self._cluster}"]
+            # Validation takes most of Helm's time, and the server validates what is applied.
+            arguments.append("--disable-openapi-validation")
             return self.run(*arguments, values=values)
         key = (namespace, repr(values or {}))
         if key not in self._rendered:

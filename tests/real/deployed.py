@@ -17,10 +17,11 @@ from chaosd.ledger import store
 from chaosd.ledger.ledger import Intent, Ledger, Result, Verdict
 from tests.contract.manifests import Json
 from tests.contract.site import Place, Site
-from tests.deploy.tools import IMAGE, Helm, find, parse_objects
+from tests.deploy.tools import IMAGE, Helm, find
+from tests.real.apply import apply
 from tests.real.control_plane import ControlPlane, binary
 from tests.real.daemon import Daemon, environment
-from tests.real.go import RARE_GC
+from tests.real.go import tool_environment
 from tests.support.waiting import until
 
 _FIELDS = ("name", "namespace")
@@ -89,7 +90,7 @@ class Volume:
 
 
 class Deployed:
-    """The chart with this configuration, applied by kubectl to a namespace of its own.
+    """The chart with this configuration, applied to a namespace of its own.
 
     kwok pretends to run the pods of its Deployment. What :meth:`daemon` starts takes the place of
     one: it has the arguments and the environment of that pod's container, the ConfigMap as a
@@ -128,9 +129,8 @@ class Deployed:
     def configure(self, config: Json) -> None:
         """Upgrade to another configuration, rights included, and let the pods' volume follow."""
         values = {**self._values, "config": config}
-        text = self._helm.text(values, self.home.name)
-        self.objects = parse_objects(text)
-        self.kubectl("apply", "--validate=strict", "--filename=-", given=text)
+        self.objects = self._helm.objects(values, self.home.name)
+        apply(self.plane, self.objects)
         self._mount()
 
     def edit(self, text: str) -> None:
@@ -147,7 +147,7 @@ class Deployed:
         done = subprocess.run(
             [*command, *arguments],
             input=given,
-            env=RARE_GC | environment(),
+            env=environment() | tool_environment(self.plane.kubeconfig),
             capture_output=True,
             text=True,
             check=False,

@@ -14,7 +14,7 @@ from tests.contract.manifests import OPT_IN, Json, budget, deployment, stateful_
 from tests.contract.site import Site
 from tests.real.control_plane import ControlPlane, binary
 from tests.real.daemon import Daemon, command, environment
-from tests.real.go import RARE_GC
+from tests.real.go import tool_environment
 from tests.real.kubeconfig import write_kubeconfig
 from tests.real.promises import Eviction, Span, Story, broken_promises
 
@@ -102,7 +102,7 @@ class Shop:
             capture_output=True,
             text=True,
             timeout=120,
-            env=RARE_GC | environment(),
+            env=environment() | tool_environment(self._plane.kubeconfig),
         )
         assert done.returncode == 0, done.stderr
         return done.stdout

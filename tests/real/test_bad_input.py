@@ -6,6 +6,7 @@ import json
 import signal
 import subprocess
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from urllib.error import HTTPError
 
@@ -92,7 +93,9 @@ def test_an_expired_token(real: Site, control_plane: ControlPlane, tmp_path: Pat
     assert chaosd.say("check", str(chaosd.config.folder / "chaosd.yaml"), "--cluster")[0] == 0
     chaosd.kubectl("delete", "secret", "bound")
     # The API server remembers for some seconds what it has accepted.
-    until(lambda: REFUSED in chaosd.say("status")[1])
+    with closing(Caller(chaosd.kubeconfig)) as account:
+        until(lambda: account.call("GET", "/version").status == 401)
+    assert REFUSED in chaosd.say("status")[1]
     code, text = chaosd.say("halt", "--reason", "x", "--timeout", "1")
     assert (code, REFUSED in text) == (1, True)
     with chaosd.daemon() as daemon:

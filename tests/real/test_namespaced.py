@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 
 from tests.contract.manifests import OPT_IN, deployment
 from tests.contract.site import Site
+from tests.real.apply import apply
 from tests.real.control_plane import ControlPlane
 from tests.real.deployed import Deployed, live, policy
 from tests.support.waiting import until
@@ -54,7 +54,7 @@ def test_without_read_permission_nothing_is_a_victim(
     ]
     rules = [rule for rule in role["rules"] if rule["resources"] != ["namespaces"]]
     assert len(rules) == len(role["rules"]) - 1
-    chaosd.kubectl("apply", "--filename=-", given=json.dumps({**role, "rules": rules}))
+    apply(control_plane, [{**role, "rules": rules}])
     with chaosd.daemon() as daemon:
         [missing] = until(lambda: daemon.said("a permission is missing"), daemon)
     assert f"may not get namespaces in namespace {shop.name}" in missing["why"]
