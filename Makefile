@@ -20,7 +20,7 @@ export PIP_DISABLE_PIP_VERSION_CHECK := 1
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help find-python venv test lint types contracts tests test-slow test-real test-browser test-deploy \
+.PHONY: help find-python venv test compile-tests lint types contracts tests test-slow test-real test-browser test-deploy \
 	test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts truth-table \
 	tools tools-go tools-deploy walks planted fmt demo bench bench-page bench-largest bench-real soak-etcd docs site pictures monitoring manifests audit lock clean
 
@@ -30,7 +30,13 @@ help: ## List the targets
 demo: $(READY) ## Watch chaosd kill pods in a simulated cluster (a minute)
 	$(BIN)/chaosd sandbox --demo
 
-test: lint types contracts tests ## Run lint, types, contracts and the quick tests
+test: $(READY) ## Run lint, types, contracts and the quick tests
+	@$(MAKE) --no-print-directory -j 2 compile-tests lint types contracts
+	@$(MAKE) --no-print-directory tests
+
+# On the core that mypy leaves idle. Else each worker would do it. `make tests` reports any error.
+compile-tests: $(READY)
+	@$(BIN)/pytest --collect-only -qq >/dev/null 2>&1 || :
 
 lint: $(READY) ## Check style and formatting
 	$(BIN)/ruff check .
@@ -58,7 +64,7 @@ planted: $(READY) ## Plant bugs into a copy of the code, and check that the test
 test-real: $(READY) ## Run the tests against a real control plane (needs Go, and minutes the first time)
 	@if command -v go >/dev/null; then $(MAKE) --no-print-directory tools tools-deploy; \
 	else echo "Go is missing (https://go.dev/dl/): going on with the binaries that there are."; fi
-	$(BIN)/pytest -q --real -n $(WORKERS) --dist loadfile tests/contract tests/real
+	$(BIN)/pytest -q --real -n $(WORKERS) --dist loadfile --no-loadscope-reorder tests/contract tests/real
 
 # The tests mostly wait for pods, so more of them run at once than there are cores.
 E2E := $(BIN)/pytest -q --e2e -n 3 --dist loadgroup --durations 5 tests/e2e
@@ -108,7 +114,7 @@ tools-go: $(READY) ## Install Go into .tools/go, for tools and tools-deploy
 test-deploy: $(READY) ## Test the chart, the Dockerfile and a release (needs Go, and `make tools`)
 	@if command -v go >/dev/null; then $(MAKE) --no-print-directory tools-deploy; \
 	else echo "Go is missing (https://go.dev/dl/): going on with the binaries that there are."; fi
-	$(BIN)/pytest -q tests/deploy
+	$(BIN)/pytest -q -n $(WORKERS) --dist loadfile tests/deploy
 
 tools-deploy: $(READY) ## Install Helm and the linters for test-deploy into .tools/bin
 	@tools/build.sh deploy

@@ -82,6 +82,7 @@ def test_each_scenario_has_a_valid_configuration(scenario: str) -> None:
     assert not configuration(scenario).dry_run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("option", ["--port", "--listen"])
 def test_a_port_that_is_taken_is_named(option: str) -> None:
     """In a sentence, with the options that choose another."""

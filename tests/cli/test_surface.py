@@ -123,6 +123,7 @@ def test_a_command_answers_as_described(shop: Shop, name: str) -> None:
     assert compare(name, answer.json) == []
 
 
+@pytest.mark.slow
 def test_the_routes_answer_as_described(tmp_path: Path) -> None:
     with served(tmp_path) as daemon:
         daemon.ready()

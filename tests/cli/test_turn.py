@@ -16,6 +16,8 @@ from tests.cli.support import Answer
 from tests.support.scenes.helper_side import HELPER
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.slow
+
 API = "shop/Deployment/api"
 
 
@@ -62,7 +64,6 @@ def test_it_kills_once_when_the_other_kill_is_over(shop: Shop, is_sent: bool) ->
     ]
 
 
-@pytest.mark.slow
 def test_a_turn_that_does_not_come_kills_nothing(shop: Shop) -> None:
     shop.write(shop.holding(other_kill(shop, is_sent=True)))
     with leading(shop):

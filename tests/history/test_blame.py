@@ -76,6 +76,7 @@ def told(process: Process, target: str, since: str = "") -> list[str]:
     return list(describe_answer(result, now, "UTC"))
 
 
+@pytest.mark.slow
 def test_kills_can_be_looked_up_months_later() -> None:
     """The ledger has long forgotten it; a process that has just begun answers as well."""
     scene = struck(on.shop, workload=on.WEB)
@@ -93,6 +94,7 @@ def test_kills_can_be_looked_up_months_later() -> None:
     assert line.endswith("the nearest kill was shop/web at 2026-03-04 10:00")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("trouble", ["forbidden", "lost", "deleted"])
 def test_a_failing_history_does_not_stop_kills(trouble: str) -> None:
     """Kills go on, and what is missing is said."""

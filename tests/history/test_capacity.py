@@ -55,6 +55,7 @@ def test_a_thousand_kills_a_day_are_all_kept() -> None:
     assert kept[kills[-1].id].shown.weaknesses == kills[-1].shown.weaknesses
 
 
+@pytest.mark.slow
 def test_one_tenants_long_texts_do_not_displace_other_kills() -> None:
     dice = random.Random(1)
     kills = measured_kills(600, 600)

@@ -122,6 +122,7 @@ def test_a_pod_of_a_drain_whose_eviction_was_unclear_is_kept_apart() -> None:
     assert kill.maybe == {"shop/Deployment/cart": ("cart-3",)}
 
 
+@pytest.mark.slow
 def test_each_kill_is_known_for_90_days_and_then_counted(lab: Lab) -> None:
     """A kill a day for a year, by a new process each day: nothing is lost or counted twice."""
     quiet = range(130, 160)  # two periods without any kill
@@ -215,6 +216,7 @@ def test_an_oversized_piece_loses_its_oldest_entries() -> None:
     assert _bytes(encode_sums(Sums(START, workloads=many))) <= MAX_DOCUMENT_BYTES
 
 
+@pytest.mark.slow
 def test_a_full_piece_drops_old_timelines_and_keeps_their_kills() -> None:
     moments = {hash_of(str(n)): Moments(hit=n) for n in range(30_000)}
     kills = [a_kill(number) for number in range(3)]
@@ -235,6 +237,7 @@ def test_many_gaps_are_joined_and_none_is_forgotten(lab: Lab) -> None:
     assert all(any(since <= day <= until for since, until in sums.gaps) for day in days)
 
 
+@pytest.mark.slow
 def test_kills_that_do_not_fit_are_reported_as_lost(lab: Lab) -> None:
     """Drains that took thousands of pods."""
     pods = {f"shop/Deployment/{n}": (hash_of(str(n)) * 9,) for n in range(4000)}

@@ -129,6 +129,7 @@ TERMS = st.fixed_dictionaries(
 )
 
 
+@pytest.mark.slow
 @given(
     selector=st.just({}) | st.dictionaries(KEYS, VALUES, max_size=1),
     terms=st.none() | st.lists(TERMS, max_size=3),

@@ -143,6 +143,7 @@ REQUIREMENTS = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(st.lists(REQUIREMENTS, max_size=5))
 def test_canonical_text_reads_back(requirements: list[Requirement]) -> None:
     """The text of any selector parses to that selector."""

@@ -171,6 +171,7 @@ def test_an_eviction_that_a_webhook_denies_counts_until_the_pod_has_stayed(
     assert [event["reason"] for event in scene.events()][:2] == ["ChaosUnclear"] * 2
 
 
+@pytest.mark.slow
 def test_a_drain_that_a_webhook_denies_gives_its_limit_back_when_all_pods_have_stayed() -> None:
     """The node is back long before; that its workloads are healthy doesn't tell whether a pod was
     moved."""

@@ -343,6 +343,7 @@ def test_a_workload_that_never_recovers_costs_few_requests() -> None:
     assert only(scene).closed_at is not None
 
 
+@pytest.mark.slow
 def test_many_open_intents_are_checked_in_turn() -> None:
     """Forty that are slow to recover: five looks a second, not forty."""
     scene = struck(on.web(3, opt_in=True), start=10**6)

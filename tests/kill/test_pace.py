@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from datetime import timedelta
 
+import pytest
+
 from chaosd.config.model import Limits, Policy, Select
 from chaosd.kill.attempt import SKIPPED
 from chaosd.reasons import Code
@@ -87,6 +89,7 @@ def test_a_slot_that_is_tried_again_is_reported_once() -> None:
     )
 
 
+@pytest.mark.slow
 def test_slots_that_wait_at_the_same_time_each_resume_correctly() -> None:
     """Each has killed one of its two victims. Neither tries its first one again."""
     own = Limits(per_hour=2)

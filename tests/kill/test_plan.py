@@ -6,6 +6,8 @@ from collections.abc import Iterable
 from datetime import datetime, timedelta
 from itertools import pairwise
 
+import pytest
+
 from chaosd.config.model import Limits, Select
 from chaosd.kill.forecast import policy_slots
 from chaosd.kill.survey import survey_rates
@@ -36,6 +38,7 @@ def due(scene: Scene, until: datetime, workloads: Iterable[str] = ()) -> list[st
 # ------------------------------------------------------------------ every slot once
 
 
+@pytest.mark.slow
 def test_every_slot_is_attempted_once_in_its_order() -> None:
     """The steps of the planner leave nothing out and do nothing twice."""
     scene = Scene(
@@ -52,6 +55,7 @@ def test_every_slot_is_attempted_once_in_its_order() -> None:
     assert len(attempted(process)) > 18
 
 
+@pytest.mark.slow
 def test_a_new_leader_takes_slots_from_that_moment_on() -> None:
     """A new leader takes none of the past, none twice, and none that is not its own."""
     scene = Scene(configured(policy(schedule=Every(MINUTE))), on.shop)
@@ -86,6 +90,7 @@ def test_a_stopping_process_plans_nothing_more() -> None:
     assert process.planned == []
 
 
+@pytest.mark.slow
 def test_a_slot_that_was_planned_late_runs_only_if_it_is_still_on_time() -> None:
     """The cluster could not be surveyed for a while: slots of then are counted, and not run."""
     scene = Scene(configured(policy(schedule=OFTEN), survey_every=MINUTE), on.shop)
@@ -105,6 +110,7 @@ def test_a_slot_that_was_planned_late_runs_only_if_it_is_still_on_time() -> None
     assert 0 < len(late) < len(afterwards)
 
 
+@pytest.mark.slow
 def test_a_policy_that_cannot_be_surveyed_holds_up_no_other() -> None:
     """The others go on at their times, and it does too when the cluster can be read again."""
     sets = Select(min_age=timedelta(0), kinds=("StatefulSet",))
@@ -199,6 +205,7 @@ def with_hours(cluster: Cluster) -> None:
         item["metadata"]["annotations"] = {"chaosd.io/windows": "Wed 09:00-14:00 UTC"}
 
 
+@pytest.mark.slow
 def test_team_windows_are_planned_ahead() -> None:
     """A plan made while they are closed has the kills of when they are open, and no others."""
     scene = Scene(configured(policy(schedule=OFTEN)), with_hours)
@@ -213,6 +220,7 @@ def test_team_windows_are_planned_ahead() -> None:
     assert max(slot.at.hour for slot in slots) == 13
 
 
+@pytest.mark.slow
 def test_the_gap_holds_between_the_kills_of_a_workload() -> None:
     """A slot within the gap of the workload's last kill is skipped for it."""
     close = MeanTime(timedelta(minutes=10), timedelta(minutes=6))

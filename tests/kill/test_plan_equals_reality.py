@@ -208,6 +208,7 @@ def test_a_restart_in_the_middle_changes_nothing() -> None:
     assert len(life.scene.processes) == 4
 
 
+@pytest.mark.slow
 def test_a_forecast_from_now_on_knows_the_ledger() -> None:
     """What was killed so far binds what comes."""
     life = Life.begin(SEEDS[1])

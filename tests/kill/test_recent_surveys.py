@@ -61,6 +61,7 @@ def test_a_new_configuration_is_surveyed_again():
     assert is_surveying(scene, leader)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("labels", "code"), [({"chaosd.io/enabled": "false"}, Code.VETOED), ({}, Code.NOT_OPTED_IN)]
 )

@@ -254,6 +254,7 @@ def test_an_invalid_file_after_a_later_reservation() -> None:
     assert (only(scene).result, pods_on(scene)) == (Result.KILLED, ["agent"])
 
 
+@pytest.mark.slow
 def test_a_file_that_stays_invalid_does_not_hold_a_node() -> None:
     """At the deadline what was taken is put back anyway."""
     scene, process, hook = scene_of(configured(drains()), nodes, spoiled)

@@ -216,6 +216,7 @@ def test_remembered_gaps_never_take_the_room_of_a_halt() -> None:
     assert (stored.halt, stored.last_kills) == (STOP, last_kills)
 
 
+@pytest.mark.slow
 def test_refused_kills_never_fill_the_ledger() -> None:
     """A webhook can refuse every eviction, and refusals count in no limit."""
     dice = random.Random(1)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from datetime import timedelta
 
+import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
@@ -114,6 +115,7 @@ def test_a_drain_does_not_start_if_it_would_leave_no_space_for_a_halt() -> None:
     assert (drains.taints(scene), can_halt(scene)) == ([], True)
 
 
+@pytest.mark.slow
 def test_a_ledger_full_of_old_last_kills_heals_and_keeps_a_long_gap() -> None:
     def fill(cluster: Cluster) -> None:
         two_tenants(cluster)

@@ -122,6 +122,7 @@ TOP = st.fixed_dictionaries(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=60)
 @given(st.text() | JSON.map(json.dumps) | TOP.map(json.dumps))
 @example("1" * 5000)

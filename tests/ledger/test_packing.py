@@ -62,6 +62,7 @@ def test_halts_and_what_is_under_way_stay_readable_in_a_packed_ledger() -> None:
     assert {outcome.seen for outcome in decode(text).outcomes.values()} == {"gr?n"}
 
 
+@pytest.mark.slow
 def test_a_ledger_that_is_too_large_to_unpack_counts_as_full() -> None:
     ledger = many_outcomes(MAX_UNPACKED_BYTES // 2_000 + 100, "x" * 2_000)
     text = encode(ledger)

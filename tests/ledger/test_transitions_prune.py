@@ -113,6 +113,7 @@ def histories(draw: st.DrawFn) -> tuple[Ledger, datetime]:
     return ledger, now + draw(SPANS)
 
 
+@pytest.mark.slow
 @settings(max_examples=150)
 @given(histories(), SPANS, SPANS, SPANS, SPANS)
 def test_pruning_changes_no_decision(

@@ -288,6 +288,7 @@ def test_after_a_rollback_to_format_2_nothing_is_killed_and_nodes_return(tmp_pat
     assert seen == {"attempt": "skipped", "victims": [], "taints": [], "unchanged": True}
 
 
+@pytest.mark.slow
 def test_the_release_of_format_3_recognizes_a_newer_ledger(tmp_path: Path) -> None:
     """So it neither uses nor repairs it."""
     refusal = run_release(FIRST, READER_OF_FORMAT_3, ledger_with_a_held_node(), tmp_path)
@@ -305,6 +306,7 @@ print(json.dumps([record.workload for record in (*decode(ledger).all_intents(), 
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", [THIRD, LATEST])
 def test_a_release_reads_the_ledger_and_history_of_a_witnessed_kill(
     release: str, tmp_path: Path
@@ -338,6 +340,7 @@ print(json.dumps({name: schema["enum"] for name, schema in types.items() if "enu
 """
 
 
+@pytest.mark.slow
 def test_no_closed_enum_has_a_value_that_the_last_release_takes_for_damage(tmp_path: Path) -> None:
     known = run_release(LATEST, STORED_ENUMS, "", tmp_path)
     today = json.loads(subprocess.check_output([sys.executable, "-c", STORED_ENUMS]))

@@ -64,6 +64,7 @@ def test_any_punctuation(text: str) -> None:
     assert is_one_or_the_other(load_text(text, {}, NOW))
 
 
+@pytest.mark.slow
 @given(st.dictionaries(KEYS, VALUES, max_size=5))
 def test_any_values_under_known_keys(values: dict[str, Any]) -> None:
     """Keys that chaosd knows, in the wrong places and with any values, don't make loading fail."""

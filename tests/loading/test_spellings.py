@@ -138,6 +138,7 @@ def test_the_hint_for_an_offset_has_that_offset(form: str) -> None:
         assert NOW.astimezone(ZoneInfo(zone)).utcoffset() == timedelta(hours=hours)
 
 
+@pytest.mark.slow
 @seed(32)
 @settings(max_examples=150)
 @given(st.data(), st.sampled_from(ZONES))
@@ -150,6 +151,7 @@ def test_a_mistyped_zone_suggests_the_right_zone_or_none(data: st.DataObject, zo
     )
 
 
+@pytest.mark.slow
 @seed(32)
 @settings(max_examples=150)
 @given(st.data(), st.frozensets(st.integers(0, 6), min_size=1))
@@ -193,6 +195,7 @@ def test_an_opposite_word_is_not_suggested() -> None:
             assert {closest_match(other, words) for other in opposites - {*words}} == {None}
 
 
+@pytest.mark.slow
 @seed(32)
 @settings(max_examples=200)
 @given(st.data(), st.sampled_from(vocabularies()))
@@ -272,6 +275,7 @@ VALUES = (
 ANNOTATIONS = ("windows", "paused-until", "min-gap", "mean-time-between-kills", "enabled")
 
 
+@pytest.mark.slow
 @seed(32)
 @settings(max_examples=100)
 @given(st.sampled_from(VALUES), SOUP)
@@ -283,6 +287,7 @@ def test_any_value_is_read_or_refused(value: str, text: str) -> None:
         assert problem.message.isprintable()
 
 
+@pytest.mark.slow
 @seed(32)
 @settings(max_examples=200)
 @given(st.sampled_from(ANNOTATIONS), SOUP)

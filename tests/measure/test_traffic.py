@@ -163,6 +163,7 @@ def test_few_requests_or_a_few_new_errors_clear_no_workload(counts: Counts) -> N
     assert evaluate_counts(SOURCES[0], counts) == Shown()
 
 
+@pytest.mark.slow
 def test_usual_errors_seldom_blame_a_kill() -> None:
     """Fewer than one in a hundred placebo kills, however many errors there always are."""
     dice = random.Random(1)

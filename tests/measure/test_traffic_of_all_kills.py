@@ -33,6 +33,8 @@ from tests.support.scenes.helper_side import HELPER, HELPERS
 from tests.support.scenes.scene import Scene, configured, only, policy
 from tests.tools.monitoring.prometheus import Prometheus
 
+pytestmark = pytest.mark.slow
+
 Rates = Callable[[int], tuple[float, float]]
 """Successes and errors in one second, by the seconds since the kill."""
 
@@ -267,7 +269,6 @@ def test_an_eviction_is_not_blamed_for_a_crash_that_follows_it(eviction: Intent)
     assert not is_mixed(Action.EVICT, 100)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("kills", "is_weakness"), [(5, False), (6, True)])
 def test_errors_must_repeat_more_often_than_restarts(kills: int, is_weakness: bool) -> None:
     """They are watched for longer, and known to be absent for only ten minutes before."""

@@ -173,6 +173,7 @@ def test_a_store_of_one_cluster_needs_no_configuration(server: Server) -> None:
     assert FAILS in shown(server, "empty").passed
 
 
+@pytest.mark.slow
 def test_a_partial_response_clears_no_workload() -> None:
     data = {"resultType": "vector", "result": [{"metric": {}, "value": [1, "5000"]}]}
     with Stub(http({"status": "success", "data": data, "warnings": ["a store is down"]})) as stub:

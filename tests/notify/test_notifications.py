@@ -219,6 +219,7 @@ def quarter(dice: random.Random) -> Iterator[tuple[datetime, Intent]]:
             yield at, kill(at, workload, verdict, shown=Shown(drops), closed_at=at + HOUR)
 
 
+@pytest.mark.slow
 def test_a_healthy_team_rarely_gets_a_message() -> None:
     """Under two messages a month, in a quarter in which its neighbour has all kinds of trouble."""
     reported, sent, recent = SentLog(), Counter[str](), list[Intent]()

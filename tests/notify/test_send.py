@@ -31,6 +31,7 @@ def test_a_webhook_and_a_mailbox() -> None:
     assert LINES in mail.get_content().replace("\r", "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("status", [403, 500])
 def test_a_refusal_reports_only_its_status(status: int) -> None:
     """Not the address."""

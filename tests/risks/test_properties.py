@@ -6,6 +6,8 @@ import math
 from collections import Counter
 from random import Random
 
+import pytest
+
 from chaosd.findings import Finding
 from chaosd.k8s.selector import from_label_selector
 from chaosd.risks.files.manifests import judge_manifests
@@ -191,6 +193,7 @@ def test_all_fixes_of_a_scan_can_be_applied_together() -> None:
     assert min(fixes.values()) >= 20, fixes
 
 
+@pytest.mark.slow
 def test_files_and_cluster_give_the_same_answer() -> None:
     def essence(findings: list[Finding]) -> list[object]:
         """Without the place, and without since when a budget has blocked."""

@@ -16,6 +16,8 @@ from chaosd.sandbox.server import AcceleratedClock, SandboxServer
 from tests.support import scenarios
 from tests.support.missing import find_program
 
+pytestmark = pytest.mark.slow
+
 Kubectl = Callable[..., str]
 SPEED = 20.0
 

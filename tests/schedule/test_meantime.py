@@ -98,6 +98,7 @@ def test_the_mean_matches_the_configured_one(name: str, mean: int, gap: int) -> 
     assert workloads * YEARS / len(result) / HOUR == pytest.approx(mean, rel=0.02)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "mean", "gap"), CASES)
 def test_kills_are_spread_evenly_over_open_time(name: str, mean: int, gap: int) -> None:
     """Each local hour of each weekday gets its share (chi-square, p = 0.001)."""

@@ -6,6 +6,7 @@ from datetime import date, datetime, timedelta
 from itertools import pairwise
 from zoneinfo import ZoneInfo
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -72,6 +73,7 @@ TIMES = st.builds(
 SPAN = timedelta(days=6)
 
 
+@pytest.mark.slow
 @given(WINDOWS, TIMES, st.integers(0, 6 * 1_440))
 def test_openings_agree_with_intervals(windows: Windows, after: datetime, minutes: int) -> None:
     """A time is open exactly when an interval holds it, and changes at its edges."""
@@ -111,6 +113,7 @@ def test_intervals_do_not_depend_on_the_start_of_the_query(
     assert all(left[1] < right[0] for left, right in pairwise(whole))
 
 
+@pytest.mark.slow
 @given(WINDOWS, TIMES, st.integers(0, 6 * 1_440), st.sampled_from([0, 10, 60, 480, 2_000]))
 def test_a_kill_may_start_only_if_the_window_is_open_until_the_deadline(
     windows: Windows, after: datetime, minutes: int, deadline_minutes: int

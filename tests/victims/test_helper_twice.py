@@ -6,6 +6,7 @@ from datetime import timedelta
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
@@ -70,6 +71,7 @@ class Story:
             self.known = fence(self.lab.reads, self.intent, self.step, now).state
 
 
+@pytest.mark.slow
 @settings(max_examples=40, deadline=None)
 @given(
     made=SECONDS,

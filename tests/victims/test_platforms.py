@@ -86,6 +86,7 @@ def test_a_runtime_class_is_known_by_more_than_its_name(handler, overhead, cause
     assert cause in reasons if cause else not reasons
 
 
+@pytest.mark.slow
 def test_many_pods_out_of_reach_do_not_starve_another() -> None:
     def fill(cluster) -> None:
         scenarios.namespace(cluster, HELPERS)

@@ -48,6 +48,7 @@ def test_it_serves_the_contract_until_sigterm(servers: Servers, tmp_path: Path, 
     assert PASSWORD not in log.read_text()
 
 
+@pytest.mark.slow
 def test_cluster_mode_is_refused(servers: Servers) -> None:
     port, bus = steady_ports(2)
     server = servers.redis("cluster-enabled yes", f"cluster-port {bus}")
@@ -89,6 +90,7 @@ def test_bad_input_is_explained(arguments: str, error: str) -> None:
     assert "hunter2" not in result.output
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("query", "is_port_taken", "error"),
     [("sslmode=maybe", False, "sslmode"), ("", True, "--listen: can't listen")],

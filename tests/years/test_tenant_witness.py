@@ -45,6 +45,7 @@ def _largest(page: str) -> Iterator[str]:
         yield from [f"{name} {MAX_NUMBER // 50}\n"] * 9 if "_total" in name else [line]
 
 
+@pytest.mark.slow
 def test_no_value_breaks_the_search_for_a_witness(tmp_path: Path) -> None:
     """One value at a time, in the fields that lead to its address."""
     year = YearWithTenantsWitness(0, tmp_path)

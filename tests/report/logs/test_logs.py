@@ -183,6 +183,7 @@ VALUES = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(st.dictionaries(st.text(), VALUES, max_size=4))
 def test_any_value_can_be_logged(fields: dict[str, Any]) -> None:
     """Redaction never fails, and leaves something that JSON can carry."""

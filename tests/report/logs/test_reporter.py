@@ -75,6 +75,7 @@ def test_a_skipped_attempt_tells_all_its_reasons() -> None:
     assert "intent" not in line
 
 
+@pytest.mark.slow
 def test_what_did_not_recover_is_a_warning() -> None:
     """An alert on log levels finds the workload that is down."""
     scene = Scene()

@@ -126,6 +126,7 @@ def test_a_budget_alone_is_not_an_all_clear() -> None:
     assert chaosd("risks", "-f", file, "--strict").code == 2
 
 
+@pytest.mark.slow
 def test_a_long_list_has_the_line_of_each_item() -> None:
     services = [yaml.safe_load(service("other"))] * 2000
     items = [*json.loads(json.dumps(services)), *yaml.safe_load_all(app(1))]

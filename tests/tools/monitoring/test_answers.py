@@ -213,6 +213,7 @@ def test_it_works_without_a_cluster_label(prometheus: Prometheus) -> None:
     assert clusters == [("this cluster", "none", "var-cluster=")]
 
 
+@pytest.mark.slow
 def test_nothing_is_claimed_before_the_evidence_is_read(prometheus: Prometheus) -> None:
     """No query makes up a zero, and each panel has its own words for having no data."""
     for panel in panels(RESILIENCE)[1:]:

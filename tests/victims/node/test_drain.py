@@ -185,6 +185,7 @@ def test_a_workload_that_lost_no_pod_is_not_judged() -> None:
     assert only(scene).verdict is Verdict.RECOVERED
 
 
+@pytest.mark.slow
 def test_a_workload_that_was_broken_before_is_not_blamed_on_the_drain() -> None:
     """One of its pods, on another node, isn't Ready before or after."""
 

@@ -234,6 +234,7 @@ RULES = st.builds(
 HELD = st.frozensets(st.sampled_from(["n0", "n1", "gone"]))
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(NODES, st.booleans()), min_size=1, max_size=8), RULES, HELD)
 def test_any_allowed_victim_leaves_the_fleet_within_its_rules(
     read: list[tuple[Node, bool]], rules: NodeRules, ours: frozenset[str]

@@ -206,6 +206,7 @@ def test_a_denied_helper_leaves_only_a_drain() -> None:
     assert taints(scene) == []
 
 
+@pytest.mark.slow
 def test_a_machine_that_does_not_come_back_is_not_recovered() -> None:
     """At the deadline the taint goes, and chaos stops there until it heals."""
     scene, process = begun()

@@ -107,6 +107,7 @@ def test_a_protected_machine_is_not_even_drained() -> None:
     assert (cloud.ended, taints(scene)) == ({}, [])
 
 
+@pytest.mark.slow
 def test_a_pool_that_stays_smaller_is_not_recovered() -> None:
     """Nobody brings the machine back: chaos stops until somebody does."""
     scene, process, cloud = begun()
