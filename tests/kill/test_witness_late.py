@@ -159,7 +159,14 @@ def test_without_a_start_time_a_restart_resets_the_count(container: int, result:
 
 def test_a_restart_inside_the_container_shows_by_a_counter_that_fell() -> None:
     ledger = note_counts(Ledger(), {DB: Answer(START, "uid", 0, Counters(500, 0, lost=4))})
-    assert newly_lost(ledger, DB, Answer(START, "uid", 0, Counters(10, 0, lost=4))) == 4
+    later = START + timedelta(seconds=3)
+    assert newly_lost(ledger, DB, Answer(later, "uid", 0, Counters(10, 0, lost=4))) == 4
+
+
+def test_readings_that_overtake_each_other_show_no_restart() -> None:
+    ledger = note_counts(Ledger(), {DB: Answer(START, "uid", 0, Counters(601, 0, lost=4))})
+    second = Answer(START + timedelta(milliseconds=1), "uid", 0, Counters(600, 0, lost=4))
+    assert newly_lost(ledger, "shop/StatefulSet/sibling", second) == 0
 
 
 def test_a_count_from_the_future_hides_no_loss() -> None:

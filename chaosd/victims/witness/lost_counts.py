@@ -31,6 +31,8 @@ MAX_COUNTS = 300
 """Workloads whose witness's count the ledger remembers."""
 _MAX_READING_AGE = timedelta(minutes=5)
 """A count that is dated further ahead of a reading was stored by a wrong clock."""
+_MAX_OVERLAP = timedelta(seconds=2)
+"""Of two readings that began so close together, the second may have been answered first."""
 _LAST_READING_TIME = timedelta(seconds=5)
 """Readings are some seconds apart, so the one that shows the count at a deadline comes after it."""
 
@@ -43,7 +45,8 @@ def newly_lost(ledger: Ledger, workload: str, answer: Answer) -> int:
     known = _last_count(ledger, workload, answer)
     if known is None or _is_outdated(answer, known):
         return 0
-    counters = Counters(ok=known.ok, outage=0, lost=known.lost, started=known.started)
+    ok = known.ok if abs(answer.at - known.at) > _MAX_OVERLAP else 0
+    counters = Counters(ok=ok, outage=0, lost=known.lost, started=known.started)
     return lost_since(Baseline(known.uid, counters, known.restarts), answer)
 
 
