@@ -24,3 +24,9 @@ def test_a_stall_explains_only_a_request_that_was_under_way(pod):
     assert mismatch.disturbance == "the control stalled for 3.0 s"
     with pytest.raises(AssertionError):
         Met(calls, [(20, 30)]).compare("shop/victim", check)
+
+
+def test_a_short_stall_does_not_explain_a_long_hang():
+    calls = CALLS | {"other": [(0, 1, "ok"), (60, 65, "hung")]}
+    with pytest.raises(AssertionError, match="the other pod"):
+        Met(calls, [(61, 61.6)]).compare("shop/victim", check)

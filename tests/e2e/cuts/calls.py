@@ -5,10 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from tests.e2e.disturbance import Mismatch, Stall, describe_stalls, overlaps
+from tests.e2e.disturbance import Mismatch, Stall, count_seconds, describe_stalls
 
 Calls = list[tuple[float, str]]
 """When each request was sent, and whether it was `ok`, `failed` or `hung`."""
+
+
+def _is_stalled(stalls: Sequence[Stall], began: float, ended: float) -> bool:
+    """For most of the request: a short stall doesn't explain a long hang."""
+    within = [(max(a, began), min(b, ended)) for a, b in stalls if a <= ended and began <= b]
+    return count_seconds(within) > (ended - began) / 2
 
 
 @dataclass(frozen=True)
@@ -34,7 +40,9 @@ class Met:
     def _check(self, victim: str, check: Callable[[Calls], None], stalls: Sequence[Stall]) -> None:
         calls = {
             pod: [
-                (a, result) for a, b, result in sent if result == "ok" or not overlaps(stalls, a, b)
+                (a, result)
+                for a, b, result in sent
+                if result == "ok" or not _is_stalled(stalls, a, b)
             ]
             for pod, sent in self.calls.items()
         }

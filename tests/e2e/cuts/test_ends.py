@@ -37,7 +37,9 @@ def begin_cut(chaosd):
 
 def last_failure(calls):
     assert [result for _, result in calls[-3:]] == ["ok"] * 3
-    return max(sent for sent, result in calls if result != "ok")
+    failures = [sent for sent, result in calls if result != "ok"]
+    assert failures, "the cut had no effect"
+    return max(failures)
 
 
 def wait_out_the_hold(began):

@@ -40,10 +40,14 @@ class Met:
             yield self._mismatch(witnessed, excess)
 
     def _mismatch(self, witnessed: float, excess: float) -> Mismatch:
+        stalls = self.stalls
+        if witnessed < self.outage:  # a stall at another time can't excuse a missed outage
+            gaps = [(began, began + seconds) for began, seconds in self.gaps]
+            stalls = tuple(stall for stall in stalls if overlaps(gaps, *stall))
         # A gap counts in full once it is over the minimum, so a stall can add that much more.
-        explained = count_seconds((start - _MIN_GAP, end) for start, end in self.stalls)
+        explained = count_seconds((start - _MIN_GAP, end) for start, end in stalls)
         outages = f"{witnessed:.1f} s for the witness, and {self.outage:.1f} s for the client"
-        disturbance = describe_stalls(self.stalls) if excess <= explained else None
+        disturbance = describe_stalls(stalls) if excess <= explained else None
         return Mismatch(f"the outage was {outages}", disturbance)
 
 
