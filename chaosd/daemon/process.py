@@ -84,10 +84,10 @@ class Process:
 
     def start(self) -> None:
         """Start every thread; the configuration must have been loaded."""
-        self._started = True
         self.timetable.start()
         for loop in (*self._loops, *self._watchers):
             loop.start()
+        self._started = True  # last, because /healthz is already answering
 
     def answers(self, metrics: Metrics) -> Answers:
         """Collect what the HTTP servers need to answer requests."""

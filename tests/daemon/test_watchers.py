@@ -50,6 +50,23 @@ def test_a_watcher_runs_until_the_process_stops(tmp_path: Path) -> None:
     )
 
 
+def test_a_loop_that_has_yet_to_start_is_not_stuck(tmp_path: Path) -> None:
+    """/healthz answers before the threads start. Here, each one asks as soon as it runs."""
+    answers = []
+
+    def ask() -> datetime:
+        answers.append(daemon.process.unhealthy())
+        return START + timedelta(days=1)
+
+    watchers = {f"asker-{number}": ask for number in range(10)}
+    clock = AcceleratedClock(START)
+    with Site(tmp_path, RARELY, fill=only_web, now=clock.now, patient=True) as site:
+        daemon = Inside(site, clock, "tested", PATIENCE, watchers)
+        with daemon:
+            site.until(lambda: len(answers) >= len(watchers))
+    assert set(answers) == {()}
+
+
 def test_stopping_does_not_wait_for_a_watcher(tmp_path: Path) -> None:
     """Members that don't answer hold up nothing: the lease is given back, and all that
     can be lost has ended."""
