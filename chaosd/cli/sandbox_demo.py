@@ -26,10 +26,12 @@ from chaosd.evidence.trials import Outcome
 from chaosd.evidence.witness import describe_writes
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import Object, WorkloadKey
+from chaosd.k8s.owner_keys import ENABLED
 from chaosd.kill.log_events import IntentEvent
 from chaosd.kube.api import STRATEGIC
 from chaosd.kube.resources import WORKLOADS
 from chaosd.ledger.ledger import Intent, Result, Verdict
+from chaosd.ledger.shown import Served
 from chaosd.ledger.verbs import describe_victim, verb
 from chaosd.reasons import Code, Reasons
 from chaosd.report.logs.log import configure
@@ -41,7 +43,9 @@ from chaosd.sandbox.server import AcceleratedClock
 BLACKOUT = "a blackout window from start to end"
 FIXED_WORKLOAD = "a workload that no longer drops connections"
 CASCADE = "a workload that falls over with another"
-_NEED_TRAFFIC = {FIXED_WORKLOAD: 1, "noReadyEndpoint": 1, STAYS_IN_SERVICE: 1, LOSES_DATA: 1}
+NO_SERVICE = "a workload that has no Service to check"
+_OUTAGE = "noReadyEndpoint"
+_NEED_TRAFFIC = (Outcome.SURVIVED, FIXED_WORKLOAD, _OUTAGE, STAYS_IN_SERVICE, LOSES_DATA)
 """The parts that need pods with addresses of their own, which only Linux has on loopback."""
 PARTS: Mapping[str, int] = {
     Verdict.RECOVERED: 5,
@@ -50,7 +54,8 @@ PARTS: Mapping[str, int] = {
     Code.DISRUPTION_BUDGET: 1,
     BLACKOUT: 1,
     CASCADE: 1,
-    **(_NEED_TRAFFIC if sys.platform == "linux" else {}),
+    NO_SERVICE: 1,
+    **dict.fromkeys(_NEED_TRAFFIC if sys.platform == "linux" else (), 1),
 }
 """What the demo must show, and at least how often."""
 OWN_FILE_PARTS: Mapping[str, int] = {Verdict.RECOVERED: PARTS[Verdict.RECOVERED]}
@@ -58,6 +63,10 @@ OWN_FILE_PARTS: Mapping[str, int] = {Verdict.RECOVERED: PARTS[Verdict.RECOVERED]
 _MAX_SECONDS = 150.0
 """The demo's time limit in real seconds, at the default speed."""
 _SPARED = "logging/DaemonSet/agent"
+_STAYS_DOWN = WorkloadKey.parse("billing/Deployment/invoices")
+_BEFORE_IT_STAYS_DOWN = frozenset({CASCADE, _OUTAGE})
+"""The parts that need a kill in the same namespace, which is spared afterwards. A busy machine
+skips attempts, so the schedules alone don't keep this order."""
 
 
 class Story(Reporter):
@@ -174,14 +183,17 @@ class Story(Reporter):
             return
         self._checked.add(intent.id)
         assessment = assess_intent(intent)
-        _, serving = serving_of(intent)
+        served, serving = serving_of(intent)
         serving += "; a probe failed" if Caveat.PROBE_FAILED in assessment.caveats else ""
         if assessment.outcome is Outcome.FAILED:
             self.tell(f"{intent.workload} did NOT SURVIVE, it {serving}", "bold magenta")
         elif assessment.outcome is Outcome.SURVIVED:
             self.tell(f"{intent.workload} SURVIVED, it {serving}", "bold green")
+            self.shown[Outcome.SURVIVED] += 1
         elif assessment.outcome is Outcome.RECOVERED:
             self.tell(f"{intent.workload} RECOVERED, it {serving}", "green")
+            if served is Served.NO_SERVICE:
+                self.shown[NO_SERVICE] += 1
         else:
             self.tell(f"{intent.workload}: {serving}", "yellow")
 
@@ -204,7 +216,13 @@ def run_demo(stage: Stage, story: Story, ended: Event) -> int:
     """
     deadline = time.monotonic() + _MAX_SECONDS * max(1.0, SPEED / stage.clock.speed)
     fixed = set[str]()
+    is_held_back = False
     while (missing := story.missing) and time.monotonic() < deadline:
+        must_wait = not _BEFORE_IT_STAYS_DOWN.isdisjoint(missing)
+        if must_wait != is_held_back:
+            labels = {ENABLED: "false" if must_wait else "true"}
+            _patch(stage, _STAYS_DOWN, {"metadata": {"labels": labels}})
+            is_held_back = must_wait
         for workload in story.remedies.keys() - fixed:
             fixed.add(workload)
             _apply_fix(stage, story, WorkloadKey.parse(workload))
@@ -220,11 +238,14 @@ def run_demo(stage: Stage, story: Story, ended: Event) -> int:
 
 def _apply_fix(stage: Stage, story: Story, workload: WorkloadKey) -> None:
     """Apply the fix that a kill suggested, as the workload's team would."""
-    patch = yaml.safe_load(story.remedies[str(workload)])
+    _patch(stage, workload, yaml.safe_load(story.remedies[str(workload)]))
+    story.tell(f"the team of {workload} adds a preStop sleep", "bold blue")
+
+
+def _patch(stage: Stage, workload: WorkloadKey, patch: Mapping[str, object]) -> None:
     resource = WORKLOADS[workload.kind]
     api = stage.connection.api
     api.patch(resource, workload.namespace, workload.name, patch, Object, kind=STRATEGIC)
-    story.tell(f"the team of {workload} adds a preStop sleep", "bold blue")
 
 
 def _print_summary(stage: Stage, story: Story) -> None:

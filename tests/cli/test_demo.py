@@ -7,7 +7,7 @@ import re
 import pytest
 
 from chaosd.cli.sandbox import START
-from chaosd.cli.sandbox_demo import BLACKOUT, CASCADE, FIXED_WORKLOAD, PARTS, Story
+from chaosd.cli.sandbox_demo import BLACKOUT, CASCADE, FIXED_WORKLOAD, NO_SERVICE, PARTS, Story
 from chaosd.evidence.codes import LOSES_DATA, STAYS_IN_SERVICE
 from chaosd.kill.admission import Conditions
 from chaosd.ledger.ledger import Result, Verdict
@@ -19,7 +19,15 @@ from chaosd.schedule.windows import Always, Windows
 from tests.cli.support import in_a_process
 from tests.ledger.ledgers import changed, configuration, dry, intent, led, policy
 
-WEAK = (CASCADE, FIXED_WORKLOAD, "noReadyEndpoint", STAYS_IN_SERVICE, LOSES_DATA)
+MEASURED = (
+    CASCADE,
+    NO_SERVICE,
+    "survived",
+    FIXED_WORKLOAD,
+    "noReadyEndpoint",
+    STAYS_IN_SERVICE,
+    LOSES_DATA,
+)
 
 
 def look(*, is_open: bool) -> Status:
@@ -41,9 +49,9 @@ def test_an_empty_demo_lists_everything_it_has_yet_to_show() -> None:
     story.settled(changed(dry(), result=Result.DRY_RUN))
     for is_open in (True, False):
         story.record_status(look(is_open=is_open))
-        assert story.missing == [Verdict.NOT_RECOVERED, BLACKOUT, *WEAK]
+        assert story.missing == [Verdict.NOT_RECOVERED, BLACKOUT, *MEASURED]
     story.record_status(look(is_open=True))
-    assert story.missing == [Verdict.NOT_RECOVERED, *WEAK]
+    assert story.missing == [Verdict.NOT_RECOVERED, *MEASURED]
 
 
 def test_a_verdict_has_its_public_name(capsys: pytest.CaptureFixture[str]) -> None:
@@ -58,7 +66,8 @@ def test_a_verdict_has_its_public_name(capsys: pytest.CaptureFixture[str]) -> No
 def test_a_run_shows_all_that_the_readme_says() -> None:
     """Evictions and recoveries, a blackout window, a budget that refuses, a dry run, a workload
     that may not be touched with its reason, and what was learnt about others; then it ends."""
-    answer = in_a_process("sandbox", "--demo")
+    # At the default speed, a busy machine misses most of the daemon's time limits.
+    answer = in_a_process("sandbox", "--demo", "--speed", 4)
     assert answer.code == 0, answer
     story, _, summary = answer.out.partition("\nWhy logging/DaemonSet/agent was never killed:")
     assert len(re.findall(r": KILLED pod ", story)) > PARTS[Verdict.RECOVERED], answer
@@ -68,7 +77,6 @@ def test_a_run_shows_all_that_the_readme_says() -> None:
         "the blackout window is over: open again",
         "search: eviction refused by a PodDisruptionBudget: ",
         "team: dry run, would have killed pod team-a/",
-        "shop/Deployment/web: a pod stopped accepting connections ",
         "the team of shop/Deployment/web adds a preStop sleep",
         "shop/Deployment/web: it accepted connections for ",
         " SURVIVED, it ",
@@ -77,7 +85,10 @@ def test_a_run_shows_all_that_the_readme_says() -> None:
         "media/Deployment/images: a frozen pod stayed in Service images ",
         "At the same time, billing/Deployment/statements restarted. One kill alone may be a",
     ):
-        assert words in story, answer
+        assert words in story, f"{words!r}\n{story}"
+    # After a gap in the samples of the pod, the weakness is still seen through its Service.
+    seen = "a pod stopped accepting connections |.* of Service web failed as a pod stopped"
+    assert re.search(f"shop/Deployment/web: ({seen})", story), story
     assert "billing/Deployment/reports SURVIVED" not in story, answer
     reasons, _, lessons = summary.partition("$ chaosd report")
     assert "notOptedIn: " in reasons, answer
@@ -92,4 +103,4 @@ def test_a_run_shows_all_that_the_readme_says() -> None:
         r"media/Deployment/images\n(  .*\n)* +readinessProbe:\n +httpGet: ",
         r"/reports\n(  .*\n)*  no pod .* ready for \d\d s\n +spec:\n +replicas: 2",
     ):
-        assert re.search(lesson, lessons), (lesson, answer)
+        assert re.search(lesson, lessons), f"{lesson!r}\n{answer.out}"
