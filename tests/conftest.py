@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, settings, strategies
 
 from tests.support.summary import Summary
 
@@ -45,9 +45,12 @@ def pytest_configure(config: pytest.Config) -> None:
     gc.set_threshold(50_000)  # simulations make millions of objects, and hardly any cycles
 
 
-def pytest_collection_finish() -> None:
-    """Spare the garbage collector from walking all modules and tests again and again."""
-    gc.freeze()
+def pytest_collection_finish(session: pytest.Session) -> None:
+    if session.config.getoption("collectonly"):
+        # `make test` collects first. In a fresh clone, Hypothesis needs seconds for its table of
+        # Unicode, for which some test would be called slow.
+        strategies.text().validate()
+    gc.freeze()  # else the collector walks all modules and tests again and again
 
 
 @pytest.fixture(scope="session")
