@@ -163,10 +163,23 @@ def test_a_restart_inside_the_container_shows_by_a_counter_that_fell() -> None:
     assert newly_lost(ledger, DB, Answer(later, "uid", 0, Counters(10, 0, lost=4))) == 4
 
 
-def test_readings_that_overtake_each_other_show_no_restart() -> None:
+@pytest.mark.parametrize("reader", [DB, "shop/StatefulSet/sibling"])
+@pytest.mark.parametrize(
+    ("second", "third", "writes"),
+    [
+        pytest.param((600, 4), (700, 4), 0, id="overtaken"),
+        pytest.param((600, 3), (700, 4), 0, id="overtaken-during-a-loss"),
+        pytest.param((3, 4), (30, 4), 4, id="restarted"),
+        pytest.param((3, 5), (30, 5), 5, id="restarted-and-lost-more"),
+    ],
+)
+def test_the_next_reading_tells_an_overtaken_one_from_a_restart(reader, second, third, writes):
     ledger = note_counts(Ledger(), {DB: Answer(START, "uid", 0, Counters(601, 0, lost=4))})
-    second = Answer(START + timedelta(milliseconds=1), "uid", 0, Counters(600, 0, lost=4))
-    assert newly_lost(ledger, "shop/StatefulSet/sibling", second) == 0
+    for seconds, (ok, count) in ((1, second), (9, third)):
+        answer = Answer(START + timedelta(seconds=seconds), "uid", 0, Counters(ok, 0, lost=count))
+        ledger = note_counts(ledger, {reader: answer})
+        assert reader in ledger.lost_counts
+    assert sum(loss.writes for loss in ledger.unblamed_losses.values()) == writes
 
 
 def test_a_count_from_the_future_hides_no_loss() -> None:

@@ -43,10 +43,9 @@ def newly_lost(ledger: Ledger, workload: str, answer: Answer) -> int:
     The first reading has none: its count may be one that an earlier release has forgiven.
     """
     known = _last_count(ledger, workload, answer)
-    if known is None or _is_outdated(answer, known):
+    if known is None or _is_outdated(answer, known) or _may_be_overtaken(answer, known):
         return 0
-    ok = known.ok if abs(answer.at - known.at) > _MAX_OVERLAP else 0
-    counters = Counters(ok=ok, outage=0, lost=known.lost, started=known.started)
+    counters = Counters(ok=known.ok, outage=0, lost=known.lost, started=known.started)
     return lost_since(Baseline(known.uid, counters, known.restarts), answer)
 
 
@@ -102,6 +101,19 @@ def _is_outdated(answer: Answer, known: LostCount) -> bool:
     return answer.at < known.at <= answer.at + _MAX_READING_AGE
 
 
+def _may_be_overtaken(answer: Answer, known: LostCount) -> bool:
+    """Whether the counters are lower than in a reading of the same moment.
+
+    If the witness has restarted instead, the next reading shows it.
+    """
+    counters = answer.counters
+    process = answer.uid, answer.restarts, counters.started
+    if process != (known.uid, known.restarts, known.started):
+        return False
+    rises = counters.ok - known.ok, (counters.lost or 0) - known.lost
+    return abs(answer.at - known.at) <= _MAX_OVERLAP and min(rises) < 0 and max(rises) <= 0
+
+
 def _last_count(ledger: Ledger, workload: str, answer: Answer) -> LostCount | None:
     """The newest count of this pod, under any workload; or else that of the pod before it."""
     of_pod = (count for count in ledger.lost_counts.values() if count.uid == answer.uid)
@@ -117,6 +129,9 @@ def _remember(ledger: Ledger, workload: str, answer: Answer) -> Ledger:
     count = LostCount(
         answer.uid, answer.at, counters.lost, counters.started, answer.restarts, counters.ok
     )
+    known = _last_count(ledger, workload, answer)
+    if known and _may_be_overtaken(answer, known):
+        count = known
     counts = bound_fairly({**ledger.lost_counts, workload: count}, MAX_COUNTS)
     return replace(ledger, lost_counts=counts)
 
