@@ -65,6 +65,11 @@ def overlaps(stalls: Iterable[Stall], began: float, ended: float) -> bool:
     return any(start <= ended and began <= end for start, end in stalls)
 
 
+def clip(stalls: Iterable[Stall], began: float, ended: float) -> list[Stall]:
+    """The parts of these stalls that lie within this time."""
+    return [(max(a, began), min(b, ended)) for a, b in stalls if a <= ended and began <= b]
+
+
 def count_seconds(stalls: Iterable[Stall]) -> float:
     """The time that these stalls cover. Where they overlap, it counts once."""
     seconds, covered = 0.0, float("-inf")

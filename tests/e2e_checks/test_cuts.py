@@ -30,3 +30,9 @@ def test_a_short_stall_does_not_explain_a_long_hang():
     calls = CALLS | {"other": [(0, 1, "ok"), (60, 65, "hung")]}
     with pytest.raises(AssertionError, match="the other pod"):
         Met(calls, [(61, 61.6)]).compare("shop/victim", check)
+
+
+def test_a_stall_does_not_explain_a_request_that_failed_at_once():
+    calls = CALLS | {"other": [(0, 1, "ok"), (61.2, 61.202, "failed")]}
+    with pytest.raises(AssertionError, match="the other pod"):
+        Met(calls, [(61, 61.6)]).compare("shop/victim", check)

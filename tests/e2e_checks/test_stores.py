@@ -39,6 +39,7 @@ def call_it_survived(outage, changes):
         pytest.param(10, {}, [False], id="calm"),
         pytest.param(10, {"stalls": [(120, 122)]}, [True], id="stall"),
         pytest.param(0, {"stalls": [(120, 130)]}, [False], id="stall-after-a-missed-outage"),
+        pytest.param(0, {"stalls": [(106.9, 112)]}, [False], id="stall-at-its-very-end"),
         pytest.param(20, {"stalls": [(120, 122)]}, [False], id="stall-too-short"),
         pytest.param(10, {"stalls": [(92, 95), (141, 145)]}, [False], id="stalls-at-other-times"),
         pytest.param(10, {"slowLogins": [(120, 122)]}, [True], id="slow-login"),

@@ -5,16 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from tests.e2e.disturbance import Mismatch, Stall, count_seconds, describe_stalls
+from tests.e2e.disturbance import Mismatch, Stall, clip, count_seconds, describe_stalls
 
 Calls = list[tuple[float, str]]
 """When each request was sent, and whether it was `ok`, `failed` or `hung`."""
+_MIN_TIMEOUT = 1.0
+"""A stall fails a request only by a timeout, and these workloads have none of fewer seconds."""
 
 
 def _is_stalled(stalls: Sequence[Stall], began: float, ended: float) -> bool:
     """For most of the request: a short stall doesn't explain a long hang."""
-    within = [(max(a, began), min(b, ended)) for a, b in stalls if a <= ended and began <= b]
-    return count_seconds(within) > (ended - began) / 2
+    return count_seconds(clip(stalls, began, ended)) > max(ended - began, _MIN_TIMEOUT) / 2
 
 
 @dataclass(frozen=True)

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import pairwise
 
-from tests.e2e.disturbance import Mismatch, Stall, count_seconds, describe_stalls, overlaps
+from tests.e2e.disturbance import Mismatch, Stall, clip, count_seconds, describe_stalls, overlaps
 from tests.e2e.manifests import Json
 from tests.e2e.stores.place import Place
 from tests.e2e.stores.stores import Store
@@ -43,7 +43,7 @@ class Met:
         stalls = self.stalls
         if witnessed < self.outage:  # a stall at another time can't excuse a missed outage
             gaps = [(began, began + seconds) for began, seconds in self.gaps]
-            stalls = tuple(stall for stall in stalls if overlaps(gaps, *stall))
+            stalls = tuple(part for gap in gaps for part in clip(stalls, *gap))
         # A gap counts in full once it is over the minimum, so a stall can add that much more.
         explained = count_seconds((start - _MIN_GAP, end) for start, end in stalls)
         outages = f"{witnessed:.1f} s for the witness, and {self.outage:.1f} s for the client"
