@@ -63,6 +63,7 @@ def test_a_verdict_has_its_public_name(capsys: pytest.CaptureFixture[str]) -> No
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(900)  # the demo has a limit of its own, and then says what it missed
 def test_a_run_shows_all_that_the_readme_says() -> None:
     """Evictions and recoveries, a blackout window, a budget that refuses, a dry run, a workload
     that may not be touched with its reason, and what was learnt about others; then it ends."""
