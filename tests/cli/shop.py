@@ -6,7 +6,7 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
 
 import msgspec
@@ -82,9 +82,15 @@ class Shop:
     def connect(self) -> Connection:
         return connect(str(self.kubeconfig))
 
+    @cached_property
+    def connection(self) -> Connection:
+        """The test's own. A thread beside a command must not open another one: a first request
+        walks through the environment, and fails if Typer removes a variable meanwhile."""
+        return self.connect()
+
     def write(self, ledger: Ledger | str) -> None:
         """Put a ledger there that the lease names, as a daemon leaves it that ran before."""
-        connection = self.connect()
+        connection = self.connection
         text = ledger if isinstance(ledger, str) else store.encode(ledger)
         result = connection.ledger.read()
         if result is not None:
@@ -94,7 +100,7 @@ class Shop:
         connection.lease.create("{}", {LEDGER_UID: made.uid})
 
     def ledger(self) -> Ledger:
-        result = self.connect().ledger.read()
+        result = self.connection.ledger.read()
         assert result is not None
         return store.decode(result.text)
 
@@ -171,6 +177,7 @@ def leading(shop: Shop) -> Iterator[Tape]:
             started.set()
             ended.wait(0.1)
 
+    shop.connection.ledger.read()  # its first request, before any command runs
     thread = threading.Thread(target=run, daemon=True)
     thread.start()
     try:

@@ -39,7 +39,7 @@ def ask(shop: Shop, seconds: int) -> Answer:
 def test_it_kills_once_when_the_other_kill_is_over(shop: Shop, is_sent: bool) -> None:
     other = other_kill(shop, is_sent=is_sent)
     shop.write(shop.holding(other))
-    store = LedgerStore(shop.connect().ledger)
+    store = LedgerStore(shop.connection.ledger)
 
     def end(intent: Intent, verdict: Verdict) -> None:
         store.change(
@@ -76,7 +76,7 @@ def test_a_turn_that_does_not_come_kills_nothing(shop: Shop) -> None:
 def test_it_does_not_ask_again_for_a_kill_that_could_come_after_its_timeout(shop: Shop) -> None:
     other = other_kill(shop, is_sent=True)
     shop.write(shop.holding(other))
-    store = LedgerStore(shop.connect().ledger)
+    store = LedgerStore(shop.connection.ledger)
     with ThreadPoolExecutor(1) as pool, leading(shop):
         asked = pool.submit(ask, shop, 10)
         until(lambda: any(request.answer for request in shop.ledger().requests.values()))

@@ -54,7 +54,7 @@ def ask(shop: Shop, *options: str) -> Answer:
 def judged(shop: Shop, verdict: Verdict, served: Served) -> Callable[[Intent], object]:
     check = ServiceCheck(served, "web", Method.ENDPOINTS, seconds=8.0 * (served is Served.NO))
     shown = Shown(checks={WEB: check}, bystanders=Bystanders(2, (Hurt(API, restarts=1),)))
-    return lambda intent: LedgerStore(shop.connect().ledger).change(
+    return lambda intent: LedgerStore(shop.connection.ledger).change(
         lambda ledger: record_verdict(
             note_shown(ledger, intent.id, shown), intent.id, verdict, shop.now
         )
