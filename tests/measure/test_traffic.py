@@ -21,6 +21,7 @@ from chaosd.measure.sampler import ShutdownProbe
 from chaosd.measure.traffic import AFTER, SOURCES, Counts, ask, evaluate_counts
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.server import AcceleratedClock
+from tests.daemon.bell import PATIENCE
 from tests.daemon.inside import Inside
 from tests.daemon.site import FILE, Site
 from tests.support import scenarios
@@ -127,8 +128,9 @@ def test_a_kill_records_the_errors_that_users_saw(server: Server, tmp_path: Path
     """Beside what the pods themselves showed."""
     text = FILE.replace("every: 1s", "every: 10s").replace("perDay: 100", "perDay: 1")
     text = f"prometheus: {{url: '{server.url}', alerts: none}}\n{text}"
-    clock = AcceleratedClock(datetime.now(UTC), 20)
-    site = Site(tmp_path, text, fill=served, now=clock.now, speed=20)
+    speed = 4  # much faster, and a busy machine misses the limits of the lease and the last check
+    clock = AcceleratedClock(datetime.now(UTC), speed)
+    site = Site(tmp_path, text, fill=served, now=clock.now, speed=speed)
     with site, Inside(site, clock, "one") as daemon:
         context = daemon.context
         context.instruments.shutdown_probe = ShutdownProbe(
@@ -139,7 +141,7 @@ def test_a_kill_records_the_errors_that_users_saw(server: Server, tmp_path: Path
             kills = context.current.ledger.all_intents() if context.current else ()
             return {weakness.code for kill in kills for weakness in kill.shown.weaknesses}
 
-        site.until(lambda: FAILS in shown(), "what users met")
+        site.bell.until(lambda: FAILS in shown(), "what users met", AFTER / speed + PATIENCE)
 
 
 @pytest.mark.parametrize(
