@@ -78,6 +78,7 @@ def test_a_run_shows_all_that_the_readme_says() -> None:
         "the blackout window is over: open again",
         "search: eviction refused by a PodDisruptionBudget: ",
         "team: dry run, would have killed pod team-a/",
+        "shop/Deployment/web: a pod stopped accepting connections ",
         "the team of shop/Deployment/web adds a preStop sleep",
         "shop/Deployment/web: it accepted connections for ",
         " SURVIVED, it ",
@@ -87,9 +88,6 @@ def test_a_run_shows_all_that_the_readme_says() -> None:
         "At the same time, billing/Deployment/statements restarted. One kill alone may be a",
     ):
         assert words in story, f"{words!r}\n{story}"
-    # After a gap in the samples of the pod, the weakness is still seen through its Service.
-    seen = "a pod stopped accepting connections |.* of Service web failed as a pod stopped"
-    assert re.search(f"shop/Deployment/web: ({seen})", story), story
     assert "billing/Deployment/reports SURVIVED" not in story, answer
     reasons, _, lessons = summary.partition("$ chaosd report")
     assert "notOptedIn: " in reasons, answer
