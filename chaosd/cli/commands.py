@@ -82,7 +82,7 @@ COMMANDS: Mapping[str, Entry] = {
     "report": Entry(
         "history",
         INSPECT,
-        "Show which workloads have survived kills, worst first, and what to fix.",
+        "Show what to fix first, grouped by cause, or all that is known of one workload.",
     ),
     "risks": Entry(
         "risks",

@@ -12,13 +12,21 @@ from chaosd.cli.session import Session, command
 from chaosd.daemon.explain import was_it_chaosd
 from chaosd.evidence.answer_text import describe_answer
 from chaosd.evidence.judged_answer import judge_kills
+from chaosd.evidence.judged_workload import NO_OWNER
+from chaosd.evidence.judgement import Evidence
 from chaosd.history.answer import Place, Question
 from chaosd.history.links import port_forward
 from chaosd.risks.evidence import read_evidence
+from chaosd.text import clipped, closest_match, listed
 
 At = Annotated[str, typer.Option(metavar="TIME", help="Only around this time, like 14:05.")]
 Since = Annotated[str, typer.Option(metavar="DURATION", help="Only this far back, like 24h.")]
 Verbose = Annotated[bool, typer.Option("--verbose", help="Add all that each kill showed.")]
+Tables = Annotated[bool, typer.Option("--verbose", help="Add the results of each workload.")]
+Owner = Annotated[
+    str | None,
+    typer.Option(metavar="NAME", help="Only this owner's workloads, or - for those without one."),
+]
 
 
 @command
@@ -57,8 +65,10 @@ def history(
 
 
 @command
-def report(session: Session, target: TargetArgument = "") -> None:
-    """Show which workloads have survived kills, worst first, and what to fix.
+def report(
+    session: Session, target: TargetArgument = "", owner: Owner = None, verbose: Tables = False
+) -> None:
+    """Show what to fix first, grouped by cause, or all that is known of one workload.
 
     TARGET may also be a namespace. Only kills of the last 90 days count.
     """
@@ -80,4 +90,29 @@ def report(session: Session, target: TargetArgument = "") -> None:
     if target and not evidence.workloads and not evidence.unread:
         advice = "write one like shop/Deployment/web, or a namespace that has any"
         raise UsageError(f"there is no workload {target}: {advice}")
-    session.print_report(evidence, "report.txt", evidence.now, evidence.unread, evidence=evidence)
+    unread = evidence.unread
+    if owner is not None:
+        evidence = _select_owner(evidence, owner.strip())
+        if not evidence.owners_complete:
+            unread += ("not all labels that name owners could be read",)
+    session.print_report(
+        evidence,
+        "report.txt",
+        evidence.now,
+        unread,
+        evidence=evidence,
+        verbose=verbose,
+        with_names=bool(verbose or owner or target),
+    )
+
+
+def _select_owner(evidence: Evidence, owner: str) -> Evidence:
+    """A misspelt owner must not look like one with nothing to fix."""
+    owned = evidence.of_owner(owner)
+    if owned.workloads or owner == NO_OWNER or evidence.unread or not evidence.owners_complete:
+        return owned
+    known = sorted({clipped(entry.owner_or_namespace, 63) for entry in evidence.workloads})
+    advice = f"the owners are {listed(known)}" if known else "there are no workloads"
+    if similar := closest_match(owner, known):
+        advice = f"did you mean {similar}?"
+    raise UsageError(f"no workload has the owner {clipped(owner)!r}: {advice}")

@@ -23,6 +23,7 @@ MAX_AGE = timedelta(minutes=1)
 _MAX_WAIT_SECONDS = 20.0
 
 _Owner = Annotated[str, Meta(max_length=253, description="an owner, or - for no owner")]
+_Group = Annotated[str, Meta(max_length=253, description="the code of a cause or an obstacle")]
 _Rows = Annotated[Rows, Meta(description=f"one of {', '.join(Rows)}")]
 _PageNumber = Annotated[int, Meta(ge=1, description="a page number, from 1")]
 
@@ -33,6 +34,7 @@ class MatrixQuery(Struct, frozen=True):
     owner: _Owner | None = None
     show: _Rows = Rows.ALL
     page: _PageNumber = 1
+    group: _Group | None = None
 
 
 class WorkloadsPage:
@@ -48,7 +50,9 @@ class WorkloadsPage:
         """The fields of the template for a query. Raises HTTPException."""
         place = read_query(WorkloadsQuery, parameters)
         query = read_query(MatrixQuery, parameters)
-        selection = Selection(query.owner, place.target or None, query.show, query.page)
+        selection = Selection(
+            query.owner, place.target or None, query.show, query.page, query.group
+        )
         return {"matrix": lay_out(self._evidence(place), selection)}
 
     def _evidence(self, place: WorkloadsQuery) -> Evidence:

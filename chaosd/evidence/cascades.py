@@ -14,6 +14,7 @@ from datetime import datetime, timedelta
 
 from msgspec import Struct
 
+from chaosd.evidence.codes import FALLS_WITH_OTHERS
 from chaosd.history.kinds import nouns
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import NODE
@@ -23,7 +24,6 @@ from chaosd.ledger.ledger import Intent, Result
 from chaosd.ledger.shown import Bystanders, Hurt, Weakness
 from chaosd.text import several
 
-FALLS_WITH_OTHERS = "fallsWithOthers"
 """The code of the weakness of a workload that keeps failing when another one is killed."""
 TRAFFIC_SECONDS = 240.0
 """For how long after a kill real requests are counted."""

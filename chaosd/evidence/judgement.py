@@ -17,15 +17,19 @@ from chaosd.evidence.cascades import Cascades
 from chaosd.evidence.checks.service import follows_pod, has_probed_pods
 from chaosd.evidence.checks.table import what_counts
 from chaosd.evidence.codes import LOSES_DATA
-from chaosd.evidence.coverage import BlindSpot, name_blind_spots, next_step
-from chaosd.evidence.standing import Outdated, Standing
-from chaosd.evidence.tally import MIN_MEASURED_KILLS, Tally, outdated_kinds, recovery_times, tallies
+from chaosd.evidence.judged_workload import Judgement
+from chaosd.evidence.obstacles import Spared, why_unjudged
+from chaosd.evidence.overview import Overview, build_overview
+from chaosd.evidence.progress import Progress, ServiceStatus, StatusChange, ToFix
+from chaosd.evidence.rounds import Round, describe_rounds
+from chaosd.evidence.standing import Standing
+from chaosd.evidence.tally import Tally, outdated_kinds, recovery_times, tallies
 from chaosd.evidence.trials import EVIDENCE_SPAN, Trial, since_last_change
 from chaosd.history.answer import Place
 from chaosd.history.kinds import nouns
 from chaosd.history.records import Kill, Sum
 from chaosd.history.revision import releases_since
-from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.meta import LONG_AGO, WorkloadKey
 from chaosd.k8s.owner_keys import WITNESS_FOR
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
@@ -36,120 +40,10 @@ COMMON_FAILURES = tuple(
     FailureKind.of(action) for action, facts in ACTIONS.items() if facts.is_common
 )
 """Every service meets these failures sooner or later, so reports point out untested ones."""
-
-
-class Judgement(Struct, frozen=True, rename="camel"):
-    """How a workload came through the kills of the last 90 days.
-
-    A kill stops counting when the workload's probes, lifecycle, replicas, spread, resources,
-    volumes or sidecars change.
-
-    ``by_action`` has the counts for each kind of failure, and only these are shown to people.
-    ``survived``, ``recovered`` and ``kills`` are their sums, for programs.
-
-    ``last`` is when it was last tested, and ``releases`` how many came since (None if unknown).
-    ``typical`` and ``slowest`` are the median and the longest recovery in seconds. ``blind`` says
-    why its connections couldn't be measured on the last try. ``unknown`` says, by code, why a
-    weakness could not be ruled out. ``coincidences`` are kills of other workloads during which it
-    was hurt, but not often enough to be a weakness.
-
-    ``changed`` has the kinds of failure that it met only before such a change. ``owner`` is from
-    its label or that of its namespace, and None if neither has one. ``is_witness`` says that its
-    pods name a workload in ``chaosd.io/witness-for``. ``failing_check`` is the error for which a
-    policy has lately passed it over, because its check failed without a kill.
-    """
-
-    workload: str
-    survived: int = 0
-    kills: int = 0
-    last: datetime | None = None
-    releases: int | None = None
-    typical: int | None = None
-    slowest: int | None = None
-    weaknesses: tuple[Weakness, ...] = ()
-    blind: str = ""
-    recovered: int = 0
-    by_action: tuple[Tally, ...] = ()
-    unknown: Mapping[str, str] = {}
-    coincidences: tuple[str, ...] = ()
-    changed: tuple[Outdated, ...] = ()
-    owner: str | None = None
-    is_witness: bool = False
-    failing_check: str | None = None
-
-    @property
-    def needs_test(self) -> bool:
-        """Whether no kill of it counts. A witness needs none: chaosd spares it."""
-        return not (self.kills or self.is_witness)
-
-    @property
-    def fixes(self) -> list[tuple[list[str], str]]:
-        """Each suggested fix once, after all that it would fix. A fix may be empty."""
-        groups: dict[str | int, tuple[list[str], str]] = {}
-        for index, weakness in enumerate(self.weaknesses):
-            findings, _ = groups.setdefault(weakness.remedy or index, ([], weakness.remedy))
-            findings.append(weakness.said)
-        return list(groups.values())
-
-    @property
-    def owner_or_namespace(self) -> str:
-        """Whom risks and messages name as its owner."""
-        return self.owner or self.workload.partition("/")[0]
-
-    def tally(self, kind: FailureKind) -> Tally | None:
-        """Its counts for a kind of failure, if any kill of that kind counts."""
-        return next((tally for tally in self.by_action if tally.action == kind), None)
-
-    def outdated(self, kind: FailureKind) -> Outdated | None:
-        """Its last kill of a kind, if it has changed since."""
-        return next((outdated for outdated in self.changed if outdated.action == kind), None)
-
-    def standing(self, kind: FailureKind) -> Standing:
-        """Where it stands with a kind of failure."""
-        if tally := self.tally(kind):
-            return tally.standing
-        return Standing.CHANGED if self.outdated(kind) else Standing.UNTESTED
-
-    def released(self, releases: int | None) -> str:
-        """Format a number of releases. For a StatefulSet it is a minimum: its releases have no
-        numbers.
-        """
-        more = "+" if releases and "StatefulSet/" in self.workload else ""
-        return "" if releases is None else f"{releases}{more}"
-
-    @property
-    def open_questions(self) -> list[str]:
-        """What its kills could not measure, with the reasons."""
-        serving = [
-            f"{tally.not_measured}: {tally.why}" for tally in self.by_action if tally.missing
-        ]
-        kinds: dict[str, list[str]] = {}
-        for tally in self.by_action:
-            if tally.why_method:
-                kinds.setdefault(f"{tally.how_checked}: {tally.why_method}", []).append(tally.kind)
-        serving += [f"{', '.join(names)} only {method}" for method, names in kinds.items()]
-        blind = [f"connections to its pods not measured: {self.blind}"] if self.blind else []
-        unknown = [f"{code} not ruled out: {why}" for code, why in self.unknown.items()]
-        probes = [
-            f"why a probe failed during {several(tally.with_failed_probe, *nouns(tally.action))}"
-            for tally in self.by_action
-            if tally.with_failed_probe
-        ]
-        if self.failing_check:
-            serving.insert(0, f"not killed: its check fails without a kill ({self.failing_check})")
-        return [*serving, *blind, *unknown, *probes]
-
-    @property
-    def unchecked(self) -> list[str]:
-        """The blind spots, once for all the kinds of failure that share them."""
-        kinds: dict[tuple[BlindSpot, ...], list[str]] = {}
-        for tally in self.by_action:
-            if tally.blind_spots:
-                kinds.setdefault(tally.blind_spots, []).append(tally.kind)
-        return [
-            f"{', '.join(names)}: {name_blind_spots(spots)}. {next_step(spots) or ''}".rstrip()
-            for spots, names in kinds.items()
-        ]
+_MANY_SURVIVALS = 5
+"""From so many on, only the age of the last test decides a workload's place in the list."""
+_DECIDED_BY_PODS = (Spared.NOT_OPTED_IN, Spared.NOT_SELECTED)
+"""The labels of running pods can overrule these, and the report doesn't read pods."""
 
 
 class KindSummary(Struct, frozen=True, rename="camel"):
@@ -190,6 +84,9 @@ class Evidence(Struct, frozen=True, rename="camel"):
     what could not be read, or was lost. ``since`` is when the records begin, if that is less than
     90 days ago: earlier kills may be missing. ``owners_complete`` is false if labels that name
     owners could not be read.
+
+    ``overview`` groups them by cause, with its weeks in ``timezone``. ``rounds`` are always those
+    of the whole cluster. ``unchecked`` names what the overview could not look at.
     """
 
     now: datetime
@@ -204,9 +101,23 @@ class Evidence(Struct, frozen=True, rename="camel"):
     by_action: tuple[KindSummary, ...] = ()
     since: datetime | None = None
     owners_complete: bool = True
+    overview: Overview = Overview()
+    rounds: tuple[Round, ...] = ()
+    unchecked: tuple[str, ...] = ()
+    timezone: str = "UTC"
 
     def only(self, judged: Sequence[Judgement]) -> Evidence:
         """The evidence about these workloads alone, with the services counted again."""
+        services = [judgement for judgement in judged if judgement.is_service]
+        begins = self.since or self.now - EVIDENCE_SPAN
+        overview = build_overview(services, begins, self.now, self.timezone)
+        return replace(self._count(judged), overview=overview)
+
+    def of_owner(self, owner: str) -> Evidence:
+        """The evidence about one owner's workloads."""
+        return self.only([judgement for judgement in self.workloads if judgement.is_of(owner)])
+
+    def _count(self, judged: Sequence[Judgement]) -> Evidence:
         without_weakness = [judgement for judgement in judged if not judgement.weaknesses]
         recovered = sum(bool(judgement.kills) for judgement in without_weakness)
         return replace(
@@ -228,32 +139,30 @@ class Evidence(Struct, frozen=True, rename="camel"):
         services = []
         with_findings = []
         for judgement in self.workloads:
-            if judgement.kills or not judgement.is_witness:
+            if judgement.is_service:
                 services.append(judgement)
             elif judgement.weaknesses or judgement.coincidences:
                 with_findings.append(judgement)
         shown = (*services, *with_findings) if services else self.workloads
-        return replace(self.only(services), workloads=shown)
+        return replace(self._count(services), workloads=shown)
 
     @property
     def not_counted(self) -> str | None:
         """Name what ``without_witnesses`` doesn't count: any owner can set that annotation."""
-        names = [entry.workload for entry in self.workloads if entry.is_witness and not entry.kills]
+        names = [entry.workload for entry in self.workloads if not entry.is_service]
         return f"Not counted, because of {WITNESS_FOR}: {listed(names)}." if names else None
 
     @property
     def in_short(self) -> str:
         """Summarize the counts in one sentence, without those that are zero."""
-        if not self.services:
+        if not self.overview.counts.total:
             return "No services: a witness isn't tested." if self.workloads else "No services."
-        counts = (
-            (self.weak, f"{'has' if self.weak == 1 else 'have'} a known weakness"),
-            (self.survived, f"survived what chaosd tried in the last {EVIDENCE_SPAN.days} days"),
-            (self.recovered - self.survived, "recovered"),
-            (self.untested, f"{'is' if self.untested == 1 else 'are'} untested"),
-        )
-        parts = ", ".join(f"{count:,} {words}" for count, words in counts if count)
-        return f"{several(self.services, 'service')}: {parts}."
+        return self.overview.counts.in_short
+
+    @property
+    def pace(self) -> list[str]:
+        """Sentences on how often each service has its turn."""
+        return list(describe_rounds(self.rounds))
 
     @property
     def not_tried(self) -> str:
@@ -263,12 +172,21 @@ class Evidence(Struct, frozen=True, rename="camel"):
         return f"Not tested at all: {', '.join(missing)}." if tried and missing else ""
 
 
+class Profile(Struct, frozen=True, gc=False):
+    """What a workload's manifest says, besides its revision."""
+
+    created: datetime = LONG_AGO
+    chart: str | None = None
+    spared: Spared | None = None
+
+
 class Running(Struct, frozen=True):
     """The workloads that run in a ``place`` now.
 
     ``workloads`` is complete for ``kinds``. ``sums`` has the totals of their older kills, and
     ``nightly`` the weaknesses from the nightly scan. ``witnesses`` are among ``workloads``.
     ``failing_checks`` has the error of each workload whose check fails without a kill.
+    ``profiles`` also has the custom objects that count only once they were killed.
     """
 
     workloads: Mapping[str, Revision]
@@ -279,37 +197,47 @@ class Running(Struct, frozen=True):
     zone: str = "UTC"
     witnesses: Collection[str] = ()
     failing_checks: Mapping[str, str] = {}
+    profiles: Mapping[str, Profile] = {}
 
     def may_have(self, workload: str) -> bool:
         """Whether a killed workload that isn't in ``workloads`` may still be running here."""
+        if workload in self.profiles:
+            return True
         key = WorkloadKey.parse(workload)
         return bool(key.namespace) and key.kind not in self.kinds and self.place.has(workload)
 
 
+class _Past:
+    """What the kills say of each workload. Only trials are kept in memory, not the kills."""
+
+    def __init__(self, kills: Iterable[Kill], now: datetime) -> None:
+        self.begins = now - EVIDENCE_SPAN
+        self.expired: dict[str, datetime] = {}
+        """The newest kill that is too old to count, and not yet among the totals."""
+        cascades = Cascades()
+        self.trials = recent_trials(self._noted_in(cascades, kills), now)
+        self.fallen = cascades.weaknesses()
+        self.coincidences = cascades.coincidences()
+
+    def _noted_in(self, cascades: Cascades, kills: Iterable[Kill]) -> Iterator[Kill]:
+        """Pass on the kills, which can be read only once, and note whom the recent ones hurt."""
+        for kill in kills:
+            if kill.at >= self.begins:
+                cascades.note(kill)
+                yield kill
+                continue
+            for workload in kill.workloads:
+                self.expired[workload] = max(kill.at, self.expired.get(workload, kill.at))
+
+
 def judge_workloads(running: Running, kills: Iterable[Kill], now: datetime) -> Evidence:
-    """Judge every workload. Only trials are kept in memory, not the kills."""
-    cascades = Cascades()
-    trials = recent_trials(_noted_in(cascades, kills, now), now)
-    fallen = cascades.weaknesses()
-    coincidences = cascades.coincidences()
-    known = (*trials, *fallen, *coincidences, *running.failing_checks)
+    """Judge every workload."""
+    past = _Past(kills, now)
+    known = (*past.trials, *past.fallen, *past.coincidences, *running.failing_checks)
     names = {*running.workloads, *filter(running.may_have, known)}
-    judged = [
-        _judge_workload(
-            name, running, trials.get(name, ()), fallen.get(name, ()), coincidences.get(name, ())
-        )
-        for name in names
-    ]
-    judged.sort(key=_worst_first)
-    return Evidence(now, services=0, survived=0, weak=0, untested=0, workloads=()).only(judged)
-
-
-def _noted_in(cascades: Cascades, kills: Iterable[Kill], now: datetime) -> Iterator[Kill]:
-    """Pass on the kills, which can be read only once, and note whom the recent ones hurt."""
-    for kill in kills:
-        if kill.at >= now - EVIDENCE_SPAN:
-            cascades.note(kill)
-        yield kill
+    judged = sorted((_judge_workload(name, running, past) for name in names), key=_worst_first)
+    empty = Evidence(now, services=0, survived=0, weak=0, untested=0, workloads=())
+    return replace(empty, timezone=running.zone).only(judged)
 
 
 def _kinds_of_failure(judged: Sequence[Judgement]) -> Iterator[KindSummary]:
@@ -333,13 +261,11 @@ def _kinds_of_failure(judged: Sequence[Judgement]) -> Iterator[KindSummary]:
         )
 
 
-def _judge_workload(
-    workload: str,
-    running: Running,
-    trials: Sequence[Trial],
-    cascades: Sequence[Weakness],
-    coincidences: Sequence[str],
-) -> Judgement:
+def _judge_workload(workload: str, running: Running, past: _Past) -> Judgement:
+    trials = past.trials.get(workload, ())
+    cascades = past.fallen.get(workload, ())
+    risks = running.nightly.get(workload, ())
+    profile = running.profiles.get(workload) or Profile()
     revision = running.workloads.get(workload, UNKNOWN)
     older_kills = running.sums.get(workload)
     counted = since_last_change(trials, revision.setup)
@@ -348,7 +274,10 @@ def _judge_workload(
     newest = max(conclusive, key=lambda trial: trial.at, default=None)
     typical, slowest = recovery_times(counted)
     last = datetime.fromtimestamp(older_kills.last, UTC) if older_kills else None
-    weaknesses, unknown = _open_weaknesses(counted)
+    progress = Progress(trials, revision.setup)
+    status = ServiceStatus.NEEDS_FIX if cascades else progress.status
+    of_cascades = (ToFix(weakness.code, remedy=weakness.remedy) for weakness in cascades)
+    expired = past.expired.get(workload, last)
     return Judgement(
         workload,
         survived=sum(tally.survived for tally in by_action),
@@ -357,58 +286,51 @@ def _judge_workload(
         releases=releases_since(newest.revision.release, revision.release) if newest else None,
         typical=typical,
         slowest=slowest,
-        weaknesses=(
-            *_failures(counted, running.zone),
-            *weaknesses,
-            *cascades,
-            *running.nightly.get(workload, ()),
-        ),
+        weaknesses=(*progress.weaknesses(running.zone), *cascades, *risks),
         blind=next((trial.shown.blind for trial in counted if _has_followed_pods(trial)), ""),
         recovered=sum(tally.recovered for tally in by_action),
         by_action=by_action,
-        unknown=unknown,
-        coincidences=tuple(coincidences),
+        unknown=progress.unknown,
+        coincidences=tuple(past.coincidences.get(workload, ())),
         changed=outdated_kinds(trials, by_action),
         is_witness=workload in running.witnesses,
         failing_check=running.failing_checks.get(workload),
+        status=status,
+        chart=profile.chart,
+        to_fix=(*progress.to_fix, *of_cascades),
+        to_retest=progress.to_retest,
+        fixed=progress.fixed,
+        risks=len(risks),
+        unjudged=why_unjudged(newest) if newest and status is ServiceStatus.UNJUDGED else None,
+        spared=_why_spared(profile, newest, has_failing_check=workload in running.failing_checks),
+        status_changes=_whole_past(progress.changes, max(past.begins, profile.created), expired),
     )
+
+
+def _why_spared(
+    profile: Profile, newest: Trial | None, *, has_failing_check: bool
+) -> Spared | None:
+    was_drawn = newest is not None or has_failing_check
+    if profile.spared and not (was_drawn and profile.spared in _DECIDED_BY_PODS):
+        return profile.spared
+    return Spared.CHECK_FAILS if has_failing_check else None
+
+
+def _whole_past(
+    changes: Sequence[StatusChange], begins: datetime, expired: datetime | None
+) -> tuple[StatusChange, ...]:
+    """Add the time before the first kill that counts. An ``expired`` one still counted then."""
+    earlier = [StatusChange(begins, ServiceStatus.UNTESTED)]
+    if expired and expired + EVIDENCE_SPAN > begins:
+        earlier = [
+            StatusChange(begins, ServiceStatus.FORGOTTEN),
+            StatusChange(expired + EVIDENCE_SPAN, ServiceStatus.UNTESTED),
+        ]
+    return *(each for each in earlier if not changes or each.at < changes[0].at), *changes
 
 
 def _has_followed_pods(trial: Trial) -> bool:
     return has_probed_pods(trial.shown) and follows_pod(trial.kind)
-
-
-def _open_weaknesses(trials: Sequence[Trial]) -> tuple[Iterable[Weakness], Mapping[str, str]]:
-    """The weaknesses that kills showed, and those they could not rule out.
-
-    A weakness is dropped when a later kill proves that it is gone.
-    """
-    weaknesses: dict[str, Weakness] = {}
-    unknown: dict[str, str] = {}
-    for trial in reversed(trials):
-        for code in trial.shown.passed:
-            weaknesses.pop(code, None)
-            unknown.pop(code, None)
-        weaknesses |= {weakness.key: weakness for weakness in trial.stored_weaknesses}
-        unknown |= trial.shown.unknown
-    return weaknesses.values(), {code: unknown[code] for code in unknown if code not in weaknesses}
-
-
-def _failures(trials: Iterable[Trial], zone: str) -> Iterator[Weakness]:
-    """The newest failure of each sort for each kind. A later survival doesn't hide it: the same
-    setup can fail one kill in two."""
-    reported = set()
-    for trial in sorted(trials, key=lambda trial: not trial.has_lost_data):
-        if (
-            trial.failed
-            and (sort := (trial.kind, trial.failure_code, trial.subject)) not in reported
-        ):
-            reported.add(sort)
-            fixes = {weakness.code: weakness.remedy for weakness in trial.failures}
-            said = f"it {trial.failure(zone)}"
-            yield Weakness(
-                trial.failure_code, said, fixes.get(trial.failure_code, ""), trial.subject
-            )
 
 
 def _worst_first(judgement: Judgement) -> tuple[int, int, float, str]:
@@ -419,7 +341,7 @@ def _worst_first(judgement: Judgement) -> tuple[int, int, float, str]:
     survived = 0
     if any(weakness.code == LOSES_DATA for weakness in judgement.weaknesses):
         rank = -1
-    elif any(tally.failed for tally in judgement.by_action):
+    elif any(to_fix.has_failed for to_fix in judgement.to_fix):
         rank = 0
     elif judgement.weaknesses:
         rank = 1
@@ -429,4 +351,4 @@ def _worst_first(judgement: Judgement) -> tuple[int, int, float, str]:
         rank = 3
         survived = max((tally.survived for tally in judgement.by_action), default=0)
     last = judgement.last.timestamp() if judgement.last else 0.0
-    return rank, min(survived, MIN_MEASURED_KILLS), last, judgement.workload
+    return rank, min(survived, _MANY_SURVIVALS), last, judgement.workload

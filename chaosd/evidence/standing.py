@@ -12,7 +12,7 @@ from chaosd.ledger.failure_kind import FailureKind
 
 
 class Standing(StrEnum):
-    """What the kills of one kind say about a workload. Only ``SURVIVED`` can be relied on."""
+    """What the kills of one kind say about a workload."""
 
     FAILED = "failed"
     """It did not survive at least one of them."""
@@ -23,8 +23,6 @@ class Standing(StrEnum):
     CHANGED = "changed"
     """Its setup has changed since the last one, so none counts."""
     UNTESTED = "untested"
-    FEW = "few"
-    """It survived all that were measured, but they are too few to rely on."""
     SURVIVED = "survived"
 
 

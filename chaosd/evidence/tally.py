@@ -19,8 +19,6 @@ from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.shown import Method, Served
 from chaosd.text import several
 
-MIN_MEASURED_KILLS = 5
-"""With fewer measured kills, the share that a workload survived says little."""
 _MAX_LATEST = 10
 
 
@@ -70,17 +68,12 @@ class Tally(Struct, frozen=True, rename="camel"):
             return Standing.FAILED
         if not self.measured:
             return Standing.RECOVERED if self.only_recovered else Standing.UNMEASURED
-        return Standing.FEW if self.few else Standing.SURVIVED
+        return Standing.SURVIVED
 
     @property
     def measured(self) -> int:
         """How many kills it either survived or didn't."""
         return self.survived + self.failed
-
-    @property
-    def few(self) -> bool:
-        """Whether there were too few measured kills to rely on. One failure is proof."""
-        return not self.failed and 0 < self.measured < MIN_MEASURED_KILLS
 
     @property
     def kind(self) -> str:

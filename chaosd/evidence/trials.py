@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from datetime import datetime, timedelta
 from enum import StrEnum
 from zoneinfo import ZoneInfo
@@ -187,10 +187,16 @@ def since_last_change(trials: Iterable[Trial], setup: str) -> list[Trial]:
 
     An unknown setup is assumed to be unchanged.
     """
-    counted = []
+    return next(by_setup(trials, setup))[1]
+
+
+def by_setup(trials: Iterable[Trial], setup: str) -> Iterator[tuple[str, list[Trial]]]:
+    """Split trials at each change, newest first. The present ``setup`` may have none."""
+    same: list[Trial] = []
     for trial in sorted(trials, key=lambda trial: trial.at, reverse=True):
         if setup and trial.revision.setup not in ("", setup):
-            break
-        setup = setup or trial.revision.setup
-        counted.append(trial)
-    return counted
+            yield setup, same
+            same = []
+        setup = trial.revision.setup or setup
+        same.append(trial)
+    yield setup, same

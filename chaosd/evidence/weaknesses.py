@@ -12,6 +12,7 @@ from chaosd.evidence.codes import (
     CUTS_REQUESTS,
     DROPS_CONNECTIONS,
     FAILS,
+    FALLS_WITH_OTHERS,
     HANGS_WHILE_READY,
     IGNORES_SIGTERM,
     KEEPS_FAILING,
@@ -27,7 +28,10 @@ from chaosd.evidence.codes import (
     STAYS_BROKEN,
     STAYS_IN_SERVICE,
 )
+from chaosd.evidence.patches import is_patch
 from chaosd.evidence.trials import Trial
+from chaosd.history.kinds import nouns
+from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import CAUSE_UNKNOWN, Verdict
 from chaosd.ledger.shown import Weakness
 from chaosd.text import as_sentence
@@ -52,8 +56,43 @@ TITLES = {
     SLOW_FAILOVER: "Find out why the failover was slow",
     NOT_SERVED: "Find out why its callers failed",
     PROBE_FAILED: "Find out why a probe failed",
+    FALLS_WITH_OTHERS: "Cope with the loss of a dependency's pod",
 }
 """What to do, by the code of a weakness."""
+PROBLEMS = {
+    LOSES_DATA: "Loses acknowledged writes",
+    LONG_OUTAGE: "Is down for too long",
+    DROPS_CONNECTIONS: "Drops requests at each deploy",
+    CUTS_REQUESTS: "Cuts requests in flight",
+    CLOSES_WITHOUT_GOAWAY: "Closes gRPC connections abruptly",
+    READY_TOO_EARLY: "Ready before it serves",
+    NO_READY_ENDPOINT: "Has no Ready pod for a while",
+    IGNORES_SIGTERM: "Doesn't exit on SIGTERM",
+    PRE_STOP_USES_GRACE_PERIOD: "Sleeps through its grace period",
+    STAYS_IN_SERVICE: "Gets requests while frozen",
+    LIVENESS_NEEDS_DEPENDENCY: "Restarts without a dependency",
+    HANGS_WHILE_READY: "Hangs without a dependency",
+    STAYS_BROKEN: "Doesn't reconnect to a dependency",
+    FAILS: "Fails real requests",
+    KEEPS_FAILING: "Keeps failing real requests",
+    str(Verdict.NOT_RECOVERED): "Doesn't recover",
+    SLOW_FAILOVER: "Fails over slowly",
+    NOT_SERVED: "Fails its callers",
+    PROBE_FAILED: "Makes a probe fail",
+    FALLS_WITH_OTHERS: "Falls over with another workload",
+}
+"""What is wrong, by the same codes."""
+
+
+def title_of(code: str) -> str:
+    """What to do about a weakness. A newer chaosd may have stored an unknown one."""
+    return TITLES.get(code, f"Fix the weakness {code}")
+
+
+def name_problem(code: str, kind: FailureKind | None = None) -> str:
+    """Say what is wrong. Failed callers have no known cause, so the ``kind`` is added."""
+    problem = PROBLEMS.get(code, f"Has the weakness {code}")
+    return f"{problem} in {nouns(kind)[1]}" if kind and code == NOT_SERVED else problem
 
 
 class Fix(Struct, frozen=True):
@@ -67,8 +106,8 @@ class Fix(Struct, frozen=True):
 
     @property
     def is_yaml(self) -> bool:
-        """Whether the remedy is lines for a manifest. A sentence has only one."""
-        return "\n" in (self.remedy or "")
+        """Whether the remedy is lines for a manifest."""
+        return is_patch(self.remedy)
 
 
 def fixes_of(workload: str, trial: Trial) -> Iterator[Fix]:
@@ -92,5 +131,5 @@ def fixes_after(assessment: Assessment) -> tuple[Fix, ...]:
 
 
 def _fix_of(workload: str, weakness: Weakness) -> Fix:
-    title = TITLES.get(weakness.code, f"Fix the weakness {weakness.code}")
+    title = title_of(weakness.code)
     return Fix(workload, weakness.code, title, as_sentence(weakness.said), weakness.remedy or None)

@@ -48,6 +48,13 @@ class Budget(Object, frozen=True, gc=True, dict=True):
         return self.status.observed_generation != self.generation
 
     @property
+    def never_allows(self) -> bool:
+        """Whether it would allow no eviction even if all its pods were healthy."""
+        status = self.status
+        needs_all = status.desired_healthy >= status.expected_pods > 0
+        return bool(self.sync_failed) or (needs_all and not self.stale)
+
+    @property
     def sync_failed(self) -> str | None:
         """Why the disruption controller can't compute it; None when it can."""
         condition = find_condition(self.status.conditions, "DisruptionAllowed")

@@ -11,7 +11,7 @@ from itertools import islice
 
 from msgspec import Struct
 
-from chaosd.config.model import Configuration, Policy
+from chaosd.config.model import Configuration, Limits, Policy
 from chaosd.kill.forecast import WEEK, YEAR
 from chaosd.kill.limits import DAY, rolling_limits
 from chaosd.schedule.times import Cron, Every, MeanTime, Rate, Schedule, slots
@@ -119,6 +119,45 @@ def kill_intervals(
                 open_seconds = weekly_share(policy.windows, timedelta(0)) * WEEK.total_seconds()
                 intervals[policy.name] = open_seconds / (kills / total * allowed)
     return intervals
+
+
+def weekly_kills(
+    configuration: Configuration, eligible: Mapping[str, int], now: datetime
+) -> dict[str, float]:
+    """Estimate each policy's kills in an ordinary week, in which all share the global limits.
+
+    ``eligible`` has the number of workloads of each policy; any other counts as having one.
+    """
+    day = now.replace(hour=0, minute=0, second=0, microsecond=0)
+    kills = dict[str, float]()
+    for dry_run in (False, True):  # counted apart, by the same limits
+        policies = [policy for policy in configuration.policies if policy.dry_run == dry_run]
+        asked = {
+            policy: _asked_by(policy, eligible.get(policy.name, 1), day) for policy in policies
+        }
+        total = sum(asked.values())
+        for policy, own in asked.items():
+            allowed = min(total, _allowed_in_windows(configuration.limits, policy))
+            kills[policy.name] = own / total * allowed if own else 0.0
+    return kills
+
+
+def _asked_by(policy: Policy, eligible: int, now: datetime) -> float:
+    schedule = policy.schedule
+    rates = []
+    if isinstance(schedule, MeanTime):
+        rates = [Rate("", schedule.mean, schedule.min_gap)] * eligible
+    return min(
+        expectation(policy, eligible, rates, now), _allowed_in_windows(policy.limits, policy)
+    )
+
+
+def _allowed_in_windows(limits: Limits, policy: Policy) -> float:
+    """The weekly kills that limits allow. What they allow in closed hours can't be used later."""
+    days = days_a_week(policy.windows, policy.deadline)
+    open_time = WEEK * weekly_share(policy.windows, timedelta(0))
+    allowed = (limit * max(days, open_time / span) for _, limit, span in rolling_limits(limits))
+    return min(allowed, default=math.inf)
 
 
 def limit_warnings(configuration: Configuration, now: datetime) -> Iterator[str]:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
+from functools import cached_property
 
 from msgspec.structs import replace
 
@@ -19,6 +20,12 @@ class WorkloadOwners:
         self._reader = reader
         self._owners: dict[str, str] = {}
 
+    @cached_property
+    def namespaces(self) -> Mapping[str, Object]:
+        """Those that could be read, by name. Raises CallFailed."""
+        self._reader.read_namespaces()
+        return self._reader.cluster.namespaces
+
     def note(self, key: WorkloadKey, workload: Object) -> None:
         """Remember the owner that a workload names itself."""
         if labelled := self._reader.cluster.labelled(workload):
@@ -28,22 +35,21 @@ class WorkloadOwners:
         """Give each workload its own owner, or else that of its namespace. Raises CallFailed."""
         cluster = self._reader.cluster
         keys = [WorkloadKey.parse(judgement.workload) for judgement in evidence.workloads]
+        unread_before = len(cluster.unread)
         other_kinds = {key.kind for key in keys}.difference(noted_kinds)
         for kind in sorted(other_kinds & resources.WORKLOADS.keys()):
             for page in self._reader.pages(resources.WORKLOADS[kind], Object):
                 for workload in page:
                     self.note(WorkloadKey(workload.namespace, kind, workload.name), workload)
         unlabelled = [key for key in keys if str(key) not in self._owners]
-        if unlabelled:
-            self._reader.read_namespaces()
-        is_complete = not cluster.unread
+        is_complete = len(cluster.unread) == unread_before
         for key in unlabelled:
-            if namespace := cluster.namespaces.get(key.namespace):
+            if namespace := self.namespaces.get(key.namespace):
                 self.note(key, namespace)
-            elif key.kind in noted_kinds:  # it runs, so its namespace exists
+            elif cluster.unread or key.kind in noted_kinds:  # if it runs, its namespace exists
                 is_complete = False
         workloads = tuple(
             replace(judgement, owner=self._owners.get(judgement.workload))
             for judgement in evidence.workloads
         )
-        return replace(evidence, workloads=workloads, owners_complete=is_complete)
+        return replace(evidence, owners_complete=is_complete).only(workloads)

@@ -251,10 +251,11 @@ def read_namespace_state(
         return None
     if namespace is None:
         return Reason(Code.GONE, f"there is no namespace {name}")
-    return _namespace_state(namespace, scope)
+    return namespace_state(namespace, scope)
 
 
-def _namespace_state(namespace: Object, scope: Scope) -> OptInState:
+def namespace_state(namespace: Object, scope: Scope) -> OptInState:
+    """Evaluate the labels and annotations of a namespace."""
     return replace(opt_in_state(namespace, scope), rate=rate_settings(namespace))
 
 
@@ -265,9 +266,7 @@ def read_namespace_states(reads: ClusterClient, scope: Scope) -> dict[str, OptIn
     """
     configured = scope.configuration.namespaces
     if configured is None:
-        return {
-            ns.name: _namespace_state(ns, scope) for page in reads.namespaces("") for ns in page
-        }
+        return {ns.name: namespace_state(ns, scope) for page in reads.namespaces("") for ns in page}
     states = {name: read_namespace_state(reads, scope, name) for name in configured}
     return {name: state for name, state in states.items() if not isinstance(state, Reason)}
 

@@ -37,19 +37,19 @@ def test_which_workloads_survive_failure(shop: Shop) -> None:
     )
     shop.write(msgspec.structs.replace(shop.holding(), outcomes={kill.id: kill for kill in kills}))
 
-    answer = shop.say("report", "-f", shop.file)
+    answer = shop.say("report", "-f", shop.file, "--verbose")
     assert answer.code == 0, answer
     lines = answer.out.splitlines()
     assert max(map(len, lines)) <= 80
     rows = [line for line in lines if line.endswith((f"  {WEB}", f"  {API}"))]
     assert [row.partition("  ")[0] for row in rows] == [
-        "1 of 1, few",
+        "1 of 1",
         "not measured",
         "0 of 1",
     ]
     assert "  it stopped too soon\n    lifecycle:\n      preStop: {}\n" in answer.out
     for words in (
-        "3 services: 1 has a known weakness, 1 recovered, 1 is untested.",
+        "3 services: 1 needs a fix, 1 can't be judged, 1 is untested.",
         "Evictions: 1 service survived, 1 recovered (serving not measured), 1 untested.",
         f"Checked by connections to the Service ({WEB}).",
         "Crashes: 0 services survived, 1 did not, 2 untested.",
@@ -98,7 +98,7 @@ def test_a_database_has_one_table_and_its_witness_is_no_service(shop: Shop) -> N
     shop.write(msgspec.structs.replace(shop.holding(), outcomes={kill.id: kill for kill in kills}))
 
     text = " ".join(shop.say("report", "orders").out.split())
-    assert text.startswith("1 service: 1 has a known weakness.")
+    assert text.startswith("1 service: 1 needs a fix.")
     assert "untested" not in text.lower()
     assert text.count("it lost data in the") == 2
     for once in ("slowest", "by its witness", "persistent volume", "replicas not checked"):

@@ -41,7 +41,9 @@ class Outputs(NamedTuple):
     history: bool
 
 
-SURVIVED = Outputs("survived", "ChaosSurvived", "survived", "good", "good", "few", False, False)
+SURVIVED = Outputs(
+    "survived", "ChaosSurvived", "survived", "good", "good", "survived", False, False
+)
 FAILED = Outputs("failed", "ChaosNotSurvived", "failed", "bad", "bad", "failed", True, True)
 UNMEASURED = Outputs(
     "inconclusive", "ChaosUndecided", "unmeasured", "none", "none", "unmeasured", False, False

@@ -186,7 +186,9 @@ def test_the_report_and_the_conclusion_judge_what_was_really_taken(
     assert (tally.action, tally.kills, counts[ending]) == (kind, 1, 1)
     assert bool(web.weaknesses) is (ending is FAILED)
     assert list(open_failures([stored(intent)])) == [(WEB, kind)] * (ending is FAILED)
-    assert tally.kind.capitalize() in page.text("report.txt", LATER, "UTC", {"evidence": evidence})
+    assert tally.kind.capitalize() in page.text(
+        "report.txt", LATER, "UTC", {"evidence": evidence, "verbose": True}
+    )
 
 
 def test_kinds_of_failure_are_never_added_up() -> None:
@@ -252,7 +254,7 @@ def test_a_cascade_is_the_weakness_of_the_workload_that_fell(
     by_name = {judgement.workload: judgement for judgement in evidence.workloads}
     assert (by_name[WEB].weaknesses, by_name[WEB].survived) == ((), times)
     assert bool(by_name[API].weaknesses) is is_weakness
-    text = page.text("report.txt", LATER, "UTC", {"evidence": evidence})
+    text = page.text("report.txt", LATER, "UTC", {"evidence": evidence, "verbose": True})
     assert ("COINCIDENCES" in text) is not is_weakness
 
 

@@ -38,9 +38,10 @@ def test_kills_are_counted_by_outcome() -> None:
     spots = item.by_action[0].blind_spots
     assert [spot.code for spot in spots] == ["requests", "inFlight"]
     tally = msgspec.structs.replace(tally, last_kill=kill(2).id, blind_spots=spots)
-    assert item == Judgement(WEB, 10, 10, last, 2, 14, 41, recovered=10, by_action=(tally,))
-    assert not tally.few
-    assert judged(checked(1, KEPT), *map(kill, range(2, 9))).by_action[0].few
+    counted = Judgement(WEB, 10, 10, last, 2, 14, 41, recovered=10, by_action=(tally,))
+    assert item == msgspec.structs.replace(
+        counted, status="passed", status_changes=item.status_changes
+    )
 
 
 OUTAGE = Weakness("noReadyEndpoint", "no pod of Service web was ready for 20 s")
@@ -133,7 +134,7 @@ def test_an_open_doubt_is_reported_until_a_kill_settles_it() -> None:
 )
 def test_a_kill_that_proves_nothing_is_not_counted(more: dict[str, Any]) -> None:
     """Neither for the workload nor against it."""
-    assert judged(kill(1, **more)) == Judgement(WEB)
+    assert judged(kill(1, **more)) == judged()
 
 
 def test_counting_restarts_after_a_relevant_change() -> None:
@@ -212,10 +213,10 @@ def test_worst_first_and_each_counted_once() -> None:
     evidence = judge_workloads(running, kills, NOW)
     order = [*names[:-1], "cart", "many"]
     assert [workload.workload.rpartition("/")[2] for workload in evidence.workloads] == order
-    assert (evidence.survived, evidence.recovered) == (3, 4)
+    assert (evidence.survived, evidence.recovered, evidence.weak) == (3, 4, 3)
+    assert evidence.overview.with_risks == 1
     assert evidence.in_short == (
-        "9 services: 3 have a known weakness, 3 survived what chaosd tried in the"
-        " last 90 days, 1 recovered, 2 are untested."
+        "9 services: 2 need a fix, 3 passed, 1 can't be judged, 3 are untested."
     )
 
 

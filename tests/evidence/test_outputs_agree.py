@@ -45,11 +45,13 @@ EXPECTED = {
     **dict.fromkeys(("good drain", "data, requests"), SURVIVED),
     **dict.fromkeys(("all pods", "no Service", "endpoints", "stale label"), RECOVERED),
     **dict.fromkeys(("data, connections", "data, failover"), RECOVERED),
-    **dict.fromkeys(("mixed drain", "unclear store in a drain"), RECOVERED._replace(report="few")),
+    **dict.fromkeys(
+        ("mixed drain", "unclear store in a drain"), RECOVERED._replace(report="survived")
+    ),
     **dict.fromkeys(("witness", "witness, leader", "witness, all pods"), SURVIVED),
     **dict.fromkeys(("witness restarted", "no read-back", "witness unread"), UNMEASURED),
     **dict.fromkeys(("long outage", *LOSSES), FAILED),
-    "loss in a drain": FAILED._replace(report="few"),
+    "loss in a drain": FAILED._replace(report="survived"),
     "witness of outages, all pods": RECOVERED,
     "data, failed": FAILED,
     "cut": SURVIVED,
@@ -65,8 +67,8 @@ EXPECTED = {
     **dict.fromkeys(("unmeasured", "frozen leader"), UNMEASURED),
     **dict.fromkeys(("etcd", "etcd in a StatefulSet", "moveLeader", "API server"), NO_WORKLOAD),
     **dict.fromkeys(("empty node", "reboot", "terminate"), NO_WORKLOAD),
-    "drain": FAILED._replace(report="few"),  # another workload failed, and WEB survived
-    "plug-in that evicts": UNMEASURED._replace(report="few"),  # only WEB was measured
+    "drain": FAILED._replace(report="survived"),  # another workload failed, and WEB survived
+    "plug-in that evicts": UNMEASURED._replace(report="survived"),  # only WEB was measured
     "probe failed": NOT_CLEAN,
     "stopped early": NOT_CLEAN,
     "unclear in a drain": NOT_CLEAN._replace(gauge="unmeasured"),

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.builders import stat
 
-from chaosd.evidence.tally import MIN_MEASURED_KILLS
 from tools.monitoring.build import (
     BLUE,
     GREEN,
@@ -164,7 +163,7 @@ _COMPLETENESS = PanelInfo(
 _MATRIX = PanelInfo(
     "Which workload survived which failure",
     "The measured kills of the last 90 days, worst workloads first. Each kind of failure counts "
-    f"separately, and fewer than {MIN_MEASURED_KILLS} kills are too few to rely on. Recovered "
+    "separately. Recovered "
     "means that it came back, and nothing showed more. A dash means that there is no "
     "result, or that the list reached its cap.",
     width=24,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from chaosd.evidence.judgement import COMMON_FAILURES
-from chaosd.evidence.tally import MIN_MEASURED_KILLS
 from tools.monitoring.promql import CLUSTER, aggregate, join, named, replace, selector
 
 WORKLOAD = "namespace, workload_type, workload"
@@ -64,10 +63,8 @@ def survival_matrix() -> str:
     cells = f"{failed} * on ({_PAIR}) group_left (failed) {_as_label('failed', _PAIR, failed)}"
     cells = f"{cells} * on ({_PAIR}) group_left (measured) {measured}"
     cells = join(cells, "result", "/", "failed", "measured")
-    few = "|".join(map(str, range(1, MIN_MEASURED_KILLS)))
     for counts, text in (
         ("0/0", "recovered"),
-        (f"0/({few})", "$1 of $1, too few to rely on"),
         ("0/([0-9]+)", "survived $1 of $1"),
         ("([0-9]+)/([0-9]+)", "FAILED $1 of $2"),
     ):

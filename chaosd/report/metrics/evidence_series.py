@@ -13,7 +13,8 @@ from statistics import median_low
 
 from msgspec import Struct
 
-from chaosd.evidence.judgement import Evidence, Judgement
+from chaosd.evidence.judged_workload import Judgement
+from chaosd.evidence.judgement import Evidence
 from chaosd.evidence.trials import Outcome
 from chaosd.evidence.weeks import Week
 from chaosd.report.metrics.declared import Declared

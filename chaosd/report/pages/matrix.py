@@ -11,12 +11,12 @@ from urllib.parse import urlencode
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.judgement import COMMON_FAILURES, Evidence, Judgement
+from chaosd.evidence.judged_workload import NO_OWNER, Judgement
+from chaosd.evidence.judgement import COMMON_FAILURES, Evidence
 from chaosd.history.kinds import nouns
 from chaosd.ledger.failure_kind import FailureKind
+from chaosd.report.pages.trend import Trend, plot_weeks
 
-NO_OWNER = "-"
-"""Selects the workloads without an owner. No label can have this value."""
 ROWS_PER_PAGE = 50
 MAX_OWNERS_OFFERED = 200
 
@@ -45,6 +45,8 @@ class Selection(Struct, frozen=True):
     target: str | None = None
     show: Rows = Rows.ALL
     page: int = 1
+    group: str | None = None
+    """A cause or an obstacle of the overview."""
 
     @property
     def address(self) -> str:
@@ -53,6 +55,7 @@ class Selection(Struct, frozen=True):
             "owner": self.owner,
             "target": self.target,
             "show": None if self.show is Rows.ALL else self.show,
+            "group": self.group,
             "page": None if self.page == 1 else self.page,
         }
         query = urlencode({name: value for name, value in parameters.items() if value}, safe="/")
@@ -90,6 +93,18 @@ class Matrix(Struct, frozen=True):
     owners_left_out: int
     unowned: int
     not_counted: str | None
+    group_title: str | None
+
+    @property
+    def has_overview(self) -> bool:
+        """Whoever narrows the rows or turns the page has already seen it."""
+        selection = self.selection
+        is_narrowed = selection.group or selection.show is not Rows.ALL or self.page > 1
+        return self.evidence.services > 1 and not is_narrowed
+
+    @property
+    def trend(self) -> Trend | None:
+        return plot_weeks(self.evidence.overview.weeks)
 
     @property
     def pages(self) -> int:
@@ -115,39 +130,39 @@ class Matrix(Struct, frozen=True):
         """The address of another page of the same selection."""
         return replace(self.selection, page=page).address
 
+    def address_of_group(self, group: str) -> str:
+        """The address of those selected workloads that have one cause or obstacle."""
+        return replace(self.selection, group=group, page=1).address
+
     def address_of_owner(self, judgement: Judgement) -> str:
         """The address of all workloads with the same owner."""
-        return Selection(owner=_owner_of(judgement)).address
+        return Selection(owner=judgement.owner_as_typed).address
 
 
 def lay_out(evidence: Evidence, selection: Selection) -> Matrix:
     """Select and arrange what the page shows."""
-    owned = evidence
-    if owner := selection.owner:
-        owned = evidence.only([entry for entry in evidence.workloads if _is_of(entry, owner)])
+    owned = evidence.of_owner(selection.owner) if selection.owner else evidence
     not_counted = owned.not_counted
     owned = owned.without_witnesses()
     evidence = evidence.without_witnesses()
     owners = _owner_choices(evidence.workloads, selection.owner)
+    matching = [entry for entry in owned.workloads if selection.show.has(entry)]
+    group_title = None
+    if selection.group:
+        group_title, names = owned.overview.members(selection.group) or (None, ())
+        members = set(names)
+        matching = [entry for entry in matching if entry.workload in members]
     return Matrix(
         selection=selection,
         evidence=owned,
         columns=_columns(owned.workloads),
-        matching=[entry for entry in owned.workloads if selection.show.has(entry)],
+        matching=matching,
         owners=tuple(sorted(owners[:MAX_OWNERS_OFFERED], key=lambda choice: choice.name)),
         owners_left_out=len(owners[MAX_OWNERS_OFFERED:]),
-        unowned=sum(_owner_of(entry) == NO_OWNER for entry in evidence.workloads),
+        unowned=sum(entry.owner_as_typed == NO_OWNER for entry in evidence.workloads),
         not_counted=not_counted,
+        group_title=group_title,
     )
-
-
-def _owner_of(judgement: Judgement) -> str:
-    """Its owner as a form sends it back: an annotation may have line breaks."""
-    return " ".join((judgement.owner or "").split()) or NO_OWNER
-
-
-def _is_of(judgement: Judgement, owner: str) -> bool:
-    return owner in (_owner_of(judgement), judgement.owner_or_namespace)
 
 
 def _owner_choices(judgements: Iterable[Judgement], selected: str | None) -> list[OwnerChoice]:
@@ -156,7 +171,7 @@ def _owner_choices(judgements: Iterable[Judgement], selected: str | None) -> lis
     namespaces = Counter[str]()
     for judgement in judgements:
         if judgement.owner:
-            labelled[_owner_of(judgement)] += 1
+            labelled[judgement.owner_as_typed] += 1
         else:
             namespaces[judgement.owner_or_namespace] += 1
     names = {*labelled, *namespaces, selected or NO_OWNER} - {NO_OWNER}

@@ -13,6 +13,7 @@ from zoneinfo import ZoneInfo
 from chaosd.duration import render
 from chaosd.evidence.account import details_of
 from chaosd.evidence.answer_text import describe_others
+from chaosd.evidence.weaknesses import name_problem
 from chaosd.reasons import Reason
 from chaosd.refusals import describe_refusal
 from chaosd.report.status import Obstacle, PolicyNow, State, Status
@@ -22,7 +23,7 @@ from chaosd.victims.kinds import kind_of
 if TYPE_CHECKING:
     from jinja2 import Environment
 
-    from chaosd.evidence.judgement import Judgement
+    from chaosd.evidence.judged_workload import Judgement
     from chaosd.evidence.tally import Tally
     from chaosd.ledger.failure_kind import FailureKind
 
@@ -230,6 +231,7 @@ def _environment(*, for_browsers: bool) -> Environment:
         "headline": headline,
         "kind_of": kind_of,
         "others": describe_others,
+        "problem": name_problem,
         "refusal": describe_refusal,
         "seconds": seconds,
         "several": several,

@@ -8,13 +8,14 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.evidence.judgement import Evidence, Judgement, Running, judge_workloads
+from chaosd.evidence.judged_workload import NO_OWNER, Judgement
+from chaosd.evidence.judgement import Evidence, Running, judge_workloads
 from chaosd.evidence.standing import Standing
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
 from chaosd.report.metrics.evidence_series import list_evidence
-from chaosd.report.pages.matrix import MAX_OWNERS_OFFERED, NO_OWNER, Rows, Selection, lay_out
+from chaosd.report.pages.matrix import MAX_OWNERS_OFFERED, Rows, Selection, lay_out
 from chaosd.report.pages.page import text
 from tests.daemon.reading import Page
 from tests.evidence.kills import API, DOWN, KEPT, NEW, NOW, WEB, checked, kill
@@ -52,12 +53,7 @@ def linked_kills(page: Page) -> list[str]:
     ("kills", "standing", "words", "linked"),
     {
         "survived": (SURVIVED, Standing.SURVIVED, "survived 5 of 5 back in 14 s", 0),
-        "too few": (
-            [*SURVIVED[:4], kill(9)],
-            Standing.FEW,
-            "4 of 4 too few to rely on 1 more not",
-            0,
-        ),
+        "once": ([SURVIVED[0], kill(9)], Standing.SURVIVED, "survived 1 of 1 1 more not", 0),
         "some failed": (
             [*SURVIVED, checked(7, DOWN), checked(8, DOWN)],
             Standing.FAILED,
@@ -123,7 +119,6 @@ def test_kinds_stay_apart_and_report_and_metrics_agree() -> None:
         "Evictions of all pods": "recovered",
     }
     report = " ".join(text("report.txt", NOW, "UTC", {"evidence": evidence}).split())
-    assert "few" not in report  # one failure is proof
     for words, counts in (("survived 5 of 5", "5 of 5"), ("failed 1 of 1", "0 of 1")):
         assert words in page.words
         assert counts in report

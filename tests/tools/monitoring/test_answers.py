@@ -162,7 +162,7 @@ def test_the_matrix_counts_each_kind_apart(
     assert [cell for cell in cells if cell[2] != "untested"] == [
         ("bank/deployment/pay", "evict", "FAILED 1 of 12"),
         ("bank/deployment/pay", "reboot", "survived 12 of 12"),
-        ("shop/deployment/web", "crash", "4 of 4, too few to rely on"),
+        ("shop/deployment/web", "crash", "survived 4 of 4"),
         ("shop/deployment/web", "evict", "survived 5 of 5"),
         ("shop/statefulset/web", "evict", "recovered"),
     ]

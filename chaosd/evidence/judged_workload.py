@@ -1,0 +1,166 @@
+"""What kills have shown about one workload. :mod:`chaosd.evidence.judgement` builds it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import datetime
+
+from msgspec import Struct
+
+from chaosd.evidence.coverage import BlindSpot, name_blind_spots, next_step
+from chaosd.evidence.obstacles import Spared, Unjudged
+from chaosd.evidence.progress import Fixed, ServiceStatus, StatusChange, ToFix
+from chaosd.evidence.standing import Outdated, Standing
+from chaosd.evidence.tally import Tally
+from chaosd.history.kinds import nouns
+from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.shown import Weakness
+from chaosd.text import several
+
+NO_OWNER = "-"
+"""Selects the workloads without an owner. No label can have this value."""
+
+
+class Judgement(Struct, frozen=True, rename="camel"):
+    """How a workload came through the kills of the last 90 days.
+
+    A kill stops counting when the workload's probes, lifecycle, replicas, spread, resources,
+    volumes or sidecars change.
+
+    ``by_action`` has the counts for each kind of failure, and only these are shown to people.
+    ``survived``, ``recovered`` and ``kills`` are their sums, for programs.
+
+    ``last`` is when it was last tested, and ``releases`` how many came since (None if unknown).
+    ``typical`` and ``slowest`` are the median and the longest recovery in seconds. ``blind`` says
+    why its connections couldn't be measured on the last try. ``unknown`` says, by code, why a
+    weakness could not be ruled out. ``coincidences`` are kills of other workloads during which it
+    was hurt, but not often enough to be a weakness.
+
+    ``changed`` has the kinds of failure that it met only before such a change. ``owner`` is from
+    its label or that of its namespace, and None if neither has one. ``is_witness`` says that its
+    pods name a workload in ``chaosd.io/witness-for``. ``failing_check`` is the error for which a
+    policy has lately passed it over, because its check failed without a kill.
+
+    ``to_fix`` has the causes of ``weaknesses``, without the ``risks`` from the nightly scan.
+    ``to_retest`` has those from before a change. ``status_changes`` is its past, oldest first.
+    """
+
+    workload: str
+    survived: int = 0
+    kills: int = 0
+    last: datetime | None = None
+    releases: int | None = None
+    typical: int | None = None
+    slowest: int | None = None
+    weaknesses: tuple[Weakness, ...] = ()
+    blind: str = ""
+    recovered: int = 0
+    by_action: tuple[Tally, ...] = ()
+    unknown: Mapping[str, str] = {}
+    coincidences: tuple[str, ...] = ()
+    changed: tuple[Outdated, ...] = ()
+    owner: str | None = None
+    is_witness: bool = False
+    failing_check: str | None = None
+    status: ServiceStatus = ServiceStatus.UNTESTED
+    chart: str | None = None
+    to_fix: tuple[ToFix, ...] = ()
+    to_retest: tuple[ToFix, ...] = ()
+    fixed: tuple[Fixed, ...] = ()
+    risks: int = 0
+    unjudged: Unjudged | None = None
+    spared: Spared | None = None
+    status_changes: tuple[StatusChange, ...] = ()
+
+    @property
+    def is_service(self) -> bool:
+        """A witness is none, unless it was killed itself."""
+        return bool(self.kills or self.to_retest) or not self.is_witness
+
+    @property
+    def needs_test(self) -> bool:
+        """Whether no kill of it counts. A witness needs none: chaosd spares it."""
+        return not (self.kills or self.is_witness)
+
+    @property
+    def fixes(self) -> list[tuple[list[str], str]]:
+        """Each suggested fix once, after all that it would fix. A fix may be empty."""
+        groups: dict[str | int, tuple[list[str], str]] = {}
+        for index, weakness in enumerate(self.weaknesses):
+            findings, _ = groups.setdefault(weakness.remedy or index, ([], weakness.remedy))
+            findings.append(weakness.said)
+        return list(groups.values())
+
+    @property
+    def owner_or_namespace(self) -> str:
+        """Whom risks and messages name as its owner."""
+        return self.owner or self.workload.partition("/")[0]
+
+    @property
+    def owner_as_typed(self) -> str:
+        """Its owner as a form or a command names it: an annotation may have line breaks."""
+        return " ".join((self.owner or "").split()) or NO_OWNER
+
+    def is_of(self, owner: str) -> bool:
+        """Whether it has this owner. A namespace owns those of its workloads that name none."""
+        return owner in (self.owner_as_typed, self.owner_or_namespace)
+
+    def is_fixed_since(self, kind: FailureKind) -> bool:
+        """Whether a newer release has fixed all that it failed of this kind."""
+        is_open = any(each.has_failed and each.action == kind for each in self.to_fix)
+        return not is_open and any(fix.action == kind for fix in self.fixed)
+
+    def tally(self, kind: FailureKind) -> Tally | None:
+        """Its counts for a kind of failure, if any kill of that kind counts."""
+        return next((tally for tally in self.by_action if tally.action == kind), None)
+
+    def outdated(self, kind: FailureKind) -> Outdated | None:
+        """Its last kill of a kind, if it has changed since."""
+        return next((outdated for outdated in self.changed if outdated.action == kind), None)
+
+    def standing(self, kind: FailureKind) -> Standing:
+        """Where it stands with a kind of failure."""
+        if tally := self.tally(kind):
+            return tally.standing
+        return Standing.CHANGED if self.outdated(kind) else Standing.UNTESTED
+
+    def released(self, releases: int | None) -> str:
+        """Format a number of releases. For a StatefulSet it is a minimum: its releases have no
+        numbers.
+        """
+        more = "+" if releases and "StatefulSet/" in self.workload else ""
+        return "" if releases is None else f"{releases}{more}"
+
+    @property
+    def open_questions(self) -> list[str]:
+        """What its kills could not measure, with the reasons."""
+        serving = [
+            f"{tally.not_measured}: {tally.why}" for tally in self.by_action if tally.missing
+        ]
+        kinds: dict[str, list[str]] = {}
+        for tally in self.by_action:
+            if tally.why_method:
+                kinds.setdefault(f"{tally.how_checked}: {tally.why_method}", []).append(tally.kind)
+        serving += [f"{', '.join(names)} only {method}" for method, names in kinds.items()]
+        blind = [f"connections to its pods not measured: {self.blind}"] if self.blind else []
+        unknown = [f"{code} not ruled out: {why}" for code, why in self.unknown.items()]
+        probes = [
+            f"why a probe failed during {several(tally.with_failed_probe, *nouns(tally.action))}"
+            for tally in self.by_action
+            if tally.with_failed_probe
+        ]
+        if self.failing_check:
+            serving.insert(0, f"not killed: its check fails without a kill ({self.failing_check})")
+        return [*serving, *blind, *unknown, *probes]
+
+    @property
+    def unchecked(self) -> list[str]:
+        """The blind spots, once for all the kinds of failure that share them."""
+        kinds: dict[tuple[BlindSpot, ...], list[str]] = {}
+        for tally in self.by_action:
+            if tally.blind_spots:
+                kinds.setdefault(tally.blind_spots, []).append(tally.kind)
+        return [
+            f"{', '.join(names)}: {name_blind_spots(spots)}. {next_step(spots) or ''}".rstrip()
+            for spots, names in kinds.items()
+        ]

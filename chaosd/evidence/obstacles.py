@@ -1,0 +1,80 @@
+"""Why a service gets no kill, or no verdict, until somebody changes something."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from chaosd.evidence.coverage import Basis, Blind
+from chaosd.evidence.trials import Outcome, Trial
+from chaosd.ledger.shown import Served
+
+
+class Unjudged(StrEnum):
+    """Why a kill from which a service recovered is no pass."""
+
+    NO_SERVICE = "noService"
+    NO_WITNESS = "noWitness"
+    ONLY_ENDPOINTS = "onlyEndpoints"
+    PROBE_FAILED = "probeFailed"
+    NOT_MEASURED = "notMeasured"
+    ONLY_RECOVERY = "onlyRecovery"
+
+
+class Spared(StrEnum):
+    """Why no policy for pods kills a service as it is. The first that applies is reported."""
+
+    NOT_OPTED_IN = "notOptedIn"
+    VETOED = "vetoed"
+    NOT_SELECTED = "notSelected"
+    ACTION_NOT_ACCEPTED = "actionNotAccepted"
+    BAD_ANNOTATION = "badAnnotation"
+    PROTECTED = "protected"
+    TOO_FEW_REPLICAS = "tooFewReplicas"
+    UNSUITED = "unsuited"
+    DISRUPTION_BUDGET = "disruptionBudget"
+    CHECK_FAILS = "checkFails"
+
+    @property
+    def is_intended(self) -> bool:
+        """Whether somebody chose to leave it out, so that there is nothing to correct."""
+        return self in _INTENDED
+
+
+_INTENDED = (Spared.NOT_OPTED_IN, Spared.VETOED, Spared.NOT_SELECTED, Spared.ACTION_NOT_ACCEPTED)
+
+PHRASES: dict[Unjudged | Spared, str] = {
+    Unjudged.NO_SERVICE: "without a Service (run a witness)",
+    Unjudged.NO_WITNESS: "with unchecked data (run a witness)",
+    Unjudged.ONLY_ENDPOINTS: "that got no request, as in a mesh (set chaosd.io/check-path)",
+    Unjudged.PROBE_FAILED: "with a probe that failed meanwhile",
+    Unjudged.NOT_MEASURED: "not measured",
+    Unjudged.ONLY_RECOVERY: "whose kills show only recovery",
+    Spared.NOT_OPTED_IN: "not opted in",
+    Spared.VETOED: "vetoed or paused",
+    Spared.NOT_SELECTED: "selected by no policy",
+    Spared.ACTION_NOT_ACCEPTED: "excluded by chaosd.io/actions",
+    Spared.BAD_ANNOTATION: "with a bad annotation",
+    Spared.PROTECTED: "critical or not to be disrupted",
+    Spared.TOO_FEW_REPLICAS: "with too few replicas",
+    Spared.UNSUITED: "unfit for the action or its deadline",
+    Spared.DISRUPTION_BUDGET: "whose budget allows nothing",
+    Spared.CHECK_FAILS: "whose check fails beforehand",
+}
+"""What follows a number of services."""
+
+
+def why_unjudged(trial: Trial) -> Unjudged:
+    """Say why a trial that didn't fail is no pass."""
+    if trial.outcome is Outcome.SURVIVED:
+        return Unjudged.PROBE_FAILED
+    if trial.outcome is Outcome.UNMEASURED:
+        return Unjudged.NOT_MEASURED
+    coverage = trial.coverage
+    if not trial.witnessed and any(spot.code is Blind.DATA for spot in coverage.blind_spots):
+        return Unjudged.NO_WITNESS
+    if trial.measurement.served is Served.NO_SERVICE:
+        return Unjudged.NO_SERVICE
+    # With a cause, a path wouldn't help. The workload's own report has the step.
+    if coverage.basis is Basis.ENDPOINTS and trial.check.result.cause is None:
+        return Unjudged.ONLY_ENDPOINTS
+    return Unjudged.ONLY_RECOVERY

@@ -1,0 +1,189 @@
+"""A fleet on one screen: how many services stand where, and why. Pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import date, datetime, time, timedelta
+from zoneinfo import ZoneInfo
+
+from msgspec import Struct
+
+from chaosd.evidence.causes import Cause, group_by_cause
+from chaosd.evidence.codes import LOSES_DATA
+from chaosd.evidence.judged_workload import Judgement
+from chaosd.evidence.obstacles import PHRASES, Spared, Unjudged
+from chaosd.evidence.progress import ServiceStatus, StatusChange
+from chaosd.text import several
+
+FIXED_SPAN = timedelta(days=30)
+_WEEK = timedelta(weeks=1)
+
+
+class Counts(Struct, frozen=True, rename="camel"):
+    """Services by their status. Each counts once."""
+
+    needs_fix: int = 0
+    changed: int = 0
+    passed: int = 0
+    unjudged: int = 0
+    untested: int = 0
+    forgotten: int = 0
+
+    @classmethod
+    def of(cls, statuses: Counter[ServiceStatus]) -> Counts:
+        return cls(**{status.name.lower(): count for status, count in statuses.items()})
+
+    def __getitem__(self, status: ServiceStatus) -> int:
+        return int(getattr(self, status.name.lower()))
+
+    @property
+    def total(self) -> int:
+        return sum(self[status] for status in ServiceStatus)
+
+    @property
+    def in_short(self) -> str:
+        """One sentence, without the counts that are zero."""
+        parts = (several(self[each], *_PREDICATES[each]) for each in ServiceStatus if self[each])
+        return f"{several(self.total, 'service')}: {', '.join(parts)}."
+
+
+_PREDICATES = {
+    ServiceStatus.NEEDS_FIX: ("needs a fix", "need a fix"),
+    ServiceStatus.CHANGED: ("awaits a retest", "await a retest"),
+    ServiceStatus.PASSED: ("passed", "passed"),
+    ServiceStatus.UNJUDGED: ("can't be judged", "can't be judged"),
+    ServiceStatus.UNTESTED: ("is untested", "are untested"),
+    ServiceStatus.FORGOTTEN: ("is no longer known", "are no longer known"),
+}
+
+
+class WeekCounts(Struct, frozen=True):
+    """Today's services at the end of the week that began on ``monday``, or now."""
+
+    monday: date
+    counts: Counts
+
+
+class Group(Struct, frozen=True):
+    """The services that have one obstacle. ``title`` follows their number."""
+
+    code: str
+    title: str
+    services: int
+    workloads: tuple[str, ...]
+
+    @property
+    def in_short(self) -> str:
+        return f"{self.services:,} {self.title}"
+
+
+class Overview(Struct, frozen=True, rename="camel"):
+    """The report by cause.
+
+    ``unjudged`` says why services have that status. ``blocked`` have opted in, but are never killed
+    as they are; ``left_out`` are spared on purpose. ``fixed`` counts the services with a fix that a
+    kill confirmed in 30 days, and ``with_risks`` those that the nightly scan named. ``old_losses``
+    lost data before their setup changed, and no kill has confirmed a fix.
+    """
+
+    counts: Counts = Counts()
+    causes: tuple[Cause, ...] = ()
+    unjudged: tuple[Group, ...] = ()
+    blocked: tuple[Group, ...] = ()
+    left_out: tuple[Group, ...] = ()
+    fixed: int = 0
+    with_risks: int = 0
+    old_losses: tuple[str, ...] = ()
+    weeks: tuple[WeekCounts, ...] = ()
+
+    @property
+    def obstacles(self) -> list[tuple[str, tuple[Group, ...]]]:
+        """The groups under their headings."""
+        headings = (
+            ("Can't be judged", self.unjudged),
+            ("Opted in, but never killed as they are", self.blocked),
+            ("Left out", self.left_out),
+        )
+        return [(heading, groups) for heading, groups in headings if groups]
+
+    @property
+    def fixes_in_short(self) -> str | None:
+        """Say what was fixed, and what may have been."""
+        sentences = []
+        if self.fixed:
+            each = "each " if self.fixed > 1 else ""
+            days = FIXED_SPAN.days
+            sentences.append(f"Fixed in {days} days: {self.fixed:,}, {each}confirmed by a kill.")
+        if changed := self.counts.changed:
+            waiting = several(changed, "has changed, and waits", "have changed, and wait")
+            sentences.append(f"{waiting} for {'one' if self.fixed else 'a kill to confirm a fix'}.")
+        return " ".join(sentences) or None
+
+    def members(self, group: str) -> tuple[str, Sequence[str]] | None:
+        """The title and the workloads of a cause or an obstacle, by its name in addresses."""
+        groups = {cause.id: (cause.title, cause.workloads) for cause in self.causes}
+        for heading, obstacles in self.obstacles:
+            for each in obstacles:
+                groups[each.code] = f"{heading}: {each.in_short}", each.workloads
+        return groups.get(group)
+
+
+def build_overview(
+    services: Sequence[Judgement], begins: datetime, now: datetime, zone: str
+) -> Overview:
+    """Sum up services, given worst first. Their kills are known from ``begins`` on."""
+    counts = Counts.of(Counter(service.status for service in services))
+    spared = [(service.spared, service) for service in services if service.spared]
+    return Overview(
+        counts=counts,
+        causes=group_by_cause(services),
+        unjudged=_group((service.unjudged, service) for service in services if service.unjudged),
+        blocked=_group(pair for pair in spared if not pair[0].is_intended),
+        left_out=_group(pair for pair in spared if pair[0].is_intended),
+        fixed=sum(_is_lately_fixed(service, now) for service in services if service.fixed),
+        with_risks=sum(bool(service.risks) for service in services),
+        old_losses=tuple(
+            service.workload
+            for service in services
+            if service.to_retest and any(each.code == LOSES_DATA for each in service.to_retest)
+        ),
+        weeks=tuple(_count_weeks(services, counts, begins, now.astimezone(ZoneInfo(zone)))),
+    )
+
+
+def _is_lately_fixed(service: Judgement, now: datetime) -> bool:
+    return any(now - fix.at <= FIXED_SPAN for fix in service.fixed)
+
+
+def _group(pairs: Iterable[tuple[Unjudged | Spared, Judgement]]) -> tuple[Group, ...]:
+    members: dict[Unjudged | Spared, list[str]] = {}
+    for obstacle, service in pairs:
+        members.setdefault(obstacle, []).append(service.workload)
+    groups = (
+        Group(str(obstacle), PHRASES[obstacle], len(names), tuple(sorted(names)))
+        for obstacle, names in members.items()
+    )
+    return tuple(sorted(groups, key=lambda group: (-group.services, group.code)))
+
+
+def _count_weeks(
+    services: Sequence[Judgement], current: Counts, begins: datetime, now: datetime
+) -> Iterator[WeekCounts]:
+    # In a large cluster, most services have the same past: they were never tested.
+    pasts = Counter(service.status_changes for service in services)
+    first_day = min(begins, now).astimezone(now.tzinfo).date()
+    monday = first_day - timedelta(days=first_day.weekday())
+    while (end := datetime.combine(monday + _WEEK, time(), now.tzinfo)) <= now:
+        statuses = Counter[ServiceStatus]()
+        for past, count in pasts.items():
+            if status := _status_before(end, past):
+                statuses[status] += count
+        yield WeekCounts(monday, Counts.of(statuses))
+        monday += _WEEK
+    yield WeekCounts(monday, current)
+
+
+def _status_before(end: datetime, changes: Sequence[StatusChange]) -> ServiceStatus | None:
+    """None if the service didn't exist yet."""
+    return next((change.status for change in reversed(changes) if change.at < end), None)

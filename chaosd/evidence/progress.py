@@ -1,0 +1,236 @@
+"""Follows one workload through its kills: what they found, and which fixes they confirmed. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from datetime import datetime
+from enum import StrEnum
+
+from msgspec import Struct
+
+from chaosd.evidence.codes import IGNORES_SIGTERM, NOT_SERVED, PRE_STOP_USES_GRACE_PERIOD
+from chaosd.evidence.coverage import Blind
+from chaosd.evidence.trials import Outcome, Trial, by_setup
+from chaosd.history.revision import has_new_setup, releases_since
+from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.ledger import UNKNOWN, Revision
+from chaosd.ledger.shown import Weakness
+
+_RULED_OUT_WITH = {PRE_STOP_USES_GRACE_PERIOD: IGNORES_SIGTERM}
+"""A pod that ended in time records only the second code as passed."""
+_CAN_HIDE_A_FAILURE = frozenset({Blind.DATA, Blind.CALLERS, Blind.REQUESTS, Blind.RECONNECTING})
+
+
+class ServiceStatus(StrEnum):
+    """What the kills of all kinds come to. Risks from the nightly scan don't count."""
+
+    NEEDS_FIX = "needsFix"
+    CHANGED = "changed"
+    """Its setup has changed since a finding, and no kill has confirmed a fix yet."""
+    PASSED = "passed"
+    UNJUDGED = "unjudged"
+    """It recovered, but no kill could show that it survives."""
+    UNTESTED = "untested"
+    FORGOTTEN = "forgotten"
+    """Only of past weeks: the kills that counted then are now too old to be known."""
+
+
+class StatusChange(Struct, frozen=True, gc=False):
+    """A workload has had this status since ``at``."""
+
+    at: datetime
+    status: ServiceStatus
+
+
+class ToFix(Struct, frozen=True, rename="camel"):
+    """A weakness, or a failure that no weakness explains.
+
+    ``action`` is the kind of failure that last showed it; None for a cascade. ``has_failed``: the
+    workload did not survive a kill that showed it.
+    """
+
+    code: str
+    action: FailureKind | None = None
+    has_failed: bool = False
+    remedy: str | None = None
+
+
+class Fixed(Struct, frozen=True):
+    """A fix, and the kill that confirmed it."""
+
+    code: str
+    action: FailureKind
+    at: datetime
+    kill: str | None
+
+
+class _Finding(Struct, frozen=True):
+    """A ``weakness`` that a trial showed, or else its failure."""
+
+    trial: Trial
+    weakness: Weakness | None = None
+
+    @property
+    def code(self) -> str:
+        return self.weakness.code if self.weakness else self.trial.failure_code
+
+    @property
+    def key(self) -> object:
+        """A newer finding with the same key replaces it."""
+        trial = self.trial
+        return self.weakness.key if self.weakness else (trial.kind, self.code, trial.subject)
+
+    @property
+    def remedy(self) -> str:
+        weaknesses = [self.weakness] if self.weakness else self.trial.failures
+        return next((each.remedy for each in weaknesses if each.code == self.code), "")
+
+    @property
+    def explained_by(self) -> list[str]:
+        """Of callers that failed: the keys of the weaknesses that the same kill showed."""
+        if self.weakness or self.code != NOT_SERVED:
+            return []
+        return [weakness.key for weakness in self.trial.stored_weaknesses]
+
+    def is_repeated_by(self, later: Trial) -> bool:
+        return (later.kind, later.subject) == (self.trial.kind, self.trial.subject)
+
+    def is_ruled_out_by(self, later: Trial) -> bool:
+        if self.weakness:
+            return _RULED_OUT_WITH.get(self.code, self.weakness.key) in later.shown.passed
+        if not (self.is_repeated_by(later) and later.outcome.has_passed):
+            return False
+        # Removing the witness or the path that showed a failure is no fix.
+        was_blind = _blind_spots(self.trial)
+        return Blind.CALLERS in was_blind or _blind_spots(later) <= was_blind
+
+
+def _blind_spots(trial: Trial) -> frozenset[Blind]:
+    return _CAN_HIDE_A_FAILURE.intersection(spot.code for spot in trial.coverage.blind_spots)
+
+
+class Progress:
+    """The findings of a workload that has these trials, and now this setup."""
+
+    def __init__(self, trials: Iterable[Trial], setup: str) -> None:
+        self._open: dict[object, _Finding] = {}
+        self._unconfirmed: dict[object, _Finding] = {}
+        self._confirmed: dict[object, tuple[_Finding, Trial]] = {}
+        self._unknown: dict[str, str] = {}
+        self._best = ServiceStatus.UNTESTED
+        self.changes: list[StatusChange] = []
+        """Oldest first. A new setup shows only with its first kill."""
+        for each_setup, of_setup in reversed([*by_setup(trials, setup)]):
+            self._begin(each_setup)
+            for trial in reversed(of_setup):
+                self._add(trial)
+
+    @property
+    def status(self) -> ServiceStatus:
+        if self._open:
+            return ServiceStatus.NEEDS_FIX
+        return ServiceStatus.CHANGED if self._unconfirmed else self._best
+
+    def _begin(self, setup: str) -> None:
+        self._unconfirmed |= self._open
+        self._open = {}
+        self._unknown = {}
+        self._best = ServiceStatus.UNTESTED
+        for key, (finding, retest) in [*self._confirmed.items()]:
+            is_rolled_back = setup == finding.trial.revision.setup != retest.revision.setup
+            if is_rolled_back:
+                self._unconfirmed[key] = self._confirmed.pop(key)[0]
+
+    def _add(self, trial: Trial) -> None:
+        self._retest_old_setups(trial)
+        self._retest_this_setup(trial)
+        findings = [_Finding(trial, weakness) for weakness in trial.stored_weaknesses]
+        if trial.failed:
+            findings.append(_Finding(trial))
+        for finding in findings:
+            self._open[finding.key] = finding
+            self._unconfirmed.pop(finding.key, None)
+            self._confirmed.pop(finding.key, None)
+        self._unknown |= trial.shown.unknown
+        if not trial.outcome.is_conclusive:
+            return
+        if trial.outcome is Outcome.SURVIVED and not trial.has_failed_probe:
+            self._best = ServiceStatus.PASSED
+        elif self._best is ServiceStatus.UNTESTED:
+            self._best = ServiceStatus.UNJUDGED
+        if not self.changes or self.changes[-1].status is not self.status:
+            self.changes.append(StatusChange(trial.at, self.status))
+
+    def _retest_old_setups(self, trial: Trial) -> None:
+        for key, finding in [*self._unconfirmed.items()]:
+            if trial.outcome.is_conclusive and finding.is_ruled_out_by(trial):
+                self._confirmed[key] = self._unconfirmed.pop(key), trial
+
+    def _retest_this_setup(self, trial: Trial) -> None:
+        """A survival alone ends no failure, since the same setup can fail one kill in two."""
+        for key in trial.shown.passed:
+            self._unknown.pop(key, None)
+            finding = self._open.pop(key, None)
+            if finding and _may_differ(finding.trial.revision, trial.revision):
+                self._confirmed[key] = finding, trial
+        for finding in [*self._open.values()]:
+            causes = finding.explained_by
+            are_causes_gone = causes and all(cause in trial.shown.passed for cause in causes)
+            is_released = releases_since(finding.trial.revision.release, trial.revision.release)
+            if are_causes_gone and is_released and finding.is_ruled_out_by(trial):
+                self._confirmed[finding.key] = self._open.pop(finding.key), trial
+
+    def weaknesses(self, zone: str) -> Iterator[Weakness]:
+        """Lost data, the other failures from the newest on, and then the weaknesses."""
+        failures = [finding for finding in self._open.values() if not finding.weakness]
+        failures.sort(
+            key=lambda finding: (finding.trial.has_lost_data, finding.trial.at), reverse=True
+        )
+        for finding in failures:
+            seen = f"it {finding.trial.failure(zone)}"
+            yield Weakness(finding.code, seen, finding.remedy, finding.trial.subject)
+        yield from (finding.weakness for finding in self._open.values() if finding.weakness)
+
+    @property
+    def unknown(self) -> Mapping[str, str]:
+        """Why a weakness could not be ruled out, by its key."""
+        return {key: why for key, why in self._unknown.items() if key not in self._open}
+
+    @property
+    def to_fix(self) -> tuple[ToFix, ...]:
+        return _list_causes(self._open)
+
+    @property
+    def to_retest(self) -> tuple[ToFix, ...]:
+        """What an earlier setup showed, and no kill has found or ruled out since."""
+        return _list_causes(self._unconfirmed)
+
+    @property
+    def fixed(self) -> tuple[Fixed, ...]:
+        """A failure that weaknesses explain is only fixed through them."""
+        return tuple(
+            Fixed(finding.code, finding.trial.kind, retest.at, retest.kill_id)
+            for finding, retest in self._confirmed.values()
+            if retest.outcome.is_conclusive and not finding.explained_by
+        )
+
+
+def _may_differ(then: Revision, now: Revision) -> bool:
+    """A weakness that goes away in the same release was not fixed, only not seen."""
+    if UNKNOWN in (then, now):
+        return True
+    return has_new_setup(then, now) or bool(releases_since(then.release, now.release))
+
+
+def _list_causes(findings: Mapping[object, _Finding]) -> tuple[ToFix, ...]:
+    with_failure = {key for finding in findings.values() for key in finding.explained_by}
+    return tuple(
+        ToFix(
+            code=finding.code,
+            action=finding.trial.kind,
+            has_failed=finding.weakness is None or key in with_failure,
+            remedy=finding.remedy or None,
+        )
+        for key, finding in findings.items()
+        if findings.keys().isdisjoint(finding.explained_by)
+    )

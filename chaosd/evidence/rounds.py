@@ -1,0 +1,56 @@
+"""A round is the time in which a policy could test each of its services once."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from msgspec import Struct
+
+from chaosd.evidence.trials import EVIDENCE_SPAN
+from chaosd.history.kinds import nouns
+from chaosd.ledger.failure_kind import FailureKind
+
+MAX_ROUND_DAYS = EVIDENCE_SPAN.days // 3
+"""In the queue, a service that never releases can wait for three rounds."""
+
+
+class Round(Struct, frozen=True, rename="camel"):
+    """An estimate for a policy with ``draw: evidence``, by its schedule, windows and limits."""
+
+    policy: str
+    action: FailureKind
+    services: int
+    kills_per_week: float
+    days: float
+    dry_run: bool = False
+
+    @property
+    def is_too_long(self) -> bool:
+        return self.days > MAX_ROUND_DAYS
+
+    @property
+    def in_short(self) -> str:
+        kills = round(self.kills_per_week, None if self.kills_per_week >= 10 else 1)
+        pace = f"At {kills:,g} {nouns(self.action)[kills != 1]} a week"
+        has = "would have" if self.dry_run else "has"
+        return f"{pace}, each service {has} its turn {self._how_often}."
+
+    @property
+    def _how_often(self) -> str:
+        if round(self.days) <= 1:
+            return "every day"
+        if self.days < 14:
+            return f"every {self.days:.0f} days"
+        return f"every {self.days / 7:,.0f} weeks"
+
+
+def describe_rounds(rounds: Sequence[Round]) -> Iterator[str]:
+    """The round with the most services, and the longest if that is too long."""
+    if not rounds:
+        return
+    widest = max(rounds, key=lambda each: (not each.dry_run, each.services))
+    longest = max(rounds, key=lambda each: (not each.dry_run, each.days))
+    yield f"Dry run. {widest.in_short}" if widest.dry_run else widest.in_short
+    if longest.is_too_long:
+        warning = f"Results can expire between turns: let policy {longest.policy} kill more."
+        yield warning if longest is widest else f"{longest.in_short} {warning}"

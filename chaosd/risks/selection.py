@@ -1,0 +1,154 @@
+"""Which policies take each service of a report, judged by its manifest and without its pods."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime
+
+from chaosd.config.model import BudgetMode, Configuration, Policy, TargetKind
+from chaosd.evidence.judged_workload import Judgement
+from chaosd.evidence.obstacles import Spared
+from chaosd.evidence.rounds import Round
+from chaosd.evidence.standing import Standing
+from chaosd.history.kinds import intended_kind
+from chaosd.k8s.budgets import Budget
+from chaosd.k8s.meta import Object
+from chaosd.k8s.workloads import Workload
+from chaosd.kill.expectation import weekly_kills
+from chaosd.kube import resources
+from chaosd.ledger.failure_kind import FailureKind
+from chaosd.reasons import Code, Reasons
+from chaosd.risks.cluster import SelectorIndex
+from chaosd.risks.scan import Reader
+from chaosd.victims.eligibility import Filter
+from chaosd.victims.opt_in import NO_LABELS, OptInState
+from chaosd.victims.target import Scope
+from chaosd.victims.workloads import namespace_state
+
+_LASTING = {
+    Code.VETOED: Spared.VETOED,
+    Code.NAMESPACE_NOT_SELECTED: Spared.NOT_SELECTED,
+    Code.KIND_NOT_SELECTED: Spared.NOT_SELECTED,
+    Code.NAME_NOT_SELECTED: Spared.NOT_SELECTED,
+    Code.LABELS_NOT_SELECTED: Spared.NOT_SELECTED,
+    Code.ANNOTATIONS_NOT_SELECTED: Spared.NOT_SELECTED,
+    Code.ACTION_NOT_ACCEPTED: Spared.ACTION_NOT_ACCEPTED,
+    Code.BAD_ANNOTATION: Spared.BAD_ANNOTATION,
+    Code.CRITICAL_PRIORITY: Spared.PROTECTED,
+    Code.DO_NOT_DISRUPT: Spared.PROTECTED,
+    Code.DEADLINE_TOO_SHORT: Spared.UNSUITED,
+    Code.NO_DEPENDENCY: Spared.UNSUITED,
+    Code.NO_HELPER: Spared.UNSUITED,
+}
+_ORDER = list(Spared).index
+
+
+class Selection:
+    """Collects the services of each policy for pods. ``reader`` is used for nothing else."""
+
+    def __init__(
+        self,
+        configuration: Configuration,
+        namespaces: Mapping[str, Object],
+        reader: Reader,
+        now: datetime,
+    ) -> None:
+        """Raises CallFailed."""
+        self._configuration = configuration
+        self._now = now
+        self._namespaces = namespaces
+        self._states: dict[tuple[str, str], OptInState] = {}
+        self._filters = [
+            Filter(Scope(configuration, policy, now))
+            for policy in configuration.policies
+            if policy.target is TargetKind.POD
+        ]
+        self._taken: dict[str, set[str]] = {rules.policy.name: set() for rules in self._filters}
+        self._closed_budgets = SelectorIndex[bool]()
+        for page in reader.pages(resources.BUDGETS, Budget) if self._filters else ():
+            for budget in page:
+                if budget.never_allows and budget.selector is not None:
+                    self._closed_budgets.add(budget.namespace, budget.selector, item=True)
+        self.has_all_budgets = not reader.cluster.unread
+        self.has_all_namespaces = True
+
+    @property
+    def kinds(self) -> set[str]:
+        """The kinds that any policy selects."""
+        return {kind for rules in self._filters for kind in rules.select.kinds}
+
+    def add(self, workload: Workload) -> Spared | None:
+        """Note which policies take a service, and say why if none does."""
+        namespace = self._namespaces.get(workload.namespace)
+        if not self._filters:
+            return None
+        if namespace is None:
+            self.has_all_namespaces = False
+            return None
+        if not self.has_opted_in(workload):
+            return Spared.NOT_OPTED_IN
+        outcomes: list[tuple[Policy, Spared | None]] = []
+        for rules in self._filters:
+            spared = min(self._obstacles(rules, workload, namespace), key=_ORDER, default=None)
+            outcomes.append((rules.policy, spared))
+            if spared is None:
+                self._taken[rules.policy.name].add(str(workload.key))
+        # Nothing earns a later step if the first one never comes.
+        first_steps = [pair for pair in outcomes if not pair[0].after] or outcomes
+        obstacles = [spared for _, spared in first_steps if spared]
+        return max(obstacles, key=_ORDER) if len(obstacles) == len(first_steps) else None
+
+    def has_opted_in(self, workload: Workload) -> bool:
+        """Whether it, its pod template or its namespace has the label."""
+        opt_in = self._configuration.opt_in
+        namespace = self._namespaces.get(workload.namespace)
+        places = (workload.labels, _pod_labels(workload), namespace.labels if namespace else {})
+        return any(labels.get(opt_in.label) == opt_in.value for labels in places)
+
+    def _obstacles(self, rules: Filter, workload: Workload, namespace: Object) -> Iterator[Spared]:
+        policy = rules.policy
+        key = policy.name, namespace.name
+        if key not in self._states:
+            self._states[key] = namespace_state(namespace, rules.scope)
+        state = self._states[key]
+        if workload.key.kind not in resources.WORKLOADS:  # only its metadata was read
+            yield from _lasting(rules.key_reasons(workload, state, pods_opted_in=False))
+            return
+        yield from _lasting(rules.reasons(workload, state))
+        # The filter counts Ready pods, and that may pass.
+        if (workload.desired or 0) < policy.select.min_replicas:
+            yield Spared.TOO_FEW_REPLICAS
+        is_bound = policy.pdb is not BudgetMode.BYPASS
+        if is_bound and self._closed_budgets.of(workload.namespace, _pod_labels(workload)):
+            yield Spared.DISRUPTION_BUDGET
+
+    def rounds(self, services: Sequence[Judgement]) -> Iterator[Round]:
+        """The round of each policy that has a queue. Add all services of the cluster first."""
+        policies = [rules.policy for rules in self._filters]
+        if not self.has_all_namespaces or all(policy.draw != "evidence" for policy in policies):
+            return
+        counts = {
+            policy.name: sum(self._is_in_queue(service, policy) for service in services)
+            for policy in policies
+        }
+        weekly = weekly_kills(self._configuration, counts, self._now)
+        for policy in policies:
+            count, kills = counts[policy.name], weekly[policy.name]
+            if policy.draw == "evidence" and count and kills:
+                days = round(7 * count / kills, 1)
+                kind = intended_kind(policy)
+                yield Round(policy.name, kind, count, round(kills, 2), days, policy.dry_run)
+
+    def _is_in_queue(self, service: Judgement, policy: Policy) -> bool:
+        if service.workload not in self._taken[policy.name] or service.is_witness:
+            return False
+        standings = (service.standing(FailureKind(kind)) for kind in policy.after)
+        return all(standing is Standing.SURVIVED for standing in standings)
+
+
+def _pod_labels(workload: Workload) -> Mapping[str, str]:
+    return workload.template.metadata.labels or NO_LABELS
+
+
+def _lasting(reasons: Reasons) -> Iterator[Spared]:
+    return (_LASTING[reason.code] for reason in reasons if reason.code in _LASTING)

@@ -1,0 +1,139 @@
+"""Lists the services of a report, and keeps of each only what the report needs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+
+from chaosd.config.model import Configuration, Select
+from chaosd.evidence.judged_workload import Judgement
+from chaosd.evidence.judgement import Profile
+from chaosd.evidence.rounds import Round
+from chaosd.history.answer import Place
+from chaosd.history.revision import FULL_WORKLOAD_TYPES, revision_of
+from chaosd.k8s.charts import chart_of
+from chaosd.k8s.owner_keys import WITNESS_FOR, read_key
+from chaosd.k8s.workloads import Workload
+from chaosd.kube import resources
+from chaosd.kube.api import Api
+from chaosd.kube.cluster import ClusterClient
+from chaosd.ledger.ledger import UNKNOWN, Revision
+from chaosd.reasons import Reason
+from chaosd.risks.scan import Reader
+from chaosd.risks.selection import Selection
+from chaosd.risks.workload_owners import WorkloadOwners
+from chaosd.text import listed
+from chaosd.victims.eligibility import CHAOSD_LABEL, SYSTEM_NAMESPACE
+from chaosd.victims.workloads import BARE
+
+KINDS = Select().kinds
+"""The built-in kinds that count as services even if untested. Others count once killed."""
+
+
+class Services:
+    """The services in a ``place``. Without a configuration, there is no ``selection``."""
+
+    def __init__(
+        self,
+        place: Place,
+        owners: WorkloadOwners,
+        selection: Selection | None,
+        on_service: Callable[[Workload], None],
+    ) -> None:
+        self._place = place
+        self.owners = owners
+        self._selection = selection
+        self._on_service = on_service
+        self.revisions: dict[str, Revision] = {}
+        self.profiles: dict[str, Profile] = {}
+        self.witnesses: set[str] = set()
+        self.unread: list[str] = []
+        self.complete_kinds: list[str] = []
+        self._unlisted_kinds: list[str] = []
+
+    def read_built_in(self, reader: Reader) -> None:
+        """Raises CallFailed."""
+        for kind in KINDS:
+            unread_before = len(reader.cluster.unread)
+            for page in reader.pages(resources.WORKLOADS[kind], FULL_WORKLOAD_TYPES[kind]):
+                for workload in page:
+                    is_running = workload.desired != 0 and not workload.suspended
+                    if is_running and workload.topmost and self._belongs(workload):
+                        self._add(workload, revision_of(workload))
+            if len(reader.cluster.unread) == unread_before:
+                self.complete_kinds.append(kind)
+        self.unread += reader.cluster.unread
+
+    def read_custom(self, client: ClusterClient, namespaces: Sequence[str] | None) -> None:
+        """Read the custom kinds that policies select. Raises CallFailed.
+
+        A kind's name may be used by other APIs too, so only what has opted in is a service.
+        """
+        selection = self._selection
+        if selection is None:
+            return
+        for kind in sorted(selection.kinds - {*resources.WORKLOADS, BARE}):
+            is_served = is_refused = False
+            for workload in client.customs(kind, namespaces or [None], ""):
+                is_served = True
+                if isinstance(workload, Reason):
+                    is_refused = True
+                elif self._belongs(workload) and selection.has_opted_in(workload):
+                    self._add(workload, UNKNOWN)
+                elif self._belongs(workload):  # its pods may have opted in
+                    self.owners.note(workload.key, workload)
+                    self.profiles[str(workload.key)] = Profile(workload.created, chart_of(workload))
+            if is_served:
+                (self._unlisted_kinds if is_refused else self.complete_kinds).append(kind)
+
+    def _belongs(self, workload: Workload) -> bool:
+        """chaosd never kills itself, so it isn't in the report."""
+        if workload.namespace == SYSTEM_NAMESPACE or CHAOSD_LABEL in workload.labels.items():
+            return False
+        return self._place.has(str(workload.key))
+
+    def _add(self, workload: Workload, revision: Revision) -> None:
+        name = str(workload.key)
+        spared = self._selection.add(workload) if self._selection else None
+        self.revisions[name] = revision
+        self.profiles[name] = Profile(workload.created, chart_of(workload), spared)
+        self.owners.note(workload.key, workload)
+        self._on_service(workload)
+        if read_key(workload, WITNESS_FOR):
+            self.witnesses.add(name)
+
+    def rounds(self, judged: Sequence[Judgement]) -> tuple[Round, ...]:
+        """There are none unless all services were read."""
+        if self._selection is None or self._place != Place() or self.unread:
+            return ()
+        return tuple(self._selection.rounds(judged))
+
+    def name_unchecked(self) -> Iterator[str]:
+        """What a report lacks because it could not be read, although no kill is missing."""
+        if self._selection is None:
+            yield "why services are untested (no valid configuration was found)"
+        elif not self._selection.has_all_namespaces:
+            yield "why services are untested (namespaces can't be read)"
+        elif not self._selection.has_all_budgets:
+            yield "disruption budgets (they can't be listed)"
+        if self._unlisted_kinds:
+            yield f"untested objects of kind {listed(self._unlisted_kinds)} (they can't be listed)"
+
+
+def read_services(
+    api: Api,
+    configuration: Configuration | None,
+    place: Place,
+    on_service: Callable[[Workload], None],
+) -> Services:
+    """Call ``on_service`` with each service in a place. Raises CallFailed."""
+    namespaces = configuration.namespaces if configuration else None
+    scope = [place.namespace] if place.namespace else namespaces
+    owner_label = configuration.owner_label if configuration else None
+    owners = WorkloadOwners(Reader(api, scope, owner_label))
+    selection = None
+    if configuration:
+        selection = Selection(configuration, owners.namespaces, Reader(api, scope), api.clock.now())
+    services = Services(place, owners, selection, on_service)
+    services.read_built_in(Reader(api, scope))
+    services.read_custom(ClusterClient(api), scope)
+    return services
