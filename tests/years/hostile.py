@@ -58,7 +58,7 @@ _STOPPING_KEYS = (
     "eks.amazonaws.com/fargate-profile",
 )
 _VALIDATED_KEYS = ("kubernetes.io/config.mirror", "kubernetes.io/service-name")
-_OTHER_KEYS = ("team", "owner", "pod-template-hash")
+_OTHER_KEYS = ("team", "owner", "helm.sh/chart", "pod-template-hash")
 _NOT_SIMULATED = {
     "initContainerStatuses": [{"name": "sidecar", "ready": True, "state": {"running": {}}}]
 }

@@ -145,7 +145,7 @@ def questions(targets: list[str]) -> dict[str, list[dict[str, Any]]]:
         "status": [{}],
         "explain": [{}, *({"target": target} for target in targets[1:])],
         "history": [{}, {"target": targets[0], "verbose": True}],
-        "report": [{}],
+        "report": [{}, {"verbose": True}],
         "risks": [{}, {"zone": "each"}],
         "blockers": [{}],
         "check": [{"cluster": True}],

@@ -1,0 +1,100 @@
+"""What ``chaosd report`` reads of a fleet: owners, obstacles, custom kinds and the round."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from chaosd.sandbox import scenarios
+from chaosd.sandbox.access import Denial
+from tests.cli.support import config
+
+FLEET = (Path(__file__).parents[2] / "config/fleet.yaml").read_text()
+LIVE = FLEET.replace("dryRun: true", "dryRun: false")
+ROLLOUTS = LIVE.replace("# select: {kinds", "select: {kinds")
+
+
+@pytest.fixture
+def ask(shop):
+    shop.write(shop.holding())
+    return lambda *args, file=LIVE: shop.say("report", "-f", config(shop.folder, file), *args)
+
+
+def words(answer):
+    assert answer.code == 0, answer
+    return " ".join(answer.out.split())
+
+
+def spared(answer):
+    return {each["workload"].split("/")[2]: each["spared"] for each in answer.json["workloads"]}
+
+
+def test_it_says_why_a_service_is_never_killed(shop, ask):
+    for name, options in {
+        "typo": {"pod_annotations": {"chaosd.io/actions": "evcit"}},
+        "harsh": {"pod_annotations": {"chaosd.io/actions": "crash"}},
+        "gentle": {"pod_annotations": {"chaosd.io/actions": "evict"}},
+        "vetoed": {"pod_opt_in": False},
+        "starting": {"never_ready": True},
+    }.items():
+        scenarios.deployment(shop.cluster, "shop", name, 2, opt_in=True, **options)
+    scenarios.pdb(shop.cluster, "shop", "starting", max_unavailable=1)
+    scenarios.deployment(shop.cluster, "shop", "single", 1, opt_in=True)
+    assert spared(ask("-o", "json")) == {
+        "web": None,
+        "api": "disruptionBudget",
+        "shy": "notOptedIn",
+        "typo": "badAnnotation",
+        "harsh": "actionNotAccepted",
+        "gentle": None,
+        "vetoed": "vetoed",
+        "starting": None,
+        "single": "tooFewReplicas",
+    }
+    assert "never killed as they are: 1 with a bad annotation, 1 whose budget" in words(ask())
+    assert "1 whose budget allows nothing: shop/Deployment/api" in words(ask("shop"))
+    bypassing = LIVE.replace("    action: evict", "    pdb: bypass\n    action: evict")
+    assert spared(ask("-o", "json", file=bypassing))["api"] is None
+
+
+@pytest.mark.parametrize(
+    ("resource", "note"),
+    [("poddisruptionbudgets", "disruption budgets"), ("namespaces", "why services are untested")],
+)
+def test_what_it_may_not_read_is_no_all_clear(shop, ask, resource, note):
+    shop.server.api.access.deny(Denial(resource=resource))
+    assert f"Not checked: {note}" in words(ask())
+    assert ask("-o", "json").json["unread"] == []
+
+
+def test_an_owner_gets_its_own_list(shop, ask):
+    scenarios.deployment(shop.cluster, "shop", "find", 2, labels={"team": "search"})
+    assert spared(ask("--owner", "search", "-o", "json")).keys() == {"find"}
+    assert words(ask("--owner", "-")).startswith("3 services: 3 are untested.")
+    for wrong, advice in (("serach", "did you mean search?"), ("", "the owners are search, shop")):
+        answer = ask("--owner", wrong)
+        assert (answer.code, advice in answer.err) == (2, True)
+
+
+def test_untested_objects_of_a_selected_custom_kind_count(shop, ask):
+    kind = scenarios.custom_kind(shop.cluster, "Rollout", "argoproj.io")
+    labels = {"team": "search", "helm.sh/chart": "base-1.2.3"}
+    scenarios.custom(shop.cluster, kind, "shop", "cart", opt_in=True, labels=labels)
+    scenarios.custom(shop.cluster, kind, "shop", "unlabelled", labels=labels)
+    (cart,) = ask("--owner", "search", "-o", "json", file=ROLLOUTS).json["workloads"]
+    assert (cart["workload"], cart["chart"], cart["spared"]) == ("shop/Rollout/cart", "base", None)
+    assert "cart" not in spared(ask("-o", "json"))
+    shop.server.api.access.deny(Denial(resource="rollouts"))
+    assert "Not checked: untested objects of kind Rollout" in words(ask(file=ROLLOUTS))
+
+
+def test_the_round_follows_schedules_and_limits(shop, ask):
+    for number in range(23):
+        scenarios.deployment(shop.cluster, "shop", f"w{number}", 2, opt_in=True)
+    assert words(ask()).count("At 80 evictions a week, each service has its turn every 2 days.")
+    assert "expire" not in words(ask())
+    assert "Dry run. At 80 evictions a week, each service would have" in words(ask(file=FLEET))
+    slow = words(ask(file=LIVE.replace("perDay: 36", "perDay: 1")))
+    assert "At 5 evictions a week, each service has its turn every 5 weeks. Results can" in slow
+    assert "its turn" not in words(ask("shop"))  # the other namespaces were not read

@@ -1,0 +1,143 @@
+"""Only a kill confirms a fix."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+from msgspec.structs import replace
+
+from chaosd.config.model import Action
+from chaosd.evidence.judgement import Profile, Running, judge_workloads
+from chaosd.evidence.progress import ServiceStatus
+from chaosd.history.records import Sum
+from chaosd.ledger.ledger import Revision
+from chaosd.ledger.shown import Method, Served, ServiceCheck, Weakness
+from tests.evidence.findings import drops, showed
+from tests.evidence.kills import DOWN, NEW, NOW, OLD, WEB, kill
+from tests.report.witness_stories import LOST
+from tests.support.tables import named_rows
+
+PATCHED = Revision("6", "bbbb")
+DROPS = "dropsConnections"
+FAILED = showed(20, drops(), check=DOWN)
+LOSS = showed(20, witnessed=LOST, with_data=(WEB,))
+HOOK = Weakness("preStopUsesGracePeriod", "it sleeps")
+
+
+def evidence_of(kills, revision, **more):
+    return judge_workloads(Running({WEB: revision}, **more), kills, NOW)
+
+
+def retest(revision=PATCHED, *weaknesses, days=5, **more):
+    return showed(days, *weaknesses, revision=revision, **more)
+
+
+CONFIRMED = retest(passed=[DROPS])
+
+
+@named_rows(
+    ("kills", "revision", "status", "to_fix", "fixed"),
+    {
+        "a weakness explains the failure": ([FAILED], OLD, "needsFix", [DROPS], []),
+        "only changed": ([FAILED], PATCHED, "changed", [], []),
+        "confirmed": ([FAILED, CONFIRMED], PATCHED, "passed", [], [DROPS]),
+        "not looked for": ([FAILED, retest()], PATCHED, "changed", [], []),
+        "inconclusive": (
+            [FAILED, replace(CONFIRMED, verdict="inconclusive")],
+            *(PATCHED, "changed", [], []),
+        ),
+        "still there": ([FAILED, retest(PATCHED, drops())], PATCHED, "needsFix", [DROPS], []),
+        "back again": (
+            [FAILED, CONFIRMED, retest(PATCHED, drops(), days=1)],
+            *(PATCHED, "needsFix", [DROPS], []),
+        ),
+        "rolled back": ([FAILED, CONFIRMED], OLD, "changed", [], []),
+        "fixed in code": ([FAILED, retest(NEW, passed=[DROPS])], NEW, "passed", [], [DROPS]),
+        "lucky": ([FAILED, retest(OLD, passed=[DROPS])], OLD, "needsFix", ["notServed"], []),
+        "lucky after a release": (
+            [showed(20, check=DOWN), retest(NEW)],
+            *(NEW, "needsFix", ["notServed"], []),
+        ),
+        "another kind of failure": (
+            [showed(20, check=DOWN, action=Action.CRASH), retest()],
+            *(PATCHED, "changed", [], []),
+        ),
+        "the path was removed": (
+            [showed(20, check=replace(DOWN, method=Method.PATH)), retest()],
+            *(PATCHED, "changed", [], []),
+        ),
+        "the witness was removed": ([LOSS, retest(with_data=(WEB,))], PATCHED, "changed", [], []),
+        "no write is lost any more": (
+            [LOSS, retest(with_data=(WEB,), witnessed=replace(LOST, lost=0))],
+            *(PATCHED, "passed", [], ["losesData"]),
+        ),
+        "it recovers again": ([kill(20, None), retest()], PATCHED, "passed", [], ["notRecovered"]),
+        "a longer grace period": (
+            [showed(20, HOOK), retest(passed=["ignoresSigterm"])],
+            *(PATCHED, "passed", [], [HOOK.code]),
+        ),
+        "changed after a pass": ([showed(20)], PATCHED, "untested", [], []),
+    },
+)
+def test_only_a_kill_that_could_have_shown_it_confirms_a_fix(
+    kills, revision, status, to_fix, fixed
+):
+    evidence = evidence_of(kills, revision)
+    (web,) = evidence.workloads
+    assert web.status == status
+    assert [each.code for each in web.to_fix] == to_fix
+    assert [each.code for each in web.fixed] == fixed
+    assert bool(web.weaknesses) == bool(to_fix)
+    assert evidence.overview.fixed == len(fixed)
+
+
+def test_a_fix_is_news_for_thirty_days():
+    kills = [showed(50, drops()), retest(days=31, passed=[DROPS])]
+    assert evidence_of(kills, PATCHED).overview.fixed == 0
+
+
+def test_a_change_does_not_hide_lost_data():
+    assert evidence_of([LOSS], PATCHED).overview.old_losses == (WEB,)
+
+
+@named_rows(
+    ("last", "code"),
+    {
+        "a worker": (showed(1, check=ServiceCheck(Served.NO_SERVICE)), "noService"),
+        "a database": (showed(1, with_data=(WEB,)), "noWitness"),
+        "a mesh": (
+            showed(1, check=ServiceCheck(Served.YES, "web", Method.ENDPOINTS)),
+            "onlyEndpoints",
+        ),
+        "no check": (kill(1), "notMeasured"),
+        "a probe": (showed(1, failed_probes=("errors",)), "probeFailed"),
+    },
+)
+def test_a_recovery_alone_is_no_pass(last, code):
+    overview = evidence_of([last], OLD).overview
+    assert (overview.counts.passed, overview.counts.unjudged) == (0, 1)
+    assert [group.code for group in overview.unjudged] == [code]
+
+
+LETTERS = dict(zip(ServiceStatus, "XCPJu?", strict=True))
+LONG_AGO = int((NOW - timedelta(days=150)).timestamp())
+
+
+@named_rows(
+    ("kills", "more", "weeks"),
+    {
+        "found and fixed": ([FAILED, CONFIRMED], {}, "uuuuuuuuuuXXPP"),
+        "changed": ([FAILED], {}, "uuuuuuuuuuXXXC"),
+        "tested before the 90 days": ([showed(95), CONFIRMED], {}, "????????????PP"),
+        "its test expired": (
+            [],
+            {"sums": {WEB: Sum(1, 1, 0, 1, 1, 0, LONG_AGO)}},
+            "????" + "u" * 10,
+        ),
+        "new": ([], {"profiles": {WEB: Profile(NOW - timedelta(days=10))}}, "-----------uuu"),
+    },
+)
+def test_past_weeks_say_only_what_is_known(kills, more, weeks):
+    counted = evidence_of(kills, PATCHED, **more).overview.weeks
+    letters = ("".join(LETTERS[each] * week.counts[each] for each in LETTERS) for week in counted)
+    assert "".join(letter or "-" for letter in letters) == weeks
