@@ -67,6 +67,8 @@ class Blind(StrEnum):
     FAILOVER = "failover"
     OPEN_CHANNELS = "openChannels"
     """For how long callers that keep a connection open stayed on a frozen pod."""
+    LOAD_BALANCER = "loadBalancer"
+    """For how long a load balancer went on using the pod."""
 
 
 class BlindSpot(Struct, frozen=True, rename="camel"):
@@ -144,6 +146,13 @@ def with_unchecked_data(coverage: Coverage, workload: str) -> Coverage:
     """Only a witness sees whether a workload kept its data."""
     data = BlindSpot(workload, Blind.DATA, "data", _ADD_DATA_WITNESS)
     return replace(coverage, blind_spots=(data, *coverage.blind_spots))
+
+
+def with_unchecked_balancer(coverage: Coverage, workload: str) -> Coverage:
+    """chaosd calls the cluster IP, and can't know which address a witness calls."""
+    step = "watch the balancer's 5xx errors during a kill"
+    spot = BlindSpot(workload, Blind.LOAD_BALANCER, "load balancer", step)
+    return replace(coverage, blind_spots=(*coverage.blind_spots, spot))
 
 
 def with_witness(

@@ -6,7 +6,12 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.base import Check
-from chaosd.evidence.coverage import Coverage, with_unchecked_data, with_witness
+from chaosd.evidence.coverage import (
+    Coverage,
+    with_unchecked_balancer,
+    with_unchecked_data,
+    with_witness,
+)
 from chaosd.evidence.witness import check_witness, describe_witness
 from chaosd.ledger.shown import CheckCause, Served, ServiceCheck
 from chaosd.ledger.witnessed import Witnessed
@@ -55,6 +60,12 @@ class Measurement(Struct, frozen=True, gc=False):
     @property
     def coverage(self) -> Coverage:
         """How it was measured, and what that can't see."""
+        coverage = self._coverage_inside_cluster()
+        if any(check.result.has_balancer for check in self.checks):
+            return with_unchecked_balancer(coverage, self.check.workload)
+        return coverage
+
+    def _coverage_inside_cluster(self) -> Coverage:
         check = self.check
         if self.witnessed:
             spots = tuple(check.blind_spots_beside(self.witnessed))

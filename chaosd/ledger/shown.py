@@ -114,6 +114,8 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     ``why`` has the length of the gap."""
     cause: CheckCause | None = None
     """``why`` for programs. An earlier release stored none."""
+    has_balancer: bool = False
+    """Whether the workload showed a sign of a load balancer, which the check doesn't go through."""
 
     def with_why(self, why: str, cause: CheckCause | None = None) -> ServiceCheck:
         """Replace the reason. The cause of the old one goes with it."""

@@ -7,8 +7,9 @@ from typing import Any
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 
-from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.meta import Condition, WorkloadKey
 from chaosd.kill.measure import Subject
 from chaosd.ledger.shown import MAX_UNCHECKED, Served
 from chaosd.measure.service.check import KillTimes, Observed, check_service
@@ -175,3 +176,38 @@ def test_an_unready_pod_that_is_published_does_not_serve(
 ) -> None:
     endpoint = msgspec.convert({"conditions": conditions}, Endpoint)
     assert (endpoint.serves, endpoint.gets_requests) == (serves, gets_requests)
+
+
+def annotated(key: str) -> Exposed:
+    service, part = exposed("public", "http")
+    return replace(service, metadata=replace(service.metadata, annotations={key: "x"})), part
+
+
+@pytest.mark.parametrize(
+    ("other", "has_balancer"),
+    [
+        (exposed("public", "tcp", type="LoadBalancer"), True),
+        (exposed("public", "http", "9", type="LoadBalancer"), False),
+        (exposed("public", "http", "9", type="LoadBalancer", selector=None), False),
+        (annotated("cloud.google.com/neg-status"), True),
+        (annotated("alb.ingress.kubernetes.io/target-type"), True),
+        (annotated("cloud.google.com/neg"), False),
+    ],
+)
+def test_any_service_of_the_pod_can_show_a_balancer(other: Exposed, has_balancer: bool) -> None:
+    assert chosen(exposed("api", "http"), other).has_balancer is has_balancer
+
+
+def test_choosing_another_service_does_not_hide_the_balancer() -> None:
+    services, slices = zip(
+        exposed("api", "http"), annotated("cloud.google.com/neg-status"), strict=True
+    )
+    labelled = replace(pod(), metadata=replace(pod().metadata, labels={"app": "web"}))
+    subject = Subject(WorkloadKey("shop", "Deployment", "web"), "web-1", service="api:http")
+    assert serving(labelled, slices, services, subject).has_balancer
+
+
+def test_a_readiness_gate_shows_a_balancer_even_if_no_service_can_be_read() -> None:
+    gate = Condition(type="target-health.elbv2.k8s.aws/k8s-shop-web", status="True")
+    gated = replace(pod(), status=replace(pod().status, conditions=(gate,)))
+    assert serving(gated, [exposed("api", "http")[1]]).has_balancer

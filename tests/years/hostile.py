@@ -596,6 +596,7 @@ class _Writer:
             Field("spec.clusterIP", ["None"], refused=[ODD]),
             Field("spec.clusterIPs", [[]], refused=[[ODD]]),
             Field("spec", [{"type": "ExternalName", "externalName": NAME}]),
+            Field("spec.type", ["LoadBalancer"], refused=[ODD]),
             Field("spec.sessionAffinity", ["ClientIP"], refused=[ODD]),
             Field("spec.internalTrafficPolicy", ["Local"], refused=[ODD]),
             Field("spec.publishNotReadyAddresses", [True]),

@@ -224,7 +224,8 @@ def _odd_statuses(tries: Sequence[Sample]) -> list[int]:
 
 
 def with_ports(check: ServiceCheck, serving: Serving) -> ServiceCheck:
-    """Name the port that was tried, and those that were not."""
+    """Name the port that was tried, and the ways in that were not."""
+    check = replace(check, has_balancer=serving.has_balancer)
     if check.method in (None, Method.ENDPOINTS):
         return check
     grpc = serving.protocol in HTTP2_ONLY

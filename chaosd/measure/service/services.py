@@ -90,6 +90,7 @@ class ServicePort(Record, frozen=True):
 
 
 class ServiceSpec(Record, frozen=True):
+    type: str = "ClusterIP"
     cluster_ip: str = field(default="", name="clusterIP")
     selector: dict[str, str] | None = None
     ports: tuple[ServicePort, ...] | None = None

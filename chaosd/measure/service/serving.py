@@ -14,6 +14,7 @@ from chaosd.k8s.owner_keys import CHECK_SERVICE
 from chaosd.k8s.owner_values import parse_local_service_port, parse_service_port
 from chaosd.kill.measure import Subject
 from chaosd.ledger.shown import MAX_UNCHECKED
+from chaosd.measure.service.balancers import balances, has_balancer_gate
 from chaosd.measure.service.containers import HTTP2_ONLY, Container, ServingPod, parse_protocol
 from chaosd.measure.service.services import Service, ServicePort, ServiceSlice
 
@@ -56,6 +57,8 @@ class Serving(Struct, frozen=True):
     """The first of the Service's other ports that callers use, those for HTTP or gRPC first."""
     bad_choice: str | None = None
     """Why the Service and port that its owner chose can't be checked. There is no ``service``."""
+    has_balancer: bool = False
+    """Whether the pod or any of its Services shows a sign of a load balancer."""
 
     def is_cut_short(self, grace: float | None) -> bool:
         """Whether ``grace`` is shorter than the grace period that the pod gets in a deploy."""
@@ -169,14 +172,17 @@ def serving(
     if not listings:
         return replace(unserved, blind="it is behind no Service")
     chooser = _Chooser(pod, unserved, subject, choice.port if choice else None)
-    options = {
-        service.name: chooser.consider(listings[service.name], service)
-        for service in services
-        if service.name in listings
-    }
+    options = {}
+    has_balancer = has_balancer_gate(pod)
+    for service in services:
+        listing = listings.get(service.name)
+        has_balancer = has_balancer or balances(service, pod, lists_pod=listing is not None)
+        if listing:
+            options[service.name] = chooser.consider(listing, service)
     for name in listings.keys() - options.keys():
         options[name] = chooser.consider(listings[name], None)
-    return options[min(options, key=lambda name: (options[name].rank, name))].serving
+    best = min(options, key=lambda name: (options[name].rank, name))
+    return replace(options[best].serving, has_balancer=has_balancer)
 
 
 def _with_bad_choice(unserved: Serving, problem: str) -> Serving:

@@ -77,7 +77,9 @@ def test_a_common_patch_names_no_container_that_some_lack():
 
 
 def test_a_nested_patch_means_the_same_in_one_line():
-    patch = suggest_probe(Container("app"), 80, Request(path="/a,b:", host="web"), 30, is_blind=True)
+    patch = suggest_probe(
+        Container("app"), 80, Request(path="/a,b:", host="web"), 30, is_blind=True
+    )
     (container,) = yaml.safe_load(patch)["spec"]["template"]["spec"]["containers"]
     (line,) = patch_settings(patch)
     assert {"name": "app", **yaml.safe_load(line)} == container

@@ -1,0 +1,40 @@
+"""No check goes through a load balancer, so no result may pass for an all-clear behind one."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from chaosd.config.model import Action
+from chaosd.evidence.assessment import assess
+from chaosd.evidence.next_step import describe_next_step
+from chaosd.ledger.shown import Method, Shown
+from tests.evidence.findings import showed
+from tests.evidence.kills import KEPT, WEB, kill
+from tests.report.witness_stories import LOST
+
+BALANCED = replace(KEPT, method=Method.PATH, has_balancer=True)
+
+
+@pytest.mark.parametrize(
+    ("has_balancer", "step"),
+    [(False, "Nothing to fix was found."), (True, "Not checked: load balancer. Watch the")],
+)
+def test_the_outcome_stays_and_the_account_names_it(has_balancer, step):
+    flawless = showed(
+        1, check=replace(BALANCED, has_balancer=has_balancer), passed=["cutsRequests"]
+    )
+    assert assess(flawless).outcome == "survived"
+    assert describe_next_step(flawless, assess(flawless), WEB).startswith(step)
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        showed(1, check=BALANCED, action=Action.FREEZE),
+        showed(1, check=BALANCED, witnessed=replace(LOST, lost=0)),
+        kill(1, action=Action("evictAll"), shown=Shown(outage=BALANCED)),
+    ],
+)
+def test_other_kinds_and_a_witness_keep_the_blind_spot(other):
+    assert "loadBalancer" in [spot.code for spot in assess(other).blind_spots]
