@@ -25,7 +25,12 @@ def common_remedy(remedies: Iterable[str | None]) -> str | None:
 
 
 def patch_settings(patch: str) -> list[str]:
-    """The lines of a patch without the path to them. A nested block is joined into one."""
+    """The lines of a patch without the path to them. A nested block is joined into one.
+
+    There are none if it changes several containers, since their names would be missing.
+    """
+    if len(_CONTAINER.findall(patch)) > 1:
+        return []
     lines = (line.strip() for line in _CONTAINER.sub("", patch).split("\n"))
     settings = [line for line in lines if line and line not in MANIFEST_PATH]
     for index, line in enumerate(settings):

@@ -20,6 +20,7 @@ from chaosd.measure.results import merge, with_check, with_grace, with_lost_trie
 from chaosd.measure.service.check import KillTimes, count_lost_at_stop
 from chaosd.measure.service.destination import describe_read_failure
 from chaosd.measure.service.samples import ServiceSamples
+from chaosd.measure.service.templates import read_written_names
 from chaosd.measure.shutdown.advice import fit_advice
 from chaosd.measure.shutdown.end_samples import EndSamples
 from chaosd.measure.shutdown.holders import InFlight
@@ -39,6 +40,7 @@ class ServiceSampler:
         self._shutdown: ShutdownSamples | None = None
         self._end: EndSamples | None = None
         self._in_flight: InFlight | None = None
+        self._written: frozenset[str] = frozenset()  # the containers in the victim's template
 
     def begin(self, start: Start, due: float) -> None:
         """Find each workload's Service, and begin to try it. The kill is ``due`` then."""
@@ -50,6 +52,7 @@ class ServiceSampler:
                     "find its Service", error
                 )
         if self._plan.shutdown and self._services:
+            self._written = read_written_names(self._api, self._services[0].pod)
             self._shutdown = ShutdownSamples(self._api, self._services[0])
             self._end = EndSamples(self._api, self._services[0].pod)
             self._in_flight = InFlight(self._services[0], self._plan, due, self._api.clock, start)
@@ -191,7 +194,9 @@ class ServiceSampler:
     def _fit_advice(self, shown: Shown, service: ServiceSamples) -> Shown:
         request = self._shutdown.request if self._shutdown else None
         has_data = keeps_data(service.subject.workload, [service.pod])
-        return fit_advice(shown, service.pod, service.serving, request, keeps_data=has_data)
+        return fit_advice(
+            shown, service.pod, service.serving, request, keeps_data=has_data, written=self._written
+        )
 
     def hit_services(self, intent: Intent) -> Iterator[HitService]:
         """Yield the Services whose real traffic shows something about this kill."""

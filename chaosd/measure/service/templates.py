@@ -52,6 +52,14 @@ def read_pod_as_written(api: Api, namespace: str, name: str) -> ServingPod:
     return replace(pod, spec=replace(pod.spec, containers=containers))
 
 
+def read_written_names(api: Api, pod: ServingPod) -> frozenset[str]:
+    """Name the containers that no webhook has injected. Without a sidecar, nothing is read."""
+    containers = pod.own_containers
+    if len(containers) > 1:
+        containers = _read_template(api, pod)
+    return frozenset(container.name for container in containers)
+
+
 def _read_template(api: Api, pod: ServingPod) -> tuple[Container, ...]:
     """The containers in the template of the pod's controller; none if that can't be read."""
     owner = pod.owner

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from msgspec.structs import replace
 
 from chaosd.evidence.codes import (
@@ -15,12 +17,8 @@ from chaosd.ledger.shown import Shown, Weakness
 from chaosd.measure.service.containers import Container, ServingPod
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import (
-    PRE_STOP_SLEEP,
-    container_snippet,
-    probe_handler,
-    suggest_sleep,
-)
+from chaosd.measure.shutdown.check import container_snippet, probe_handler
+from chaosd.measure.shutdown.sleep import suggest_pod_sleep
 
 _STARTUP_TIMING = "periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 300"
 """Ten minutes: a startup probe that gives up has the container restarted."""
@@ -31,15 +29,24 @@ _REPLICATE = (
 
 
 def fit_advice(
-    shown: Shown, pod: ServingPod, serving: Serving, request: Request | None, *, keeps_data: bool
+    shown: Shown,
+    pod: ServingPod,
+    serving: Serving,
+    request: Request | None,
+    *,
+    keeps_data: bool,
+    written: Collection[str] = (),
 ) -> Shown:
-    """Replace the fixes that don't fit the pod. ``request`` is what its successor was sent."""
+    """Replace the fixes that don't fit the pod. ``request`` is what its successor was sent.
+
+    ``written`` names the containers that are known to be in its template.
+    """
     containers = (each for each in pod.spec.containers or () if each.name == serving.container)
     container = next(containers, Container(serving.container))
 
     def fit(weakness: Weakness) -> Weakness:
-        if weakness.code == DROPS_CONNECTIONS and container.pre_stop:
-            return replace(weakness, remedy=_extend_hook(container, serving))
+        if weakness.code == DROPS_CONNECTIONS:
+            return replace(weakness, remedy=suggest_pod_sleep(pod, container, serving, written))
         if weakness.code == READY_TOO_EARLY and container.readiness_probe:
             return replace(weakness, remedy=_delay_readiness(container, serving, request))
         if weakness.code == NO_READY_ENDPOINT and weakness.remedy and keeps_data:
@@ -48,17 +55,6 @@ def fit_advice(
 
     fitted = replace(shown, weaknesses=tuple(map(fit, shown.weaknesses)))
     return _qualify_sleep(_qualify_finished_request(fitted))
-
-
-def _extend_hook(container: Container, serving: Serving) -> str:
-    """A hook has one action, so a sleep would replace whatever else it does."""
-    if container.pre_stop and container.pre_stop.sleep:
-        return suggest_sleep(serving, container.pre_stop.sleep.seconds)
-    return (
-        f"Make the preStop hook of container {container.name} wait {PRE_STOP_SLEEP} s longer before"
-        " anything stops the server, and raise terminationGracePeriodSeconds to"
-        f" {serving.grace + PRE_STOP_SLEEP:g}. A hook ends at once if the image lacks its command."
-    )
 
 
 def _delay_readiness(container: Container, serving: Serving, request: Request | None) -> str:

@@ -234,8 +234,12 @@ def suggest_sleep(serving: Serving, current: int = 0) -> str:
     The grace period grows by as much, or the program would have less time for its requests.
     """
     longer = f"      terminationGracePeriodSeconds: {serving.grace + PRE_STOP_SLEEP:.0f}\n"
-    sleep = f"lifecycle: {{preStop: {{sleep: {{seconds: {current + PRE_STOP_SLEEP}}}}}}}"
-    return container_snippet(serving.container, sleep, longer)
+    return container_snippet(serving.container, sleep_setting(current + PRE_STOP_SLEEP), longer)
+
+
+def sleep_setting(seconds: int) -> str:
+    """A container's line of YAML for a preStop sleep."""
+    return f"lifecycle: {{preStop: {{sleep: {{seconds: {seconds}}}}}}}"
 
 
 def _check_start(

@@ -21,7 +21,7 @@ _SLEEP = re.compile(r"(?:(?:\S*/)?(?:ba)?sh -c )?(?:\S*/)?sleep ([0-9]{1,6})s?")
 _HANDLE_SIGTERM = (
     "On SIGTERM, make the program stop listening, finish its requests, close its connections, and"
     " exit. If a shell starts it, put exec before the command, or the signal never reaches it."
-    " A server then also needs a preStop sleep of 10 s, or it drops new connections."
+    " A server and its sidecars then also need a preStop sleep of 10 s, or new connections fail."
 )
 _CLOSE_CONNECTIONS = (
     "While it drains, answer with Connection: close (GOAWAY in HTTP/2), close idle connections, and"

@@ -1,0 +1,93 @@
+"""A server that sleeps before it stops still needs its sidecars."""
+
+from __future__ import annotations
+
+import msgspec
+import pytest
+import yaml
+
+from chaosd.evidence.patches import patch_settings
+from chaosd.ledger.bounds import MAX_TEXT_BYTES
+from chaosd.measure.service.containers import ServingPod
+from chaosd.measure.service.serving import Serving
+from chaosd.measure.shutdown.sleep import suggest_pod_sleep
+from tests.measure.kills import PROBED, Kills, web
+from tests.measure.pods import META
+from tests.support import scenarios
+from tests.support.tables import named_rows
+
+HOOK = {"lifecycle": {"preStop": {"exec": {"command": ["flush"]}}}}
+PROXY = {"name": "sql-proxy", "image": "proxy"}
+
+
+def sleeping(seconds):
+    return {"lifecycle": {"preStop": {"sleep": {"seconds": seconds}}}}
+
+
+def advice(server, *sidecars):
+    native = [{"name": "native", "restartPolicy": "Always"}]
+    spec = {"containers": [*sidecars, {"name": "app", **server}], "initContainers": native}
+    pod = msgspec.convert({"metadata": {**META, "name": "web"}, "spec": spec}, ServingPod)
+    written = {each.name for each in pod.spec.containers} - {"injected"}
+    return suggest_pod_sleep(pod, pod.spec.containers[-1], Serving(container="app"), written)
+
+
+def sleeps(patch):
+    containers = yaml.safe_load(patch)["spec"]["template"]["spec"]["containers"]
+    return {each["name"]: each["lifecycle"]["preStop"]["sleep"]["seconds"] for each in containers}
+
+
+@named_rows(
+    ("server", "sidecar", "expected"),
+    {
+        "no hooks": ({}, {}, (10, 10)),
+        "only the server slept": (sleeping(1), {}, (11, 11)),
+        "the sidecar outlived it": ({}, sleeping(15), (10, 25)),
+    },
+)
+def test_no_sidecar_stops_before_the_server(server, sidecar, expected):
+    patch = advice(server, PROXY | sidecar)
+    assert sleeps(patch) == dict(zip(("app", "sql-proxy"), expected, strict=True))
+    assert "native" not in patch
+    assert patch_settings(patch) == []  # without the names, they would be half of a patch
+
+
+@pytest.mark.parametrize("sidecar", [{"name": "injected"}, {"name": "istio-proxy"}, PROXY | HOOK])
+def test_what_a_patch_cannot_change_is_named(sidecar):
+    warning = f"Also keep {sidecar['name']} running 10 s longer."
+    assert sleeps(advice({}, sidecar)) == {"app": 10}
+    assert f"# {warning}" in patch_settings(advice({}, sidecar))
+    assert advice(HOOK, sidecar).endswith(warning)
+
+
+def test_the_patch_for_many_sidecars_can_be_stored():
+    patch = advice({}, *({"name": f"c{number:062}"} for number in range(500)))
+    assert len(sleeps(patch)) == 6
+    assert "490" in patch
+    assert len(patch) < MAX_TEXT_BYTES
+
+
+@pytest.mark.slow
+def test_a_real_kill_tells_written_from_injected_sidecars_and_sees_the_balancer(tmp_path):
+    def fill(cluster):
+        web(2, PROBED)(cluster)
+        with cluster.edit("deployments.apps", "shop", "web") as deployment:
+            deployment["spec"]["template"]["spec"]["containers"].append(PROXY)
+        with cluster.edit("services", "shop", "web") as service:
+            service["spec"]["type"] = "LoadBalancer"
+        scenarios.settle(cluster)
+
+    kills = Kills(tmp_path, fill)
+    cluster = kills.site.cluster
+    with kills.site, kills.daemon:
+        for _ in range(5):  # a busy machine may spoil a measurement
+            for namespace, name in cluster.keys("pods"):
+                with cluster.edit("pods", namespace, name) as pod:
+                    pod["spec"]["containers"][2:] = [{"name": "vault-agent", "image": "agent"}]
+            shown = kills.next()
+            patches = {weakness.code: weakness.remedy for weakness in shown.weaknesses}
+            if "dropsConnections" in patches:
+                break
+    assert sleeps(patches["dropsConnections"]) == {"main": 10, "sql-proxy": 10}
+    assert "# Also keep vault-agent" in patches["dropsConnections"]
+    assert [check.has_balancer for check in shown.checks.values()] == [True]
