@@ -170,6 +170,7 @@ def _trial_if_recovered(kill: Kill, workload: str, shown: Shown) -> Trial:
         kill_id=kill.id,
         has_failed_probe=bool(kill.failed_probes),
         keeps_data=keeps_data,
+        is_forgiven=is_own and kill.verdict == Verdict.FORGIVEN,
     )
 
 

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from chaosd.evidence.codes import LOSES_DATA, NOT_SERVED
 from chaosd.evidence.judged_workload import Judgement
-from chaosd.evidence.patches import common_remedy, is_patch, patch_settings
+from chaosd.evidence.patches import common_remedy, for_any_container, is_patch, patch_settings
 from chaosd.evidence.progress import ToFix
 from chaosd.evidence.weaknesses import name_problem, title_of
 from chaosd.ledger.failure_kind import FailureKind
@@ -128,9 +128,16 @@ def _build_cause(code: str, action: FailureKind | None, members: Sequence[_Membe
         fix=title_of(code),
         remedy=of_all or of_chart,
         remedy_chart=chart if of_chart else None,
-        # The first is shown as an example, so it is from the chart that is named.
-        workloads=tuple(sorted(services, key=lambda name: services[name].chart != chart)),
+        workloads=_typical_first(members, chart),
     )
+
+
+def _typical_first(members: Sequence[_Member], chart: str | None) -> tuple[str, ...]:
+    """The first is shown as an example, so it has the largest chart and the most common fix."""
+    remedies = {service.workload: for_any_container(each.remedy) for service, each in members}
+    counts = Counter(remedies.values())
+    of_chart = {service.workload for service, _ in members if chart and service.chart == chart}
+    return tuple(sorted(remedies, key=lambda name: (name not in of_chart, -counts[remedies[name]])))
 
 
 def _largest(names: Iterable[str | None]) -> tuple[Share, ...]:

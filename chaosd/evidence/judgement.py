@@ -18,7 +18,7 @@ from chaosd.evidence.checks.service import follows_pod, has_probed_pods
 from chaosd.evidence.checks.table import what_counts
 from chaosd.evidence.codes import LOSES_DATA
 from chaosd.evidence.judged_workload import Judgement
-from chaosd.evidence.obstacles import Spared, why_unjudged
+from chaosd.evidence.obstacles import Spared
 from chaosd.evidence.overview import Overview, build_overview
 from chaosd.evidence.progress import Progress, ServiceStatus, StatusChange, ToFix
 from chaosd.evidence.rounds import Round, describe_rounds
@@ -301,7 +301,7 @@ def _judge_workload(workload: str, running: Running, past: _Past) -> Judgement:
         to_retest=progress.to_retest,
         fixed=progress.fixed,
         risks=len(risks),
-        unjudged=why_unjudged(newest) if newest and status is ServiceStatus.UNJUDGED else None,
+        unjudged=None if cascades else progress.unjudged,
         spared=_why_spared(profile, newest, has_failing_check=workload in running.failing_checks),
         status_changes=_whole_past(progress.changes, max(past.begins, profile.created), expired),
     )

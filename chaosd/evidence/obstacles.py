@@ -10,13 +10,14 @@ from chaosd.ledger.shown import Served
 
 
 class Unjudged(StrEnum):
-    """Why a kill from which a service recovered is no pass."""
+    """Why a kill that counts as no failure is no pass either."""
 
     NO_SERVICE = "noService"
     NO_WITNESS = "noWitness"
     ONLY_ENDPOINTS = "onlyEndpoints"
     PROBE_FAILED = "probeFailed"
     NOT_MEASURED = "notMeasured"
+    FORGIVEN = "forgiven"
     ONLY_RECOVERY = "onlyRecovery"
 
 
@@ -48,6 +49,7 @@ PHRASES: dict[Unjudged | Spared, str] = {
     Unjudged.ONLY_ENDPOINTS: "that got no request, as in a mesh (set chaosd.io/check-path)",
     Unjudged.PROBE_FAILED: "with a probe that failed meanwhile",
     Unjudged.NOT_MEASURED: "not measured",
+    Unjudged.FORGIVEN: "forgiven after a failed recovery",
     Unjudged.ONLY_RECOVERY: "whose kills show only recovery",
     Spared.NOT_OPTED_IN: "not opted in",
     Spared.VETOED: "vetoed or paused",
@@ -65,6 +67,8 @@ PHRASES: dict[Unjudged | Spared, str] = {
 
 def why_unjudged(trial: Trial) -> Unjudged:
     """Say why a trial that didn't fail is no pass."""
+    if trial.is_forgiven:
+        return Unjudged.FORGIVEN
     if trial.outcome is Outcome.SURVIVED:
         return Unjudged.PROBE_FAILED
     if trial.outcome is Outcome.UNMEASURED:

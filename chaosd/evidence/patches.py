@@ -16,11 +16,16 @@ def is_patch(remedy: str | None) -> bool:
     return "\n" in (remedy or "")
 
 
+def for_any_container(remedy: str | None) -> str:
+    """A fix without the name of its first container."""
+    return _CONTAINER.sub(rf"\1{ANY_CONTAINER}", remedy or "", 1)
+
+
 def common_remedy(remedies: Iterable[str | None]) -> str | None:
     """The fix that all have, if they differ in nothing but the name of one container."""
     distinct = set(remedies)
     if len(distinct) > 1:
-        distinct = {_CONTAINER.sub(rf"\1{ANY_CONTAINER}", text or "", 1) for text in distinct}
+        distinct = set(map(for_any_container, distinct))
     return (distinct.pop() or None) if len(distinct) == 1 else None
 
 

@@ -8,16 +8,27 @@ from enum import StrEnum
 
 from msgspec import Struct
 
-from chaosd.evidence.codes import IGNORES_SIGTERM, NOT_SERVED, PRE_STOP_USES_GRACE_PERIOD
-from chaosd.evidence.coverage import Blind
+from chaosd.evidence.codes import (
+    DROPS_CONNECTIONS,
+    IGNORES_SIGTERM,
+    NO_READY_ENDPOINT,
+    NOT_SERVED,
+    PRE_STOP_USES_GRACE_PERIOD,
+    READY_TOO_EARLY,
+    STAYS_IN_SERVICE,
+)
+from chaosd.evidence.coverage import Basis, Blind
+from chaosd.evidence.obstacles import Unjudged, why_unjudged
 from chaosd.evidence.trials import Outcome, Trial, by_setup
 from chaosd.history.revision import has_new_setup, releases_since
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
-from chaosd.ledger.shown import Weakness
+from chaosd.ledger.shown import Served, Weakness
 
 _RULED_OUT_WITH = {PRE_STOP_USES_GRACE_PERIOD: IGNORES_SIGTERM}
 """A pod that ended in time records only the second code as passed."""
+_FAIL_NEW_CONNECTIONS = (DROPS_CONNECTIONS, NO_READY_ENDPOINT, READY_TOO_EARLY, STAYS_IN_SERVICE)
+"""Only these weaknesses can explain a failed Service check."""
 _CAN_HIDE_A_FAILURE = frozenset({Blind.DATA, Blind.CALLERS, Blind.REQUESTS, Blind.RECONNECTING})
 
 
@@ -77,8 +88,11 @@ class _Finding(Struct, frozen=True):
     @property
     def key(self) -> object:
         """A newer finding with the same key replaces it."""
-        trial = self.trial
-        return self.weakness.key if self.weakness else (trial.kind, self.code, trial.subject)
+        return self.weakness.key if self.weakness else (self.sort, self.explained_by)
+
+    @property
+    def sort(self) -> object:
+        return self.trial.kind, self.code, self.trial.subject
 
     @property
     def remedy(self) -> str:
@@ -86,22 +100,36 @@ class _Finding(Struct, frozen=True):
         return next((each.remedy for each in weaknesses if each.code == self.code), "")
 
     @property
-    def explained_by(self) -> list[str]:
-        """Of callers that failed: the keys of the weaknesses that the same kill showed."""
+    def explained_by(self) -> frozenset[str]:
+        """Of callers that failed: the weaknesses of the same kill that can have caused it."""
         if self.weakness or self.code != NOT_SERVED:
-            return []
-        return [weakness.key for weakness in self.trial.stored_weaknesses]
+            return frozenset()
+        codes = (weakness.code for weakness in self.trial.stored_weaknesses)
+        return frozenset(code for code in codes if code in _FAIL_NEW_CONNECTIONS)
 
-    def is_repeated_by(self, later: Trial) -> bool:
-        return (later.kind, later.subject) == (self.trial.kind, self.trial.subject)
-
-    def is_ruled_out_by(self, later: Trial) -> bool:
+    def is_absent_from(self, later: Trial) -> bool:
+        """Whether a later kill looked for it, and didn't find it."""
         if self.weakness:
             return _RULED_OUT_WITH.get(self.code, self.weakness.key) in later.shown.passed
-        if not (self.is_repeated_by(later) and later.outcome.has_passed):
+        is_repeat = (later.kind, later.subject) == (self.trial.kind, self.trial.subject)
+        return is_repeat and later.outcome.has_passed and not later.has_failed_probe
+
+    def is_ruled_out_by(self, later: Trial) -> bool:
+        """Removing the witness, the path or the Service that showed something is no fix."""
+        if not (later.outcome.is_conclusive and self.is_absent_from(later)):
             return False
-        # Removing the witness or the path that showed a failure is no fix.
-        was_blind = _blind_spots(self.trial)
+        earlier = self.trial
+        if self.weakness:
+            needs_path = self.code == READY_TOO_EARLY and earlier.coverage.basis is Basis.PATH
+            return not needs_path or later.coverage.basis is Basis.PATH
+        if earlier.witness_failures:
+            witnessed = later.witnessed
+            return witnessed is not None and (witnessed.lost == 0 or not earlier.has_lost_data)
+        if earlier.stayed_down:
+            return True
+        if later.measurement.served is Served.NO_SERVICE:
+            return False
+        was_blind = _blind_spots(earlier)
         return Blind.CALLERS in was_blind or _blind_spots(later) <= was_blind
 
 
@@ -118,6 +146,7 @@ class Progress:
         self._confirmed: dict[object, tuple[_Finding, Trial]] = {}
         self._unknown: dict[str, str] = {}
         self._best = ServiceStatus.UNTESTED
+        self._newest: Trial | None = None
         self.changes: list[StatusChange] = []
         """Oldest first. A new setup shows only with its first kill."""
         for each_setup, of_setup in reversed([*by_setup(trials, setup)]):
@@ -131,15 +160,24 @@ class Progress:
             return ServiceStatus.NEEDS_FIX
         return ServiceStatus.CHANGED if self._unconfirmed else self._best
 
+    @property
+    def unjudged(self) -> Unjudged | None:
+        """Why it can't be judged, if that is its status."""
+        is_unjudged = self.status is ServiceStatus.UNJUDGED
+        return why_unjudged(self._newest) if is_unjudged and self._newest else None
+
     def _begin(self, setup: str) -> None:
         self._unconfirmed |= self._open
         self._open = {}
         self._unknown = {}
         self._best = ServiceStatus.UNTESTED
+        # A rollback brings back what that setup showed.
         for key, (finding, retest) in [*self._confirmed.items()]:
-            is_rolled_back = setup == finding.trial.revision.setup != retest.revision.setup
-            if is_rolled_back:
-                self._unconfirmed[key] = self._confirmed.pop(key)[0]
+            if setup == finding.trial.revision.setup != retest.revision.setup:
+                self._open[key] = self._confirmed.pop(key)[0]
+        for key, finding in [*self._unconfirmed.items()]:
+            if setup == finding.trial.revision.setup:
+                self._open[key] = self._unconfirmed.pop(key)
 
     def _add(self, trial: Trial) -> None:
         self._retest_old_setups(trial)
@@ -152,33 +190,38 @@ class Progress:
             self._unconfirmed.pop(finding.key, None)
             self._confirmed.pop(finding.key, None)
         self._unknown |= trial.shown.unknown
-        if not trial.outcome.is_conclusive:
+        withdraws_pass = trial.is_forgiven and self._best is ServiceStatus.PASSED
+        if not (trial.outcome.is_conclusive or withdraws_pass):
             return
+        self._newest = trial
         if trial.outcome is Outcome.SURVIVED and not trial.has_failed_probe:
             self._best = ServiceStatus.PASSED
-        elif self._best is ServiceStatus.UNTESTED:
+        elif withdraws_pass or self._best is ServiceStatus.UNTESTED:
             self._best = ServiceStatus.UNJUDGED
         if not self.changes or self.changes[-1].status is not self.status:
             self.changes.append(StatusChange(trial.at, self.status))
 
     def _retest_old_setups(self, trial: Trial) -> None:
         for key, finding in [*self._unconfirmed.items()]:
-            if trial.outcome.is_conclusive and finding.is_ruled_out_by(trial):
+            if finding.is_ruled_out_by(trial):
                 self._confirmed[key] = self._unconfirmed.pop(key), trial
 
     def _retest_this_setup(self, trial: Trial) -> None:
         """A survival alone ends no failure, since the same setup can fail one kill in two."""
-        for key in trial.shown.passed:
-            self._unknown.pop(key, None)
-            finding = self._open.pop(key, None)
-            if finding and _may_differ(finding.trial.revision, trial.revision):
+        for code in trial.shown.passed:
+            self._unknown.pop(code, None)
+        for key, finding in [*self._open.items()]:
+            is_changed = _may_differ(finding.trial.revision, trial.revision)
+            is_fixed = is_changed and finding.is_ruled_out_by(trial)
+            if finding.weakness:
+                is_gone = finding.is_absent_from(trial)
+            else:
+                causes = finding.explained_by
+                is_gone = is_fixed and bool(causes) and causes <= trial.shown.passed.keys()
+            if is_gone:
+                del self._open[key]
+            if is_gone and is_fixed:
                 self._confirmed[key] = finding, trial
-        for finding in [*self._open.values()]:
-            causes = finding.explained_by
-            are_causes_gone = causes and all(cause in trial.shown.passed for cause in causes)
-            is_released = releases_since(finding.trial.revision.release, trial.revision.release)
-            if are_causes_gone and is_released and finding.is_ruled_out_by(trial):
-                self._confirmed[finding.key] = self._open.pop(finding.key), trial
 
     def weaknesses(self, zone: str) -> Iterator[Weakness]:
         """Lost data, the other failures from the newest on, and then the weaknesses."""
@@ -186,7 +229,10 @@ class Progress:
         failures.sort(
             key=lambda finding: (finding.trial.has_lost_data, finding.trial.at), reverse=True
         )
+        newest: dict[object, _Finding] = {}
         for finding in failures:
+            newest.setdefault(finding.sort, finding)
+        for finding in newest.values():
             seen = f"it {finding.trial.failure(zone)}"
             yield Weakness(finding.code, seen, finding.remedy, finding.trial.subject)
         yield from (finding.weakness for finding in self._open.values() if finding.weakness)
@@ -208,23 +254,24 @@ class Progress:
     @property
     def fixed(self) -> tuple[Fixed, ...]:
         """A failure that weaknesses explain is only fixed through them."""
+        still_failing = {finding.sort for finding in self._open.values()}
         return tuple(
             Fixed(finding.code, finding.trial.kind, retest.at, retest.kill_id)
             for finding, retest in self._confirmed.values()
-            if retest.outcome.is_conclusive and not finding.explained_by
+            if not finding.explained_by and finding.sort not in still_failing
         )
 
 
 def _may_differ(then: Revision, now: Revision) -> bool:
     """A weakness that goes away in the same release was not fixed, only not seen."""
-    if UNKNOWN in (then, now):
+    if UNKNOWN in (then, now):  # a custom kind
         return True
     return has_new_setup(then, now) or bool(releases_since(then.release, now.release))
 
 
 def _list_causes(findings: Mapping[object, _Finding]) -> tuple[ToFix, ...]:
     with_failure = {key for finding in findings.values() for key in finding.explained_by}
-    return tuple(
+    causes = (
         ToFix(
             code=finding.code,
             action=finding.trial.kind,
@@ -234,3 +281,4 @@ def _list_causes(findings: Mapping[object, _Finding]) -> tuple[ToFix, ...]:
         for key, finding in findings.items()
         if findings.keys().isdisjoint(finding.explained_by)
     )
+    return tuple(dict.fromkeys(causes))

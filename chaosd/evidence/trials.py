@@ -87,6 +87,7 @@ class Trial(Struct, frozen=True, gc=False):
     has_failed_probe: bool = False
     keeps_data: bool = False
     is_only_loss_known: bool = False
+    is_forgiven: bool = False
 
     @property
     def check(self) -> Check:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 
+from chaosd.calls import CallFailed
 from chaosd.config.model import BudgetMode, Configuration, Policy, TargetKind
 from chaosd.evidence.judged_workload import Judgement
 from chaosd.evidence.obstacles import Spared
@@ -53,7 +54,6 @@ class Selection:
         reader: Reader,
         now: datetime,
     ) -> None:
-        """Raises CallFailed."""
         self._configuration = configuration
         self._now = now
         self._namespaces = namespaces
@@ -65,12 +65,19 @@ class Selection:
         ]
         self._taken: dict[str, set[str]] = {rules.policy.name: set() for rules in self._filters}
         self._closed_budgets = SelectorIndex[bool]()
-        for page in reader.pages(resources.BUDGETS, Budget) if self._filters else ():
-            for budget in page:
-                if budget.never_allows and budget.selector is not None:
-                    self._closed_budgets.add(budget.namespace, budget.selector, item=True)
-        self.has_all_budgets = not reader.cluster.unread
+        self.has_all_budgets = self._read_budgets(reader) if self._filters else True
         self.has_all_namespaces = True
+
+    def _read_budgets(self, reader: Reader) -> bool:
+        """Return whether all were read. The report is worth having without them."""
+        try:
+            for page in reader.pages(resources.BUDGETS, Budget):
+                for budget in page:
+                    if budget.never_allows and budget.selector is not None:
+                        self._closed_budgets.add(budget.namespace, budget.selector, item=True)
+        except CallFailed:
+            return False
+        return not reader.cluster.unread
 
     @property
     def kinds(self) -> set[str]:
@@ -93,6 +100,7 @@ class Selection:
             outcomes.append((rules.policy, spared))
             if spared is None:
                 self._taken[rules.policy.name].add(str(workload.key))
+        outcomes = [pair for pair in outcomes if not pair[0].dry_run] or outcomes
         # Nothing earns a later step if the first one never comes.
         first_steps = [pair for pair in outcomes if not pair[0].after] or outcomes
         obstacles = [spared for _, spared in first_steps if spared]

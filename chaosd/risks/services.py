@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
+from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration, Select
 from chaosd.evidence.judged_workload import Judgement
 from chaosd.evidence.judgement import Profile
@@ -64,7 +65,7 @@ class Services:
         self.unread += reader.cluster.unread
 
     def read_custom(self, client: ClusterClient, namespaces: Sequence[str] | None) -> None:
-        """Read the custom kinds that policies select. Raises CallFailed.
+        """Read the custom kinds that policies select.
 
         A kind's name may be used by other APIs too, so only what has opted in is a service.
         """
@@ -72,18 +73,26 @@ class Services:
         if selection is None:
             return
         for kind in sorted(selection.kinds - {*resources.WORKLOADS, BARE}):
-            is_served = is_refused = False
-            for workload in client.customs(kind, namespaces or [None], ""):
-                is_served = True
-                if isinstance(workload, Reason):
-                    is_refused = True
-                elif self._belongs(workload) and selection.has_opted_in(workload):
-                    self._add(workload, UNKNOWN)
-                elif self._belongs(workload):  # its pods may have opted in
-                    self.owners.note(workload.key, workload)
-                    self.profiles[str(workload.key)] = Profile(workload.created, chart_of(workload))
-            if is_served:
-                (self._unlisted_kinds if is_refused else self.complete_kinds).append(kind)
+            try:
+                self._add_customs(kind, client.customs(kind, namespaces or [None], ""), selection)
+            except CallFailed:
+                self._unlisted_kinds.append(kind)
+
+    def _add_customs(
+        self, kind: str, objects: Iterable[Workload | Reason], selection: Selection
+    ) -> None:
+        is_served = is_refused = False
+        for workload in objects:
+            is_served = True
+            if isinstance(workload, Reason):
+                is_refused = True
+            elif self._belongs(workload) and selection.has_opted_in(workload):
+                self._add(workload, UNKNOWN)
+            elif self._belongs(workload):  # its pods may have opted in
+                self.owners.note(workload.key, workload)
+                self.profiles[str(workload.key)] = Profile(workload.created, chart_of(workload))
+        if is_served:
+            (self._unlisted_kinds if is_refused else self.complete_kinds).append(kind)
 
     def _belongs(self, workload: Workload) -> bool:
         """chaosd never kills itself, so it isn't in the report."""

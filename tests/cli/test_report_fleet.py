@@ -8,6 +8,8 @@ import pytest
 
 from chaosd.sandbox import scenarios
 from chaosd.sandbox.access import Denial
+from chaosd.sandbox.faults import Rule
+from tests.cli.shop import FILE
 from tests.cli.support import config
 
 FLEET = (Path(__file__).parents[2] / "config/fleet.yaml").read_text()
@@ -66,6 +68,15 @@ def test_what_it_may_not_read_is_no_all_clear(shop, ask, resource, note):
     shop.server.api.access.deny(Denial(resource=resource))
     assert f"Not checked: {note}" in words(ask())
     assert ask("-o", "json").json["unread"] == []
+
+
+def test_a_failing_list_of_budgets_does_not_cost_the_report(shop, ask):
+    shop.server.api.faults.add(Rule(do="status", status=500, path="poddisruptionbudgets"))
+    assert "Not checked: disruption budgets" in words(ask())
+
+
+def test_a_dry_run_beside_live_policies_tests_nothing(shop, ask):
+    assert spared(ask("-o", "json", file=FILE))["api"] == "notSelected"
 
 
 def test_an_owner_gets_its_own_list(shop, ask):

@@ -10,10 +10,10 @@ from chaosd.config.model import Action
 from chaosd.evidence.judgement import Profile, Running, judge_workloads
 from chaosd.evidence.progress import ServiceStatus
 from chaosd.history.records import Sum
-from chaosd.ledger.ledger import Revision
+from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Weakness
 from tests.evidence.findings import drops, showed
-from tests.evidence.kills import DOWN, NEW, NOW, OLD, WEB, kill
+from tests.evidence.kills import DOWN, KEPT, NEW, NOW, OLD, WEB, kill
 from tests.report.witness_stories import LOST
 from tests.support.tables import named_rows
 
@@ -21,6 +21,8 @@ PATCHED = Revision("6", "bbbb")
 DROPS = "dropsConnections"
 FAILED = showed(20, drops(), check=DOWN)
 LOSS = showed(20, witnessed=LOST, with_data=(WEB,))
+BY_PATH = replace(KEPT, method=Method.PATH)
+EARLY = Weakness("readyTooEarly", "it answered 503")
 HOOK = Weakness("preStopUsesGracePeriod", "it sleeps")
 
 
@@ -51,7 +53,47 @@ CONFIRMED = retest(passed=[DROPS])
             [FAILED, CONFIRMED, retest(PATCHED, drops(), days=1)],
             *(PATCHED, "needsFix", [DROPS], []),
         ),
-        "rolled back": ([FAILED, CONFIRMED], OLD, "changed", [], []),
+        "rolled back": ([FAILED, CONFIRMED], OLD, "needsFix", [DROPS], []),
+        "lucky after a rollback": (
+            [showed(20, check=DOWN), retest(days=10), retest(OLD)],
+            *(OLD, "needsFix", ["notServed"], []),
+        ),
+        "only one of two failures is explained": (
+            [showed(30, check=DOWN), FAILED, retest(NEW, passed=[DROPS])],
+            *(NEW, "needsFix", ["notServed"], [DROPS]),
+        ),
+        "a weakness that fails no new connection": (
+            [showed(20, HOOK, check=DOWN)],
+            *(OLD, "needsFix", [HOOK.code, "notServed"], []),
+        ),
+        "a custom kind": (
+            [replace(FAILED, revision=UNKNOWN), retest(UNKNOWN, passed=[DROPS])],
+            *(UNKNOWN, "passed", [], [DROPS]),
+        ),
+        "a queue without a volume has lost its witness": (
+            [showed(20, witnessed=LOST, check=BY_PATH), retest(check=BY_PATH)],
+            *(PATCHED, "changed", [], []),
+        ),
+        "the witness no longer reads back": (
+            [showed(20, witnessed=LOST), retest(witnessed=replace(LOST, lost=None))],
+            *(PATCHED, "changed", [], []),
+        ),
+        "the path that showed a weakness was removed": (
+            [showed(20, EARLY, check=BY_PATH), retest(passed=[EARLY.code])],
+            *(PATCHED, "changed", [], []),
+        ),
+        "the Service was removed": (
+            [
+                showed(20, check=replace(DOWN, method=Method.ENDPOINTS)),
+                retest(check=ServiceCheck(Served.NO_SERVICE)),
+            ],
+            *(PATCHED, "changed", [], []),
+        ),
+        "a probe failed in the retest": (
+            [showed(20, check=DOWN), retest(failed_probes=("errors",))],
+            *(PATCHED, "changed", [], []),
+        ),
+        "forgiven": ([showed(20), kill(5, None, verdict="forgiven")], OLD, "unjudged", [], []),
         "fixed in code": ([FAILED, retest(NEW, passed=[DROPS])], NEW, "passed", [], [DROPS]),
         "lucky": ([FAILED, retest(OLD, passed=[DROPS])], OLD, "needsFix", ["notServed"], []),
         "lucky after a release": (

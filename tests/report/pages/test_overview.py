@@ -68,6 +68,7 @@ def test_a_patch_is_printed_only_for_those_that_it_fits():
     mixed = fleet_of(*usual, *of_chart("base", 1, drops(grace=300), namespace="search"))
     assert mixed.overview.causes[0].remedy is None
     assert "terminationGracePeriodSeconds" not in report(mixed)
+    assert "Example: chaosd report shop/" in report(mixed)
     assert "No one patch fits all." in view(mixed).words
 
 
@@ -94,7 +95,7 @@ def test_many_causes_fit_a_screen_and_the_rest_can_be_listed():
     weaknesses = [replace(drops(), code=code) for code in TITLES]
     evidence = fleet_of(*(each for chart in "abcd" for each in of_chart(chart, 75, *weaknesses)))
     assert len(report(evidence).splitlines()) <= 30  # the other lines need room too
-    assert f"And {len(TITLES) - 6} more causes: chaosd report --verbose" in report(evidence)
+    assert f"And {len(TITLES) - 5} more causes: chaosd report --verbose" in report(evidence)
     assert report(evidence, with_names=True).count("Example:") == len(TITLES)
 
 
