@@ -19,6 +19,7 @@ from chaosd.report.pages.trend import Trend, plot_weeks
 
 ROWS_PER_PAGE = 50
 MAX_OWNERS_OFFERED = 200
+_MAX_WITH_FIXES = 10
 
 
 class Rows(StrEnum):
@@ -101,6 +102,11 @@ class Matrix(Struct, frozen=True):
         selection = self.selection
         is_narrowed = selection.group or selection.show is not Rows.ALL or self.page > 1
         return self.evidence.services > 1 and not is_narrowed
+
+    @property
+    def lists_fixes(self) -> bool:
+        """Whether each row's fixes follow the matrix. Many would only repeat the overview."""
+        return sum(bool(entry.weaknesses) for entry in self.rows) <= _MAX_WITH_FIXES
 
     @property
     def trend(self) -> Trend | None:

@@ -106,6 +106,13 @@ def test_a_cause_links_to_its_workloads_within_the_selection():
     assert "No workload is in this group now." in view(FLEET, group="<b>").words
 
 
+def test_many_workloads_link_to_their_fixes_instead_of_listing_them():
+    name = "search/Deployment/base.0"
+    assert view(FLEET).all("article") == []
+    assert {"class": "weak", "href": f"workloads?target={name}#fix-{name}"} in view(FLEET).all("a")
+    assert len(view(FLEET, owner="search").all("article")) == 3
+
+
 @pytest.mark.parametrize("field", ["owner", "chart"])
 def test_a_tenants_name_stays_short_text(field):
     hostile = "<script>\x1b[2J\n9. Fake¦" + "x" * 230
