@@ -24,6 +24,7 @@ from chaosd.sandbox import examples, scenarios
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.controllers import Controllers
 from chaosd.sandbox.members import ETCD, Members
+from chaosd.sandbox.paced_clock import PacedClock
 from chaosd.sandbox.processes import with_processes
 from chaosd.sandbox.server import AcceleratedClock, HttpPods, SandboxServer
 
@@ -32,7 +33,7 @@ SEED = 11
 SPEED = 10.0
 """How many times faster than real time the demo runs."""
 START = datetime(2026, 3, 4, 11, 57, 0, tzinfo=UTC)
-"""When the demo begins: shortly before the blackout window of demo.yaml."""
+"""A fixed start, shortly before the blackout window of demo.yaml."""
 _CONFIG = "chaosd-config"
 
 
@@ -51,7 +52,7 @@ class Stage:
     ``start`` is the clock's first time (None: now). ``file`` is the configuration (None: an
     editable copy of the one for ``fill``). ``reporting`` builds the daemon's reporter.
     ``controllers`` act in the cluster (None: with HTTP servers in its pods). ``etcd`` is the
-    program for that scenario's pods.
+    program for that scenario's pods. A ``clock`` replaces ``start``.
     """
 
     def __init__(  # noqa: PLR0913
@@ -66,8 +67,9 @@ class Stage:
         controllers: Callable[[Cluster], Controllers] | None = None,
         *,
         etcd: Path | None = None,
+        clock: PacedClock | None = None,
     ) -> None:
-        self.clock = AcceleratedClock(start or datetime.now(UTC), speed)
+        self.clock = clock or AcceleratedClock(start or datetime.now(UTC), speed)
         self.cluster = fill(Cluster(self.clock.now, SEED, secrets.randbits(24)))
         self.metrics = Metrics("sandbox")
         self.reporter = reporting(self.metrics, self.clock)
@@ -92,6 +94,8 @@ class Stage:
 
     def __enter__(self) -> Self:
         clock = ServerClock(self.clock.now, speed=self.clock.speed)
+        if isinstance(self.clock, PacedClock):
+            clock = _PacedServerClock(self.clock)
         observe = self.metrics.observe_request
         with self._cleanup as cleanup:
             cleanup.enter_context(self.server)
@@ -111,6 +115,18 @@ class Stage:
 
     def __exit__(self, *_: object) -> None:
         self._cleanup.close()
+
+
+class _PacedServerClock(ServerClock):
+    """The daemon waits longer when the cluster slows down, or its samples would swamp it."""
+
+    def __init__(self, paced: PacedClock) -> None:
+        super().__init__(paced.now, paced.elapsed, paced.speed)
+        self._paced = paced
+
+    def real(self, seconds: float) -> float:
+        """Convert at the present pace."""
+        return seconds / self._paced.pace
 
 
 class _Installed(FileSettings):

@@ -5,15 +5,15 @@ from __future__ import annotations
 import errno
 import signal
 from contextlib import suppress
-from functools import partial
 from pathlib import Path
 from threading import Event
 
 from chaosd.cli.console import out
 from chaosd.cli.output import Failed
 from chaosd.cli.sandbox import SCENARIOS, SPEED, START, Stage
-from chaosd.cli.sandbox_demo import OWN_FILE_PARTS, PARTS, Story, run_demo
+from chaosd.cli.sandbox_demo import run_demo
 from chaosd.cli.sandbox_etcd import find_etcd
+from chaosd.cli.sandbox_own_demo import Commentary, run_own_demo
 from chaosd.daemon.run import on_signals
 from chaosd.report.logs.log import configure
 from chaosd.report.logs.reporter import Reporter
@@ -41,13 +41,16 @@ def run_sandbox(
     stop_signals = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)  # SIGHUP: the terminal was closed
     on_signals(stop_signals, lambda _: ended.set())
     try:
-        story = partial(Story, parts=OWN_FILE_PARTS if file else PARTS)
-        reporting = story if demo else _make_log_reporter
+        if demo and file is None:
+            run_demo(speed, port, listen, ended)
+            return 0
+        reporting = Commentary if demo else _make_log_reporter
         with Stage(speed, start, file, port, listen, reporting, fill, etcd=program) as stage:
             if not ended.is_set():
                 _print_addresses(stage, demo=demo)
-            if isinstance(stage.reporter, Story):
-                return run_demo(stage, stage.reporter, ended)
+            if isinstance(stage.reporter, Commentary):
+                run_own_demo(stage, stage.reporter, ended)
+                return 0
             ended.wait()
             with suppress(OSError):  # the terminal is gone
                 out.print("\nstopping")

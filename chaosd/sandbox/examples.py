@@ -34,6 +34,9 @@ TIER = "tier"
 """The label by which the examples in config/ select workloads."""
 _OPTED_IN = {OPT_IN: "true"}
 _SMALL: Json = {"resources": {"requests": {"cpu": "250m", "memory": "256Mi"}}}
+_READY = {"httpGet": {"path": "/ready", "port": HTTP["containerPort"]}, "periodSeconds": 2}
+_SERVER: Json = {"ports": [HTTP], "readinessProbe": _READY}
+_GRACEFUL: Json = {**_SERVER, "lifecycle": {"preStop": {"sleep": {"seconds": 10}}}}
 
 
 def demo(cluster: Cluster) -> Cluster:
@@ -47,12 +50,9 @@ def demo(cluster: Cluster) -> Cluster:
             node(cluster, f"node-{number}", zone=zone)
         front = {TIER: "frontend"}
         back = {TIER: "backend"}
-        ready = {"httpGet": {"path": "/ready", "port": HTTP["containerPort"]}, "periodSeconds": 2}
-        http: Json = {"ports": [HTTP], "readinessProbe": ready}
-        graceful = {**http, "lifecycle": {"preStop": {"sleep": {"seconds": 10}}}}
-        deployment("shop", "web", replicas=4, labels=_OPTED_IN | front, container=http)
+        deployment("shop", "web", replicas=4, labels=_OPTED_IN | front, container=_SERVER)
         pdb(cluster, "shop", "web", min_available=3)
-        deployment("shop", "api", replicas=3, labels=_OPTED_IN | back, container=graceful)
+        deployment("shop", "api", replicas=3, labels=_OPTED_IN | back, container=_GRACEFUL)
         workload(cluster, "statefulsets.apps", "shop", "cart", replicas=3, labels=_OPTED_IN)
         deployment("shop", "search", replicas=2, labels=_OPTED_IN)
         pdb(cluster, "shop", "search", min_available=2)
@@ -60,7 +60,7 @@ def demo(cluster: Cluster) -> Cluster:
         deployment("team-a", "frontend", replicas=3, labels=front)
         deployment("team-a", "worker", replicas=2, labels=back)
         usual(cluster)
-        deployment("billing", "reports", labels=_OPTED_IN, container=graceful)
+        deployment("billing", "reports", labels=_OPTED_IN, container=_GRACEFUL)
         for ns, name in (("shop", "web"), ("shop", "api"), ("billing", "reports")):
             service(cluster, ns, name)
         deployment("billing", "invoices", replicas=2, labels=_OPTED_IN)
@@ -74,6 +74,24 @@ def demo(cluster: Cluster) -> Cluster:
         name = next(meta["name"] for meta in pods if meta["labels"]["app"] == "api")
         with cluster.edit("pods", "shop", name) as item:
             item["metadata"]["labels"][OPT_IN] = "false"
+        settle(cluster)
+    return cluster
+
+
+def story(cluster: Cluster) -> Cluster:
+    """Add the four workloads of `chaosd sandbox --demo`; returns the cluster."""
+    deployment = partial(workload, cluster, "deployments.apps", "shop", labels=_OPTED_IN)
+    with cluster.backdated(AGE):
+        for number, zone in enumerate(ZONES, 1):
+            node(cluster, f"node-{number}", zone=zone)
+        for name, container in (("api", _GRACEFUL), ("web", _SERVER), ("search", _GRACEFUL)):
+            deployment(name, replicas=2, container=container)
+            service(cluster, "shop", name)
+            with cluster.edit("deployments.apps", "shop", name) as item:
+                item["metadata"]["annotations"] = {"chaosd.io/check-path": "/"}
+        pdb(cluster, "shop", "search", min_available=2)
+        _add_lossy_database(cluster)
+        usual(cluster)
         settle(cluster)
     return cluster
 

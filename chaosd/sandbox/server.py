@@ -51,7 +51,11 @@ class AcceleratedClock:
 
     def now(self) -> datetime:
         """The accelerated time."""
-        return self.start + timedelta(seconds=(time.monotonic() - self._origin) * self.speed)
+        return self.start + timedelta(seconds=self.elapsed() * self.speed)
+
+    def elapsed(self) -> float:
+        """Real seconds since the start."""
+        return time.monotonic() - self._origin
 
 
 class HttpPods(Kubelet):
