@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -13,16 +14,18 @@ import yaml
 
 from chaosd.cli import aliases
 from chaosd.cli.options import STDIN, BareFile, PolicyName
-from chaosd.cli.output import Failed, InvalidConfigError, UsageError, print_json, print_page
-from chaosd.cli.piped import read_piped
+from chaosd.cli.output import Failed, InvalidConfigError, UsageError, print_json, print_page, write
+from chaosd.cli.piped import SOURCE, read_piped
 from chaosd.cli.platforms import describe_platform, recognize_platform
 from chaosd.cli.session import Session, command
 from chaosd.cli.times import TIME_HELP, parse_time
 from chaosd.config.model import Configuration
+from chaosd.config.placeholder import placeholder_warnings
 from chaosd.daemon.explain import check_etcd_clusters
 from chaosd.daemon.wiring import Connection
 from chaosd.kill.expectation import limit_warnings
 from chaosd.kill.survey import survey_witnessed
+from chaosd.kube.installation import Installed
 from chaosd.loading.document import Problem, read, render_path
 from chaosd.loading.load import read_file
 from chaosd.notify.send import describe_invalid_addresses, read_addresses
@@ -62,6 +65,8 @@ def check(session: Session, bare: BareFile = None, cluster: Cluster = False) -> 
         if session.json:
             print_json({"mistakes": error.problems} if uses_cluster else error.problems)
         raise
+    for warning in placeholder_warnings(configuration):
+        write(warning, err=True, color="yellow")  # so that it shows with JSON too
     live = sum(not policy.dry_run for policy in configuration.policies)
     halted = "; halted: true, so nothing is killed" if configuration.halted else ""
     count = several(len(configuration.policies), "policy", "policies")
@@ -77,8 +82,11 @@ def check(session: Session, bare: BareFile = None, cluster: Cluster = False) -> 
 def _load_configuration(session: Session) -> Configuration:
     """Load the file or standard input. Raises UsageError."""
     if session.file == STDIN:
-        session.use_text(read_piped())
-        return session.configuration
+        piped = read_piped()
+        if isinstance(piped, Installed):
+            session.use_text(piped.where, piped.text, piped.environ)
+            return session.configuration
+        session.use_text(SOURCE, piped, os.environ)
     try:
         return session.configuration
     except InvalidConfigError as error:

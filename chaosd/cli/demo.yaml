@@ -9,7 +9,7 @@ windows:
     - name: lunch
       weekly: {days: Mon-Sun, from: "12:00", to: "12:02"}
 limits: {perHour: 100, perDay: 1000, concurrent: 4}
-helper: {namespace: chaosd-helper, image: sandbox/chaosd@sha256:0000000000000000000000000000000000000000000000000000000000000000}
+helper: {namespace: chaosd-helper, image: sandbox/chaosd@sha256:1111111111111111111111111111111111111111111111111111111111111111}
 policies:
   - name: web                     # finds that it drops connections when a pod stops
     target: pod

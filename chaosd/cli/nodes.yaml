@@ -5,7 +5,7 @@ timezone: UTC
 pauseAfterOutage: 0s              # nothing else has to come back first
 windows: {allow: always}
 limits: {perHour: 100, perDay: 1000, concurrent: 1}
-helper: {namespace: chaosd-helper, image: sandbox/chaosd@sha256:0000000000000000000000000000000000000000000000000000000000000000}
+helper: {namespace: chaosd-helper, image: sandbox/chaosd@sha256:1111111111111111111111111111111111111111111111111111111111111111}
 policies:
   - name: drain                   # a taint, evictions within every budget, a hold, and back
     target: node

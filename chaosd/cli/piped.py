@@ -2,42 +2,50 @@
 
 from __future__ import annotations
 
+import io
 import os
+import re
 import sys
+from itertools import islice
 
 from msgspec.structs import replace
 
 from chaosd.cli.output import InvalidConfigError, note
+from chaosd.kube.cluster import Json
 from chaosd.kube.installation import Installed, NotInstalled, find_installed
 from chaosd.loading.document import Problem
 from chaosd.loading.sources import is_override
-from chaosd.risks.files.documents import Unreadable, read_documents, read_text, split
+from chaosd.risks.files.documents import MAX_BYTES, Unreadable, read_documents, read_text, split
 
-_SOURCE = "stdin"
+SOURCE = "stdin"
+_API_VERSION = re.compile(rb'^[ -]*apiVersion:|"apiVersion" *:', re.MULTILINE)
+_HINTS = {
+    rb"^ *\t": "has a tab, so indent with spaces",
+    rb"^```": "has the ``` of Markdown, so remove it",
+    rb"\xc2\xa0": "has a no-break space, so type a plain one there",
+}
 
 
-def read_piped() -> Installed:
+def read_piped() -> Installed | bytes:
     """Read standard input to its end. Raises InvalidConfigError.
 
+    Anything but manifests is returned unchanged, so that it is judged exactly like a file.
     Manifests are overridden by the variables of their Deployment, and not by this process's.
     Only those with ``valueFrom`` are taken from here.
     """
     try:
-        text = read_text(sys.stdin.buffer) if sys.stdin else b""
+        content = sys.stdin.buffer.read(MAX_BYTES + 1) if sys.stdin else b""
+        if len(content) > MAX_BYTES:
+            raise Unreadable(f"it is larger than {MAX_BYTES // 1024**3} GiB")
+        text = read_text(io.BytesIO(content))
         if not text.strip():
             raise Unreadable("empty: did the command before the pipe fail?")
-        objects = [
-            document.value
-            for part in split(text)
-            for document in read_documents(part)
-            if isinstance(document.value, dict) and document.value.keys() >= {"apiVersion", "kind"}
-        ]
-        if not objects:
-            return Installed(_SOURCE, text.decode(), dict(os.environ))
+        if not (objects := _read_objects(text)):
+            return content
         installed = find_installed(objects)
     except (Unreadable, NotInstalled, OSError) as error:
         line = error.line if isinstance(error, Unreadable) else None
-        raise InvalidConfigError(_SOURCE, [Problem("", line, str(error))]) from None
+        raise InvalidConfigError(SOURCE, [Problem("", line, str(error))]) from None
     supplied = {}
     for name in filter(is_override, installed.indirect):
         if name in os.environ:
@@ -45,3 +53,28 @@ def read_piped() -> Installed:
         else:
             note(f"{name} is not checked: the manifests set it with valueFrom. Set it here too")
     return replace(installed, environ=installed.environ | supplied)
+
+
+def _read_objects(text: bytes) -> list[Json]:
+    """List the Kubernetes objects in a text. Raises Unreadable only if it seems to have some."""
+    try:
+        return [
+            document.value
+            for part in split(text)
+            for document in read_documents(part)
+            if isinstance(document.value, dict) and document.value.keys() >= {"apiVersion", "kind"}
+        ]
+    except Unreadable as error:
+        if _API_VERSION.search(text):
+            raise _add_hint(error, text) from None
+        return []
+
+
+def _add_hint(error: Unreadable, text: bytes) -> Unreadable:
+    """Name the character that the parser doesn't. It may notice it only on the next line."""
+    last = error.line or 0
+    for number, line in islice(enumerate(io.BytesIO(text), 1), max(last - 2, 0), last):
+        for pattern, hint in _HINTS.items():
+            if re.search(pattern, line):
+                return Unreadable(f"{error}; line {number} {hint}", error.line)
+    return error

@@ -45,7 +45,7 @@ from chaosd.kill.lead import LEDGER_UID
 from chaosd.kill.state import StrayTaint
 from chaosd.kube.clock import ServerClock
 from chaosd.kube.cluster import ClusterClient
-from chaosd.kube.installation import Installed, NotInstalled, read_installed
+from chaosd.kube.installation import NotInstalled, read_installed
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import HALT_ANNOTATION, LedgerNewer, LedgerStore, LedgerUnusable
 from chaosd.victims.rights import may_list_nodes
@@ -69,7 +69,7 @@ class Session:
         output: OutputFormat = "text",
     ) -> None:
         self._file = file
-        self._given: Installed | None = None
+        self._given: tuple[str, str | bytes, Mapping[str, str]] | None = None
         self.source = ""
         """Where the configuration was read."""
         self.json = output == "json"
@@ -164,9 +164,9 @@ class Session:
             raise UsageError(f"give only one configuration file, not {file} and {self._file}")
         self._file = file or self._file
 
-    def use_text(self, given: Installed) -> None:
+    def use_text(self, source: str, text: str | bytes, environ: Mapping[str, str]) -> None:
         """Use a configuration that the command has read itself, instead of any file."""
-        self._given = given
+        self._given = source, text, environ
 
     @property
     def file(self) -> Path | None:
@@ -182,8 +182,9 @@ class Session:
         """
         from chaosd.loading.load import load, load_text  # noqa: PLC0415
 
-        if given := self._given:
-            self.source, loaded = given.where, load_text(given.text, given.environ)
+        if self._given:
+            self.source, text, environ = self._given
+            loaded = load_text(text, environ)
         elif self.file:
             self.source, loaded = str(self.file), load(self.file, os.environ)
         else:

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration
+from chaosd.config.placeholder import placeholder_warnings
 from chaosd.daemon.loop import RETRY_DELAY
 from chaosd.daemon.wiring import Connection
 from chaosd.kill.context import Context
@@ -104,6 +105,9 @@ class Preflight:
         )
         if self._last_check is None:
             report.noted("connected")
+        if self._last_check is None or self._last_check.configuration is not configuration:
+            for warning in placeholder_warnings(configuration):
+                report.noted(warning)
         if self._last_check is None or self._last_check.denied != denied:
             for permission in denied:
                 why = permission.said(account)

@@ -32,7 +32,7 @@ class Answer:
         return f"exit {self.code}\n--- out\n{self.out}--- err\n{self.err}"
 
 
-def chaosd(*args: object, stdin: str = "", **environ: str) -> Answer:
+def chaosd(*args: object, stdin: str | bytes = "", **environ: str) -> Answer:
     """Give a command; there is no cluster unless KUBECONFIG names one.
 
     What is not foreseen raises, as it would end in a traceback.

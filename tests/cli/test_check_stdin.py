@@ -18,7 +18,7 @@ helper: {namespace: helpers}
 policies:
   - {name: web, target: pod, action: crash, schedule: {every: 1d}}
 """
-IMAGE = {"name": "CHAOSD_HELPER__IMAGE", "value": f"registry.example/chaosd@sha256:{'0' * 64}"}
+IMAGE = {"name": "CHAOSD_HELPER__IMAGE", "value": f"registry.example/chaosd@sha256:{'1' * 64}"}
 Json = dict[str, Any]
 
 
@@ -117,10 +117,47 @@ def test_a_configuration_is_checked_like_a_file() -> None:
 
 
 @named_rows(
+    ("content", "says"),
+    {
+        "Latin-1": (b"policies: []\ncluster: caf\xe9\n", "save the file as UTF-8"),
+        "tab": (b"limits:\n\tperHour: 1\n", "indent with spaces"),
+        "open quote": (b'cluster: "a\n', "close the quotes"),
+        "Markdown": (b"```yaml\npolicies: []\n```\n", "Markdown"),
+        "no image": (CRASH.encode(), "With the chart"),
+    },
+)
+def test_a_configuration_has_the_errors_of_a_file(
+    tmp_path: Path, content: bytes, says: str
+) -> None:
+    file = tmp_path / "chaosd.yaml"
+    file.write_bytes(content)
+    answer = chaosd("check", "-", "--output", "json", stdin=content)
+    assert (answer.code, says in answer.err) == (2, True)
+    assert answer.json == chaosd("check", file, "--output", "json").json
+
+
+@pytest.mark.parametrize("output", ["text", "json"])
+def test_the_placeholder_image_is_a_warning(output: str) -> None:
+    fleet = ROOT / "config/fleet.yaml"
+    live = fleet.read_text().replace("dryRun: true", "dryRun: false")
+    from_chart = IMAGE | {"value": f"chaosd@sha256:{'0' * 64}"}
+    for answer in (
+        chaosd("check", fleet, "-o", output),
+        chaosd("check", "-", "-o", output, stdin=stream(config_map(live), deployment())),
+        chaosd("check", "-", "-o", output, stdin=stream(config_map(), deployment(from_chart))),
+    ):
+        assert (answer.code, "helper.image is a placeholder" in answer.err) == (0, True)
+    assert chaosd("check", fleet, "-o", output, CHAOSD_HELPER__IMAGE=IMAGE["value"]).err == ""
+
+
+@named_rows(
     ("text", "says"),
     {
         "helm failed": ("\n", "empty: did the command before the pipe fail?"),
         "not YAML": (stream(config_map()) + "---\na: [\n", "not YAML"),
+        "tab": ("apiVersion: v1\nmetadata:\n\tname: a\n", "line 3 has a tab"),
+        "Markdown": ("```yaml\napiVersion: v1\n```\n", "line 1 has the ``` of Markdown"),
+        "no-break space": ("apiVersion:\xa0v1\nkind: Pod\n", "line 1 has a no-break space"),
         "not a map": ("Error: no chart", "unknown key"),
         "no Deployment": (stream(config_map()), "no Deployment of chaosd"),
         "two Deployments": (stream(deployment(), deployment()), "2 Deployments of chaosd"),

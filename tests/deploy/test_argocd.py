@@ -42,7 +42,7 @@ def test_it_installs_the_fleet_configuration_as_a_valid_dry_run(manifests: str) 
     installed = find_installed(parse_objects(manifests))
     assert installed.text.strip() == (ROOT / "config/fleet.yaml").read_text().strip()
     answer = chaosd("check", "-", stdin=manifests)
-    assert (answer.code, answer.err) == (0, "")
+    assert (answer.code, "helper.image is a placeholder" in answer.err) == (0, True)
     assert ", 0 live" in answer.out
 
 
