@@ -25,13 +25,14 @@ _JUDGED = 'chaosd_kill_outcome_timestamp_seconds{state="back", outcome!="pending
 _NEED_DATA = (
     "Chaos A",
     "Every cluster A",
-    "With a weakness A",
+    "Need a fix A",
     "Untested A",
     "Updated A",
-    "Which workload survived which failure A",
+    "What to fix first A",
+    "Services by week A",
+    "Causes A",
+    "Services A",
     "Weaknesses A",
-    "Weaknesses by owner A",
-    "Untested workloads A",
     "Time to recover, by week A",
     "Failed requests, by week A",
 )

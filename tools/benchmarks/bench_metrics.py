@@ -1,4 +1,4 @@
-"""How long ``/metrics`` takes with 10,000 workloads, when every list has reached its cap.
+"""How long ``/metrics`` takes with 10,000 workloads, when the lists of them are at their caps.
 
 The daemon runs on a simulated cluster, and is scraped over HTTP. Most workloads have kills in the
 history, and the ledger is full of recent ones. The time is that of the fastest scrape.

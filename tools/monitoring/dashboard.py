@@ -44,7 +44,24 @@ _RESILIENCE_DESCRIPTION = (
 )
 _NUMBERED_LAST = (kills.RECENT_KILLS.title,)
 """Links name a panel by its number, so a new panel must not shift the numbers of the others."""
-_WORKLOAD_METRICS = ("workload_kills", "workload_untested", "workload_weakness")
+_RESILIENCE_NUMBERS = {
+    "Every cluster": 2,
+    "Need a fix": 4,
+    "Passed": 5,
+    "Can't be judged": 6,
+    "Untested": 7,
+    "Updated": 8,
+    "Are the lists complete?": 9,
+    "Services": 10,
+    "Weaknesses": 12,
+    "Workloads by kind of failure": 16,
+    "Time to recover, by week": 18,
+    "Slowest to recover": 19,
+    "Failed requests, by week": 20,
+    "Share of requests that failed, by week": 21,
+}
+"""The released numbers of panels, or of those that they replace. The others get higher ones."""
+_WORKLOAD_METRICS = ("service_rank", "workload_weakness")
 _LABEL_VALUES, _QUERY_RESULT = 1, 3
 """Grafana's PromVariableQueryType."""
 
@@ -88,7 +105,11 @@ def render_resilience() -> str:
     builder = builder.time("now-90d", "now").refresh("5m")
     for name in ("namespace", "owner"):
         builder = builder.with_variable(_workload_variable(name))
-    return _text(_document(builder))
+    document = _document(builder)
+    highest = max(_RESILIENCE_NUMBERS.values())
+    for panel in _panels(document):
+        panel["id"] = _RESILIENCE_NUMBERS.get(panel["title"], highest + panel["id"])
+    return _text(document)
 
 
 def _dashboard(title: str, uid: str, description: str, layout: Sequence[Row]) -> Dashboard:
@@ -163,4 +184,5 @@ def _workload_variable(name: str) -> QueryVariable:
     """
     series = " or ".join(map(selector, _WORKLOAD_METRICS))
     query = f"query_result(count by ({name}) ({series}))"
-    return _multi_variable(name, name.capitalize(), query).regex(f'/{name}="(.+)"/')
+    # Grafana escapes a choice for the regex, but a tenant's double quote could end the string.
+    return _multi_variable(name, name.capitalize(), query).regex(f'/{name}="([^"]+)"}}/')

@@ -2,52 +2,24 @@
 
 from __future__ import annotations
 
-from grafana_foundation_sdk.builders import stat
-
-from tools.monitoring.build import (
-    BLUE,
-    GREEN,
-    GREY,
-    ORANGE,
-    RED,
-    TRANSPARENT,
-    YELLOW,
-    PanelInfo,
-    Query,
-    Row,
-    Thresholds,
-    no_data_mapping,
-    ranked_bars,
-    stat_labels,
-    stat_number,
-    value_mappings,
-)
+from chaosd.report.metrics.rows import Table
+from tools.monitoring.build import BLUE, ORANGE, RED, TRANSPARENT, PanelInfo, Row, value_mappings
 from tools.monitoring.kills import FAILURE_NAMES
-from tools.monitoring.promql import CLUSTER, aggregate, named, selector
+from tools.monitoring.promql import CLUSTER, aggregate, named
+from tools.monitoring.report_row import NOT_MEASURED, REPORT, completeness_panel
 from tools.monitoring.resilience_queries import (
-    COMPLETE,
     LAST_KILLS,
     OWNED,
     WORKLOAD,
     cluster_states,
-    completeness,
     for_each_cluster,
-    survival_matrix,
+    weekly,
     with_owner,
 )
 from tools.monitoring.rows import REASON_LABELS
-from tools.monitoring.tables import (
-    TEXT,
-    Field,
-    list_panel,
-    matching,
-    matrix_panel,
-    value_of,
-    week_chart,
-    words,
-)
+from tools.monitoring.tables import TEXT, Field, list_panel, value_of, week_chart, words
+from tools.monitoring.team_row import TEAM
 
-_NOT_MEASURED = "not measured"
 _FAILURE = Field(
     "failure",
     "Failure",
@@ -69,8 +41,8 @@ _CLUSTER_COLUMNS = (
     "max by (cluster) (chaosd_halted)",
     "max by (cluster) (chaosd_unrecovered)",
     LAST_KILLS,
-    'max by (cluster) (chaosd_workloads{status="weak"})',
-    'max by (cluster) (chaosd_workloads{status="untested"})',
+    'max by (cluster) (chaosd_services{status="needsFix"})',
+    'max by (cluster) (chaosd_services{status="untested"})',
 )
 CLUSTERS = Row(
     "Clusters",
@@ -105,8 +77,8 @@ CLUSTERS = Row(
                     colour=RED,
                 ),
                 Field(value_of("D"), "Last kill", unit="dateTimeFromNow", no_value="none known"),
-                Field(value_of("E"), "Workloads with a weakness", no_value=_NOT_MEASURED),
-                Field(value_of("F"), "Untested workloads", no_value=_NOT_MEASURED),
+                Field(value_of("E"), "Need a fix", no_value=NOT_MEASURED),
+                Field(value_of("F"), "Untested", no_value=NOT_MEASURED),
                 Field("choice", "choice", is_hidden=True),
             ),
             order=("name",),
@@ -115,122 +87,31 @@ CLUSTERS = Row(
     ),
 )
 
-# The row "What survives".
-
-_WHOLE_CLUSTER = " It counts the whole cluster, whatever namespace and owner you choose."
-_WEAK = PanelInfo(
-    "With a weakness",
-    "Workloads that failed a kill, or have another known weakness. The table Weaknesses has the "
-    "fixes." + _WHOLE_CLUSTER,
-    width=4,
-    height=4,
-)
-_SURVIVED = PanelInfo(
-    "Survived so far",
-    "Workloads without a known weakness that survived at least one kill. That says nothing about "
-    "other kinds of failure." + _WHOLE_CLUSTER,
-    width=3,
-    height=4,
-)
-_UNMEASURED = PanelInfo(
-    "Recovered",
-    "Workloads that recovered, but no measurement could show that they survived. `chaosd "
-    "report` says how to check more." + _WHOLE_CLUSTER,
-    width=4,
-    height=4,
-)
-_UNTESTED = PanelInfo(
-    "Untested",
-    "Workloads without a known weakness that were never killed, or have changed since. Nothing is "
-    "known about them." + _WHOLE_CLUSTER,
-    width=3,
-    height=4,
-)
-_UPDATED = PanelInfo(
-    "Updated",
-    "When the leader last read these figures. It does so after each kill, and every 30 minutes. "
-    "If they are older, check its log for errors.",
-    width=4,
-    height=4,
-)
-_COMPLETENESS = PanelInfo(
-    "Are the lists complete?",
-    "chaosd caps its series, and keeps the worst workloads. This names each list that reached its "
-    "cap, and says if records could not be read. `chaosd report` has no cap.",
-    width=6,
-    height=4,
-)
-_MATRIX = PanelInfo(
-    "Which workload survived which failure",
-    "The measured kills of the last 90 days, worst workloads first. Each kind of failure counts "
-    "separately. Recovered "
-    "means that it came back, and nothing showed more. A dash means that there is no "
-    "result, or that the list reached its cap.",
-    width=24,
-    height=9,
-)
-
-
-def _workloads(info: PanelInfo, status: str, steps: Thresholds) -> stat.Panel:
-    series = selector("workloads", CLUSTER, f'status="{status}"')
-    return stat_number(info, Query(f"max({series})"), steps=steps, no_data=_NOT_MEASURED)
-
-
-_RESULT_COLOURS = (
-    matching("FAILED.*", RED),
-    matching("survived.*", GREEN),
-    matching(".*too few.*", YELLOW),
-    matching("recovered", GREY),
-    matching(".*", TRANSPARENT),
-)
-SURVIVAL = Row(
-    "What survives",
-    (
-        _workloads(_WEAK, "weak", ((None, GREY), (1, RED))),
-        _workloads(_SURVIVED, "survived", ((None, GREY), (1, BLUE))),
-        _workloads(_UNMEASURED, "unmeasured", ((None, GREY),)),
-        _workloads(_UNTESTED, "untested", ((None, GREY), (1, ORANGE))),
-        stat_number(
-            _UPDATED,
-            Query(f"1000 * max({selector('evidence_timestamp_seconds')})"),
-            unit="dateTimeFromNow",
-            steps=((None, GREY),),
-        ),
-        stat_labels(_COMPLETENESS, completeness(), "note", ORANGE, _NOT_MEASURED).mappings(
-            [*value_mappings({COMPLETE: ("yes", GREY)}), no_data_mapping(_NOT_MEASURED, GREY)]
-        ),
-        matrix_panel(
-            _MATRIX,
-            survival_matrix(),
-            row=Field("name", "Workload", 280),
-            column="failure",
-            titles={kind: noun.capitalize() for kind, noun in FAILURE_NAMES.items()},
-            cell=Field("result", "Result", mappings=_RESULT_COLOURS, is_filled=True),
-            empty="No result for these workloads. Nothing is known about what they survive.",
-        ),
-    ),
-)
-
-# The row "What to fix".
+# The row "Details".
 
 _WEAKNESSES = PanelInfo(
     "Weaknesses",
     "What kills and the nightly scan have found, by owner, with a suggested fix. Point at a cell to"
-    " read all of it. `chaosd report NAMESPACE` has the lines to add to the manifest.",
-    width=19,
+    " read all of it. `chaosd report WORKLOAD` has the lines to add to the manifest.",
+    width=24,
     height=9,
 )
-_OWNERS = PanelInfo(
-    "Weaknesses by owner",
-    "How many known weaknesses each owner's workloads have, in all namespaces. `ownerLabel` in the "
-    "configuration says which label names the owner.",
-    width=5,
-    height=9,
+_KINDS = PanelInfo(
+    "Workloads by kind of failure",
+    "How many workloads of the whole cluster have met each kind of failure. A workload that failed "
+    "once counts as failed. No workload has met a kind that isn't listed.",
+    width=12,
 )
-_OWNER_COUNTS = aggregate("max", "owner", "owner_weaknesses", CLUSTER, 'owner=~"$owner"')
+_COMPLETENESS = PanelInfo(
+    "Are the details complete?",
+    "The tables Weaknesses and Slowest to recover have lower caps than the table Services, and "
+    "keep the worst workloads. `chaosd report NAMESPACE --verbose` has no cap.",
+    width=12,
+)
 _WEAKNESS_LABELS = f"{WORKLOAD}, owner, weakness, problem, fix"
-FIXES = Row(
-    "What to fix",
+_KIND_OUTCOMES = ("failed", "survived", "unmeasured", "untested")
+DETAILS = Row(
+    "Details",
     (
         list_panel(
             _WEAKNESSES,
@@ -242,42 +123,7 @@ FIXES = Row(
                 Field("fix", "Suggested fix"),
             ),
             order=("owner", "name", "weakness"),
-            empty="None is listed. Check above how many workloads were tested at all.",
-        ),
-        ranked_bars(_OWNERS, Query(with_owner(_OWNER_COUNTS), "{{owner}}"), ORANGE, "none listed"),
-    ),
-)
-
-# The row "What is untested".
-
-_UNTESTED_LIST = PanelInfo(
-    "Untested workloads",
-    "Workloads without a kill that counts. They were never killed, or have changed since. If one "
-    "has opted in and stays here, `chaosd explain WORKLOAD` says why it isn't killed.",
-    width=12,
-)
-_KINDS = PanelInfo(
-    "Workloads by kind of failure",
-    "How many workloads of the whole cluster have met each kind of failure. A workload that failed "
-    "once counts as failed. No workload has met a kind that isn't listed.",
-    width=12,
-)
-_OPTED_IN = {"true": ("yes", TEXT), "false": ("no", GREY)}
-_UNTESTED_WORKLOADS = aggregate("max", f"{WORKLOAD}, owner, opted_in", "workload_untested", OWNED)
-_KIND_OUTCOMES = ("failed", "survived", "unmeasured", "untested")
-UNTESTED = Row(
-    "What is untested",
-    (
-        list_panel(
-            _UNTESTED_LIST,
-            [named(with_owner(_UNTESTED_WORKLOADS))],
-            (
-                Field("name", "Workload"),
-                Field("owner", "Owner", 180),
-                Field("opted_in", "Opted in", 120, mappings=words(_OPTED_IN)),
-            ),
-            order=("-opted_in", "name"),
-            empty="None is listed. Check the count under Untested.",
+            empty="None is listed. Check below whether this list has reached its cap.",
         ),
         list_panel(
             _KINDS,
@@ -295,7 +141,9 @@ UNTESTED = Row(
             order=(value_of("D"), "failure"),
             empty="No kind of failure has a result.",
         ),
+        completeness_panel(_COMPLETENESS, Table.WEAKNESSES, Table.TESTED),
     ),
+    collapsed=True,
 )
 
 # The row "Over the months". The weeks are labels, so a short retention in Prometheus loses none.
@@ -309,7 +157,7 @@ _RECOVERY = PanelInfo(
 _SLOWEST = PanelInfo(
     "Slowest to recover",
     "The median recovery time of each workload and kind of failure in the last 90 days. Look for "
-    "slow image pulls, slow probes, or nodes without spare capacity.",
+    "slow image pulls, slow probes, or nodes without spare capacity. This list is capped.",
     width=12,
 )
 _FAILED_REQUESTS = PanelInfo(
@@ -324,12 +172,6 @@ _FAILED_SHARE = PanelInfo(
     "doesn't grow with the number of kills." + _WEEKLY,
     width=12,
 )
-
-
-def _weekly(name: str, *matchers: str) -> str:
-    return aggregate("max", "week", name, CLUSTER, *matchers)
-
-
 _MEDIANS = aggregate("max", f"{WORKLOAD}, failure", "workload_recovery_seconds", OWNED)
 _TESTED_AT = aggregate("max", f"{WORKLOAD}, failure", "workload_tested_timestamp_seconds", OWNED)
 _NO_REQUESTS = "Not measured. No request during a kill is recorded."
@@ -339,8 +181,8 @@ MONTHS = Row(
         week_chart(
             _RECOVERY,
             {
-                "median": _weekly("week_recovery_seconds", 'statistic="median"'),
-                "slowest": _weekly("week_recovery_seconds", 'statistic="max"'),
+                "median": weekly("week_recovery_seconds", 'statistic="median"'),
+                "slowest": weekly("week_recovery_seconds", 'statistic="max"'),
             },
             unit="s",
             colours={"median": BLUE, "slowest": ORANGE},
@@ -360,19 +202,20 @@ MONTHS = Row(
         ),
         week_chart(
             _FAILED_REQUESTS,
-            {"failed requests": _weekly("week_failed_requests")},
+            {"failed requests": weekly("week_failed_requests")},
             unit="short",
             colours={"failed": RED},
             empty=_NO_REQUESTS,
         ),
         week_chart(
             _FAILED_SHARE,
-            {"failed": f"{_weekly('week_failed_requests')} / ({_weekly('week_requests')} > 0)"},
+            {"failed": f"{weekly('week_failed_requests')} / ({weekly('week_requests')} > 0)"},
             unit="percentunit",
             colours={"failed": RED},
             empty=_NO_REQUESTS,
         ),
     ),
+    collapsed=True,
 )
 
-ROWS = (CLUSTERS, SURVIVAL, FIXES, UNTESTED, MONTHS)
+ROWS = (REPORT, TEAM, CLUSTERS, DETAILS, MONTHS)

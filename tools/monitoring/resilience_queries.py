@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from chaosd.evidence.judgement import COMMON_FAILURES
-from tools.monitoring.promql import CLUSTER, aggregate, join, named, replace, selector
+from collections.abc import Iterable
+
+from tools.monitoring.promql import CLUSTER, aggregate, join, replace, selector
 
 WORKLOAD = "namespace, workload_type, workload"
 OWNED = f'{CLUSTER}, namespace=~"$namespace", owner=~"$owner"'
 COMPLETE = "complete"
-_PAIR = f"{WORKLOAD}, failure"
 _REMEMBERED = "7d"
 """How long a cluster keeps its row after Prometheus last scraped its chaosd."""
 
@@ -47,8 +47,14 @@ LAST_KILLS = (
 )
 
 
-def _kills(outcome: str) -> str:
-    return aggregate("max", _PAIR, "workload_kills", OWNED, f'outcome="{outcome}"')
+_CAUSE_RANKS = aggregate("min", "cause, title, affected, fix, settings", "cause_rank", CLUSTER)
+CAUSES = f"bottomk by (cause) (1, {_CAUSE_RANKS})"
+"""One series for each cause, even if two leaders describe it differently during a takeover."""
+
+
+def weekly(name: str, *matchers: str) -> str:
+    """Query a gauge by its label ``week``."""
+    return aggregate("max", "week", name, CLUSTER, *matchers)
 
 
 def _as_label(label: str, by: str, expr: str) -> str:
@@ -56,30 +62,10 @@ def _as_label(label: str, by: str, expr: str) -> str:
     return f'count_values by ({by}) ("{label}", {expr})'
 
 
-def survival_matrix() -> str:
-    """Query a text for each workload and kind of failure. The value is how many kills it failed."""
-    failed = _kills("failed")
-    measured = _as_label("measured", _PAIR, f"{failed} + {_kills('survived')}")
-    cells = f"{failed} * on ({_PAIR}) group_left (failed) {_as_label('failed', _PAIR, failed)}"
-    cells = f"{cells} * on ({_PAIR}) group_left (measured) {measured}"
-    cells = join(cells, "result", "/", "failed", "measured")
-    for counts, text in (
-        ("0/0", "recovered"),
-        ("0/([0-9]+)", "survived $1 of $1"),
-        ("([0-9]+)/([0-9]+)", "FAILED $1 of $2"),
-    ):
-        cells = replace(cells, "result", text, "result", counts)
-    workloads = f"0 * max by ({WORKLOAD}) ({selector('workload_kills', OWNED)})"
-    common = " or ".join(replace(workloads, "failure", kind, "", "") for kind in COMMON_FAILURES)
-    # Beyond the cap, a missing series doesn't mean untested.
-    capped = selector("rows_omitted", CLUSTER, 'table="tested"') + " > 0"
-    untested = f"{replace(common, 'result', 'untested', '', '')} unless on () {capped}"
-    return named(f"{cells} or on ({_PAIR}) ({untested})")
-
-
-def completeness() -> str:
+def completeness(tables: Iterable[str]) -> str:
     """Query a ``note`` for each list that reached its cap and for gaps, or that all is there."""
-    reached = aggregate("max", "table", "rows_omitted", CLUSTER) + " > 0"
+    names = "|".join(tables)
+    reached = aggregate("max", "table", "rows_omitted", CLUSTER, f'table=~"{names}"') + " > 0"
     omitted = _as_label("count", "table", reached)
     limit = _as_label("limit", "table", aggregate("max", "table", "rows_limit", CLUSTER))
     caps = f"{omitted} * on (table) group_left (limit) {limit}"

@@ -1,11 +1,11 @@
-"""Builders of panels that show the labels of series: lists, a matrix, and plots by week."""
+"""Builders of panels that show the labels of series: lists, and plots by week."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from grafana_foundation_sdk.builders import table, timeseries
+from grafana_foundation_sdk.builders import common, table, timeseries
 from grafana_foundation_sdk.builders.dashboard import DashboardLink
 from grafana_foundation_sdk.models import common as shapes
 from grafana_foundation_sdk.models.dashboard import (
@@ -93,37 +93,6 @@ def list_panel(
     return finish_panel(panel, info, *table_targets(exprs))
 
 
-def matrix_panel(
-    info: PanelInfo,
-    expr: str,
-    *,
-    row: Field,
-    column: str,
-    titles: Mapping[str, str],
-    cell: Field,
-    empty: str,
-) -> table.Panel:
-    """Build a table with a row and a column for each value of two labels, and a third in the cells.
-
-    The rows with the highest values come first. ``titles`` names and orders the known columns.
-    """
-    corner = f"{row.source}\\{column}"
-    grouping = _step(
-        "groupingToMatrix",
-        rowField=row.source,
-        columnField=column,
-        valueField=cell.source,
-        emptyValue="null",
-    )
-    panel = table.Panel().show_header(True).no_value(empty).align(shapes.FieldTextAlignment.LEFT)
-    panel = panel.transformations(
-        [*_sorting(("-Value", row.source)), grouping, _organize({corner: row.title, **titles})]
-    )
-    panel = panel.override_by_name(row.title, _properties(row))
-    panel = panel.override_by_regexp(f"/^(?!{row.title}$)/", _properties(cell))
-    return finish_panel(panel, info, *table_targets([expr]))
-
-
 def week_chart(
     info: PanelInfo, lines: Mapping[str, str], *, unit: str, colours: Colours, empty: str
 ) -> timeseries.Panel:
@@ -143,6 +112,16 @@ def week_chart(
     panel = panel.line_width(2).fill_opacity(10)
     panel = panel.show_points(shapes.VisibilityMode.ALWAYS).point_size(8)
     return finish_panel(panel, info, *targets)
+
+
+def week_bars(
+    info: PanelInfo, counts: Mapping[str, str], *, colours: Colours, empty: str
+) -> timeseries.Panel:
+    """Plot counts by week, as stacked bars."""
+    panel = week_chart(info, counts, unit="none", colours=colours, empty=empty).decimals(0)
+    panel = panel.draw_style(shapes.GraphDrawStyle.BARS).fill_opacity(80).line_width(0)
+    panel = panel.show_points(shapes.VisibilityMode.NEVER)
+    return panel.stacking(common.StackingConfig().mode(shapes.StackingMode.NORMAL))
 
 
 def _step(name: str, **options: object) -> DataTransformerConfig:

@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 
 from playwright.sync_api import Browser, Route
 
-from tests.tools.monitoring.day import END, OPENS, WEDNESDAY, simulate
+from tests.tools.monitoring.day import END, OPENS, WEDNESDAY, Day, HaltedDay, simulate
 from tests.tools.monitoring.prometheus import Prometheus
 from tools.monitoring.files import DASHBOARD, RESILIENCE
 from tools.pictures.chromium import MISSING, chromium, running
@@ -33,7 +33,6 @@ QUARTER = timedelta(days=90)
 FIRST_SCREEN = 19
 """Rows of the grid that fit below Grafana's menus, in a window of 1600 by 900 pixels."""
 VARIABLES = {
-    "cluster": "prod-eu",
     "namespace": ".*",
     "policy": ".*",
     "owner": ".*",
@@ -62,6 +61,7 @@ class Scene(NamedTuple):
     span: timedelta = DAY
     theme: str = "dark"
     dashboard: Path = DASHBOARD
+    cluster: str = Day.cluster_name
 
 
 MORNING = (OPENS - timedelta(minutes=5), OPENS.replace(hour=11, minute=48))
@@ -134,7 +134,7 @@ class Drawing:
         """Draw some panels of a scene."""
         options = {
             "dashboard": json.loads(scene.dashboard.read_text()),
-            "variables": VARIABLES,
+            "variables": {**VARIABLES, "cluster": scene.cluster},
             "theme": scene.theme,
             "from": (scene.at - scene.span).timestamp() * 1000,
             "to": scene.at.timestamp() * 1000,
@@ -162,11 +162,14 @@ class Drawing:
 
 
 def take(browser: Browser, folder: Path) -> list[Path]:
-    """Draw the first screen of the dashboard chaosd and all of Resilience."""
+    """Draw the first screen of the dashboard chaosd and the open rows of Resilience."""
     start, end = MORNING
     pictures = (
         (Scene("dashboard", end), FIRST_SCREEN),
-        (Scene("resilience", end, QUARTER, dashboard=RESILIENCE), math.inf),
+        (
+            Scene("resilience", end, QUARTER, dashboard=RESILIENCE, cluster=HaltedDay.cluster_name),
+            math.inf,
+        ),
     )
     paths = [folder / f"{scene.name}.png" for scene, _ in pictures]
     build_page()

@@ -6,6 +6,9 @@ from collections.abc import Iterable
 
 from chaosd.config.model import Action, TargetKind
 from chaosd.daemon.evidence_watch import MAX_AGE_SECONDS
+from chaosd.evidence.judgement import COMMON_FAILURES
+from chaosd.evidence.obstacles import Spared, Unjudged
+from chaosd.evidence.progress import ServiceStatus
 from chaosd.ledger.ledger import KEEP, Result, Verdict
 from chaosd.report.metrics.declared import Declared
 from chaosd.report.metrics.kill_series import UNCLEAR, Comeback
@@ -27,12 +30,28 @@ the `max` (or `min`) of gauges. The [alerts](../deploy/monitoring/alerts.yaml) s
 ledger can't be used, gauges keep what was last read in it.
 """
 
-_KILLS, _TESTED, _UNTESTED, _WEAKNESSES, _OWNERS = (MAX_ROWS[table] for table in Table)
+_TABLES = {
+    Table.KILLS: ("a kill and a workload that it hit", "open ones, then the newest"),
+    Table.TESTED: ("a workload and a kind of failure", "those that failed"),
+    Table.UNTESTED: ("a workload", "those that opted in"),
+    Table.WEAKNESSES: ("a weakness", "those of workloads that failed a kill"),
+    Table.OWNERS: ("an owner", "those with the most weaknesses"),
+    Table.SERVICES: ("a service", "those that need a fix; last, those left out on purpose"),
+    Table.CAUSES: ("a cause", "the first in `chaosd report`"),
+    Table.OWNER_CAUSES: (
+        "a series of `chaosd_owner_cause_services`",
+        "those of the worst services",
+    ),
+}
+_CAPS = "\n".join(
+    f"| `{table}` | {row} | {MAX_ROWS[table]:,} | {kept} |"
+    for table, (row, kept) in _TABLES.items()
+)
 _LISTS = f"""\
 ## Kills and workloads by name
 
-Only the leader has the gauges `chaosd_kill_*`, `chaosd_workload*`, `chaosd_failure_workloads`,
-`chaosd_owner_weaknesses` and `chaosd_week_*`. It reads them from the ledger and the history, so a
+Only the leader has the gauges of kills, services, causes, workloads and
+weeks. It reads them from the ledger and the history, so a
 restart loses nothing. Scrape them with `honor_labels: true`, as the chart's monitors do. Otherwise
 Prometheus renames the workload's `namespace` to `exported_namespace`.
 
@@ -58,13 +77,10 @@ When a table reaches its cap, `chaosd_rows_omitted` is above 0. The totals count
 
 | table | a row is | cap | kept first |
 | --- | --- | --- | --- |
-| `kills` | a kill and a workload that it hit | {_KILLS} | open ones, then the newest |
-| `tested` | a workload and a kind of failure | {_TESTED} | those that failed |
-| `untested` | a workload | {_UNTESTED} | those that opted in |
-| `weaknesses` | a weakness | {_WEAKNESSES} | those of workloads that failed a kill |
-| `owners` | an owner | {_OWNERS} | those with the most weaknesses |
+{_CAPS}
 
-Labels with free text are put on one line, and cut after {MAX_TEXT_LENGTH} characters.
+Labels with free text are put on one line, and cut after {MAX_TEXT_LENGTH} characters. Their wording
+can change in any release, so select by codes such as `status`, `cause` and `obstacle`.
 """
 
 _LABELS: dict[str, str] = {
@@ -110,7 +126,21 @@ _LABELS: dict[str, str] = {
     " if a [probe](probes.md) failed, else empty",
     "problem": "what was seen, in a sentence; a probe that failed comes first",
     "fix": "the suggested fix in one line, if there is one",
-    "status": "`weak` (it has a known weakness), else `survived`, `unmeasured` or `untested`",
+    "status": "of a service: {statuses} (only in past weeks). In `chaosd_workloads`: `weak` (it"
+    " has a known weakness), else `survived`, `unmeasured` or `untested`",
+    "cause": "the code of a weakness; `notServed-crash` and so on for failed callers that no"
+    " weakness explains",
+    "title": "a cause or an obstacle, in words",
+    "affected": "the services with a cause, in words: how many, and from which chart or owner",
+    "settings": "what the suggested patch sets; empty if it is long, or differs among the services",
+    "failed": "`true` for services that did not survive a kill that showed the cause, else `false`",
+    "obstacle": "why a service can't be judged: {unjudged}; why it is never killed: {spared}",
+    "heading": "the words under which `chaosd report` lists an obstacle",
+    "note": "a sentence of `chaosd report`",
+    "chart": "the Helm chart of a service, if it names one",
+    "why": "the causes and obstacles of a service, in words",
+    **dict.fromkeys(COMMON_FAILURES, "the result of this kind of failure, in words"),
+    "other_failures": "the results of all other kinds of failure, in words",
     "opted_in": "`true`, `false` or `unknown`, by the labels of the workload, its pod template and"
     " its namespace",
     "week": "the date of a Monday in the last 90 days, in the configured time zone",
@@ -138,6 +168,9 @@ def _labels(declared: tuple[Declared, ...]) -> str:
         "sources": _codes(HALT_SOURCES),
         "unclear": UNCLEAR,
         "comebacks": _codes(Comeback),
+        "statuses": _codes(ServiceStatus),
+        "unjudged": _codes(Unjudged),
+        "spared": _codes(Spared),
         "tables": _codes(Table),
     }
     used = dict.fromkeys(label for metric in declared for label in metric.labels)

@@ -13,10 +13,10 @@ from statistics import median_low
 
 from msgspec import Struct
 
-from chaosd.evidence.judged_workload import Judgement
 from chaosd.evidence.judgement import Evidence
 from chaosd.evidence.trials import Outcome
 from chaosd.evidence.weeks import Week
+from chaosd.report.metrics import overview_series, service_series
 from chaosd.report.metrics.declared import Declared
 from chaosd.report.metrics.rows import (
     MAX_ROWS,
@@ -24,8 +24,8 @@ from chaosd.report.metrics.rows import (
     Series,
     Table,
     as_label,
+    owned_labels,
     weakness_labels,
-    workload_labels,
 )
 
 _READ_AT = Declared(
@@ -39,7 +39,9 @@ _GAPS = Declared(
     " may be incomplete, and `chaosd report` says why.",
 )
 _WORKLOADS = Declared(
-    "chaosd_workloads{status}", "All workloads, each counted once as in `chaosd report`."
+    "chaosd_workloads{status}",
+    "For your own queries: all workloads, each counted once. Unlike `chaosd_services`, it counts"
+    " witnesses, and takes a risk from the nightly scan for a weakness.",
 )
 _BY_FAILURE = Declared(
     "chaosd_failure_workloads{failure,outcome}",
@@ -49,8 +51,8 @@ _BY_FAILURE = Declared(
 _OWNED = f"{WORKLOAD},owner"
 _KILLS = Declared(
     f"chaosd_workload_kills{{{_OWNED},failure,outcome}}",
-    "The kills that count for a workload, which are those of the last 90 days since its setup"
-    " changed.",
+    "For your own queries: the kills that count for a workload, which are those of the last 90"
+    " days since its setup changed.",
 )
 _RECOVERY = Declared(
     f"chaosd_workload_recovery_seconds{{{_OWNED},failure}}",
@@ -62,14 +64,16 @@ _TESTED_AT = Declared(
 )
 _UNTESTED = Declared(
     f"chaosd_workload_untested{{{_OWNED},opted_in}}",
-    "1 for a workload for which no kill counts. It may have a weakness from the nightly scan.",
+    "For your own queries: 1 for a workload for which no kill counts. It may have a weakness"
+    " from the nightly scan.",
 )
 _WEAKNESS = Declared(
     f"chaosd_workload_weakness{{{_OWNED},weakness,problem,fix}}",
     "1 for each weakness that kills or the nightly scan have shown.",
 )
 _BY_OWNER = Declared(
-    "chaosd_owner_weaknesses{owner}", "How many weaknesses all workloads of an owner have."
+    "chaosd_owner_weaknesses{owner}",
+    "For your own queries: how many weaknesses all workloads of an owner have.",
 )
 _WEEK_KILLS = Declared(
     "chaosd_week_kills{week,outcome}",
@@ -90,6 +94,8 @@ _WEEK_FAILED = Declared(
 DECLARED = (
     _READ_AT,
     _GAPS,
+    *overview_series.DECLARED,
+    *service_series.DECLARED,
     _WORKLOADS,
     _BY_FAILURE,
     _KILLS,
@@ -124,6 +130,8 @@ def list_evidence(
     series = Series()
     series.set(_READ_AT, evidence.now.timestamp(), {})
     series.set(_GAPS, len(evidence.unread) + (not evidence.owners_complete), {})
+    overview_series.add_overview(series, evidence)
+    service_series.add_services(series, evidence)
     _add_totals(series, evidence)
     _add_tested(series, evidence)
     _add_untested(series, evidence, has_opted_in)
@@ -132,10 +140,6 @@ def list_evidence(
         _add_week(series, monday, week)
     owners = {judged.workload: judged.owner_or_namespace for judged in evidence.workloads}
     return EvidenceSeries(series, owners)
-
-
-def _labels_of(judged: Judgement) -> dict[str, str]:
-    return {**workload_labels(judged.workload), "owner": as_label(judged.owner_or_namespace)}
 
 
 def _add_totals(series: Series, evidence: Evidence) -> None:
@@ -164,7 +168,7 @@ def _add_tested(series: Series, evidence: Evidence) -> None:
     rows.sort(key=lambda row: not row[1].failed)
     series.count_rows(Table.TESTED, len(rows))
     for judged, tally in rows[: MAX_ROWS[Table.TESTED]]:
-        labels = {**_labels_of(judged), "failure": tally.action}
+        labels = {**owned_labels(judged), "failure": tally.action}
         series.set(_KILLS, tally.survived, {**labels, "outcome": Outcome.SURVIVED})
         series.set(_KILLS, tally.failed, {**labels, "outcome": Outcome.FAILED})
         series.set(_KILLS, tally.unmeasured, {**labels, "outcome": Outcome.UNMEASURED})
@@ -179,7 +183,7 @@ def _add_untested(series: Series, evidence: Evidence, has_opted_in: HasOptedIn) 
     rows.sort(key=lambda row: order.index(row[1]))
     series.count_rows(Table.UNTESTED, len(rows))
     for judged, opted_in in rows[: MAX_ROWS[Table.UNTESTED]]:
-        series.set(_UNTESTED, 1, {**_labels_of(judged), "opted_in": _OPT_INS[opted_in]})
+        series.set(_UNTESTED, 1, {**owned_labels(judged), "opted_in": _OPT_INS[opted_in]})
 
 
 def _add_weaknesses(series: Series, evidence: Evidence) -> None:
@@ -188,7 +192,7 @@ def _add_weaknesses(series: Series, evidence: Evidence) -> None:
     rows.sort(key=lambda row: not row[0].kills)
     series.count_rows(Table.WEAKNESSES, len(rows))
     for judged, weakness in rows[: MAX_ROWS[Table.WEAKNESSES]]:
-        series.set(_WEAKNESS, 1, _labels_of(judged) | weakness_labels(weakness, judged.workload))
+        series.set(_WEAKNESS, 1, owned_labels(judged) | weakness_labels(weakness, judged.workload))
     by_owner = Counter(as_label(judged.owner_or_namespace) for judged, _ in rows)
     series.count_rows(Table.OWNERS, len(by_owner))
     for owner, count in by_owner.most_common(MAX_ROWS[Table.OWNERS]):

@@ -7,6 +7,7 @@ from enum import StrEnum
 
 from prometheus_client.metrics_core import Metric
 
+from chaosd.evidence.judged_workload import Judgement
 from chaosd.evidence.patches import MANIFEST_PATH
 from chaosd.evidence.weaknesses import TITLES
 from chaosd.k8s.meta import WorkloadKey
@@ -30,6 +31,9 @@ class Table(StrEnum):
     UNTESTED = "untested"
     WEAKNESSES = "weaknesses"
     OWNERS = "owners"
+    SERVICES = "services"
+    CAUSES = "causes"
+    OWNER_CAUSES = "ownerCauses"
 
 
 MAX_ROWS: Mapping[Table, int] = {
@@ -38,6 +42,9 @@ MAX_ROWS: Mapping[Table, int] = {
     Table.UNTESTED: 200,
     Table.WEAKNESSES: 300,
     Table.OWNERS: 100,
+    Table.SERVICES: 1500,
+    Table.CAUSES: 50,
+    Table.OWNER_CAUSES: 3000,
 }
 _OMITTED = Declared(
     "chaosd_rows_omitted{table}",
@@ -85,6 +92,11 @@ def workload_labels(workload: str) -> dict[str, str]:
     """
     key = WorkloadKey.parse(workload)
     return {"namespace": key.namespace, "workload_type": key.kind.lower(), "workload": key.name}
+
+
+def owned_labels(judged: Judgement) -> dict[str, str]:
+    """The labels that name a workload and its owner."""
+    return {**workload_labels(judged.workload), "owner": as_label(judged.owner_or_namespace)}
 
 
 def as_label(text: str) -> str:

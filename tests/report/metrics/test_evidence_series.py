@@ -51,8 +51,8 @@ def test_the_caps_keep_the_worst_and_the_totals_count_all() -> None:
     assert len(series["workload_tested_timestamp_seconds"]) == MAX_ROWS[Table.TESTED]
     assert len(series["workload_untested"]) == MAX_ROWS[Table.UNTESTED]
     assert ("shop", "deployment", "zz", "shop", "true") in series["workload_untested"]
-    omitted = {table: count for (table,), count in series["rows_omitted"].items()}
-    assert omitted == {"tested": 3, "untested": 1, "weaknesses": 0, "owners": 0}
+    omitted = {table: count for (table,), count in series["rows_omitted"].items() if count}
+    assert omitted == {"tested": 3, "untested": 1}
     totals = {status: count for (status,), count in series["workloads"].items()}
     assert totals == {"weak": 1, "survived": len(sound), "unmeasured": 0, "untested": len(idle) + 1}
 

@@ -15,11 +15,13 @@ from prometheus_client.parser import text_string_to_metric_families as parse
 from chaosd.config.model import Action, Select, TargetKind
 from chaosd.evidence.conclusion import Ending
 from chaosd.evidence.judgement import Running, judge_workloads
+from chaosd.evidence.rounds import Round
 from chaosd.evidence.weeks import count_weeks
 from chaosd.findings import Risks
 from chaosd.history.answer import newest_kills
 from chaosd.kill.log_events import Operation
 from chaosd.kill.state import StrayTaint
+from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN
 from chaosd.ledger.shown import Failover, Method, Served, ServiceCheck, Shown
 from chaosd.ledger.witness_rules import note_witnessed
@@ -66,7 +68,9 @@ def busy(**changes: Any) -> Scene:
     scene.metrics.concluded(as_cut(frozen_leader(START)), Ending.SURVIVED)
     scene.metrics.record_freezes([frozen_leader(START)])
     kills = list(newest_kills(scene.context.store.newest().ledger).values())
-    evidence = judge_workloads(Running({str(WEB): UNKNOWN, str(CART): UNKNOWN}), kills, START)
+    running = Running({str(WEB): UNKNOWN, str(CART): UNKNOWN}, failing_checks={str(CART): "503"})
+    rounds = (Round("web", FailureKind.EVICT, services=2, kills_per_week=7, days=2),)
+    evidence = replace(judge_workloads(running, kills, START), rounds=rounds)
     weeks = count_weeks(kills, START, "UTC")
     scene.metrics.record_evidence(list_evidence(evidence, weeks, lambda _: True))
     return scene

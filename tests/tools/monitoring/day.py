@@ -29,10 +29,12 @@ from chaosd.ledger.rules import halt
 from chaosd.ledger.store import LedgerStore
 from chaosd.ledger.witness_rules import note_witnessed
 from chaosd.report.logs.reporter import Reporter
+from chaosd.report.metrics.evidence_series import list_evidence
 from chaosd.report.metrics.metrics import Metrics
 from chaosd.report.metrics.rows import MAX_ROWS, Table
 from tests.history.kills import frozen_leader
 from tests.report.etcd_scene import backed_up, drilled, standing, with_sizes
+from tests.report.metrics.company import judge_company
 from tests.report.witness_stories import LOST
 from tests.support import scenarios
 from tests.support.daemon import Daemon, connected
@@ -47,6 +49,7 @@ OPENS = WEDNESDAY.replace(day=17, hour=8)
 """The windows, on Thursday; the story begins then."""
 END = OPENS.replace(hour=17)
 SCRAPED = 60
+_OTHER_CLUSTERS_SPAN = timedelta(hours=2)
 CONFIGURATION = """
 cluster: prod-eu
 dryRun: false
@@ -75,6 +78,7 @@ policies:
     target: pod
     action: evict
     dryRun: true
+    draw: evidence
     schedule: {every: 90m, jitter: 30m}
     select: {namespaces: [shop], names: "^api$", minAge: 5m}
     deadline: 10m
@@ -290,12 +294,18 @@ class Day(World):
 
 
 class HaltedDay(Day):
-    """Another cluster, which is halted after its first kills."""
+    """Another cluster, which is halted after its first kills. It reports 300 scripted services."""
 
     cluster_name = "prod-us"
 
     def _tell(self, pace: float) -> None:
         self.after(3600, lambda: self._annotate("release freeze"))
+
+    def _measure(self, daemon: Daemon) -> None:
+        # Only in the last scrapes, because thousands of series are slow to write.
+        if self.now() >= self.start + _OTHER_CLUSTERS_SPAN - timedelta(seconds=SCRAPED):
+            evidence = list_evidence(judge_company(300, self.now()), {}, lambda _: True)
+            self._metrics[daemon.name].record_evidence(evidence)
 
 
 class BrokenDay(Day):
@@ -330,7 +340,7 @@ def simulate(
         days = [Day(start, Path(folder), pace)]
         if clusters:
             days += (
-                kind(end - timedelta(hours=2), Path(folder)) for kind in (HaltedDay, BrokenDay)
+                kind(end - _OTHER_CLUSTERS_SPAN, Path(folder)) for kind in (HaltedDay, BrokenDay)
             )
         for day in days:
             while day.now() < end:

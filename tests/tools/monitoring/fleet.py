@@ -65,13 +65,6 @@ KILLS = {
     "lab": (Kill("lost", minute(48), "test/deployment/toy", "toy-1", SURVIVED),),
     "": (Kill("only", ALONE - timedelta(minutes=8), "shop/deployment/web", "web-9", SURVIVED),),
 }
-TALLIES = (
-    ("shop/deployment/web", "evict", {"survived": 5, "failed": 0, "unmeasured": 1}),
-    ("shop/deployment/web", "crash", {"survived": 4, "failed": 0, "unmeasured": 3}),
-    ("shop/statefulset/web", "evict", {"survived": 0, "failed": 0, "unmeasured": 7}),
-    ("bank/deployment/pay", "evict", {"survived": 11, "failed": 1, "unmeasured": 0}),
-    ("bank/deployment/pay", "reboot", {"survived": 12, "failed": 0, "unmeasured": 0}),
-)
 
 
 def _workload(name: str) -> dict[str, str]:
@@ -101,16 +94,12 @@ def _kills(cluster: str, now: datetime) -> Iterator[Sample]:
 
 def _evidence(cluster: str) -> Iterator[Sample]:
     yield Sample("evidence_gaps", {}, cluster == "lab")
-    yield Sample("rows_omitted", {"table": "tested"}, 37 if cluster == "us" else 0)
+    yield Sample("rows_omitted", {"table": "services"}, 37 if cluster == "us" else 0)
+    yield Sample("rows_limit", {"table": "services"}, 1500)
+    yield Sample("rows_omitted", {"table": "tested"}, 9)
     yield Sample("rows_limit", {"table": "tested"}, 500)
-    yield Sample("workloads", {"status": "weak"})
-    for name, failure, counts in TALLIES:
-        for outcome, count in counts.items():
-            labels = {**_owned(name), "failure": failure, "outcome": outcome}
-            yield Sample("workload_kills", labels, count)
     weakness = {"weakness": "dropsConnections", "problem": "it dropped calls", "fix": "preStop"}
     yield Sample("workload_weakness", {**_owned("bank/deployment/pay"), **weakness})
-    yield Sample("workload_untested", {**_owned("shop/deployment/new"), "opted_in": "true"})
     for week, failed in (("2026-10-05", 50), ("2026-12-14", 0)):
         yield Sample("week_requests", {"week": week}, 200)
         yield Sample("week_failed_requests", {"week": week}, failed)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from datetime import datetime, timedelta
 from typing import Any
@@ -11,11 +12,12 @@ import pytest
 from chaosd.report.metrics.metrics import DECLARED
 from tests.tools.monitoring import fleet
 from tests.tools.monitoring.expressions import documented_annotation, of_panel, panels
-from tests.tools.monitoring.fleet import ALONE, END, FRESH, LAB_DIES, TAKEOVER, minute
+from tests.tools.monitoring.fleet import ALONE, END, FRESH, LAB_DIES, minute
 from tests.tools.monitoring.prometheus import Prometheus, program
+from tools.monitoring.build import GREY
 from tools.monitoring.files import RESILIENCE
+from tools.monitoring.resilience import EVERY_CLUSTER
 
-MATRIX = "Which workload survived which failure A"
 NOTES = "Are the lists complete? A"
 
 
@@ -150,44 +152,35 @@ def test_each_cluster_has_one_row(prometheus: Prometheus) -> None:
 
 
 @pytest.mark.parametrize(
-    ("cluster", "at"),
-    [("eu", END), ("eu", TAKEOVER), ("", ALONE)],
-    ids=["a standby", "two leaders", "no cluster label"],
+    ("cell", "colour"),
+    [
+        ("survived 1 of 1", "green"),
+        ("failed 1 of 12", "red"),
+        ("failed 1 of 2, fixed since", GREY),
+        ("recovered 1 of 1", GREY),
+        ("untested", "transparent"),
+        ("reboot: failed 1 of 1; cut: survived 2 of 2", "red"),
+        ("reboot: survived 1 of 1; cut: not measured", GREY),
+    ],
 )
-def test_the_matrix_counts_each_kind_apart(
-    prometheus: Prometheus, cluster: str, at: datetime
-) -> None:
-    """Unmeasured kills don't help to reach five, and one failure outweighs all survivals."""
-    cells = rows(prometheus, MATRIX, "name failure result", at, cluster=cluster)
-    assert [cell for cell in cells if cell[2] != "untested"] == [
-        ("bank/deployment/pay", "evict", "FAILED 1 of 12"),
-        ("bank/deployment/pay", "reboot", "survived 12 of 12"),
-        ("shop/deployment/web", "crash", "survived 4 of 4"),
-        ("shop/deployment/web", "evict", "survived 5 of 5"),
-        ("shop/statefulset/web", "evict", "recovered"),
-    ]
-    untested = [cell[1] for cell in cells if cell[::2] == ("shop/deployment/web", "untested")]
-    assert untested == ["drain", "freeze"]
-
-
-def test_only_enough_survivals_are_green() -> None:
+def test_only_survivals_are_green(cell: str, colour: str) -> None:
     """The first mapping that matches a cell gives its colour."""
-    [panel] = (panel for panel in panels() if MATRIX.startswith(panel["title"]))
+    [panel] = (panel for panel in panels() if panel["title"] == "Services")
     settings = {
-        item["id"]: item["value"] for item in panel["fieldConfig"]["overrides"][1]["properties"]
+        item["id"]: item["value"] for item in panel["fieldConfig"]["overrides"][-1]["properties"]
     }
     options = [mapping["options"] for mapping in settings["mappings"]]
-    assert [item["pattern"] for item in options if item["result"]["color"] == "green"] == [
-        "^(?:survived.*)$"
-    ]
+    first = next(item for item in options[1:] if re.match(item["pattern"], cell))
+    assert first["result"]["color"] == colour
 
 
 def test_a_cap_and_gaps_are_visible(prometheus: Prometheus) -> None:
-    """Beyond the cap, the matrix doesn't call a missing result untested."""
+    """Each beside the lists that it cuts short."""
     assert rows(prometheus, NOTES, "note") == [("complete",)]
-    assert rows(prometheus, NOTES, "note", cluster="us") == [("tested: 37 left out (cap 500)",)]
+    assert rows(prometheus, NOTES, "note", cluster="us") == [("services: 37 left out (cap 1500)",)]
     assert rows(prometheus, NOTES, "note", LAB_DIES, cluster="lab") == [("records are missing",)]
-    assert ("untested",) not in rows(prometheus, MATRIX, "result", cluster="us")
+    details = rows(prometheus, "Are the details complete? A", "note")
+    assert details == [("tested: 9 left out (cap 500)",)]
 
 
 def test_an_owner_sees_their_own_workloads(prometheus: Prometheus) -> None:
@@ -195,9 +188,6 @@ def test_an_owner_sees_their_own_workloads(prometheus: Prometheus) -> None:
     weaknesses = rows(prometheus, "Weaknesses A", "owner name fix", owner="payments")
     assert weaknesses == [("payments", "bank/deployment/pay", "preStop")]
     assert rows(prometheus, "Weaknesses A", "name", owner="store") == []
-    untested = rows(prometheus, "Untested workloads A", "name opted_in", owner="store")
-    assert untested == [("shop/deployment/new", "true")]
-    assert set(rows(prometheus, MATRIX, "name", owner="payments")) == {("bank/deployment/pay",)}
 
 
 def test_weeks_reach_further_back_than_the_samples(prometheus: Prometheus) -> None:
@@ -216,7 +206,7 @@ def test_it_works_without_a_cluster_label(prometheus: Prometheus) -> None:
 @pytest.mark.slow
 def test_nothing_is_claimed_before_the_evidence_is_read(prometheus: Prometheus) -> None:
     """No query makes up a zero, and each panel has its own words for having no data."""
-    for panel in panels(RESILIENCE)[1:]:
+    for panel in (each for each in panels(RESILIENCE) if each["title"] != EVERY_CLUSTER.title):
         for target in panel["targets"]:
             place = f"{panel['title']} {target['refId']}"
             assert rows(prometheus, place, "value", FRESH, cluster="") == [], place

@@ -65,6 +65,9 @@ def test_released_links_still_work() -> None:
     numbers = {panel["title"]: panel["id"] for panel in panels(DASHBOARD)}
     assert dashboard()["uid"] == "chaosd"
     assert (numbers["Alerts"], numbers["Kills"], numbers["Time to recover"]) == (8, 9, 16)
+    numbers = {panel["title"]: panel["id"] for panel in panels(RESILIENCE)}
+    assert dashboard(RESILIENCE)["uid"] == "chaosd-resilience"
+    assert (numbers["Every cluster"], numbers["Weaknesses"]) == (2, 12)
 
 
 def test_recent_kills_are_on_the_first_screen() -> None:
@@ -142,7 +145,17 @@ def test_a_variable_takes_its_values_from_the_rows_of_a_result(name: str) -> Non
     """Grafana writes each row as its labels, its value and its time."""
     variables = {item["name"]: item for item in dashboard(RESILIENCE)["templating"]["list"]}
     rows = f'{{{name}="team-a"}} 3 1700000000000\n{{}} 1 1700000000000'
+    rows += f'\n{{{name}="a", cluster="b"}} 1 1700000000000'  # a value that would end a string
     assert re.findall(variables[name]["regex"].strip("/"), rows) == ["team-a"]
+
+
+def test_what_tenants_write_is_only_plain_text() -> None:
+    """No panel renders markup, no link has their text, and Grafana escapes a chosen owner."""
+    for panel in panels(RESILIENCE):
+        assert panel["type"] in ("stat", "table", "timeseries")
+        assert ('"url"' in json.dumps(panel)) is (panel["title"] == EVERY_CLUSTER.title)
+        for target in panel["targets"]:
+            assert not re.search(r"\$\{?owner", target["expr"].replace('owner=~"$owner"', ""))
 
 
 def test_an_opentelemetry_collector_renames_no_metric() -> None:

@@ -27,8 +27,8 @@ function Lines({ panel, data: { data, fieldConfig }, width, height, timeRange })
   return <TimeSeries frames={frames} structureRev={1} timeZone="utc" legend={options.legend} {...{ options, width, height, timeRange }} />;
 }
 
-function Rows({ data: { data, fieldConfig }, width, height }) {
-  return data[0]?.fields.length ? <Table data={data[0]} cellHeight="sm" {...{ width, height, fieldConfig }} /> : <Nothing text={fieldConfig.defaults.noValue} />;
+function Rows({ panel, data: { data, fieldConfig }, width, height }) {
+  return data[0]?.fields.length ? <Table data={data[0]} cellHeight="sm" noHeader={!panel.options.showHeader} {...{ width, height, fieldConfig }} /> : <Nothing text={fieldConfig.defaults.noValue} />;
 }
 
 // Cells from left to right in rows with names, over an axis of time.
