@@ -5,8 +5,7 @@ timezone: UTC
 pauseAfterOutage: 0s              # nothing else has to come back first
 windows:
   allow:
-    - name: office hours
-      weekly: {days: Mon-Fri, from: "09:00", to: "17:00"}
+    - weekly: {days: Mon-Fri, from: "09:00", to: "17:00"}
 limits: {perHour: 10, perDay: 20, concurrent: 4}
 policies:
   - name: evict

@@ -17,6 +17,8 @@ from chaosd.text import clipped, several
 
 MAX_SHARES = 10
 _MAX_CHARTS_NAMED = 3
+_MIN_CHART_SHARE = 0.1
+"""A few services of a large group share a chart by chance."""
 _MAX_NAME_LENGTH = 63
 _MAX_SETTINGS_LENGTH = 140
 
@@ -58,10 +60,12 @@ class Cause(Struct, frozen=True, rename="camel"):
     @property
     def origin(self) -> str | None:
         """Where one change fixes several, such as "190 from chart base-service"."""
-        charts = [chart for chart in self.charts[:_MAX_CHARTS_NAMED] if chart.services > 1]
-        if charts:
-            return ", ".join(self._describe(chart, "from chart") for chart in charts)
+        least = max(2, self.services * _MIN_CHART_SHARE)
+        charts = [chart for chart in self.charts[:_MAX_CHARTS_NAMED] if chart.services >= least]
+        from_charts = sum(chart.services for chart in charts)
         owner = self.owners[0]
+        if from_charts > self.services / 2 or from_charts >= owner.services:
+            return ", ".join(self._describe(chart, "from chart") for chart in charts)
         return self._describe(owner, "owned by") if owner.services > 1 else None
 
     def _describe(self, share: Share, relation: str) -> str:

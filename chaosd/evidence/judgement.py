@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
+from zoneinfo import ZoneInfo
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -163,6 +164,18 @@ class Evidence(Struct, frozen=True, rename="camel"):
     def pace(self) -> list[str]:
         """Sentences on how often each service has its turn."""
         return list(describe_rounds(self.rounds))
+
+    @property
+    def not_checked(self) -> str | None:
+        return f"Not checked: {', '.join(self.unchecked)}." if self.unchecked else None
+
+    @property
+    def not_recorded(self) -> str | None:
+        """Say so if the records are younger than 90 days."""
+        if self.since is None:
+            return None
+        since = self.since.astimezone(ZoneInfo(self.timezone))
+        return f"The history begins at {since:%Y-%m-%d %H:%M}: earlier kills may be missing."
 
     @property
     def not_tried(self) -> str:

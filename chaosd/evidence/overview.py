@@ -108,6 +108,21 @@ class Overview(Struct, frozen=True, rename="camel"):
         return [(heading, groups) for heading, groups in headings if groups]
 
     @property
+    def losses_in_short(self) -> str | None:
+        if not self.old_losses:
+            return None
+        first, *others = self.old_losses
+        more = f" and {len(others):,} more" if others else ""
+        return f"Lost data before a change, and no kill has confirmed a fix: {first}{more}."
+
+    @property
+    def risks_in_short(self) -> str | None:
+        if not self.with_risks:
+            return None
+        services = several(self.with_risks, "service")
+        return f"Besides, the nightly scan found risks in {services}: chaosd risks"
+
+    @property
     def fixes_in_short(self) -> str | None:
         """Say what was fixed, and what may have been."""
         sentences = []

@@ -37,7 +37,7 @@ from chaosd.ledger.shown import Weakness
 from chaosd.text import as_sentence
 
 TITLES = {
-    LOSES_DATA: "Stop losing acknowledged writes",
+    LOSES_DATA: "Persist and replicate each write",
     LONG_OUTAGE: "Shorten the outage",
     DROPS_CONNECTIONS: "Add a preStop sleep",
     CUTS_REQUESTS: "Finish requests in flight on SIGTERM",

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import timedelta
-from zoneinfo import ZoneInfo
 
 from chaosd.evidence.causes import Cause
 from chaosd.evidence.judgement import Evidence
@@ -12,7 +11,6 @@ from chaosd.evidence.overview import FIXED_SPAN, Overview
 from chaosd.evidence.progress import ServiceStatus
 from chaosd.report.metrics.declared import Declared
 from chaosd.report.metrics.rows import MAX_ROWS, MAX_TEXT_LENGTH, Series, Table, as_label
-from chaosd.text import several
 
 _SERVICES = Declared(
     "chaosd_services{status}",
@@ -108,18 +106,11 @@ def _describe_settings(cause: Cause) -> str | None:
 
 def _list_notes(evidence: Evidence) -> Iterator[str | None]:
     overview = evidence.overview
-    if losses := overview.old_losses:
-        more = f" and {len(losses) - 1:,} more" if losses[1:] else ""
-        yield f"Lost data before a change, and no kill has confirmed a fix: {losses[0]}{more}."
+    yield overview.losses_in_short
     yield overview.fixes_in_short
     yield from evidence.pace
-    if overview.with_risks:
-        services = several(overview.with_risks, "service")
-        yield f"Besides, the nightly scan found risks in {services}: chaosd risks"
+    yield overview.risks_in_short
     yield evidence.not_tried
     yield evidence.not_counted
-    if evidence.unchecked:
-        yield f"Not checked: {', '.join(evidence.unchecked)}."
-    if evidence.since:
-        since = evidence.since.astimezone(ZoneInfo(evidence.timezone))
-        yield f"The history begins at {since:%Y-%m-%d %H:%M}: earlier kills may be missing."
+    yield evidence.not_checked
+    yield evidence.not_recorded

@@ -44,7 +44,7 @@ def test_lost_data_comes_first_then_failures_then_numbers():
         "58 services: 53 need a fix, 5 passed.",
         "",
         "1. Loses acknowledged writes: shop/Deployment/redis.0",
-        "   It did not survive. Stop losing acknowledged writes.",
+        "   It did not survive. Persist and replicate each write.",
         "   Details: chaosd report shop/Deployment/redis.0",
         "2. Drops requests at each deploy: 12 services, all from chart base",
         "   3 did not survive. Add a preStop sleep:",
@@ -70,6 +70,11 @@ def test_a_patch_is_printed_only_for_those_that_it_fits():
     assert "terminationGracePeriodSeconds" not in report(mixed)
     assert "Example: chaosd report shop/" in report(mixed)
     assert "No one patch fits all." in view(mixed).words
+
+
+def test_a_chart_that_few_share_does_not_hide_the_owner():
+    singles = (each for chart in "abcdef" for each in of_chart(chart, 1, SLOW))
+    assert "8 services, all owned by shop" in report(fleet_of(*singles, *of_chart("x", 2, SLOW)))
 
 
 def test_a_common_patch_names_no_container_that_some_lack():
