@@ -26,6 +26,16 @@ class Failure(Struct, frozen=True):
     policy: str
 
 
+class LastResult(Struct, frozen=True, gc=False):
+    """A workload's newest clear result of one kind. ``subject`` is the dependency of a cut."""
+
+    workload: str
+    kind: FailureKind
+    subject: str | None
+    at: datetime
+    failure: Failure | None
+
+
 def open_failures(
     kills: Iterable[Kill], zone: str = "UTC"
 ) -> dict[tuple[str, FailureKind], Failure]:
@@ -34,21 +44,41 @@ def open_failures(
     The kills can come in any order, and twice. One whose serving was not measured clears nothing.
     Nor does a cut from another dependency.
     """
-    newest: dict[tuple[str, FailureKind, str | None], Trial] = {}
-    for kill in kills:
-        for workload, trial in assess(kill).trials.items():
-            if not trial.is_decided:
-                continue
-            key = (workload, kill.kind, trial.subject)
-            previous = newest.setdefault(key, trial)
-            # Times are in whole seconds. Within one second, the failure wins.
-            wins_tie = trial.at == previous.at and trial.failed and not previous.failed
-            if trial.at > previous.at or wins_tie:
-                newest[key] = trial
+    return failures_among(last_results(kills, zone))
+
+
+def last_results(kills: Iterable[Kill], zone: str) -> Iterable[LastResult]:
+    """All that :func:`failures_among` needs of these kills."""
+    return _newest(
+        LastResult(workload, kill.kind, trial.subject, trial.at, _failure_of(trial, zone))
+        for kill in kills
+        for workload, trial in assess(kill).trials.items()
+        if trial.is_decided
+    )
+
+
+def failures_among(results: Iterable[LastResult]) -> dict[tuple[str, FailureKind], Failure]:
+    """Like :func:`open_failures`, from the results of several parts of the history."""
     return {
-        (trial.workload, trial.kind): Failure(
-            trial.at, trial.revision.setup, trial.failure(zone), trial.policy
-        )
-        for trial in sorted(newest.values(), key=lambda trial: trial.at)
-        if trial.failed
+        (result.workload, result.kind): result.failure
+        for result in sorted(_newest(results), key=lambda result: result.at)
+        if result.failure
     }
+
+
+def _failure_of(trial: Trial, zone: str) -> Failure | None:
+    if not trial.failed:
+        return None
+    return Failure(trial.at, trial.revision.setup, trial.failure(zone), trial.policy)
+
+
+def _newest(results: Iterable[LastResult]) -> Iterable[LastResult]:
+    newest: dict[tuple[str, FailureKind, str | None], LastResult] = {}
+    for result in results:
+        key = (result.workload, result.kind, result.subject)
+        previous = newest.setdefault(key, result)
+        # Times are in whole seconds. Within one second, the failure wins.
+        wins_tie = result.at == previous.at and result.failure and not previous.failure
+        if result.at > previous.at or wins_tie:
+            newest[key] = result
+    return newest.values()

@@ -146,6 +146,10 @@ class HistoryStore:
             if piece and readable < len(piece.lines):
                 on_gap(piece_gap(f"ConfigMap {name} has kills that can't be read", index, sums))
 
+    def read_texts(self) -> Iterator[str]:
+        """Yield the stored text of each piece that exists. Raises CallFailed."""
+        return (document.text for piece in self._pieces if (document := piece.read()))
+
     def sums(self, trouble: Callable[[str], None]) -> Sums | None:
         """Read the totals of older kills; None if missing or unreadable. Raises CallFailed."""
         document = self._sums.read()

@@ -301,17 +301,17 @@ class Attempt:
                 name = str(candidate.workload)
                 reasons = reasons or self._record.reasons(candidate)
                 reasons = reasons or self._pretest.reasons(ledger, name, now)
-                reasons = reasons or self._spare_reasons((name,))
+                reasons = reasons or self._spare_reasons((name,), candidate.setup)
             exclusions.note(reasons)
             if not reasons:
                 yield candidate
 
-    def _spare_reasons(self, workloads: Sequence[str]) -> Reasons:
+    def _spare_reasons(self, workloads: Sequence[str], setup: str = "") -> Reasons:
         """Return a reason for each workload that is known not to survive the policy's action."""
         if not self._failures:
             return ()
         pod_target = self._context.targets[TargetKind.POD]
-        return spare_reasons(self._failures, pod_target, self._scope(), workloads)
+        return spare_reasons(self._failures, pod_target, self._scope(), workloads, setup)
 
     def _kill_one(self, drawn: Sequence[Candidate], seed: str) -> Ended:
         """Try the drawn workloads, and the pods of each, until one may be killed."""

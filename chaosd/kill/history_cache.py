@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from hashlib import sha256
 from typing import Generic, TypeVar
 
+from chaosd.history.records import HistoryUnreadable, Kill, read_piece
+from chaosd.history.store import HistoryStore
 from chaosd.ledger.ledger import Ledger
 from chaosd.ports import Clock
 
@@ -32,3 +35,28 @@ class HistoryCache(Generic[T]):
             self._read_at = self._clock.boot()
             self._abridged = abridged
         return self.last
+
+
+class PieceCache(Generic[T]):
+    """Summarizes a piece of the history only when it has changed. Usually only the newest has."""
+
+    def __init__(self, summarize: Callable[[Iterable[Kill]], Iterable[T]]) -> None:
+        self._summarize = summarize
+        self._by_digest: dict[bytes, list[T]] = {}
+
+    def read(self, history: HistoryStore) -> list[T]:
+        """The summaries of all readable pieces. Raises CallFailed."""
+        current = {}
+        for text in history.read_texts():
+            digest = sha256(text.encode()).digest()
+            known = self._by_digest.get(digest)
+            current[digest] = [*self._summarize(_read_kills(text))] if known is None else known
+        self._by_digest = current
+        return [summary for summaries in current.values() for summary in summaries]
+
+
+def _read_kills(text: str) -> Iterable[Kill]:
+    try:
+        return read_piece(text).kills()
+    except HistoryUnreadable:
+        return ()

@@ -5,13 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from chaosd.config.model import BudgetMode, Policy, TargetKind
-from chaosd.evidence.failures import Failure, open_failures
+from chaosd.evidence.failures import (
+    Failure,
+    LastResult,
+    failures_among,
+    last_results,
+    open_failures,
+)
 from chaosd.evidence.trials import EVIDENCE_SPAN
 from chaosd.history.kinds import intended_kind
 from chaosd.history.records import Kill
 from chaosd.history.store import HistoryStore
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.kill.history_cache import HistoryCache
+from chaosd.kill.history_cache import HistoryCache, PieceCache
 from chaosd.kill.measure import read_named_workload
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Ledger, workload_hash
@@ -30,12 +36,11 @@ class KnownFailures:
         self._history = history
         self._clock = clock
         self._stored = HistoryCache[Failures](clock)
+        self._pieces: dict[str, PieceCache[LastResult]] = {}  # by the time zone of their texts
 
     def open(self, ledger: Ledger, zone: str) -> Failures:
         """Return the failures of the last 90 days that nobody has forgiven. Raises CallFailed."""
-        stored = self._stored.get(
-            ledger, lambda: open_failures(self._history.kills(lambda _: None), zone)
-        )
+        stored = self._stored.get(ledger, lambda: self._read(zone))
         recent = open_failures(filter(None, map(Kill.of, ledger.all_intents())), zone)
         oldest = self._clock.now() - EVIDENCE_SPAN
         return {
@@ -45,23 +50,28 @@ class KnownFailures:
             and failure.at.timestamp() >= ledger.forgiven.get(workload_hash(workload), 0)
         }
 
+    def _read(self, zone: str) -> Failures:
+        pieces = self._pieces.get(zone) or PieceCache(lambda kills: last_results(kills, zone))
+        self._pieces = {zone: pieces}
+        return failures_among(pieces.read(self._history))
+
     def against(self, policy: Policy, ledger: Ledger, zone: str) -> Failures:
         """Return the failures that a policy spares its victims from. Raises CallFailed."""
         return self.open(ledger, zone) if policy.spare_failed else {}
 
 
 def spare_reasons(
-    failures: Failures, pod_target: Target, scope: Scope, workloads: Iterable[str]
+    failures: Failures, pod_target: Target, scope: Scope, workloads: Iterable[str], setup: str = ""
 ) -> Reasons:
     """Return a reason for each workload that didn't survive this failure and hasn't changed.
 
-    Raises CallFailed.
+    A workload is read unless its ``setup`` is given. Raises CallFailed.
     """
     return tuple(
         Reason(Code.NOT_SURVIVED, f"{name} {failure.summary}. Fix it, or run chaosd forgive {name}")
         for name in dict.fromkeys(workloads)
         for failure in _repeated_by(scope.policy, failures, name)
-        if not _has_changed(pod_target, scope, name, failure)
+        if not _has_changed(pod_target, scope, name, failure, setup)
     )
 
 
@@ -84,9 +94,13 @@ def _repeated_by(policy: Policy, failures: Failures, workload: str) -> Iterator[
             yield failure
 
 
-def _has_changed(pod_target: Target, scope: Scope, workload: str, failure: Failure) -> bool:
+def _has_changed(
+    pod_target: Target, scope: Scope, workload: str, failure: Failure, setup: str
+) -> bool:
     """Whether the workload's setup changed since the failure. False if unknown, as for a node."""
     if not failure.setup or not WorkloadKey.parse(workload).namespace:
         return False
+    if setup:
+        return setup != failure.setup
     setups = {candidate.setup for candidate in read_named_workload(pod_target, scope, workload)}
     return bool(setups - {"", failure.setup})

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
+from itertools import chain
 
 from msgspec import Struct
 
@@ -15,7 +16,7 @@ from chaosd.evidence.turns import Change, Turns
 from chaosd.history.store import HistoryStore
 from chaosd.k8s.owner_keys import ACTIONS
 from chaosd.k8s.owner_values import parse_list
-from chaosd.kill.history_cache import HistoryCache
+from chaosd.kill.history_cache import HistoryCache, PieceCache
 from chaosd.ledger.ledger import Ledger, Revision
 from chaosd.ports import Clock
 from chaosd.reasons import Reasons
@@ -95,6 +96,7 @@ class TrackRecords:
         self._history = history
         self._clock = clock
         self._stored = HistoryCache[_Stored](clock)
+        self._pieces = PieceCache(lambda kills: chain.from_iterable(map(summarize_kill, kills)))
 
     def of(self, policy: Policy, ledger: Ledger) -> TrackRecord:
         """Reads nothing for a policy that doesn't go by results. Raises CallFailed."""
@@ -113,8 +115,7 @@ class TrackRecords:
     def _read(self) -> _Stored:
         sums = self._history.sums(lambda _: None)
         totals = sums.workloads if sums else {}
-        records = self._history.kills(lambda _: None)
         return _Stored(
-            kills=[kill for record in records for kill in summarize_kill(record)],
+            kills=self._pieces.read(self._history),
             long_ago={workload: total.last for workload, total in totals.items()},
         )
