@@ -1,12 +1,12 @@
 """Which workload a policy with ``draw: evidence`` tests next. Pure; docs/fleet.md has the rules.
 
 Nothing is stored for the queue. A kill counts as a *retest* if the workload had a finding before
-it, and had changed since.
+it, and had changed since. So does a gentler kill that ``after`` demands before that test.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from enum import IntEnum
 
@@ -17,6 +17,7 @@ from chaosd.evidence.past_kills import PastKill, PastKills
 from chaosd.evidence.trials import EVIDENCE_SPAN
 from chaosd.history.kinds import intended_kind
 from chaosd.history.revision import has_new_setup, releases_since
+from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
 
 _KILLS_PER_RETEST = 3
@@ -44,15 +45,19 @@ class _Group(IntEnum):
 
 
 class _Record(Struct, gc=False):
-    """What a workload's kills of one kind come to. ``finding`` is that of the newest result."""
+    """What a workload's kills of one kind come to. ``finding`` is that of the newest result.
+
+    ``harsher`` has the findings of the kinds that come ``after`` this one.
+    """
 
     last: PastKill | None = None
     finding: PastKill | None = None
+    harsher: dict[FailureKind, PastKill] = field(default_factory=dict)
     retested: dict[Change, datetime] = field(default_factory=dict)
     retest_ids: set[str] = field(default_factory=set)
 
     def add(self, kill: PastKill) -> None:
-        if self.finding and (change := _change(self.finding, kill.revision)) is not None:
+        if (change := self.change(kill.revision)) is not None:
             self.retested[change] = kill.at
             self.retest_ids.add(kill.id)
         if kill.has_finding:
@@ -60,6 +65,20 @@ class _Record(Struct, gc=False):
         elif kill.outcome.has_passed:
             self.finding = None
         self.last = kill
+
+    def add_harsher(self, kill: PastKill) -> None:
+        if kill.has_finding:
+            self.harsher[kill.kind] = kill
+        elif kill.outcome.has_passed:
+            self.harsher.pop(kill.kind, None)
+
+    def change(self, revision: Revision) -> Change | None:
+        """Why a finding may be fixed. A new setup has to earn the harsher failures again."""
+        if self.harsher and (self.last is None or has_new_setup(self.last.revision, revision)):
+            findings = self.harsher.values()
+            if any(has_new_setup(finding.revision, revision) for finding in findings):
+                return Change.SETUP
+        return _change(self.finding, revision) if self.finding else None
 
 
 def _change(finding: PastKill, revision: Revision) -> Change | None:
@@ -72,13 +91,20 @@ class Turns:
     """The queue of one policy at one moment.
 
     ``long_ago`` has the last kill of workloads that are known only from totals, in Unix seconds.
+    ``policies`` are all that are configured.
     """
 
     def __init__(
-        self, policy: Policy, past: PastKills, now: datetime, long_ago: Mapping[str, int]
+        self,
+        policy: Policy,
+        past: PastKills,
+        now: datetime,
+        long_ago: Mapping[str, int],
+        policies: Iterable[Policy] = (),
     ) -> None:
         self._policy = policy
         self._kind = intended_kind(policy)
+        self._harsher = {intended_kind(other) for other in policies if self._kind in other.after}
         self._past = past
         self._now = now
         self._long_ago = long_ago
@@ -96,6 +122,8 @@ class Turns:
                 is_own_take = self._policy.take and kill.policy == self._policy.name
                 if kill.kind == self._kind or is_own_take:
                     record.add(kill)
+                elif kill.kind in self._harsher:
+                    record.add_harsher(kill)
         return self._records[workload]
 
     def place(
@@ -133,7 +161,7 @@ class Turns:
     def possible_fix(self, workload: str, revision: Revision) -> Change | None:
         """Why a workload's finding may be fixed, if it is due for a retest."""
         record = self._record(workload)
-        change = _change(record.finding, revision) if record.finding else None
+        change = record.change(revision)
         if change is None:
             return None
         retested = record.retested.get(change)
@@ -149,7 +177,8 @@ class Turns:
     def retest_place(self, workload: str, chart: str | None, change: Change) -> Sequence[float]:
         """A sort key among retests. Charts and namespaces take turns, then the oldest finding."""
         waits = [self._retested.get(group, 0) for group in _groups(workload, chart)]
-        finding = self._record(workload).finding
+        record = self._record(workload)
+        finding = record.finding or next(iter(record.harsher.values()), None)
         return change, max(waits), min(waits), finding.at.timestamp() if finding else 0
 
 

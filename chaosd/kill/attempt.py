@@ -218,7 +218,7 @@ class Attempt:
             current = context.store.read()
         self._admit(current)
         self._failures = failures.against(policy, current.ledger, self._configuration.windows.zone)
-        self._record = records.of(policy, current.ledger)
+        self._record = records.of(policy, current.ledger, self._configuration.policies)
         seed = context.seed(self._configuration)
         exclusions = Exclusions()
         eligible = self._find_eligible(current.ledger, exclusions)

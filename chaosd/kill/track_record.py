@@ -28,12 +28,18 @@ class TrackRecord:
     """Earlier kills, for one draw of one policy."""
 
     def __init__(
-        self, policy: Policy, past: PastKills, now: datetime, long_ago: Mapping[str, int]
+        self,
+        policy: Policy,
+        past: PastKills,
+        now: datetime,
+        long_ago: Mapping[str, int],
+        policies: Iterable[Policy] = (),
     ) -> None:
         self._policy = policy
         self._past = past
         self._now = now
-        self._turns = Turns(policy, past, now, long_ago) if policy.draw == "evidence" else None
+        has_queue = policy.draw == "evidence"
+        self._turns = Turns(policy, past, now, long_ago, policies) if has_queue else None
 
     def reasons(self, candidate: Candidate) -> Reasons:
         """What the workload has to survive before the policy may take it."""
@@ -98,8 +104,11 @@ class TrackRecords:
         self._stored = HistoryCache[_Stored](clock)
         self._pieces = PieceCache(lambda kills: chain.from_iterable(map(summarize_kill, kills)))
 
-    def of(self, policy: Policy, ledger: Ledger) -> TrackRecord:
-        """Reads nothing for a policy that doesn't go by results. Raises CallFailed."""
+    def of(self, policy: Policy, ledger: Ledger, policies: Iterable[Policy] = ()) -> TrackRecord:
+        """Reads nothing for a policy that doesn't go by results. Raises CallFailed.
+
+        Only a draw needs the other ``policies``.
+        """
         now = self._clock.now()
         if not policy.goes_by_results:
             return TrackRecord(policy, PastKills(()), now, {})
@@ -110,7 +119,7 @@ class TrackRecords:
                 raise
             stored = self._stored.last or _Stored()  # that only affects the order
         past = PastKills.of(stored.kills, ledger, dry_run=policy.dry_run)
-        return TrackRecord(policy, past, now, stored.long_ago)
+        return TrackRecord(policy, past, now, stored.long_ago, policies)
 
     def _read(self) -> _Stored:
         sums = self._history.sums(lambda _: None)

@@ -28,6 +28,7 @@ class Fleet:
         self.weak = set(weak)
         self.now = START
         self.kills = []
+        self.policies = []
         self.charts = {}
         self.created = {}
         self._releases = dict.fromkeys(names, 1)
@@ -52,7 +53,7 @@ class Fleet:
         )
 
     def first(self):
-        record = TrackRecord(POLICY, PastKills(self.kills), self.now, {})
+        record = TrackRecord(POLICY, PastKills(self.kills), self.now, {}, self.policies)
         candidates = [*map(self._candidate, self.names)]
         for candidate in candidates:
             record.note(candidate)

@@ -9,8 +9,10 @@ from itertools import pairwise
 import pytest
 from msgspec.structs import replace
 
+from chaosd.config.model import Action
 from chaosd.k8s.charts import chart_of
 from chaosd.k8s.meta import Object, ObjectMeta
+from chaosd.ledger.failure_kind import FailureKind
 from chaosd.sandbox.cluster import Cluster
 from chaosd.schedule.times import Every
 from tests.evidence.fleet import DAY, Fleet
@@ -196,3 +198,32 @@ def test_a_chart_is_named_without_its_version(labels, chart):
         chart_of(Object(metadata=ObjectMeta(name="web", creation_timestamp=START, labels=labels)))
         == chart
     )
+
+
+def after_a_freeze(*, has_finding=True, after=("evict",)):
+    """a/web is last in the queue of evictions, and was frozen since."""
+    fleet = Fleet(["a/old", "a/web"])
+    fleet.policies = [policy("freeze", action=Action.FREEZE, after=after)]
+    fleet.kill("a/old")
+    fleet.now += 20 * DAY
+    fleet.kill("a/web")
+    freeze = replace(fleet.kills[-1], id="f", kind=FailureKind.FREEZE, policy="freeze")
+    fleet.kills.append(replace(freeze, has_finding=has_finding))
+    return fleet
+
+
+def test_the_fix_of_a_harsher_finding_gets_its_gentler_kill_first_and_once():
+    fleet = after_a_freeze()
+    fleet.release("a/web")
+    assert fleet.first() == "a/old"
+    fleet.fix("a/web")
+    assert fleet.kill() == "a/web"
+    fleet.now += 8 * DAY
+    assert fleet.first() == "a/old"
+
+
+@pytest.mark.parametrize("case", [{"has_finding": False}, {"after": ()}])
+def test_a_gentler_kill_waits_for_its_turn_unless_a_fix_depends_on_it(case):
+    fleet = after_a_freeze(**case)
+    fleet.fix("a/web")
+    assert fleet.first() == "a/old"
