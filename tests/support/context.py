@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 
-def swap(context, **dependencies):
+def swap(context: object, **dependencies: object) -> None:
     """Replace dependencies of a Context, which chaosd itself never does."""
     for name, dependency in dependencies.items():
         object.__setattr__(context, name, dependency)

@@ -1,0 +1,69 @@
+"""Put services into the simulated cluster, and release them."""
+
+from __future__ import annotations
+
+from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY, STAYS_IN_SERVICE
+from chaosd.k8s.owner_keys import ACTIONS, CHECK_PATH
+from chaosd.sandbox import scenarios
+from chaosd.sandbox.cluster import Cluster
+from chaosd.sandbox.objects import Json
+from tools.fleet.services import CHARTS, Service, Trait
+
+REPLICAS = 2
+DEPLOYMENTS = "deployments.apps"
+_REVISION = "deployment.kubernetes.io/revision"
+_PORT = scenarios.HTTP["containerPort"]
+
+
+def install(cluster: Cluster, service: Service) -> None:
+    """Create a service's objects."""
+    place = (service.namespace, service.name)
+    trait = service.design.trait
+    scenarios.deployment(cluster, *place, REPLICAS, opt_in=True, labels={"team": service.owner})
+    release(cluster, service)
+    if trait is not Trait.WORKER:
+        scenarios.service(cluster, *place)
+    if trait is Trait.TIGHT_BUDGET:
+        scenarios.pdb(cluster, *place, max_unavailable=0)
+
+
+def release(cluster: Cluster, service: Service) -> None:
+    """Count its revision up. Its image stays, because 25,000 rollouts would take too long."""
+    with cluster.edit(DEPLOYMENTS, service.namespace, service.name) as deployment:
+        meta = deployment["metadata"]
+        revision = int(meta.get("annotations", {}).get(_REVISION, 0)) + 1
+        meta["annotations"] = {_REVISION: str(revision), **_annotations(service)}
+        if chart := service.design.chart:
+            version = "1.4.2" if CHARTS[chart] in service.weaknesses else "1.5.0"
+            meta["labels"]["helm.sh/chart"] = f"{chart}-{version}"
+        deployment["spec"]["template"]["spec"] |= _pod_spec(service)
+
+
+def _annotations(service: Service) -> dict[str, str]:
+    design = service.design
+    annotations = {} if design.trait in (Trait.WORKER, Trait.MESH) else {CHECK_PATH: "/status"}
+    if design.actions:
+        annotations[ACTIONS] = ", ".join(design.actions)
+    if design.trait is Trait.BAD_ANNOTATION:
+        annotations[ACTIONS] = "evict, restart"
+    return annotations
+
+
+def _pod_spec(service: Service) -> Json:
+    main: Json = {"name": "app", "image": f"sandbox/{service.name}:1"}
+    spec: Json = {"containers": [main], "terminationGracePeriodSeconds": 30}
+    if service.design.trait is Trait.WORKER:
+        return spec
+    main["ports"] = [dict(scenarios.HTTP)]
+    if STAYS_IN_SERVICE in service.weaknesses:
+        main["readinessProbe"] = {"tcpSocket": {"port": _PORT}}
+    else:
+        main["readinessProbe"] = {"httpGet": {"path": "/ready", "port": _PORT}, "periodSeconds": 5}
+    if READY_TOO_EARLY not in service.weaknesses:
+        main["startupProbe"] = {"httpGet": {"path": "/status", "port": _PORT}}
+    if DROPS_CONNECTIONS not in service.weaknesses:
+        main["lifecycle"] = {"preStop": {"sleep": {"seconds": 10}}}
+        spec["terminationGracePeriodSeconds"] = 40
+    if service.design.trait is Trait.MESH:
+        spec["containers"].append({"name": "istio-proxy", "image": "istio/proxyv2:1.27"})
+    return spec
