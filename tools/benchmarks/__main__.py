@@ -17,6 +17,7 @@ from tools.benchmarks import (
     bench_daemon,
     bench_decode,
     bench_drain,
+    bench_fleet,
     bench_history,
     bench_imports,
     bench_largest,
@@ -57,6 +58,7 @@ BENCHMARKS: Mapping[str, Measure] = {
     "commands": bench_commands.measure,
     "daemon": bench_daemon.measure,
     "history": bench_history.measure,
+    "fleet": bench_fleet.measure,
     "largest": bench_largest.measure,
     "metrics": bench_metrics.measure,
     "page": bench_page.measure,
@@ -64,9 +66,9 @@ BENCHMARKS: Mapping[str, Measure] = {
     "real-10k": bench_real.smaller,
     "real-50k": bench_real.larger,
 }
-ONLY_WHEN_NAMED = ("largest", "metrics", "page", "witness", "real-10k", "real-50k")
+ONLY_WHEN_NAMED = ("fleet", "largest", "metrics", "page", "witness", "real-10k", "real-50k")
 """Benchmarks that need a browser, or minutes and gigabytes."""
-ONLY_GOALS = ("largest", "metrics", "page", "witness")
+ONLY_GOALS = ("fleet", "largest", "metrics", "page", "witness")
 """Benchmarks without budgets. They fail if a goal is missed."""
 NEED_PROC = ("imports", "daemon", "history", "largest", "witness", "real-10k", "real-50k")
 

@@ -54,6 +54,8 @@ class Scale:
     real_every: str = "15s"
     real_decisions: int = 3
     largest: int = 30_000  # Deployments
+    fleet: int = 300  # services
+    fleet_weeks: int = 52
 
 
 SMALL = Scale(
@@ -80,6 +82,8 @@ SMALL = Scale(
     real_every="1s",
     real_decisions=1,
     largest=40,
+    fleet=16,
+    fleet_weeks=1,
 )
 """Just enough to see that everything runs."""
 

@@ -29,6 +29,7 @@ from tests.support.scenes.cluster_side import NAMESPACE, connection
 from tests.support.scenes.helper_side import HELPERS
 from tests.support.scenes.scene import Scene
 from tests.support.tape import Tape
+from tools.fleet.checks import Truth
 from tools.fleet.hits import Hit, HitWatch
 from tools.fleet.manifests import install
 from tools.fleet.meter import ScriptedMeter
@@ -113,6 +114,10 @@ class Fleet:
             self._wait_until(midnight + timedelta(days=1))
             self.day += 1
         return self
+
+    def truth(self) -> Truth:
+        """What has really happened so far."""
+        return Truth(self.services, [*self.hits], [*self.teams.fixes], START, self.scene.now())
 
     def read_report(self) -> Evidence:
         """What ``chaosd report`` would say now."""
