@@ -200,6 +200,18 @@ def test_a_chart_is_named_without_its_version(labels, chart):
     )
 
 
+def test_an_attempt_knows_which_failures_come_after_its_own():
+    crashes = policy("crash", action=Action.CRASH, after=("evict",), schedule=SELDOM)
+    scene = Scene(configured(policy(draw="evidence", schedule=SELDOM), crashes), shop)
+    process = scene.leader()
+    last = drawn(scene, process, 8)[-1]
+    workload = f"shop/Deployment/{last}"
+    show(scene, workload, "failed", action=Action.CRASH, policy="crash")
+    assert drawn(scene, process, 1) == [last]
+    change_setup(scene, last)
+    assert drawn(scene, process, 1) == [last]
+
+
 def after_a_freeze(*, has_finding=True, after=("evict",)):
     """a/web is last in the queue of evictions, and was frozen since."""
     fleet = Fleet(["a/old", "a/web"])
