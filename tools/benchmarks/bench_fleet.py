@@ -83,6 +83,7 @@ def _check_reports(truth: Truth, reports: Sequence[Evidence]) -> Iterator[Figure
 
 def _measure_command(fleet: Fleet, repeat: int) -> Iterator[Figure]:
     compile_templates(text_environment())  # as the image does
+    weak = fleet.read_report().overview.counts.needs_fix
     with TemporaryDirectory() as folder, SandboxServer(fleet.cluster, controllers=None) as server:
         file = Path(folder, "fleet.yaml")
         file.write_text(read_live_file(), encoding="utf-8")
@@ -92,8 +93,8 @@ def _measure_command(fleet: Fleet, repeat: int) -> Iterator[Figure]:
             multiply(fleet, times)
             services = f"{times * len(fleet.services):,} services"
             seconds, text = min(_run_report(environ) for _ in range(repeat))
-            if services not in text:
-                raise RuntimeError(f"the report is not about {services}:\n{text}")
+            if f"{services}: {times * weak:,} need" not in text:
+                raise RuntimeError(f"the report is not that of {times} such fleets:\n{text}")
             goal = times * _MAX_REPORT_SECONDS
             yield Figure(f"chaosd report for {services}", seconds, "CPU s", at_most=goal)
             yield Figure("  its length", len(text.splitlines()), "lines", at_most=_MAX_LINES)

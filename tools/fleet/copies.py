@@ -9,6 +9,7 @@ from collections.abc import Collection
 from chaosd.history.records import PIECES, Piece, read_piece
 from chaosd.kube.documents import history_documents
 from chaosd.sandbox.cluster import Cluster
+from chaosd.sandbox.objects import thaw
 from tests.support.scenes.cluster_side import NAMESPACE, connection
 from tools.fleet.manifests import DEPLOYMENTS
 from tools.fleet.simulation import Fleet
@@ -38,7 +39,8 @@ def _copy_namespace(cluster: Cluster, namespace: str, number: int) -> None:
         for item in cluster.all(kind, namespace):
             copy = json.loads(json.dumps(item).replace('"uid": "', f'"uid": "{number}'))
             copy["metadata"]["namespace"] = name
-            cluster.add(kind, copy)
+            cluster.add(kind, thaw(copy))
+            cluster.put(kind, copy)  # without the defaults of `add`, which would be a new setup
 
 
 def _copy_kill(line: str, namespaces: Collection[str], number: int) -> str:
