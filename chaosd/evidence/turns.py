@@ -14,7 +14,7 @@ from msgspec import Struct, field
 
 from chaosd.config.model import Policy
 from chaosd.evidence.past_kills import PastKill, PastKills
-from chaosd.evidence.trials import EVIDENCE_SPAN
+from chaosd.evidence.trials import EVIDENCE_SPAN, Outcome
 from chaosd.history.kinds import intended_kind
 from chaosd.history.revision import has_new_setup, releases_since
 from chaosd.ledger.failure_kind import FailureKind
@@ -47,12 +47,12 @@ class _Group(IntEnum):
 class _Record(Struct, gc=False):
     """What a workload's kills of one kind come to. ``finding`` is that of the newest result.
 
-    ``harsher`` has the findings of the kinds that come ``after`` this one.
+    ``by_kind`` has the open findings of this kind and of those that come ``after`` it.
     """
 
     last: PastKill | None = None
     finding: PastKill | None = None
-    harsher: dict[FailureKind, PastKill] = field(default_factory=dict)
+    by_kind: dict[FailureKind, PastKill] = field(default_factory=dict)
     retested: dict[Change, datetime] = field(default_factory=dict)
     retest_ids: set[str] = field(default_factory=set)
 
@@ -64,18 +64,24 @@ class _Record(Struct, gc=False):
             self.finding = kill
         elif kill.outcome.has_passed:
             self.finding = None
+        self.note_finding(kill)
         self.last = kill
 
-    def add_harsher(self, kill: PastKill) -> None:
+    def note_finding(self, kill: PastKill) -> None:
+        """A setup may fail only one kill in two, so its own pass doesn't end a failure."""
+        earlier = self.by_kind.get(kill.kind)
+        has_failed = earlier and earlier.outcome is Outcome.FAILED and earlier.revision.setup
+        if earlier and has_failed and not has_new_setup(earlier.revision, kill.revision):
+            return
         if kill.has_finding:
-            self.harsher[kill.kind] = kill
+            self.by_kind[kill.kind] = kill
         elif kill.outcome.has_passed:
-            self.harsher.pop(kill.kind, None)
+            self.by_kind.pop(kill.kind, None)
 
     def change(self, revision: Revision) -> Change | None:
         """Why a finding may be fixed. A new setup has to earn the harsher failures again."""
-        if self.harsher and (self.last is None or has_new_setup(self.last.revision, revision)):
-            findings = self.harsher.values()
+        if self.by_kind and (self.last is None or has_new_setup(self.last.revision, revision)):
+            findings = self.by_kind.values()
             if any(has_new_setup(finding.revision, revision) for finding in findings):
                 return Change.SETUP
         return _change(self.finding, revision) if self.finding else None
@@ -123,7 +129,7 @@ class Turns:
                 if kill.kind == self._kind or is_own_take:
                     record.add(kill)
                 elif kill.kind in self._harsher:
-                    record.add_harsher(kill)
+                    record.note_finding(kill)
         return self._records[workload]
 
     def place(
@@ -178,7 +184,7 @@ class Turns:
         """A sort key among retests. Charts and namespaces take turns, then the oldest finding."""
         waits = [self._retested.get(group, 0) for group in _groups(workload, chart)]
         record = self._record(workload)
-        finding = record.finding or next(iter(record.harsher.values()), None)
+        finding = record.finding or next(iter(record.by_kind.values()), None)
         return change, max(waits), min(waits), finding.at.timestamp() if finding else 0
 
 

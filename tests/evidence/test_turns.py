@@ -10,6 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
+from chaosd.evidence.trials import Outcome
 from chaosd.k8s.charts import chart_of
 from chaosd.k8s.meta import Object, ObjectMeta
 from chaosd.ledger.failure_kind import FailureKind
@@ -238,4 +239,18 @@ def test_the_fix_of_a_harsher_finding_gets_its_gentler_kill_first_and_once():
 def test_a_gentler_kill_waits_for_its_turn_unless_a_fix_depends_on_it(case):
     fleet = after_a_freeze(**case)
     fleet.fix("a/web")
+    assert fleet.first() == "a/old"
+
+
+def test_a_lucky_pass_does_not_cost_a_later_fix_its_retest():
+    fleet = Fleet(["a/old", "a/web"])
+    fleet.kill("a/old")
+    fleet.now += 20 * DAY
+    fleet.kill("a/web")
+    fleet.kills[-1] = replace(fleet.kills[-1], outcome=Outcome.FAILED, has_finding=True)
+    fleet.kill("a/web")
+    fleet.fix("a/web")
+    assert fleet.kill() == "a/web"
+    fleet.now += 8 * DAY
+    fleet.tweak("a/web")
     assert fleet.first() == "a/old"
