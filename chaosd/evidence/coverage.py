@@ -152,7 +152,11 @@ def with_unchecked_balancer(coverage: Coverage, workload: str) -> Coverage:
     """chaosd calls the cluster IP, and can't know which address a witness calls."""
     step = "watch the balancer's 5xx errors during a kill"
     spot = BlindSpot(workload, Blind.LOAD_BALANCER, "load balancer", step)
-    return replace(coverage, blind_spots=(*coverage.blind_spots, spot))
+    spots = coverage.blind_spots
+    # It can fail callers for minutes, and a cut request fails only one.
+    lesser = (Blind.IN_FLIGHT, Blind.PORTS)
+    index = next((index for index, other in enumerate(spots) if other.code in lesser), len(spots))
+    return replace(coverage, blind_spots=(*spots[:index], spot, *spots[index:]))
 
 
 def with_witness(

@@ -17,13 +17,13 @@ from chaosd.evidence.codes import (
     READY_TOO_EARLY,
     STAYS_IN_SERVICE,
 )
-from chaosd.evidence.coverage import Basis, Blind
+from chaosd.evidence.coverage import Blind
 from chaosd.evidence.obstacles import Unjudged, why_unjudged
 from chaosd.evidence.trials import Outcome, Trial, by_setup
 from chaosd.history.revision import has_new_setup, releases_since
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
-from chaosd.ledger.shown import Served, Weakness
+from chaosd.ledger.shown import Method, Served, Weakness
 
 _RULED_OUT_WITH = {PRE_STOP_USES_GRACE_PERIOD: IGNORES_SIGTERM}
 """A pod that ended in time records only the second code as passed."""
@@ -109,6 +109,9 @@ class _Finding(Struct, frozen=True):
 
     def is_absent_from(self, later: Trial) -> bool:
         """Whether a later kill looked for it, and didn't find it."""
+        needs_path = self.code == READY_TOO_EARLY and self.trial.check.result.method is Method.PATH
+        if needs_path and later.check.result.method is not Method.PATH:
+            return False
         if self.weakness:
             return _RULED_OUT_WITH.get(self.code, self.weakness.key) in later.shown.passed
         is_repeat = (later.kind, later.subject) == (self.trial.kind, self.trial.subject)
@@ -120,17 +123,22 @@ class _Finding(Struct, frozen=True):
             return False
         earlier = self.trial
         if self.weakness:
-            needs_path = self.code == READY_TOO_EARLY and earlier.coverage.basis is Basis.PATH
-            return not needs_path or later.coverage.basis is Basis.PATH
+            return _is_at_same_port(earlier, later)
         if earlier.witness_failures:
             witnessed = later.witnessed
             return witnessed is not None and (witnessed.lost == 0 or not earlier.has_lost_data)
         if earlier.stayed_down:
             return True
-        if later.measurement.served is Served.NO_SERVICE:
+        if later.measurement.served is Served.NO_SERVICE or not _is_at_same_port(earlier, later):
             return False
         was_blind = _blind_spots(earlier)
         return Blind.CALLERS in was_blind or _blind_spots(later) <= was_blind
+
+
+def _is_at_same_port(earlier: Trial, later: Trial) -> bool:
+    """A kill that sent nothing names no port."""
+    then, now = earlier.check.result, later.check.result
+    return not (then.port and now.port) or (then.service, then.port) == (now.service, now.port)
 
 
 def _blind_spots(trial: Trial) -> frozenset[Blind]:
@@ -189,6 +197,7 @@ class Progress:
             self._open[finding.key] = finding
             self._unconfirmed.pop(finding.key, None)
             self._confirmed.pop(finding.key, None)
+            self._confirmed.pop((finding.sort, frozenset()), None)
         self._unknown |= trial.shown.unknown
         withdraws_pass = trial.is_forgiven and self._best is ServiceStatus.PASSED
         if not (trial.outcome.is_conclusive or withdraws_pass):
@@ -254,11 +263,10 @@ class Progress:
     @property
     def fixed(self) -> tuple[Fixed, ...]:
         """A failure that weaknesses explain is only fixed through them."""
-        still_failing = {finding.sort for finding in self._open.values()}
         return tuple(
             Fixed(finding.code, finding.trial.kind, retest.at, retest.kill_id)
             for finding, retest in self._confirmed.values()
-            if not finding.explained_by and finding.sort not in still_failing
+            if not finding.explained_by
         )
 
 

@@ -51,6 +51,7 @@ class _Record(Struct, gc=False):
     """
 
     last: PastKill | None = None
+    last_clear: PastKill | None = None
     finding: PastKill | None = None
     by_kind: dict[FailureKind, PastKill] = field(default_factory=dict)
     retested: dict[Change, datetime] = field(default_factory=dict)
@@ -66,6 +67,8 @@ class _Record(Struct, gc=False):
             self.finding = None
         self.note_finding(kill)
         self.last = kill
+        if kill.has_finding or kill.outcome.has_passed:
+            self.last_clear = kill
 
     def note_finding(self, kill: PastKill) -> None:
         """A setup may fail only one kill in two, so its own pass doesn't end a failure."""
@@ -80,7 +83,8 @@ class _Record(Struct, gc=False):
 
     def change(self, revision: Revision) -> Change | None:
         """Why a finding may be fixed. A new setup has to earn the harsher failures again."""
-        if self.by_kind and (self.last is None or has_new_setup(self.last.revision, revision)):
+        last = self.last_clear
+        if self.by_kind and (last is None or has_new_setup(last.revision, revision)):
             findings = self.by_kind.values()
             if any(has_new_setup(finding.revision, revision) for finding in findings):
                 return Change.SETUP
@@ -91,6 +95,14 @@ def _change(finding: PastKill, revision: Revision) -> Change | None:
     if has_new_setup(finding.revision, revision):
         return Change.SETUP
     return Change.RELEASE if releases_since(finding.revision.release, revision.release) else None
+
+
+def _kinds_after(kind: FailureKind, policies: Sequence[Policy]) -> set[FailureKind]:
+    """The kinds of failure that wait for this one, also through others."""
+    kinds = {kind}
+    while more := {intended_kind(each) for each in policies if kinds & {*each.after}} - kinds:
+        kinds |= more
+    return kinds - {kind}
 
 
 class Turns:
@@ -110,7 +122,7 @@ class Turns:
     ) -> None:
         self._policy = policy
         self._kind = intended_kind(policy)
-        self._harsher = {intended_kind(other) for other in policies if self._kind in other.after}
+        self._harsher = _kinds_after(self._kind, [*policies])
         self._past = past
         self._now = now
         self._long_ago = long_ago

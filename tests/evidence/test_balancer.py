@@ -28,6 +28,11 @@ def test_the_outcome_stays_and_the_account_names_it(has_balancer, step):
     assert describe_next_step(flawless, assess(flawless), WEB).startswith(step)
 
 
+def test_it_comes_before_requests_in_flight():
+    spots = assess(showed(1, check=BALANCED)).blind_spots
+    assert [spot.code for spot in spots] == ["loadBalancer", "inFlight"]
+
+
 @pytest.mark.parametrize(
     "other",
     [

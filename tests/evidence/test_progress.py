@@ -93,6 +93,21 @@ CONFIRMED = retest(passed=[DROPS])
             [showed(20, check=DOWN), retest(failed_probes=("errors",))],
             *(PATCHED, "changed", [], []),
         ),
+        "the path was removed in a release": (
+            [showed(20, EARLY, check=BY_PATH), retest(NEW, passed=[EARLY.code])],
+            *(NEW, "needsFix", [EARLY.code], []),
+        ),
+        "another port was checked": (
+            [
+                showed(20, drops(), check=replace(DOWN, port="http")),
+                retest(passed=[DROPS], check=replace(KEPT, port="admin")),
+            ],
+            *(PATCHED, "changed", [], []),
+        ),
+        "disproved, and changed again": (
+            [showed(20, check=DOWN), retest(days=10), retest(PATCHED, drops(), check=DOWN)],
+            *(Revision("7", "cccc"), "changed", [], []),
+        ),
         "forgiven": ([showed(20), kill(5, None, verdict="forgiven")], OLD, "unjudged", [], []),
         "fixed in code": ([FAILED, retest(NEW, passed=[DROPS])], NEW, "passed", [], [DROPS]),
         "lucky": ([FAILED, retest(OLD, passed=[DROPS])], OLD, "needsFix", ["notServed"], []),

@@ -254,3 +254,14 @@ def test_a_lucky_pass_does_not_cost_a_later_fix_its_retest():
     fleet.now += 8 * DAY
     fleet.tweak("a/web")
     assert fleet.first() == "a/old"
+
+
+def test_the_first_step_of_a_chain_goes_first_until_it_has_a_clear_result():
+    fleet = after_a_freeze(after=("crash",))
+    fleet.policies.append(policy("crash", action=Action.CRASH, after=("evict",)))
+    fleet.fix("a/web")
+    assert fleet.kill() == "a/web"
+    fleet.kills[-1] = replace(fleet.kills[-1], outcome=Outcome.UNMEASURED)
+    assert fleet.first() == "a/old"
+    fleet.now += 8 * DAY
+    assert fleet.first() == "a/web"

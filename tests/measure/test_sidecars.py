@@ -54,10 +54,14 @@ def test_no_sidecar_stops_before_the_server(server, sidecar, expected):
 
 @pytest.mark.parametrize("sidecar", [{"name": "injected"}, {"name": "istio-proxy"}, PROXY | HOOK])
 def test_what_a_patch_cannot_change_is_named(sidecar):
-    warning = f"Also keep {sidecar['name']} running 10 s longer."
+    warning = f"Also keep {sidecar['name']} running for at least"
     assert sleeps(advice({}, sidecar)) == {"app": 10}
-    assert f"# {warning}" in patch_settings(advice({}, sidecar))
-    assert advice(HOOK, sidecar).endswith(warning)
+    assert f"# {warning} 30 s." in patch_settings(advice(sleeping(20), sidecar))
+    assert advice(HOOK, sidecar).endswith(f"{warning} as long.")
+
+
+def test_an_injected_server_gets_no_patch():
+    assert advice({"name": "injected"}, PROXY).startswith("Make the preStop hook of container")
 
 
 def test_the_patch_for_many_sidecars_can_be_stored():

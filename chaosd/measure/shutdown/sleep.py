@@ -28,7 +28,7 @@ def suggest_pod_sleep(
     """
     sidecars = [each for each in pod.spec.containers or () if each.name != server.name]
     current = _plain_sleep(server)
-    if current is None:
+    if current is None or (written and server.name not in written):
         return _describe_longer_hook(server, serving, [each.name for each in sidecars])
     # A mesh's proxy has settings of its own for this.
     patchable = {each.name for each in pod.own_containers}.intersection(written)
@@ -42,7 +42,8 @@ def suggest_pod_sleep(
             setting = sleep_setting(max(sleep, current) + PRE_STOP_SLEEP)
             entries.append(f"        - name: {sidecar.name}\n          {setting}\n")
     # A terminal would wrap one long comment, and its second line would be no YAML.
-    comments = (f"# {line}\n" for line in wrap(_keep_running(others), _COMMENT_WIDTH) if others)
+    warning = _keep_running(others, f"{current + PRE_STOP_SLEEP} s")
+    comments = (f"# {line}\n" for line in wrap(warning, _COMMENT_WIDTH) if others)
     return "".join((suggest_sleep(serving, current), *entries, *comments))
 
 
@@ -54,8 +55,8 @@ def _plain_sleep(container: Container) -> int | None:
     return hook.sleep.seconds if hook.sleep else None
 
 
-def _keep_running(sidecars: list[str]) -> str:
-    return f"Also keep {listed(sidecars)} running {PRE_STOP_SLEEP} s longer."
+def _keep_running(sidecars: list[str], duration: str) -> str:
+    return f"Also keep {listed(sidecars)} running for at least {duration}."
 
 
 def _describe_longer_hook(server: Container, serving: Serving, sidecars: list[str]) -> str:
@@ -64,4 +65,4 @@ def _describe_longer_hook(server: Container, serving: Serving, sidecars: list[st
         " anything stops the server, and raise terminationGracePeriodSeconds to"
         f" {serving.grace + PRE_STOP_SLEEP:g}. A hook ends at once if the image lacks its command."
     )
-    return f"{advice} {_keep_running(sidecars)}" if sidecars else advice
+    return f"{advice} {_keep_running(sidecars, 'as long')}" if sidecars else advice
