@@ -66,7 +66,10 @@ def _check_queue(truth: Truth) -> Iterator[Figure]:
         ("its last service", [max(each) for each in charts], None),
     ):
         name = f"confirming {what}, slowest of {len(waits)}"
-        yield Figure(name, max(waits, default=0), "working days", at_most=goal)
+        if waits:
+            yield Figure(name, max(waits), "working days", at_most=goal)
+        else:
+            yield Figure(f"confirming {what}: never tried", 1, "", at_most=0)
     yield Figure("failures that were not earned", len([*truth.unearned_hits()]), "", at_most=0)
     yield Figure("failures that an owner excluded", len([*truth.excluded_hits()]), "", at_most=0)
 
@@ -78,7 +81,7 @@ def _check_reports(truth: Truth, reports: Sequence[Evidence]) -> Iterator[Figure
     yield Figure("  that don't begin with the unfixed charts", misordered, "", at_most=0)
     errors = [report.overview.fixed - truth.count_confirmed(report.now) for report in reports]
     yield Figure("  that count too many fixes", sum(error > 0 for error in errors), "", at_most=0)
-    yield Figure("  that count too few", sum(error < 0 for error in errors), "")
+    yield Figure("  that count too few", sum(error < 0 for error in errors), "", at_most=0)
 
 
 def _measure_command(fleet: Fleet, repeat: int) -> Iterator[Figure]:

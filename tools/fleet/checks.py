@@ -81,11 +81,18 @@ class Truth:
         fixed = {fix.chart for fix in self.fixes if fix.at < report.now}
         expected = {(chart, code) for chart, code in CHARTS.items() if chart not in fixed}
         first = report.overview.causes[: len(expected)]
-        return {(cause.charts[0].name, cause.code) for cause in first if cause.charts} == expected
+        named = {cause.code: cause.origin or "" for cause in first}
+        return all(f"from chart {chart}" in named.get(code, "") for chart, code in expected)
 
     def count_confirmed(self, at: datetime) -> int:
-        """How many fixes were tested in the 30 days before that time."""
-        return sum(at - _FIX_COUNTS_FOR <= tested < at for tested in self._tested.values())
+        """How many fixes were tested in the 30 days before, whose finding had not expired."""
+        return sum(
+            at - _FIX_COUNTS_FOR <= tested < at and self._was_found(fix, at - _PASS_COUNTS_FOR)
+            for fix, tested in self._tested.items()
+        )
+
+    def _was_found(self, fix: Fix, since: datetime) -> bool:
+        return any(since <= at < fix.at for at in self._times(fix.workload, SHOWN_BY[fix.code]))
 
     def _has_earned(self, gentler: Hit, hit: Hit) -> bool:
         design = self.services[hit.workload].design
