@@ -32,6 +32,7 @@ from chaosd.report.logs.reporter import Reporter
 from chaosd.report.metrics.metrics import Metrics
 from chaosd.report.status import current_status
 from chaosd.risks.night import NightlyScanner
+from chaosd.risks.status_recorder import StatusRecorder
 from chaosd.serving import HttpServer
 
 GRACE = 20.0
@@ -196,6 +197,8 @@ def make_process(
         context.probes.answers = None
     else:
         watchers["risks"] = partial(_in_turn, large_read, night.step)
+        recorder = StatusRecorder(context, api, namespace)
+        watchers["statuses"] = partial(_in_turn, large_read, recorder.step)
         watchers["probes"] = ProbeWatch(context, ProbeChecker(), run_in_background).step
     return Process(context, connection, watchers=watchers)
 

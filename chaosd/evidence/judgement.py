@@ -24,6 +24,7 @@ from chaosd.evidence.overview import Overview, build_overview
 from chaosd.evidence.progress import Progress, ServiceStatus, StatusChange, ToFix
 from chaosd.evidence.rounds import Round, describe_rounds
 from chaosd.evidence.standing import Standing
+from chaosd.evidence.status_log import StatusLog
 from chaosd.evidence.tally import Tally, outdated_kinds, recovery_times, tallies
 from chaosd.evidence.trials import EVIDENCE_SPAN, Trial, since_last_change
 from chaosd.history.answer import Place
@@ -211,6 +212,7 @@ class Running(Struct, frozen=True):
     witnesses: Collection[str] = ()
     failing_checks: Mapping[str, str] = {}
     profiles: Mapping[str, Profile] = {}
+    statuses: StatusLog = StatusLog()
 
     def may_have(self, workload: str) -> bool:
         """Whether a killed workload that isn't in ``workloads`` may still be running here."""
@@ -291,6 +293,7 @@ def _judge_workload(workload: str, running: Running, past: _Past) -> Judgement:
     status = ServiceStatus.NEEDS_FIX if cascades else progress.status
     of_cascades = (ToFix(weakness.code, remedy=weakness.remedy) for weakness in cascades)
     expired = past.expired.get(workload, last)
+    changes = _whole_past(progress.changes, max(past.begins, profile.created), expired)
     return Judgement(
         workload,
         survived=sum(tally.survived for tally in by_action),
@@ -316,7 +319,7 @@ def _judge_workload(workload: str, running: Running, past: _Past) -> Judgement:
         risks=len(risks),
         unjudged=None if cascades else progress.unjudged,
         spared=_why_spared(profile, newest, has_failing_check=workload in running.failing_checks),
-        status_changes=_whole_past(progress.changes, max(past.begins, profile.created), expired),
+        status_changes=running.statuses.correct(workload, changes),
     )
 
 

@@ -42,7 +42,7 @@ def read_evidence(
     ``namespace`` is chaosd's own. ``on_service`` is called with each service. Raises CallFailed.
     """
     document = HistoryDocument(api, namespace, RISKS_NAME).read()
-    risks = Night.read(document.text).found if document else Risks()
+    night = Night.read(document.text) if document else Night()
     zone = configuration.windows.zone if configuration else "UTC"
     # Nothing is read twice, and the manifests of thousands of workloads are too much to keep.
     api = api.for_one_question(seconds, most=0)
@@ -53,12 +53,13 @@ def read_evidence(
         workloads=services.revisions,
         kinds=services.complete_kinds,
         sums=known.sums.workloads if known.sums else {},
-        nightly=weaknesses(risks, services.revisions),
+        nightly=weaknesses(night.found, services.revisions),
         place=place,
         zone=zone,
         witnesses=services.witnesses,
         failing_checks=recent_errors(ledger.failing_checks, now),
         profiles=services.profiles,
+        statuses=night.statuses,
     )
     evidence = judge_workloads(running, known.all(), now)
     evidence = structs.replace(

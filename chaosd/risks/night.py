@@ -13,6 +13,7 @@ from msgspec.structs import asdict, replace
 
 from chaosd.config.model import Configuration
 from chaosd.evidence.assessment import recent_trials
+from chaosd.evidence.status_log import StatusLog
 from chaosd.evidence.trials import EVIDENCE_SPAN
 from chaosd.findings import Finding, Risks, ZoneForecast
 from chaosd.history.answer import read_known
@@ -40,7 +41,7 @@ _MAX_FIX_BYTES = 4000
 _FIX_TOO_LONG = "The suggested fix is too long to store: run chaosd risks or chaosd blockers."
 _WINDOW_START = time(1)
 _WINDOW_LENGTH = timedelta(hours=4)
-_MAX_LATENESS = timedelta(hours=1)
+MAX_LATENESS = timedelta(hours=1)
 _RETRY_DELAY = timedelta(minutes=3)
 _STEP_SECONDS = 60.0
 _STANDBY_SECONDS = 5.0
@@ -129,17 +130,22 @@ class Night(Struct, frozen=True):
     """What is stored in the risks ConfigMap.
 
     ``began`` is when the last scan began. ``found`` and the permanent upgrade ``blockers`` are from
-    the last scan that finished.
+    the last scan that finished. An older chaosd drops ``statuses``.
     """
 
     began: datetime = LONG_AGO
     found: Risks = Risks()
     blockers: tuple[Blocker, ...] = ()
+    statuses: StatusLog = StatusLog()
 
     def encode(self) -> str:
-        """Encode it, without the findings if they are too large for a ConfigMap."""
-        text = pack(msgspec.json.encode(self).decode())
-        return text if len(text) < MAX_DOCUMENT_BYTES else Night(self.began).encode()
+        """Encode it, without the statuses or the findings if it is too large for a ConfigMap."""
+        without_findings = Night(self.began, statuses=self.statuses)
+        for night in (self, replace(self, statuses=StatusLog()), without_findings):
+            text = pack(msgspec.json.encode(night).decode())
+            if len(text) < MAX_DOCUMENT_BYTES:
+                return text
+        return Night(self.began).encode()
 
     @classmethod
     def read(cls, text: str) -> Night:
@@ -202,7 +208,7 @@ class NightlyScanner:
         now = context.clock.now()
         zone = configuration.windows.zone
         due = last_scan_due(context.seed(configuration), zone, now)
-        if self._began < due and now - due < _MAX_LATENESS and now >= self._not_before:
+        if self._began < due and now - due < MAX_LATENESS and now >= self._not_before:
             self._not_before = now + _RETRY_DELAY
             self.scan(configuration)
             self._began = now
@@ -252,4 +258,7 @@ class NightlyScanner:
         self._write(Night(began, context.night.risks, self.blockers))
 
     def _write(self, night: Night) -> None:
-        write_document(self._document, self._document.read(), night.encode())
+        document = self._document.read()
+        if document:
+            night = replace(night, statuses=Night.read(document.text).statuses)
+        write_document(self._document, document, night.encode())

@@ -40,6 +40,7 @@ from chaosd.notify.layout import Layout, Markup, mark_up, split
 from chaosd.notify.messenger import Messenger
 from chaosd.notify.notifications import SentLog, Situation, compose_messages, pending_notifications
 from chaosd.risks.night import NightlyScanner
+from chaosd.risks.status_recorder import StatusRecorder
 from tests.real.kubeconfig import write_kubeconfig
 from tests.support.daemon import Daemon
 from tests.support.inprocess import InProcessTransport
@@ -179,6 +180,7 @@ def _pages(
     assert context.loaded.configuration
     night = NightlyScanner(context, connection.api, "chaosd", "")
     night.scan(context.loaded.configuration)
+    StatusRecorder(context, connection.api, "chaosd").record(context.loaded.configuration, ledger)
     metrics.render()
     EvidenceWatch(context, connection, metrics).step()
     yield from _messages(world, leader, ledger, night)

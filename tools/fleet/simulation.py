@@ -19,6 +19,7 @@ from chaosd.history.answer import Place
 from chaosd.kill.recent_surveys import RecentSurveys
 from chaosd.loading.load import load_text
 from chaosd.risks.evidence import read_evidence
+from chaosd.risks.status_recorder import StatusRecorder
 from chaosd.sandbox import scenarios
 from chaosd.sandbox.cluster import Cluster
 from chaosd.schedule.times import Slot, slots
@@ -134,6 +135,8 @@ class Fleet:
             for policy in self.configuration.policies
             for slot in slots(policy, seed, (), midnight, midnight + timedelta(days=1))
         ]
+        if midnight.weekday() == 5:  # nothing happens until Monday, so one night a week will do
+            events.append((midnight, self._record_statuses))
         if midnight.weekday() >= 5:
             return events
         at = midnight + timedelta(hours=self._random.randrange(9, 17), minutes=15)
@@ -143,6 +146,10 @@ class Fleet:
         elif self.day % self._fix_every == 0:
             events.append((at, partial(self._read_and, self.teams.fix_a_service)))
         return [*events, (at, self._daemon.context.surveys.forget)]
+
+    def _record_statuses(self) -> None:
+        recorder = StatusRecorder(self._daemon.context, self._daemon.connection.api, NAMESPACE)
+        recorder.record(self.configuration, self.scene.ledger())
 
     def _read_and(self, fix: Callable[[Evidence], None]) -> None:
         self.reports.append(self.read_report())

@@ -1,0 +1,68 @@
+"""The statuses that services had in past weeks, as they are stored for the plot. Pure.
+
+A status goes by the kills of the 90 days before it, so the history soon lacks what an old one
+needs. Worked out again later, the early weeks would always have too few findings.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import UTC, datetime
+from itertools import groupby, islice
+from typing import Annotated
+from zoneinfo import ZoneInfo
+
+from msgspec import Meta, Struct
+
+from chaosd.evidence.judged_workload import Judgement
+from chaosd.evidence.progress import ServiceStatus, StatusChange
+from chaosd.evidence.trials import EVIDENCE_SPAN
+from chaosd.k8s.meta import LONG_AGO
+
+MAX_SERVICES = 5000
+_STATUSES = {str(status): status for status in ServiceStatus}
+
+_Change = tuple[Annotated[int, Meta(ge=0, lt=2**36)], str]
+"""Unix seconds and a status. That is plain text, so that a later release can add one."""
+
+
+class StatusLog(Struct, frozen=True):
+    """The changes of each tested service until ``at``, oldest first."""
+
+    at: Annotated[datetime, Meta(tz=True)] = LONG_AGO
+    services: Mapping[str, tuple[_Change, ...]] = {}
+
+    def correct(self, workload: str, derived: Sequence[StatusChange]) -> tuple[StatusChange, ...]:
+        """Replace what was ``derived`` from kills by what was recorded, as far as that goes."""
+        if workload not in self.services:
+            return tuple(derived)
+        recorded = map(_decode, self.services[workload])
+        return *recorded, *(change for change in derived if change.at > self.at)
+
+    def updated(
+        self, judged: Iterable[Judgement], now: datetime, zone: str, *, is_complete: bool
+    ) -> StatusLog:
+        """Add the present. A missing workload is forgotten only if the list ``is_complete``."""
+        services = {} if is_complete else dict(self.services)
+        for service in judged:
+            past = (change for change in service.status_changes if change.at <= now)
+            changes = _by_week([*past, StatusChange(now, service.status)], now, ZoneInfo(zone))
+            if any(status != ServiceStatus.UNTESTED for _, status in changes):
+                services[service.workload] = changes
+        return StatusLog(now, dict(islice(services.items(), MAX_SERVICES)))
+
+
+def _decode(change: _Change) -> StatusChange:
+    seconds, word = change
+    status = _STATUSES.get(word, ServiceStatus.FORGOTTEN)
+    return StatusChange(datetime.fromtimestamp(seconds, UTC), status)
+
+
+def _by_week(changes: Sequence[StatusChange], now: datetime, zone: ZoneInfo) -> tuple[_Change, ...]:
+    """Keep what the plot needs: the last status of each of its weeks, if that is a new one."""
+    begins = now - EVIDENCE_SPAN
+    last_of_week = {
+        max(change.at, begins).astimezone(zone).isocalendar()[:2]: change for change in changes
+    }
+    runs = groupby(last_of_week.values(), key=lambda change: change.status)
+    return tuple((int(next(run).at.timestamp()), str(status)) for status, run in runs)

@@ -1,0 +1,98 @@
+"""The plot shows what the report said then, also after the kills behind it have expired."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import pytest
+
+from chaosd.calls import CallFailed
+from chaosd.evidence.judged_workload import Judgement
+from chaosd.evidence.judgement import Running, judge_workloads
+from chaosd.evidence.progress import ServiceStatus
+from chaosd.evidence.status_log import MAX_SERVICES, StatusLog
+from chaosd.kube.documents import RISKS_NAME, HistoryDocument
+from chaosd.risks.night import Night
+from chaosd.risks.status_recorder import StatusRecorder
+from tests.daemon.served import FILE, served
+from tests.evidence.findings import drops, showed
+from tests.evidence.kills import NOW, OLD, WEB
+from tests.risks.scans import DUE, watching
+from tests.support.sandbox import Rule
+
+DAY = timedelta(days=1)
+
+
+def play(kills, nights):
+    """The log after these nights, each given as days ago."""
+    log = StatusLog()
+    for days in nights:
+        now = NOW - days * DAY
+        judged = report(kills, log, now).workloads
+        log = log.updated(judged, now, "UTC", is_complete=True)
+        log = Night.read(Night(statuses=log).encode()).statuses
+    return log
+
+
+def report(kills, log, now=NOW):
+    known = [kill for kill in kills if kill.at <= now]
+    return judge_workloads(Running({WEB: OLD}, statuses=log), known, now)
+
+
+def needing_a_fix(kills, log):
+    return "".join(str(week.counts.needs_fix) for week in report(kills, log).overview.weeks)
+
+
+@pytest.mark.parametrize("nights", [range(130, 0, -1), [100, 100, 30], [100, 30, 40]])
+def test_an_old_finding_stays_in_its_weeks(nights):
+    """Also with missed nights, a repeat, and a clock that is set back."""
+    kills = [showed(120, drops()), showed(50, drops()), showed(12, passed=["dropsConnections"])]
+    assert needing_a_fix(kills, StatusLog()) == "00000011111000"
+    assert needing_a_fix(kills, play(kills, nights)) == "11111111111000"
+
+
+def test_the_log_is_bounded():
+    flapping = [
+        showed(days, drops()) if days % 2 else showed(days, passed=["dropsConnections"])
+        for days in range(200)
+    ]
+    assert len(play(flapping, range(199, 0, -10)).services[WEB]) <= 14
+    names = (f"a/Deployment/w{number}" for number in range(MAX_SERVICES + 1))
+    many = (Judgement(name, status=ServiceStatus.PASSED) for name in names)
+    assert len(StatusLog().updated(many, NOW, "UTC", is_complete=True).services) == MAX_SERVICES
+
+
+def test_only_a_complete_list_drops_a_service():
+    log = play([showed(5)], [1])
+    assert log.updated([], NOW, "UTC", is_complete=False).services == log.services != {}
+    assert log.updated([], NOW, "UTC", is_complete=True).services == {}
+
+
+def test_a_status_of_a_later_release_is_not_known():
+    (change,) = StatusLog(NOW, {WEB: ((1, "splendid"),)}).correct(WEB, ())
+    assert change.status is ServiceStatus.FORGOTTEN
+
+
+def test_it_records_once_a_night_beside_the_scan(tmp_path):
+    with served(tmp_path, f"seed: x\n{FILE}", at=DUE + timedelta(minutes=1)) as daemon:
+        daemon.ready()
+        context, api = daemon.daemon.context, daemon.daemon.connection.api
+        daemon.until(lambda: context.leading, "it leads")
+        document = HistoryDocument(api, "chaosd", RISKS_NAME)
+        earlier = StatusLog(DUE - 9 * DAY, {WEB: ((1, "passed"),)})
+        document.create(Night(statuses=earlier).encode(), {})
+        watching(daemon).step()
+
+        faults = daemon.site.server.api.faults
+        faults.add(Rule("status", path="/statefulsets$", status=500))
+        recorder = StatusRecorder(context, api, "chaosd")
+        with pytest.raises(CallFailed):
+            recorder.step()
+        faults.clear()
+        recorder.step()
+        assert Night.read(document.read().text).statuses == earlier
+
+        StatusRecorder(context, api, "chaosd").step()
+        night = Night.read(document.read().text)
+        assert night.found.at is not None
+        assert [status for _, status in night.statuses.services[WEB]] == ["passed", "untested"]
