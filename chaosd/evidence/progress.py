@@ -112,6 +112,9 @@ class _Finding(Struct, frozen=True):
         needs_path = self.code == READY_TOO_EARLY and self.trial.check.result.method is Method.PATH
         if needs_path and later.check.result.method is not Method.PATH:
             return False
+        is_seen_at_port = self.code == NOT_SERVED or self.code in _FAIL_NEW_CONNECTIONS
+        if is_seen_at_port and not _is_at_same_port(self.trial, later):
+            return False
         if self.weakness:
             return _RULED_OUT_WITH.get(self.code, self.weakness.key) in later.shown.passed
         is_repeat = (later.kind, later.subject) == (self.trial.kind, self.trial.subject)
@@ -123,22 +126,24 @@ class _Finding(Struct, frozen=True):
             return False
         earlier = self.trial
         if self.weakness:
-            return _is_at_same_port(earlier, later)
+            return True
         if earlier.witness_failures:
             witnessed = later.witnessed
             return witnessed is not None and (witnessed.lost == 0 or not earlier.has_lost_data)
         if earlier.stayed_down:
             return True
-        if later.measurement.served is Served.NO_SERVICE or not _is_at_same_port(earlier, later):
+        if later.measurement.served is Served.NO_SERVICE:
             return False
         was_blind = _blind_spots(earlier)
         return Blind.CALLERS in was_blind or _blind_spots(later) <= was_blind
 
 
 def _is_at_same_port(earlier: Trial, later: Trial) -> bool:
-    """A kill that sent nothing names no port."""
+    """A port may have been renamed. A kill that sent nothing names none."""
     then, now = earlier.check.result, later.check.result
-    return not (then.port and now.port) or (then.service, then.port) == (now.service, now.port)
+    if not (then.port and now.port):
+        return True
+    return then.service == now.service and then.port not in now.unchecked
 
 
 def _blind_spots(trial: Trial) -> frozenset[Blind]:
@@ -203,11 +208,12 @@ class Progress:
         if not (trial.outcome.is_conclusive or withdraws_pass):
             return
         self._newest = trial
+        is_first_of_setup = self._best is ServiceStatus.UNTESTED
         if trial.outcome is Outcome.SURVIVED and not trial.has_failed_probe:
             self._best = ServiceStatus.PASSED
         elif withdraws_pass or self._best is ServiceStatus.UNTESTED:
             self._best = ServiceStatus.UNJUDGED
-        if not self.changes or self.changes[-1].status is not self.status:
+        if is_first_of_setup or self.changes[-1].status is not self.status:
             self.changes.append(StatusChange(trial.at, self.status))
 
     def _retest_old_setups(self, trial: Trial) -> None:

@@ -17,39 +17,55 @@ from msgspec import Meta, Struct
 from chaosd.evidence.judged_workload import Judgement
 from chaosd.evidence.progress import ServiceStatus, StatusChange
 from chaosd.evidence.trials import EVIDENCE_SPAN
-from chaosd.k8s.meta import LONG_AGO
 
 MAX_SERVICES = 5000
 _STATUSES = {str(status): status for status in ServiceStatus}
 
-_Change = tuple[Annotated[int, Meta(ge=0, lt=2**36)], str]
+_Seconds = Annotated[int, Meta(ge=0, lt=2**36)]
+_Change = tuple[_Seconds, str]
 """Unix seconds and a status. That is plain text, so that a later release can add one."""
 
 
-class StatusLog(Struct, frozen=True):
-    """The changes of each tested service until ``at``, oldest first."""
+class Recorded(Struct, frozen=True, array_like=True):
+    """A service's changes, oldest first, until it was last ``seen``."""
 
-    at: Annotated[datetime, Meta(tz=True)] = LONG_AGO
-    services: Mapping[str, tuple[_Change, ...]] = {}
+    seen: _Seconds
+    changes: tuple[_Change, ...]
+
+
+class StatusLog(Struct, frozen=True):
+    """The tested services, worst first. Those that were absent last night follow."""
+
+    services: Mapping[str, Recorded] = {}
 
     def correct(self, workload: str, derived: Sequence[StatusChange]) -> tuple[StatusChange, ...]:
         """Replace what was ``derived`` from kills by what was recorded, as far as that goes."""
-        if workload not in self.services:
+        record = self.services.get(workload)
+        if record is None or not record.changes:
             return tuple(derived)
-        recorded = map(_decode, self.services[workload])
-        return *recorded, *(change for change in derived if change.at > self.at)
+        recorded = [*map(_decode, record.changes)]
+        return (
+            *(change for change in derived if change.at < recorded[0].at),
+            *recorded,
+            *(change for change in derived if change.at.timestamp() > record.seen),
+        )
 
-    def updated(
-        self, judged: Iterable[Judgement], now: datetime, zone: str, *, is_complete: bool
-    ) -> StatusLog:
-        """Add the present. A missing workload is forgotten only if the list ``is_complete``."""
-        services = {} if is_complete else dict(self.services)
+    def updated(self, judged: Iterable[Judgement], now: datetime, zone: str) -> StatusLog:
+        """Add the present. An absent service stays, since it may only be scaled to zero."""
+        services = {}
         for service in judged:
             past = (change for change in service.status_changes if change.at <= now)
             changes = _by_week([*past, StatusChange(now, service.status)], now, ZoneInfo(zone))
             if any(status != ServiceStatus.UNTESTED for _, status in changes):
-                services[service.workload] = changes
-        return StatusLog(now, dict(islice(services.items(), MAX_SERVICES)))
+                services[service.workload] = Recorded(int(now.timestamp()), changes)
+        for workload, record in self.services.items():
+            if record.seen > (now - EVIDENCE_SPAN).timestamp():
+                services.setdefault(workload, record)
+        return StatusLog(services).first(MAX_SERVICES)
+
+    def first(self, count: int) -> StatusLog:
+        """Keep only so many services."""
+        return StatusLog(dict(islice(self.services.items(), count)))
 
 
 def _decode(change: _Change) -> StatusChange:

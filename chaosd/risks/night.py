@@ -139,12 +139,12 @@ class Night(Struct, frozen=True):
     statuses: StatusLog = StatusLog()
 
     def encode(self) -> str:
-        """Encode it, without the statuses or the findings if it is too large for a ConfigMap."""
-        without_findings = Night(self.began, statuses=self.statuses)
-        for night in (self, replace(self, statuses=StatusLog()), without_findings):
-            text = pack(msgspec.json.encode(night).decode())
-            if len(text) < MAX_DOCUMENT_BYTES:
-                return text
+        """Encode it. If it is too large for a ConfigMap, statuses go first, then the findings."""
+        text = pack(msgspec.json.encode(self).decode())
+        if len(text) < MAX_DOCUMENT_BYTES:
+            return text
+        if count := len(self.statuses.services):
+            return replace(self, statuses=self.statuses.first(count // 2)).encode()
         return Night(self.began).encode()
 
     @classmethod

@@ -17,7 +17,7 @@ from chaosd.risks.evidence import read_evidence
 from chaosd.risks.night import MAX_LATENESS, Night, last_scan_due
 
 _STEP_SECONDS = 60.0
-_TIMEOUT_SECONDS = 300.0
+_TIMEOUT_SECONDS = 120.0
 
 
 class StatusRecorder:
@@ -32,7 +32,7 @@ class StatusRecorder:
     def step(self) -> datetime:
         """Record if it is time, and return when to run again.
 
-        Raises CallFailed. There is no retry: the next night has the same kills.
+        Raises CallFailed. There is no retry: the next night makes up for its kills.
         """
         context = self._context
         configuration = context.loaded.configuration
@@ -47,15 +47,14 @@ class StatusRecorder:
         return context.after(_STEP_SECONDS)
 
     def record(self, configuration: Configuration, ledger: Ledger) -> None:
-        """Record now. Raises CallFailed."""
+        """Record now, unless workloads or kills are missing. Raises CallFailed."""
+        store = HistoryDocument(self._api, self._namespace, RISKS_NAME)
+        document = store.read()  # first, so that a leader that stalls can't replace a newer one
         history = self._context.history
         evidence = read_evidence(
             self._api, self._namespace, history, ledger, configuration, Place(), _TIMEOUT_SECONDS
         )
-        store = HistoryDocument(self._api, self._namespace, RISKS_NAME)
-        document = store.read()
         night = Night.read(document.text) if document else Night()
-        statuses = night.statuses.updated(
-            evidence.workloads, evidence.now, evidence.timezone, is_complete=not evidence.unread
-        )
-        write_document(store, document, replace(night, statuses=statuses).encode())
+        statuses = night.statuses.updated(evidence.workloads, evidence.now, evidence.timezone)
+        if statuses != night.statuses and not evidence.unread:
+            write_document(store, document, replace(night, statuses=statuses).encode())

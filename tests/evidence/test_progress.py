@@ -100,9 +100,23 @@ CONFIRMED = retest(passed=[DROPS])
         "another port was checked": (
             [
                 showed(20, drops(), check=replace(DOWN, port="http")),
-                retest(passed=[DROPS], check=replace(KEPT, port="admin")),
+                retest(passed=[DROPS], check=replace(KEPT, port="admin", unchecked=("http",))),
             ],
             *(PATCHED, "changed", [], []),
+        ),
+        "the port got a name": (
+            [
+                showed(20, drops(), check=replace(DOWN, port="80")),
+                retest(passed=[DROPS], check=replace(KEPT, port="http")),
+            ],
+            *(PATCHED, "passed", [], [DROPS]),
+        ),
+        "another Service in the same setup": (
+            [
+                showed(20, drops(), check=replace(KEPT, port="http")),
+                retest(NEW, passed=[DROPS], check=replace(KEPT, service="admin", port="http")),
+            ],
+            *(NEW, "needsFix", [DROPS], []),
         ),
         "disproved, and changed again": (
             [showed(20, check=DOWN), retest(days=10), retest(PATCHED, drops(), check=DOWN)],

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import timedelta
+from random import Random
 
 import pytest
 
@@ -10,8 +11,10 @@ from chaosd.calls import CallFailed
 from chaosd.evidence.judged_workload import Judgement
 from chaosd.evidence.judgement import Running, judge_workloads
 from chaosd.evidence.progress import ServiceStatus
-from chaosd.evidence.status_log import MAX_SERVICES, StatusLog
+from chaosd.evidence.status_log import MAX_SERVICES, Recorded, StatusLog
+from chaosd.findings import Risks
 from chaosd.kube.documents import RISKS_NAME, HistoryDocument
+from chaosd.ledger.ledger import Revision
 from chaosd.risks.night import Night
 from chaosd.risks.status_recorder import StatusRecorder
 from tests.daemon.served import FILE, served
@@ -29,7 +32,7 @@ def play(kills, nights):
     for days in nights:
         now = NOW - days * DAY
         judged = report(kills, log, now).workloads
-        log = log.updated(judged, now, "UTC", is_complete=True)
+        log = log.updated(judged, now, "UTC")
         log = Night.read(Night(statuses=log).encode()).statuses
     return log
 
@@ -56,20 +59,39 @@ def test_the_log_is_bounded():
         showed(days, drops()) if days % 2 else showed(days, passed=["dropsConnections"])
         for days in range(200)
     ]
-    assert len(play(flapping, range(199, 0, -10)).services[WEB]) <= 14
+    assert len(play(flapping, range(199, 0, -10)).services[WEB].changes) <= 14
     names = (f"a/Deployment/w{number}" for number in range(MAX_SERVICES + 1))
     many = (Judgement(name, status=ServiceStatus.PASSED) for name in names)
-    assert len(StatusLog().updated(many, NOW, "UTC", is_complete=True).services) == MAX_SERVICES
+    assert len(StatusLog().updated(many, NOW, "UTC").services) == MAX_SERVICES
 
 
-def test_only_a_complete_list_drops_a_service():
+def test_a_service_that_is_scaled_to_zero_keeps_its_past():
     log = play([showed(5)], [1])
-    assert log.updated([], NOW, "UTC", is_complete=False).services == log.services != {}
-    assert log.updated([], NOW, "UTC", is_complete=True).services == {}
+    assert log.updated([], NOW, "UTC").services == log.services != {}
+    assert log.updated([], NOW + 90 * DAY, "UTC").services == {}
+
+
+def test_a_failed_retest_ends_the_wait_for_it():
+    kills = [showed(50, drops(), revision=Revision("1", "before")), showed(20, drops())]
+    assert needing_a_fix(kills, play(kills, [40])) == "00000010001111"
+
+
+def test_after_a_night_in_the_future_the_kills_still_tell_the_past():
+    kills = [showed(50, drops()), showed(12, passed=["dropsConnections"])]
+    assert needing_a_fix(kills, play(kills, [5, -80, 1])) == "00000011111000"
+
+
+@pytest.mark.slow
+def test_long_names_cost_some_statuses_and_no_findings():
+    names = (Random(number).randbytes(240).hex() for number in range(MAX_SERVICES))
+    log = StatusLog(dict.fromkeys(names, Recorded(1, ((1, "passed"),))))
+    night = Night.read(Night(found=Risks(at=NOW), statuses=log).encode())
+    assert night.found.at == NOW
+    assert 0 < len(night.statuses.services) < MAX_SERVICES
 
 
 def test_a_status_of_a_later_release_is_not_known():
-    (change,) = StatusLog(NOW, {WEB: ((1, "splendid"),)}).correct(WEB, ())
+    (change,) = StatusLog({WEB: Recorded(1, ((1, "splendid"),))}).correct(WEB, ())
     assert change.status is ServiceStatus.FORGOTTEN
 
 
@@ -79,7 +101,7 @@ def test_it_records_once_a_night_beside_the_scan(tmp_path):
         context, api = daemon.daemon.context, daemon.daemon.connection.api
         daemon.until(lambda: context.leading, "it leads")
         document = HistoryDocument(api, "chaosd", RISKS_NAME)
-        earlier = StatusLog(DUE - 9 * DAY, {WEB: ((1, "passed"),)})
+        earlier = StatusLog({WEB: Recorded(int((DUE - DAY).timestamp()), ((1, "passed"),))})
         document.create(Night(statuses=earlier).encode(), {})
         watching(daemon).step()
 
@@ -90,9 +112,15 @@ def test_it_records_once_a_night_beside_the_scan(tmp_path):
             recorder.step()
         faults.clear()
         recorder.step()
+        faults.add(Rule("status", path="/statefulsets$", status=403))
+        StatusRecorder(context, api, "chaosd").step()
+        faults.clear()
         assert Night.read(document.read().text).statuses == earlier
 
         StatusRecorder(context, api, "chaosd").step()
         night = Night.read(document.read().text)
         assert night.found.at is not None
-        assert [status for _, status in night.statuses.services[WEB]] == ["passed", "untested"]
+        assert [status for _, status in night.statuses.services[WEB].changes] == [
+            "passed",
+            "untested",
+        ]
