@@ -21,6 +21,7 @@ from chaosd.ledger.failure_kind import FailureKind
 from chaosd.reasons import Code, Reasons
 from chaosd.risks.cluster import SelectorIndex
 from chaosd.risks.scan import Reader
+from chaosd.schedule.times import MeanTime
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.opt_in import NO_LABELS, OptInState
 from chaosd.victims.target import Scope
@@ -64,6 +65,8 @@ class Selection:
             if policy.target is TargetKind.POD
         ]
         self._taken: dict[str, set[str]] = {rules.policy.name: set() for rules in self._filters}
+        self._has_queue = any(rules.policy.draw == "evidence" for rules in self._filters)
+        self._deciding = _first_steps([rules.policy for rules in self._filters])
         self._closed_budgets = SelectorIndex[bool]()
         self.has_all_budgets = self._read_budgets(reader) if self._filters else True
         self.has_all_namespaces = True
@@ -94,17 +97,33 @@ class Selection:
             return None
         if not self.has_opted_in(workload):
             return Spared.NOT_OPTED_IN
-        outcomes: list[tuple[Policy, Spared | None]] = []
-        for rules in self._filters:
+        obstacles = [Spared.NOT_SELECTED]
+        is_taken = False
+        for rules in self._filters_for(namespace.name):
+            policy = rules.policy
+            if is_taken and not self._is_counted(policy):
+                continue
             spared = min(self._obstacles(rules, workload, namespace), key=_ORDER, default=None)
-            outcomes.append((rules.policy, spared))
-            if spared is None:
-                self._taken[rules.policy.name].add(str(workload.key))
-        outcomes = [pair for pair in outcomes if not pair[0].dry_run] or outcomes
-        # Nothing earns a later step if the first one never comes.
-        first_steps = [pair for pair in outcomes if not pair[0].after] or outcomes
-        obstacles = [spared for _, spared in first_steps if spared]
-        return max(obstacles, key=_ORDER) if len(obstacles) == len(first_steps) else None
+            if spared is None and self._is_counted(policy):
+                self._taken[policy.name].add(str(workload.key))
+            if policy.name not in self._deciding:
+                continue
+            if spared is Spared.VETOED:
+                return spared
+            if spared:
+                obstacles.append(spared)
+            else:
+                is_taken = True
+        return None if is_taken else max(obstacles, key=_ORDER)
+
+    def _is_counted(self, policy: Policy) -> bool:
+        """Whether a round depends on how many services it has."""
+        return self._has_queue and (
+            policy.draw == "evidence" or bool(policy.after) or isinstance(policy.schedule, MeanTime)
+        )
+
+    def _filters_for(self, namespace: str) -> Iterator[Filter]:
+        return (rules for rules in self._filters if rules.in_namespace(namespace))
 
     def has_opted_in(self, workload: Workload) -> bool:
         """Whether it, its pod template or its namespace has the label."""
@@ -133,15 +152,15 @@ class Selection:
     def rounds(self, services: Sequence[Judgement]) -> Iterator[Round]:
         """The round of each policy that has a queue. Add all services of the cluster first."""
         policies = [rules.policy for rules in self._filters]
-        if not self.has_all_namespaces or all(policy.draw != "evidence" for policy in policies):
+        if not (self._has_queue and self.has_all_namespaces):
             return
         counts = {
             policy.name: sum(self._is_in_queue(service, policy) for service in services)
-            for policy in policies
+            for policy in filter(self._is_counted, policies)
         }
         weekly = weekly_kills(self._configuration, counts, self._now)
         for policy in policies:
-            count, kills = counts[policy.name], weekly[policy.name]
+            count, kills = counts.get(policy.name), weekly[policy.name]
             if policy.draw == "evidence" and count and kills:
                 days = round(7 * count / kills, 1)
                 kind = intended_kind(policy)
@@ -152,6 +171,12 @@ class Selection:
             return False
         standings = (service.standing(FailureKind(kind)) for kind in policy.after)
         return all(standing is Standing.SURVIVED for standing in standings)
+
+
+def _first_steps(policies: Sequence[Policy]) -> set[str]:
+    """Nothing earns a later step without these. Dry runs count only if nothing is live."""
+    live = [policy for policy in policies if not policy.dry_run] or policies
+    return {policy.name for policy in [each for each in live if not each.after] or live}
 
 
 def _pod_labels(workload: Workload) -> Mapping[str, str]:
