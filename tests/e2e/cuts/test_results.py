@@ -66,7 +66,7 @@ def test_gunicorn_without_its_database_or_dns(play):
         with ThreadPoolExecutor(len(SHOPS)) as pool:
             for mismatches in pool.map(partial(cut_shop, chaosd, place), SHOPS):
                 yield from mismatches
-        assert "a request hung" in " ".join(run_outside(chaosd, "report")[1].split())
+        assert "a request hung" in " ".join(run_outside(chaosd, "report", "--verbose")[1].split())
 
     play(scene)
 
