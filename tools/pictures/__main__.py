@@ -1,8 +1,8 @@
-"""Takes the pictures in docs/pictures: the demo's status page, and the Grafana dashboard.
+"""Takes the pictures in docs/pictures: the status page, and the Grafana dashboard.
 
 Seeds and start times are fixed, so every run shows the same events; times differ by seconds. Run
 it again when the page or the dashboard changes. With the argument ``page``, it takes only the
-page's pictures, and with ``kill`` only that of one kill.
+page's pictures, with ``kill`` only that of one kill, and with ``fleet`` those of the fleet.
 """
 
 from __future__ import annotations
@@ -22,7 +22,8 @@ from playwright.sync_api import Browser, FloatRect, Page
 from chaosd.cli.sandbox import START, Stage
 from tests.browser.stages import asked, recovered, staged
 from tests.support.waiting import until
-from tools.pictures import dashboard
+from tools.fleet.simulation import Fleet
+from tools.pictures import dashboard, fleet
 from tools.pictures.chromium import MISSING, chromium, running
 from tools.pictures.files import FOLDER, ROOT
 from tools.pictures.history import add_history
@@ -52,19 +53,22 @@ _KILL = Picture("kill", "/kills/{kill}", "#fix .more")
 OF_THE_DEMO = (
     Picture("page-light", "/", "#recent"),
     Picture("page-dark", "/", "#recent", dark=True),
-    Picture("workloads-light", "/workloads", ".card"),
-    Picture("workloads-dark", "/workloads", ".card", dark=True),
+    Picture("workloads-light", "/workloads?show=tested", ".card"),
     _KILL,
     Picture("phone", "/", 844, width=390),
     Picture("why", "/why?target=shop/Deployment/search", ".card >> nth=1"),
+)
+OF_THE_FLEET = (
+    Picture("fleet-light", f"/{fleet.PAGE}", ".overview"),
+    Picture("fleet-dark", f"/{fleet.PAGE}", ".overview", dark=True),
 )
 MARGIN = 10
 
 
 def main(arguments: Sequence[str]) -> int:
     """Take all pictures, or those of the page."""
-    if list(arguments) not in ([], ["page"], ["kill"]):
-        sys.stderr.write("usage: python -m tools.pictures [page|kill]\n")
+    if list(arguments) not in ([], ["page"], ["kill"], ["fleet"]):
+        sys.stderr.write("usage: python -m tools.pictures [page|kill|fleet]\n")
         return 2
     executable = chromium()
     if executable is None:
@@ -73,7 +77,8 @@ def main(arguments: Sequence[str]) -> int:
     FOLDER.mkdir(parents=True, exist_ok=True)
     with ExitStack() as stack, tempfile.TemporaryDirectory() as folder:
         browser = stack.enter_context(running(executable))
-        scenes = _kill_scene() if "kill" in arguments else chain(_scenes(), _kill_scene())
+        single = {"kill": _kill_scene(), "fleet": _fleet_scene(Path(folder))}
+        scenes = single.get("".join(arguments)) or chain(_scenes(), *single.values())
         for address, pictures in scenes:
             for picture in pictures:
                 _take(browser, address, picture, Path(folder))
@@ -103,6 +108,12 @@ def _kill_scene() -> Iterator[tuple[str, Sequence[Picture]]]:
         recovered(stage, 1)
         kill = until(lambda: _measured_eviction(stage), "a failed request", 900)
         yield stage.address, [_KILL._replace(path=_KILL.path.format(kill=kill))]
+
+
+def _fleet_scene(folder: Path) -> Iterator[tuple[str, Sequence[Picture]]]:
+    """Two weeks after the first chart was fixed. That takes three minutes to play."""
+    evidence = Fleet().play(105).read_report()
+    yield fleet.write_page(evidence, folder), OF_THE_FLEET
 
 
 def _measured_eviction(stage: Stage) -> str | None:

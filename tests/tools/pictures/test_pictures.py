@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from tools.pictures.__main__ import OF_THE_DEMO
+from tools.pictures.__main__ import OF_THE_DEMO, OF_THE_FLEET
 from tools.pictures.chromium import chromium
 from tools.pictures.files import FOLDER, ROOT
 
 KILOBYTES = 300
-NAMES = {f"{item.name}.png" for item in OF_THE_DEMO} | {"dashboard.png", "resilience.png"}
+PAGES = (*OF_THE_DEMO, *OF_THE_FLEET)
+NAMES = {f"{item.name}.png" for item in PAGES} | {"dashboard.png", "resilience.png"}
 
 
 def test_exactly_the_expected_pictures_exist() -> None:
