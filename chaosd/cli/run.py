@@ -96,7 +96,7 @@ def sandbox(
     Prints its addresses and files, and runs until Ctrl-C.
     """
     if demo and scenario != "shop":
-        raise typer.BadParameter("the demo takes no other scenario", param_hint="--demo")
+        raise typer.BadParameter("leave out --scenario, or write shop", param_hint="--demo")
     if etcd is not None and scenario != "etcd":
         raise typer.BadParameter("it needs --scenario etcd", param_hint="--etcd")
     if file:
