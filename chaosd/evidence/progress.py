@@ -23,7 +23,7 @@ from chaosd.evidence.trials import Outcome, Trial, by_setup
 from chaosd.history.revision import has_new_setup, releases_since
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
-from chaosd.ledger.shown import Method, Served, Weakness
+from chaosd.ledger.shown import MAX_UNCHECKED, Method, Served, Weakness
 
 _RULED_OUT_WITH = {PRE_STOP_USES_GRACE_PERIOD: IGNORES_SIGTERM}
 """A pod that ended in time records only the second code as passed."""
@@ -143,7 +143,9 @@ def _is_at_same_port(earlier: Trial, later: Trial) -> bool:
     then, now = earlier.check.result, later.check.result
     if not (then.port and now.port):
         return True
-    return then.service == now.service and then.port not in now.unchecked
+    has_same_others = set(then.unchecked) == set(now.unchecked)
+    is_renamed = has_same_others and len(now.unchecked) < MAX_UNCHECKED
+    return then.service == now.service and (then.port == now.port or is_renamed)
 
 
 def _blind_spots(trial: Trial) -> frozenset[Blind]:

@@ -139,13 +139,17 @@ class Night(Struct, frozen=True):
     statuses: StatusLog = StatusLog()
 
     def encode(self) -> str:
-        """Encode it. If it is too large for a ConfigMap, statuses go first, then the findings."""
-        text = pack(msgspec.json.encode(self).decode())
+        """Encode it for a ConfigMap. Findings stay if they fit, and statuses get the rest."""
+        text = self._pack()
         if len(text) < MAX_DOCUMENT_BYTES:
             return text
-        if count := len(self.statuses.services):
-            return replace(self, statuses=self.statuses.first(count // 2)).encode()
-        return Night(self.began).encode()
+        if len(replace(self, statuses=StatusLog())._pack()) >= MAX_DOCUMENT_BYTES:
+            return Night(self.began, statuses=self.statuses).encode()
+        half = self.statuses.first(len(self.statuses.services) // 2)
+        return replace(self, statuses=half).encode()
+
+    def _pack(self) -> str:
+        return pack(msgspec.json.encode(self).decode())
 
     @classmethod
     def read(cls, text: str) -> Night:

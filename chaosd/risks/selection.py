@@ -21,7 +21,6 @@ from chaosd.ledger.failure_kind import FailureKind
 from chaosd.reasons import Code, Reasons
 from chaosd.risks.cluster import SelectorIndex
 from chaosd.risks.scan import Reader
-from chaosd.schedule.times import MeanTime
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.opt_in import NO_LABELS, OptInState
 from chaosd.victims.target import Scope
@@ -101,10 +100,10 @@ class Selection:
         is_taken = False
         for rules in self._filters_for(namespace.name):
             policy = rules.policy
-            if is_taken and not self._is_counted(policy):
-                continue
+            if is_taken and not self._has_queue:  # only rounds need the services of each policy
+                break
             spared = min(self._obstacles(rules, workload, namespace), key=_ORDER, default=None)
-            if spared is None and self._is_counted(policy):
+            if spared is None and self._has_queue:
                 self._taken[policy.name].add(str(workload.key))
             if policy.name not in self._deciding:
                 continue
@@ -115,12 +114,6 @@ class Selection:
             else:
                 is_taken = True
         return None if is_taken else max(obstacles, key=_ORDER)
-
-    def _is_counted(self, policy: Policy) -> bool:
-        """Whether a round depends on how many services it has."""
-        return self._has_queue and (
-            policy.draw == "evidence" or bool(policy.after) or isinstance(policy.schedule, MeanTime)
-        )
 
     def _filters_for(self, namespace: str) -> Iterator[Filter]:
         return (rules for rules in self._filters if rules.in_namespace(namespace))
@@ -156,11 +149,11 @@ class Selection:
             return
         counts = {
             policy.name: sum(self._is_in_queue(service, policy) for service in services)
-            for policy in filter(self._is_counted, policies)
+            for policy in policies
         }
         weekly = weekly_kills(self._configuration, counts, self._now)
         for policy in policies:
-            count, kills = counts.get(policy.name), weekly[policy.name]
+            count, kills = counts[policy.name], weekly[policy.name]
             if policy.draw == "evidence" and count and kills:
                 days = round(7 * count / kills, 1)
                 kind = intended_kind(policy)

@@ -108,4 +108,6 @@ def test_the_round_follows_schedules_and_limits(shop, ask):
     assert "Dry run. At 80 evictions a week, each service would have" in words(ask(file=FLEET))
     slow = words(ask(file=LIVE.replace("perDay: 36", "perDay: 1")))
     assert "At 5 evictions a week, each service has its turn every 5 weeks. Results can" in slow
+    idle = "  - {name: idle, target: pod, action: evict, schedule: {every: 1h}, select: {names: x}}"
+    assert "At 5 evictions" in words(ask(file=LIVE.replace("perDay: 36", "perDay: 1") + idle))
     assert "its turn" not in words(ask("shop"))  # the other namespaces were not read

@@ -104,6 +104,13 @@ CONFIRMED = retest(passed=[DROPS])
             ],
             *(PATCHED, "changed", [], []),
         ),
+        "the port left the Service": (
+            [
+                showed(20, drops(), check=replace(DOWN, port="http", unchecked=("admin",))),
+                retest(passed=[DROPS], check=replace(KEPT, port="admin")),
+            ],
+            *(PATCHED, "changed", [], []),
+        ),
         "the port got a name": (
             [
                 showed(20, drops(), check=replace(DOWN, port="80")),

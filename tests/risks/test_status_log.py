@@ -90,6 +90,12 @@ def test_long_names_cost_some_statuses_and_no_findings():
     assert 0 < len(night.statuses.services) < MAX_SERVICES
 
 
+def test_findings_that_are_too_large_cost_no_status():
+    log = play([showed(5)], [1])
+    huge = Risks(unread=(Random(0).randbytes(1_100_000).hex(),))
+    assert Night.read(Night(found=huge, statuses=log).encode()) == Night(statuses=log)
+
+
 def test_a_status_of_a_later_release_is_not_known():
     (change,) = StatusLog({WEB: Recorded(1, ((1, "splendid"),))}).correct(WEB, ())
     assert change.status is ServiceStatus.FORGOTTEN
