@@ -19,6 +19,7 @@ from typing import Annotated, Any, Literal, get_args
 
 from chaosd.config import types
 from chaosd.config.backup import EtcdBackup, RestoreDrill, SnapshotInterval
+from chaosd.config.front_door import FrontDoor
 from chaosd.config.headers import Header, check_headers
 from chaosd.config.take import Pods
 from chaosd.config.types import Keys, Mistakes, OrOne, OrWord, Word, WrittenAs, one_of, schema
@@ -774,6 +775,8 @@ class Configuration(Keys):
     """Your Alertmanager, for alerts that Prometheus doesn't know. They stop all kills, too."""
     probes: tuple[Probe, ...] = ()
     """Queries and URLs that must be healthy before, during and after a kill. At most 20."""
+    front_door: FrontDoor | None = None
+    """The load balancers through which evictions are also checked. By default none is called."""
     messages: Messages = Messages()
     """Where chaosd sends messages."""
     policies: tuple[Policy, ...]

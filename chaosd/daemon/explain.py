@@ -304,7 +304,10 @@ class Explainer:
         if self.api is None or policy.target is not TargetKind.POD:
             return None
         target = self.targets[policy.target]
-        return read_best_result(self.api, target, self._scope(policy), workload, pods, examined)
+        refusals = self.ledger.refusing_hosts
+        return read_best_result(
+            self.api, target, self._scope(policy), workload, pods, examined, refusals=refusals
+        )
 
     def _notes(self, drawn: WorkloadPods) -> Iterator[str]:
         if drawn.uncounted:

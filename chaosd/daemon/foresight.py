@@ -9,8 +9,9 @@ from msgspec.structs import replace
 from chaosd.calls import CallFailed
 from chaosd.evidence.best_result import BestResult, judge_best_case
 from chaosd.history.kinds import planned_kind
-from chaosd.kill.measure import Consent, measured_subject, why_turned_off
+from chaosd.kill.measure import Consent, listed_doors, measured_subject, why_turned_off
 from chaosd.kube.api import Api
+from chaosd.ledger.refusing_hosts import HostRefusals, hosts_to_leave_alone
 from chaosd.ledger.shown import ServiceCheck, Shown
 from chaosd.measure.best_case import read_best_case
 from chaosd.measure.service.destination import describe_read_failure
@@ -25,6 +26,8 @@ def read_best_result(
     workload: Candidate,
     pods: Sequence[Candidate],
     examined: Examined,
+    *,
+    refusals: HostRefusals,
 ) -> BestResult | None:
     """The best result of killing the ``examined`` one of its ``pods``. Dry runs count as live."""
     if examined.victim is None:
@@ -37,8 +40,10 @@ def read_best_result(
     else:
         subject = measured_subject(target, scope, workload, pods, examined.victim.name)
         consent = Consent(pods[0].seen.pods)  # they were just read
+        subject = replace(subject, read_consent=lambda: consent)
+        door = listed_doors(scope.configuration, lambda: hosts_to_leave_alone(refusals, scope.now))
         try:
-            shown = read_best_case(api, policy, replace(subject, read_consent=lambda: consent))
+            shown = read_best_case(api, policy, subject, door)
         except CallFailed as error:
             return BestResult(None, as_sentence(describe_read_failure("find its Service", error)))
     if shown is None:

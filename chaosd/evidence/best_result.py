@@ -14,7 +14,7 @@ from chaosd.evidence.trials import Outcome
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Verdict
-from chaosd.ledger.shown import Failover, Shown
+from chaosd.ledger.shown import DoorResult, Failover, Shown
 from chaosd.ledger.witnessed import Counters, Witnessed
 from chaosd.text import as_sentence
 
@@ -23,10 +23,12 @@ class BestResult(Struct, frozen=True, rename="camel"):
     """The ``outcome`` of a kill if nothing goes wrong; None if chaosd could not find out.
 
     ``advice`` has the one step that would show more, or why there would be no measurement.
+    ``load_balancer`` says how that would be checked, or why not; None if chaosd knows of none.
     """
 
     outcome: Outcome | None
     advice: str | None = None
+    load_balancer: str | None = None
 
     @property
     def text(self) -> str:
@@ -71,6 +73,11 @@ def judge_best_case(
         with_data=(workload,) if keeps_data else (),
     )
     trial = assess(kill).trials[workload]
+    door = _describe_door(shown.front_door) if shown.front_door else None
     if trial.outcome is Outcome.UNMEASURED:
-        return BestResult(trial.outcome, as_sentence(trial.measurement.why))
-    return BestResult(trial.outcome, next_step(trial.coverage.blind_spots))
+        return BestResult(trial.outcome, as_sentence(trial.measurement.why), door)
+    return BestResult(trial.outcome, next_step(trial.coverage.blind_spots), door)
+
+
+def _describe_door(door: DoorResult) -> str:
+    return f"not checked, because {door.why}" if door.why else f"checked through {door.route}"

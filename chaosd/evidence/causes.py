@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 
-from chaosd.evidence.codes import LOSES_DATA, NOT_SERVED
+from chaosd.evidence.codes import BALANCER_LAGS, LOSES_DATA, NOT_SERVED
 from chaosd.evidence.judged_workload import Judgement
 from chaosd.evidence.patches import common_remedy, for_any_container, is_patch, patch_settings
 from chaosd.evidence.progress import ToFix
@@ -121,6 +121,9 @@ def _build_cause(code: str, action: FailureKind | None, members: Sequence[_Membe
     of_chart = None
     if chart and not of_all:
         of_chart = common_remedy(each.remedy for service, each in members if service.chart == chart)
+    if code == BALANCER_LAGS and len(services) > 1:
+        # In a chart, that long sleep would also slow the services that have no balancer.
+        of_all = of_chart = None
     return Cause(
         code=code,
         action=action,

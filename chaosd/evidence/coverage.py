@@ -34,6 +34,7 @@ class Basis(OpenEnum):
     FAILOVER = "failover"
     WITNESS = "witness"
     READINESS = "readiness"
+    URL = "url"
 
 
 CHECKED_BY: dict[Basis, str] = {
@@ -45,6 +46,7 @@ CHECKED_BY: dict[Basis, str] = {
     Basis.FAILOVER: "the time until there was a leader again",
     Basis.WITNESS: "its witness",
     Basis.READINESS: "the pod's readiness and restarts",
+    Basis.URL: "requests for a URL",
 }
 """Each basis in words that follow "checked by"."""
 
@@ -150,8 +152,15 @@ def with_unchecked_data(coverage: Coverage, workload: str) -> Coverage:
 
 def with_unchecked_balancer(coverage: Coverage, workload: str) -> Coverage:
     """chaosd calls the cluster IP, and can't know which address a witness calls."""
-    step = "watch the balancer's 5xx errors during a kill"
-    spot = BlindSpot(workload, Blind.LOAD_BALANCER, "load balancer", step)
+    step = "list it under frontDoor, and evict one pod (docs/front-door.md)"
+    return with_balancer_spot(coverage, workload, step)
+
+
+def with_balancer_spot(
+    coverage: Coverage, workload: str, step: str, what: str = "load balancer"
+) -> Coverage:
+    """Add a load balancer that was not checked, in its place among the blind spots."""
+    spot = BlindSpot(workload, Blind.LOAD_BALANCER, what, step)
     spots = coverage.blind_spots
     # It can fail callers for minutes, and a cut request fails only one.
     lesser = (Blind.IN_FLIGHT, Blind.PORTS)

@@ -9,6 +9,8 @@ from enum import StrEnum
 from msgspec import Struct
 
 from chaosd.evidence.codes import (
+    BALANCER_LAGS,
+    BALANCER_OUTLASTS_SLEEP,
     DROPS_CONNECTIONS,
     IGNORES_SIGTERM,
     NO_READY_ENDPOINT,
@@ -25,9 +27,20 @@ from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import MAX_UNCHECKED, Method, Served, Weakness
 
-_RULED_OUT_WITH = {PRE_STOP_USES_GRACE_PERIOD: IGNORES_SIGTERM}
-"""A pod that ended in time records only the second code as passed."""
-_FAIL_NEW_CONNECTIONS = (DROPS_CONNECTIONS, NO_READY_ENDPOINT, READY_TOO_EARLY, STAYS_IN_SERVICE)
+_RULED_OUT_WITH = {
+    PRE_STOP_USES_GRACE_PERIOD: IGNORES_SIGTERM,
+    BALANCER_OUTLASTS_SLEEP: BALANCER_LAGS,
+}
+"""A kill that rules out both records only the second code as passed."""
+_OF_BALANCER = (BALANCER_LAGS, BALANCER_OUTLASTS_SLEEP)
+"""Two readings of one failure, with opposite advice. The newer replaces the older."""
+_FAIL_NEW_CONNECTIONS = (
+    DROPS_CONNECTIONS,
+    NO_READY_ENDPOINT,
+    READY_TOO_EARLY,
+    STAYS_IN_SERVICE,
+    *_OF_BALANCER,
+)
 """Only these weaknesses can explain a failed Service check."""
 _CAN_HIDE_A_FAILURE = frozenset({Blind.DATA, Blind.CALLERS, Blind.REQUESTS, Blind.RECONNECTING})
 
@@ -115,6 +128,10 @@ class _Finding(Struct, frozen=True):
         is_seen_at_port = self.code == NOT_SERVED or self.code in _FAIL_NEW_CONNECTIONS
         if is_seen_at_port and not _is_at_same_port(self.trial, later):
             return False
+        if self.code in _OF_BALANCER and _route_of(self.trial) != _route_of(later):
+            door = later.shown.front_door
+            if door is None or door.other:  # the balancer that failed may still be there
+                return False
         if self.weakness:
             return _RULED_OUT_WITH.get(self.code, self.weakness.key) in later.shown.passed
         is_repeat = (later.kind, later.subject) == (self.trial.kind, self.trial.subject)
@@ -146,6 +163,10 @@ def _is_at_same_port(earlier: Trial, later: Trial) -> bool:
     has_same_others = set(then.unchecked) == set(now.unchecked)
     is_renamed = has_same_others and len(now.unchecked) < MAX_UNCHECKED
     return then.service == now.service and (then.port == now.port or is_renamed)
+
+
+def _route_of(trial: Trial) -> str | None:
+    return trial.shown.front_door.route if trial.shown.front_door else None
 
 
 def _blind_spots(trial: Trial) -> frozenset[Blind]:
@@ -200,6 +221,8 @@ class Progress:
         findings = [_Finding(trial, weakness) for weakness in trial.stored_weaknesses]
         if trial.failed:
             findings.append(_Finding(trial))
+        if any(finding.code in _OF_BALANCER for finding in findings):
+            self._forget_balancer()
         for finding in findings:
             self._open[finding.key] = finding
             self._unconfirmed.pop(finding.key, None)
@@ -218,6 +241,12 @@ class Progress:
         if is_first_of_setup or self.changes[-1].status is not self.status:
             self.changes.append(StatusChange(trial.at, self.status))
 
+    def _forget_balancer(self) -> None:
+        for findings in (self._open, self._unconfirmed):
+            for key, finding in [*findings.items()]:
+                if (finding.explained_by or {finding.code}) <= set(_OF_BALANCER):
+                    del findings[key]
+
     def _retest_old_setups(self, trial: Trial) -> None:
         for key, finding in [*self._unconfirmed.items()]:
             if finding.is_ruled_out_by(trial):
@@ -233,7 +262,7 @@ class Progress:
             if finding.weakness:
                 is_gone = finding.is_absent_from(trial)
             else:
-                causes = finding.explained_by
+                causes = {_RULED_OUT_WITH.get(code, code) for code in finding.explained_by}
                 is_gone = is_fixed and bool(causes) and causes <= trial.shown.passed.keys()
             if is_gone:
                 del self._open[key]

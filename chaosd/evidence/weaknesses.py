@@ -8,6 +8,8 @@ from msgspec import Struct
 
 from chaosd.evidence.assessment import Assessment
 from chaosd.evidence.codes import (
+    BALANCER_LAGS,
+    BALANCER_OUTLASTS_SLEEP,
     CLOSES_WITHOUT_GOAWAY,
     CUTS_REQUESTS,
     DROPS_CONNECTIONS,
@@ -40,6 +42,8 @@ TITLES = {
     LOSES_DATA: "Persist and replicate each write",
     LONG_OUTAGE: "Shorten the outage",
     DROPS_CONNECTIONS: "Add a preStop sleep",
+    BALANCER_LAGS: "Sleep in preStop until the load balancer lets go",
+    BALANCER_OUTLASTS_SLEEP: "Tell the load balancer before a pod stops",
     CUTS_REQUESTS: "Finish requests in flight on SIGTERM",
     CLOSES_WITHOUT_GOAWAY: "Stop the gRPC server gracefully",
     READY_TOO_EARLY: "Make the readiness probe wait until it serves",
@@ -63,6 +67,8 @@ PROBLEMS = {
     LOSES_DATA: "Loses acknowledged writes",
     LONG_OUTAGE: "Is down for too long",
     DROPS_CONNECTIONS: "Drops requests at each deploy",
+    BALANCER_LAGS: "Its load balancer uses stopped pods",
+    BALANCER_OUTLASTS_SLEEP: "Its load balancer outlasts any sleep",
     CUTS_REQUESTS: "Cuts requests in flight",
     CLOSES_WITHOUT_GOAWAY: "Closes gRPC connections abruptly",
     READY_TOO_EARLY: "Ready before it serves",

@@ -112,6 +112,6 @@ def _drop_details(record: _Record) -> None:
     shown.pop("bystanders", None)
     if shown.get("blind"):
         shown["blind"] = NOT_KEPT
-    for check in shown.get("checks", {}).values():
+    for check in (*shown.get("checks", {}).values(), shown.get("frontDoor", {})):
         if check.get("why"):
             check["why"] = NOT_KEPT

@@ -30,6 +30,7 @@ from chaosd.kill.context import Context
 from chaosd.kill.cooldown import cooldown_reasons, impact_cooldown_reasons
 from chaosd.kill.events import EventPublisher
 from chaosd.kill.executor import MAX_TRIES, SEND_WITHIN, Executor, failed_call_reason
+from chaosd.kill.front_door import plan_front_door
 from chaosd.kill.guards import examine
 from chaosd.kill.lasting import with_lasting_fault
 from chaosd.kill.limits import Reservations, limit_reasons
@@ -422,15 +423,18 @@ class Attempt:
             return None
         # Earlier attempts of the same slot may have used up some of the time.
         late = (context.clock.now() - self._slot.at).total_seconds()
+        shutdown = follows_shutdown(self._policy) and not self._slot.placebo
+        door = plan_front_door(context, self._configuration, workload.workload)
         return Plan(
             intent_id(self._action_id),
             victim,
             subjects,
-            shutdown=follows_shutdown(self._policy) and not self._slot.placebo,
+            shutdown=shutdown,
             late=late,
             check=facts_of_policy(self._policy).check,
             hold=self._policy.hold.total_seconds(),
             needs_good_baseline=self._pretest.applies_to(examined),
+            front_door=door if shutdown else None,
         )
 
     def _take_baseline(self, plan: Plan) -> str | None:

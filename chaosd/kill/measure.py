@@ -11,13 +11,14 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.actions import CheckName, facts_of, facts_of_policy
-from chaosd.config.model import Action, BudgetMode, Policy, Select, TargetKind
+from chaosd.config.front_door import FrontDoor
+from chaosd.config.model import Action, BudgetMode, Configuration, Policy, Select, TargetKind
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SHUTDOWN_PROBE, SLOW_PATH, read_keys
 from chaosd.k8s.owner_values import parse_switch
 from chaosd.k8s.pods import Pod
 from chaosd.ledger.ledger import Intent, Victim
-from chaosd.ledger.shown import CheckCause, ServiceCheck, Shown
+from chaosd.ledger.shown import CheckCause, DoorResult, ServiceCheck, Shown
 from chaosd.reasons import Code
 from chaosd.victims.opt_in import ErrorVeto, ignored_keys
 from chaosd.victims.target import Candidate, Impact, Scope, Target
@@ -70,6 +71,32 @@ class Subject(Struct, frozen=True):
     """What is wrong with those of its labels and annotations that have no effect."""
 
 
+class DoorPlan(Struct, frozen=True):
+    """The check at the front door: through a ``listed`` balancer, or of a person's ``url``.
+
+    ``why_stopped`` is asked each second. ``read_earlier`` returns the workload's results, newest
+    first, or None if they are unknown. It can raise CallFailed.
+    """
+
+    listed: FrontDoor | None = None
+    url: str | None = None
+    reads_all_namespaces: bool = True
+    refusing_hosts: Callable[[], frozenset[str]] = frozenset
+    note_refusal: Callable[[str], None] = lambda _: None
+    why_stopped: Callable[[], str | None] = lambda: None
+    read_earlier: Callable[[], list[DoorResult] | None] = lambda: None
+
+
+def listed_doors(
+    configuration: Configuration, refusing_hosts: Callable[[], frozenset[str]]
+) -> DoorPlan | None:
+    """A plan that is enough to find a front door. None if the configuration lists none."""
+    if configuration.front_door is None:
+        return None
+    reads_all = configuration.namespaces is None
+    return DoorPlan(configuration.front_door, None, reads_all, refusing_hosts)
+
+
 class Plan(Struct, frozen=True):
     """What to measure if the intent ``intent_id`` kills ``victim``, a pod or a node.
 
@@ -88,6 +115,8 @@ class Plan(Struct, frozen=True):
     """The policy's ``hold`` in seconds, for a fault that lasts."""
     needs_good_baseline: bool = False
     """Whether the kill is called off if a try fails before it."""
+    front_door: DoorPlan | None = None
+    """Only for the eviction of one pod."""
 
     @property
     def ignored(self) -> tuple[str, ...]:

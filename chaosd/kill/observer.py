@@ -30,7 +30,7 @@ from chaosd.kill.rescue import Rescue
 from chaosd.kill.retention import are_all_surveyed, longest_retention, needs_of
 from chaosd.kill.steps import Steps
 from chaosd.kill.thawing import Thawing, is_settling
-from chaosd.kill.verdict import decide
+from chaosd.kill.verdict import Decision, decide
 from chaosd.kill.witness_watch import WitnessWatch
 from chaosd.ledger.ledger import Halt, Intent, Ledger, Result, StepState, Verdict
 from chaosd.ledger.rules import (
@@ -84,6 +84,7 @@ class Observer:
         self._was_full = False
         self._due: dict[tuple[str, str], float] = {}  # when to check an intent again
         self._down_at: dict[str, datetime] = {}  # when it was last seen not to have recovered
+        self._held: dict[str, tuple[Recovery, Decision]] = {}  # recoveries that await a check
 
     def step(self) -> datetime:
         """Check every open intent once. Returns when to run again."""
@@ -190,6 +191,7 @@ class Observer:
         self._due = {}
         followed = {intent.id for intent in ledger.holding()}
         self._down_at = {key: at for key, at in self._down_at.items() if key in followed}
+        self._held = {key: held for key, held in self._held.items() if key in followed}
         for intent in ledger.holding():
             if intent.id in self._context.work.executing:
                 continue
@@ -306,13 +308,28 @@ class Observer:
         if not self._context.clock.doubt():
             self._down_at[intent.id] = now
 
+    def _decide(self, intent: Intent, now: datetime) -> tuple[Recovery, Decision]:
+        """A recovery is decided when it is seen, but waits for the check at the front door."""
+        context = self._context
+        if held := self._held.get(intent.id):
+            recovery, decision = held
+        else:
+            recovery = self._read_recovery(intent, now)
+            may_blame = context.loaded.configuration is not None
+            down_at = self._down_at.get(intent.id)
+            decision = decide(intent, recovery, now, down_at, may_blame=may_blame)
+        meter = context.instruments.kill_meter
+        may_wait = decision.recovered_at is not None and now < intent.recover_by
+        if may_wait and meter and meter.is_watching(intent) and not context.clock.doubt():
+            self._held[intent.id] = recovery, decision
+            return recovery, Decision(None, f"{decision.seen}; checking its load balancer")
+        return recovery, decision
+
     def _watch_recovery(self, intent: Intent) -> None:
         """Give the verdict on a killed workload, once it can be decided."""
         context = self._context
         now = self._context.clock.now()
-        recovery = self._read_recovery(intent, now)
-        may_blame = context.loaded.configuration is not None
-        decision = decide(intent, recovery, now, self._down_at.get(intent.id), may_blame=may_blame)
+        recovery, decision = self._decide(intent, now)
         # A verdict depends on the time, so it waits while the clock is in doubt.
         verdict = None if context.clock.doubt() else decision.verdict
         seen = decision.seen

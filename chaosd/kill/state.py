@@ -35,6 +35,9 @@ class KillMeter(Protocol):
         If the plan needs a good baseline and a try fails, it stops, and returns the error.
         """
 
+    def is_watching(self, intent: Intent) -> bool:
+        """Whether its front door is being checked, so that the kill must keep its locks."""
+
 
 class EtcdMeter(Protocol):
     """Measures what a kill costs the etcd clusters that it holds."""

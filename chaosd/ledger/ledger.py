@@ -21,6 +21,7 @@ from chaosd.ledger.action_state import Cut, Freeze, Group, Role
 from chaosd.ledger.broken import BrokenPod
 from chaosd.ledger.cascades import CascadePlacebos
 from chaosd.ledger.failing_checks import FailingCheck
+from chaosd.ledger.refusing_hosts import HostRefusal
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.witnessed import Baseline, Loss, LostCount
 from chaosd.reasons import Reason
@@ -642,6 +643,8 @@ class Ledger(Struct, frozen=True, rename="camel"):
     """The pods that stayed broken, by their workload's key. They don't count as serving."""
     failing_checks: dict[str, FailingCheck] = field(default_factory=dict)
     """The workloads that were passed over because their check failed beforehand, by their key."""
+    refusing_hosts: dict[str, HostRefusal] = field(default_factory=dict)
+    """The hosts that answered 403 or 429 at the front door, by ``namespace/host``."""
     packed_outcomes: str = ""
     """Only in the stored text of a large ledger: see :mod:`chaosd.ledger.packing`."""
 

@@ -63,7 +63,8 @@ class Salvage(Struct, frozen=True):
 def salvage(text: str) -> Salvage:
     """Keep every entry of a damaged text that can be read.
 
-    Requests, which last only a minute, placebo runs and failing checks are left out.
+    Requests, which last only a minute, placebo runs, failing checks and refusing hosts are left
+    out.
     """
     reader = _Reader(text)
     halt, paused = reader.read_halts()

@@ -237,6 +237,56 @@ class Moments(Struct, frozen=True, omit_defaults=True):
     """The first try that its successor answered."""
 
 
+class DoorCause(OpenEnum):
+    """Why a front door was not checked. It has the reasons that change the next step."""
+
+    NO_PATH = "noPath"
+    NOT_LISTED = "notListed"
+    OTHER_SERVICE = "otherService"
+    """The balancer uses another Service or port than the one that is checked."""
+    UNCLEAR_ROUTE = "unclearRoute"
+    RIVAL = "rivalRoute"
+    BYPASSED = "bypassed"
+    """A pod's requests to the Service's address never reach its balancer."""
+    FAILS_BEFORE = "failsBefore"
+    CACHE = "cache"
+    REFUSED = "refused"
+    """The host answered 403 or 429."""
+    TOO_MANY_PODS = "tooManyPods"
+    INCONCLUSIVE = "inconclusive"
+
+
+class DoorResult(Struct, frozen=True, rename="camel", omit_defaults=True):
+    """What requests through a load balancer met. Times are seconds since the eviction."""
+
+    route: str = ""
+    """Such as "Ingress web". Empty if none was chosen."""
+    served: Served = Served.NOT_MEASURED
+    why: str | None = None
+    """In a few words, why it was not measured."""
+    cause: DoorCause | None = None
+    pods: int = 0
+    """How many pods shared the requests."""
+    tries: int = 0
+    failed: int = 0
+    slow: int = 0
+    """How many succeeded only after 0.9 s, as when a proxy retries. They are not judged."""
+    failures: tuple[Burst, ...] = ()
+    tried: float | None = None
+    """The last request."""
+    ended: float | None = None
+    """When the victim was first seen to have ended."""
+    other: str | None = None
+    """Another balancer of the same pods, which was not checked."""
+    is_url: bool = False
+    """Whether a person gave the URL, so that nothing ties it to the workload."""
+
+    @property
+    def seconds(self) -> float:
+        """From the first failure to the last."""
+        return round(self.failures[-1].last - self.failures[0].first, 1) if self.failures else 0.0
+
+
 class Shown(Struct, frozen=True, omit_defaults=True):
     """What a kill showed about its workload."""
 
@@ -269,6 +319,8 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     """None unless that pod was watched."""
     ignored: tuple[str, ...] = ()
     """What is wrong with the first few labels and annotations that had no effect."""
+    front_door: DoorResult | None = field(default=None, name="frontDoor")
+    """None unless ``frontDoor`` is configured, and an evicted pod may have a load balancer."""
 
     @property
     def has_service_check(self) -> bool:

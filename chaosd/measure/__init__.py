@@ -4,6 +4,7 @@ Read ``sampler`` first: its table has a sampler for each check. Each folder has 
 
 - ``service``: which Service is measured, and whether its callers were served
 - ``shutdown``: how an evicted pod stops, and how its successor starts
+- ``front_door``: whether a load balancer goes on using that pod
 - ``freeze`` and ``cut``: what these two actions show
 - ``aftermath``: the failover, and who else was hurt
 - ``traffic``: what real callers saw, according to Prometheus

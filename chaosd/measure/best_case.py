@@ -13,12 +13,13 @@ from msgspec.structs import replace
 from chaosd.actions import CheckName, facts_of_policy
 from chaosd.config.model import Policy
 from chaosd.evidence.codes import CUTS_REQUESTS
-from chaosd.kill.measure import BASELINE, Subject, follows_shutdown
+from chaosd.kill.measure import BASELINE, DoorPlan, Subject, follows_shutdown
 from chaosd.kube.api import Api
 from chaosd.ledger.cut_shown import CutOff, CutPod
 from chaosd.ledger.shown import Served, ServiceCheck, Shown
 from chaosd.measure.cut.requests import choose_request
 from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze
+from chaosd.measure.front_door.foresight import read_best_door
 from chaosd.measure.service.check import KillTimes, Observed, check_service, with_ports
 from chaosd.measure.service.containers import Container, ServingPod
 from chaosd.measure.service.destination import Destination
@@ -29,13 +30,19 @@ _SAMPLES_PER_SECOND = 2
 _RECOVERY_SECONDS = 5.0
 
 
-def read_best_case(api: Api, policy: Policy, subject: Subject) -> Shown | None:
+def read_best_case(
+    api: Api, policy: Policy, subject: Subject, door: DoorPlan | None = None
+) -> Shown | None:
     """None if the policy's check has no row in ``BEST_CASES``. Raises CallFailed."""
     best_case = BEST_CASES.get(facts_of_policy(policy).check)
     if best_case is None:
         return None
     pod = read_pod_as_written(api, subject.workload.namespace, subject.pod)
-    return best_case(policy, subject, pod, Destination(api, subject, pod, connects=False))
+    destination = Destination(api, subject, pod, connects=False)
+    shown = best_case(policy, subject, pod, destination)
+    if door is None or not follows_shutdown(policy):
+        return shown
+    return replace(shown, front_door=read_best_door(api, door, subject, pod, destination))
 
 
 def _flawless(destination: Destination, seconds: float) -> Observed:

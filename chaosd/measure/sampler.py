@@ -7,6 +7,7 @@ from contextlib import closing
 from functools import partial
 from threading import Event, Semaphore
 from typing import Protocol
+from weakref import WeakValueDictionary
 
 from msgspec.structs import replace
 
@@ -18,6 +19,7 @@ from chaosd.ledger.shown import Moments, Shown
 from chaosd.measure.client.dial import TIMEOUT, Start
 from chaosd.measure.cut.sampler import CutSampler
 from chaosd.measure.freeze.sampler import FreezeSampler
+from chaosd.measure.front_door.sampler import FrontDoorSampler, door_patience
 from chaosd.measure.service.sampler import ServiceSampler
 from chaosd.measure.shutdown.holders import longest_wait
 from chaosd.measure.shutdown.samples import POD_TIMEOUT
@@ -94,6 +96,7 @@ class KillMeter:
         self._start = start
         self._traffic = RealTraffic(process, api, start)
         self._slots = Semaphore(_MAX_MEASUREMENTS)
+        self._doors: WeakValueDictionary[str, FrontDoorSampler] = WeakValueDictionary()
 
     def begin(self, plan: Plan, seconds: float) -> str | None:
         """Start measuring, and block for ``seconds`` while the baseline is taken.
@@ -107,14 +110,26 @@ class KillMeter:
             clock = self._api.clock
             self._start(partial(self._watch, plan, clock.boot() + seconds, ready))
             first_try = TIMEOUT if plan.needs_good_baseline else 0.0
-            ready.wait(clock.real(seconds) + POD_TIMEOUT + first_try + longest_wait(plan, clock))
+            baseline = clock.real(seconds + door_patience(plan))
+            ready.wait(baseline + POD_TIMEOUT + first_try + longest_wait(plan, clock))
             ready.set()
         return ready.error
+
+    def is_watching(self, intent: Intent) -> bool:
+        """Whether its front door is being checked, so that the kill must keep its locks."""
+        sampler = self._doors.get(intent.victim.uid)
+        return sampler is not None and sampler.is_watching
+
+    def _new_sampler(self, plan: Plan) -> Sampler:
+        if plan.front_door is None:
+            return SAMPLERS[plan.check](self._api, plan)
+        sampler = self._doors[plan.victim.uid] = FrontDoorSampler(self._api, plan, plan.front_door)
+        return sampler
 
     def _watch(self, plan: Plan, until: float, ready: _Baseline) -> None:
         """Take the baseline until a time of the boot clock, set ``ready``, and follow the kill."""
         try:
-            sampler = SAMPLERS[plan.check](self._api, plan)
+            sampler = self._new_sampler(plan)
             with closing(sampler):
                 sampler.begin(self._start, until)
                 if ready.is_set():

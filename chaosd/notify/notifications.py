@@ -18,7 +18,7 @@ from chaosd.evidence.account import Account, tell, tell_intent, tell_loss
 from chaosd.evidence.assessment import Assessment, assess, assess_intent
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.service import has_probed_pods
-from chaosd.evidence.checks.table import checks_of_intent
+from chaosd.evidence.checks.table import check_types, checks_of_intent
 from chaosd.evidence.codes import NOT_SERVED
 from chaosd.evidence.completeness import has_deciding_measurement, may_outcome_change
 from chaosd.evidence.witness import witness_weaknesses
@@ -447,7 +447,7 @@ def _notify_weaknesses(situation: Situation, sent: SentLog) -> Iterator[Notifica
 
 def _weakness_source(intent: Intent) -> tuple[str, type[Check], str | None]:
     check = checks_of_intent(intent, intent.workload)[-1]
-    return intent.workload, type(check), check.subject
+    return intent.workload, check_types(check.kind)[-1], check.subject
 
 
 def _notify_cascades(situation: Situation) -> Iterator[Notification]:

@@ -34,6 +34,9 @@ from chaosd.kube.resources import (
     API_SERVICES,
     AUTOSCALERS,
     BUDGETS,
+    GATEWAYS,
+    HTTP_ROUTES,
+    INGRESSES,
     MUTATING_WEBHOOKS,
     PERSISTENT_VOLUMES,
     SERVICES,
@@ -73,6 +76,7 @@ _MEASURED = tuple(
     f"live {kills} shutdownProbe"
     for kills in ("evict", "pod crash", "freeze", "cut", "drain", "node respect")
 )
+_AT_DOOR = "live evict shutdownProbe frontDoor"
 _WITNESSED = ("node", "etcd", *(f"pod {action}" for action in KINDS[TargetKind.POD].actions))
 
 TABLE = (
@@ -229,6 +233,14 @@ TABLE = (
         "reading the exit code of an evicted pod (shutdownProbe)",
         "live evict shutdownProbe",
     ),
+    *(
+        _optional(where, resource.full_name, verb, "finding a load balancer (frontDoor)", _AT_DOOR)
+        for where, resource, verb in (
+            ("read", INGRESSES, "list"),
+            ("read", HTTP_ROUTES, "list"),
+            ("cluster", GATEWAYS, "get"),
+        )
+    ),
     _permission(
         "helper",
         "pods",
@@ -312,7 +324,11 @@ def _namespaces_for(
     named = configuration.namespaces
     helper = configuration.helper
     everywhere: Sequence[str | None] = [None] if named is None else named
-    policies = [policy for policy in configuration.policies if _is_needed_by(permission, policy)]
+    policies = [
+        policy
+        for policy in configuration.policies
+        if _is_needed_by(permission, policy, configuration)
+    ]
     if permission.when and not policies:
         return []
     if permission.where in _FIXED_NAMESPACES:
@@ -337,13 +353,15 @@ def _namespaces_for(
     return everywhere
 
 
-def _is_needed_by(permission: Right, policy: Policy) -> bool:
+def _is_needed_by(permission: Right, policy: Policy, configuration: Configuration) -> bool:
     """Whether all words of one of the permission's conditions are true of a policy."""
     facts = {str(policy.target), str(policy.action), str(policy.pdb)}
     if not policy.dry_run:
         facts.add("live")
     if policy.shutdown_probe:
         facts.add("shutdownProbe")
+    if configuration.front_door:
+        facts.add("frontDoor")
     if policy.has_role and not (policy.leader and policy.leader.labels):
         is_system = policy.leader and is_system_lease(policy.leader.lease or "")
         facts.add("systemLease" if is_system else "lease")

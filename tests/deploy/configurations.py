@@ -9,6 +9,7 @@ from tests.deploy.tools import NAMESPACE, Json
 ALWAYS = {"allow": "always"}
 HELPER = {"namespace": "helpers", "image": "registry.example/chaosd@sha256:" + 64 * "a"}
 EVERY_KIND = ["Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod", "Db"]
+DOOR = {"classes": ["nginx"], "addresses": ["192.0.2.0/28"], "ports": [8443]}
 BY_LABEL = {"labels": "role=primary"}
 ENDPOINTS = {"name": "main", "endpoints": ["https://10.0.0.1:2379"]}
 PODS = {"name": "main", "pods": {"namespace": "shop", "labels": "app=etcd"}}
@@ -36,6 +37,9 @@ CONFIGURATIONS: dict[str, Json] = {
     "nothing": {"policies": []},
     "unsaid dry run": {"policies": [policy()]},
     "live": live(policy()),
+    "front door": live(policy(), frontDoor=DOOR),
+    "front door, dry run": {"policies": [policy()], "frontDoor": DOOR},
+    "front door, namespaced": live(policy(), frontDoor=DOOR, namespaces=["shop"], seed="a"),
     "live bypass": live(policy(pdb="bypass")),
     "system lease": live(
         policy(member="leader", leader={"lease": "kube-system/x"}, select={"namespaces": ["shop"]})

@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from chaosd.loading.load import load_text
+from tests.deploy.configurations import CONFIGURATIONS
 from tests.deploy.tools import CHART, ROOT, Helm, Json, parse_objects
 
 ALWAYS_THERE = {
@@ -171,6 +172,14 @@ def test_the_network_policy(helm: Helm) -> None:
     assert spec["ingress"] == [{"ports": [{"port": "http", "protocol": "TCP"}], "from": [peer]}]
     ports = [port["port"] for rule in spec["egress"] for port in rule["ports"]]
     assert ports == [443, 6443, 53, 53, 5353, 5353, 9090, 9090]  # witnesses, and the extra rule
+
+
+def test_only_a_configured_front_door_can_be_reached(helm: Helm) -> None:
+    for name in ("live", "front door", "front door, dry run"):
+        values = {"networkPolicy": {"enabled": True}, "config": CONFIGURATIONS[name]}
+        rules = helm.one("NetworkPolicy", values)["spec"]["egress"]
+        ports = {port.get("port") for rule in rules for port in rule["ports"]}
+        assert (8443 in ports) == (name == "front door")
 
 
 def test_the_page_is_open_to_the_cluster_only_by_name(helm: Helm) -> None:

@@ -10,7 +10,16 @@ from chaosd.config.model import Action, TargetKind
 from chaosd.evidence.codes import KEEPS_FAILING
 from chaosd.ledger.action_state import Group, Thaw
 from chaosd.ledger.ledger import Intent, StepAction, StepState, Verdict
-from chaosd.ledger.shown import Failover, Method, Served, ServiceCheck, Shown, Weakness
+from chaosd.ledger.shown import (
+    Burst,
+    DoorResult,
+    Failover,
+    Method,
+    Served,
+    ServiceCheck,
+    Shown,
+    Weakness,
+)
 from chaosd.ledger.witnessed import WitnessFault
 from tests.report.stories import CART, INTENTS, NODE, SERVED, START, killed, step
 from tests.report.witness_stories import LOST, SLOW, SOUND, witnessed
@@ -24,7 +33,14 @@ UNCLEAR_EVICTION = replace(DRAIN.steps[2], state=StepState.UNCLEAR)
 REQUESTS = replace(SERVED, method=Method.PATH)
 ENDPOINTS = ServiceCheck(Served.YES, "web", Method.ENDPOINTS)
 ERRORS = Weakness(KEEPS_FAILING, "users got 900 errors")
+DOOR = DoorResult("Ingress web", Served.YES, pods=2, tries=550, tried=55.0, ended=5.0)
+LAGGING = replace(DOOR, served=Served.NO, failed=104, failures=(Burst(4.1, 24.9, 104),))
 KILLS = INTENTS | {
+    "front door": replace(GOOD, shown=replace(GOOD.shown, front_door=DOOR)),
+    "front door lags": replace(GOOD, shown=replace(GOOD.shown, front_door=LAGGING)),
+    "front door unchecked": replace(
+        GOOD, shown=replace(GOOD.shown, front_door=DoorResult(why="a cache answered"))
+    ),
     "unmeasured": killed(7),
     "no Service": killed(7, shown=Shown(checks={WEB: ServiceCheck(Served.NO_SERVICE)})),
     "frozen": replace(INTENTS["freeze"], shown=GOOD.shown),

@@ -1,4 +1,4 @@
-"""No check goes through a load balancer, so no result may pass for an all-clear behind one."""
+"""Without the front door's check, no result may pass for an all-clear behind a load balancer."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ BALANCED = replace(KEPT, method=Method.PATH, has_balancer=True)
 
 @pytest.mark.parametrize(
     ("has_balancer", "step"),
-    [(False, "Nothing to fix was found."), (True, "Not checked: load balancer. Watch the")],
+    [(False, "Nothing to fix was found."), (True, "Not checked: load balancer. List it")],
 )
 def test_the_outcome_stays_and_the_account_names_it(has_balancer, step):
     flawless = showed(

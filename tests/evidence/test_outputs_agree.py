@@ -53,6 +53,8 @@ EXPECTED = {
     **dict.fromkeys(("long outage", *LOSSES), FAILED),
     "loss in a drain": FAILED._replace(report="survived"),
     "witness of outages, all pods": RECOVERED,
+    **dict.fromkeys(("front door", "front door unchecked"), SURVIVED),
+    "front door lags": FAILED,
     "data, failed": FAILED,
     "cut": SURVIVED,
     "cut, only Ready": RECOVERED,

@@ -73,9 +73,10 @@ class Kills:
         fill: Callable[[Cluster], None],
         keys: str = EVICT,
         kubelet: type[HttpPods] = HttpPods,
+        top: str = "",
     ) -> None:
         clock = AcceleratedClock(NOW, SPEED)
-        text = FILE.format(keys=keys, digest="0" * 64)
+        text = FILE.format(keys=keys, digest="0" * 64) + top
         timings = replace(QUICK, start=(2, 2))
         self.site = Site(
             folder, text, fill=fill, now=clock.now, speed=SPEED, timings=timings, kubelet=kubelet

@@ -58,6 +58,9 @@ class Network:
     def __init__(self, scene, seconds):
         self.scene, self.seconds, self.tried = scene, seconds, 0
 
+    def is_watching(self, _intent):
+        return False
+
     def begin(self, plan, seconds):
         if plan.victim.namespace != "bad" or not plan.needs_good_baseline:
             return None

@@ -18,6 +18,7 @@ from chaosd.evidence.codes import (
 from chaosd.k8s.pods import ContainerState, ContainerStatus, Terminated
 from chaosd.kill.measure import BASELINE, Plan
 from chaosd.kube.api import Api
+from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import ServiceCheck, Shown
 from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze
 from chaosd.measure.moments import service_moments
@@ -57,6 +58,10 @@ class ScriptedMeter:
             self.results[plan.intent_id] = script.freeze(plan.hold)
         else:
             self.results[plan.intent_id] = script.evict() if plan.shutdown else script.crash()
+
+    def is_watching(self, intent: Intent) -> bool:  # noqa: ARG002 - no service has a balancer
+        """Whether a front door is being checked."""
+        return False
 
 
 class _Script:

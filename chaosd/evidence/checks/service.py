@@ -24,7 +24,7 @@ from chaosd.text import listed
 _OUTAGE = ServiceCheck(Served.NO, method=Method.ENDPOINTS)
 _REAL_ERRORS = "real traffic had errors that the check can't see, for an unknown time"
 _IF_NOT_HTTP = "or run a witness if it speaks neither HTTP nor gRPC"
-_ADD_PATH = "name a path in the annotation chaosd.io/check-path"
+ADD_PATH = "name a path in the annotation chaosd.io/check-path"
 _ADD_CALLS = "set serviceCheck: requests in the policy"
 _ADD_SLOW_PATH = "name a slow path in the annotation chaosd.io/slow-path"
 _UNSEEN_BY_TRIES = {
@@ -133,6 +133,14 @@ class ServingCheck(Check):
         unseen = [text for code, text in _UNSEEN_BY_TRIES.items() if self.has_weakness(code)]
         return "; ".join((*unseen, self._cost_of_tries()))
 
+    @property
+    def has_cost(self) -> bool:
+        """Whether any caller is known to have failed."""
+        has_failed = self.result.failed or self.result.served is Served.NO
+        return self.is_measured and bool(
+            has_failed or any(map(self.has_weakness, _UNSEEN_BY_TRIES))
+        )
+
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
         # The witness of a workload without data may have called other pods.
         saw_more = not self.keeps_data or self.result.seconds >= witnessed.outage
@@ -176,7 +184,7 @@ class ServingCheck(Check):
             step = "use a policy with member: leader"
             yield BlindSpot(self.workload, Blind.FAILOVER, "the failover", step)
         if self._basis is Basis.ENDPOINTS and not self.keeps_data:
-            step = _BEYOND_ENDPOINTS.get(self.result.cause, _ADD_PATH)
+            step = _BEYOND_ENDPOINTS.get(self.result.cause, ADD_PATH)
             yield BlindSpot(self.workload, Blind.CALLERS, "callers", step)
         else:
             yield from unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)
@@ -204,12 +212,12 @@ class ServingCheck(Check):
             step = None if is_grpc else self._step_to_slow_requests()
             yield BlindSpot(self.workload, Blind.IN_FLIGHT, "requests in flight", step)
         if self._basis is Basis.PROBE_PATH and not is_grpc:
-            yield BlindSpot(self.workload, Blind.REQUESTS, "error responses", _ADD_PATH)
+            yield BlindSpot(self.workload, Blind.REQUESTS, "error responses", ADD_PATH)
 
     def _step_to_requests(self) -> str:
         if self.result.cause is CheckCause.OWNERS_PATH:
             return f"fix this first: {self.result.why}"
-        return _ADD_CALLS if self.result.grpc else _ADD_PATH
+        return _ADD_CALLS if self.result.grpc else ADD_PATH
 
     def _step_to_slow_requests(self) -> str:
         if CUTS_REQUESTS in self.shown.unknown:

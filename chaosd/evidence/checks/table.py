@@ -8,6 +8,7 @@ from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.cut import CutCheck
 from chaosd.evidence.checks.failover import FailoverCheck
 from chaosd.evidence.checks.freeze import FreezeCheck
+from chaosd.evidence.checks.front_door import FrontDoorCheck
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import Kill
@@ -37,7 +38,10 @@ def build_checks(
     """The checks of one workload. ``is_own``: the kill was aimed at it."""
     if not is_own:
         shown = Shown(checks=shown.checks, failover=shown.failover, witnesses=shown.witnesses)
-    return tuple(check(workload, kind, shown, keeps_data) for check in check_types(kind))
+    types = check_types(kind)
+    if shown.front_door and types == (ServingCheck,):
+        types = (FrontDoorCheck,)
+    return tuple(check(workload, kind, shown, keeps_data) for check in types)
 
 
 def checks_of(kill: Kill, workload: str | None = None) -> tuple[Check, ...]:

@@ -34,7 +34,7 @@ _TRIES_PER_FREEZE_REQUEST = 2
 _MAX_RESPONSE_BYTES = 64 * 1024
 _TOO_MANY_REQUESTS = 429
 _STATUS = re.compile(rb"HTTP/1\.[01] ([1-5][0-9][0-9])")
-_LOCAL_ERRNOS = frozenset(
+LOCAL_ERRNOS = frozenset(
     {errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM, errno.EADDRNOTAVAIL}
 )
 
@@ -65,7 +65,7 @@ def dial(
     except TimeoutError:
         return Sample(at, f"no answer within {timeout:g} s")
     except OSError as error:
-        if error.errno in _LOCAL_ERRNOS:
+        if error.errno in LOCAL_ERRNOS:
             return None
         refused = isinstance(error, ConnectionRefusedError)
         return Sample(at, describe_os_error(error).lower(), refused=refused)
@@ -120,7 +120,8 @@ class Dialer:
 
     No try waits for another, so that one that hangs can't hide later failures. But threads are
     reused: on a busy node, starting one blocks until the kernel runs it. Times are on the boot
-    clock. ``is_permitted`` is asked right before each try.
+    clock. ``is_permitted`` is asked right before each try. ``send`` replaces the tries of the
+    Service, and gets the time.
     """
 
     def __init__(
@@ -130,6 +131,8 @@ class Dialer:
         clock: ServerClock,
         start: Start,
         is_permitted: Callable[[], bool] = lambda: True,
+        *,
+        send: Callable[[float], Sample | None] | None = None,
     ) -> None:
         self.controls: Mapping[str, str] = {}
         """The addresses of untouched pods, by UID. Replace the mapping; never mutate it."""
@@ -138,6 +141,7 @@ class Dialer:
         self._clock = clock
         self._start = start
         self._is_permitted = is_permitted
+        self._send = send
         self._stopped = Event()
         self._changed = Condition()
         self._in_flight = 0
@@ -194,7 +198,11 @@ class Dialer:
     def _try(self, control: str | None, address: str, port: int, request: Request | None) -> None:
         tried = None
         try:
-            if self._is_permitted():
+            if not self._is_permitted():
+                return
+            if self._send and control is None:
+                tried = self._send(self._clock.boot())
+            else:
                 tried = dial(self._clock.boot(), address, port, request, TIMEOUT, _RESET_WITHIN)
         finally:
             self._end(control, tried)

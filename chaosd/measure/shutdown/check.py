@@ -228,13 +228,13 @@ def drops_connections(serving: Serving, observation: str) -> Weakness:
     return Weakness(DROPS_CONNECTIONS, seen, suggest_sleep(serving))
 
 
-def suggest_sleep(serving: Serving, current: int = 0) -> str:
+def suggest_sleep(serving: Serving, current: int = 0, increase: int = PRE_STOP_SLEEP) -> str:
     """Suggest a preStop sleep that is longer than the ``current`` one.
 
     The grace period grows by as much, or the program would have less time for its requests.
     """
-    longer = f"      terminationGracePeriodSeconds: {serving.grace + PRE_STOP_SLEEP:.0f}\n"
-    return container_snippet(serving.container, sleep_setting(current + PRE_STOP_SLEEP), longer)
+    longer = f"      terminationGracePeriodSeconds: {serving.grace + increase:.0f}\n"
+    return container_snippet(serving.container, sleep_setting(current + increase), longer)
 
 
 def sleep_setting(seconds: int) -> str:

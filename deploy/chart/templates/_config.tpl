@@ -48,6 +48,7 @@ don't exist, if Helm can query the cluster. An unset dryRun means a dry run.
   {{- end -}}
   {{- $facts := list .target .action (.pdb | default "respect") -}}
   {{- if ne (toString .shutdownProbe) "false" -}}{{- $facts = append $facts "shutdownProbe" -}}{{- end -}}
+  {{- if $config.frontDoor -}}{{- $facts = append $facts "frontDoor" -}}{{- end -}}
   {{- if and (eq (toString $config.dryRun) "false") (ne (toString .dryRun) "true") -}}
     {{- $facts = append $facts "live" -}}
   {{- else if and (eq (toString .target) "node") (include "chaosd.mayPatchNodes" $) -}}

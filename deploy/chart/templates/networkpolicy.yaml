@@ -110,6 +110,14 @@ spec:
           port: 9090
           {{- end }}
     {{- end }}
+    {{- if and $probed (kindIs "map" $config.frontDoor) }}
+    # Load balancers (frontDoor). A NetworkPolicy can't name those that have a DNS name.
+    - ports:
+        {{- range $config.frontDoor.ports | default (list 80 443) }}
+        - port: {{ int . }}
+          protocol: TCP
+        {{- end }}
+    {{- end }}
     {{- if .Values.messagesSecret }}
     # Messages: services on the web, and mail servers.
     - ports:

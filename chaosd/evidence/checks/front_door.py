@@ -1,0 +1,155 @@
+"""Whether an eviction failed the callers of a workload's load balancer, or of its Service."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cached_property
+
+from msgspec.structs import replace
+
+from chaosd.evidence.checks.base import not_measured
+from chaosd.evidence.checks.service import ADD_PATH, ServingCheck
+from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, with_balancer_spot
+from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.timeline.context import TimelineContext
+from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, Tone, Unmeasured, time_span
+from chaosd.ledger.shown import DoorCause, DoorResult, Method, Served, ServiceCheck
+from chaosd.ledger.witnessed import Witnessed
+from chaosd.text import as_sentence, several
+
+MAX_PODS_TO_FAIL = 10
+"""With more pods, unrelated errors look like the victim's too often. That is only a weakness."""
+_FROM_OUTSIDE = "run chaosd try with --url from outside the cluster"
+_STEPS: dict[DoorCause | None, str] = {
+    DoorCause.NOT_LISTED: "ask the team that runs chaosd",
+    DoorCause.OTHER_SERVICE: "name the balancer's Service and port in chaosd.io/check-service",
+    DoorCause.UNCLEAR_ROUTE: _FROM_OUTSIDE,
+    DoorCause.BYPASSED: _FROM_OUTSIDE,
+    DoorCause.CACHE: "name a path that isn't cached in chaosd.io/check-path",
+    DoorCause.REFUSED: "exempt chaosd from the firewall or rate limit, and wait a week",
+    DoorCause.TOO_MANY_PODS: "watch the balancer's 5xx errors during a deploy",
+    DoorCause.INCONCLUSIVE: "repeat the test",
+}
+
+
+class FrontDoorCheck(ServingCheck):
+    """The Service check, which failures at the front door overrule.
+
+    A door that wasn't checked only adds a blind spot. A pass there proves no more than the Service
+    check does, since nothing shows which backend answered.
+    """
+
+    @cached_property
+    def _inside(self) -> ServingCheck:
+        return ServingCheck(self.workload, self.kind, self.shown, self.keeps_data)
+
+    @property
+    def _door(self) -> DoorResult:
+        return self.shown.front_door or DoorResult()
+
+    @property
+    def _is_door_measured(self) -> bool:
+        return self._door.served in (Served.YES, Served.NO)
+
+    @property
+    def _overrules(self) -> bool:
+        return self._door.served is Served.NO and self._door.pods <= MAX_PODS_TO_FAIL
+
+    def judge(self) -> ServiceCheck:
+        door = self._door
+        inside = replace(self._inside.result, has_balancer=False)
+        if self._overrules and (inside.served is not Served.NO or door.seconds > inside.seconds):
+            failed = replace(inside.with_why(""), served=Served.NO, is_failover=False)
+            figures = replace(failed, tries=door.tries, failed=door.failed, seconds=door.seconds)
+            return replace(figures, method=Method.PATH)
+        if door.is_url and not self._is_door_measured and inside.served is not Served.NO:
+            return not_measured(inside, door.why or "")
+        return inside
+
+    @property
+    def is_proof(self) -> bool:
+        return self._inside.is_proof
+
+    @property
+    def has_figures(self) -> bool:
+        return self._is_door_measured
+
+    @property
+    def coverage(self) -> Coverage:
+        door = self._door
+        coverage = self._inside.coverage
+        if door.is_url and self._is_door_measured:
+            spot = BlindSpot(self.workload, Blind.CALLERS, "that the URL leads to this workload")
+            return Coverage(Basis.URL, blind_spots=(spot,))
+        if not self._is_door_measured:
+            step = f"{_STEPS.get(door.cause, 'fix this first')}: {door.why}"
+            step = ADD_PATH if door.cause is DoorCause.NO_PATH else step
+            return with_balancer_spot(coverage, self.workload, step)
+        if self._overrules and not self._inside.is_measured:
+            coverage = Coverage(Basis.PATH)
+        if door.other:
+            return with_balancer_spot(coverage, self.workload, _FROM_OUTSIDE, door.other)
+        return coverage
+
+    def cost(self) -> str:
+        door = self._door
+        inside = self._inside
+        if not self._is_door_measured:
+            return inside.cost()
+        requests = several(door.tries, "request")
+        cost = f"none of {requests} through {door.route} failed"
+        if door.served is Served.NO:
+            count = f"{door.failed:,} of {requests}"
+            cost = f"callers of {door.route} failed for {in_seconds(door.seconds)} ({count})"
+        if not inside.has_cost:
+            return cost
+        return f"{cost}. At its Service, {inside.cost()}"
+
+    def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
+        if self._door.served is Served.NO:
+            return self.cost()
+        return self._inside.cost_beside_witness(witnessed)
+
+    def describe(self, *, is_proof: bool) -> str:
+        if self._overrules:
+            return f"did not keep serving: {'; '.join(self.remarks())}"
+        return "; ".join((self._inside.describe(is_proof=is_proof), *self._door_figures()))
+
+    def describe_failure(self, kill: str) -> str:
+        return f"did not keep serving during {kill}: {'; '.join(self.remarks())}"
+
+    def remarks(self) -> Iterator[str]:
+        yield from self._door_figures()
+        yield from self._inside.remarks()
+
+    def _door_figures(self) -> Iterator[str]:
+        door = self._door
+        if not door.tries:
+            return
+        text = f"{door.failed:,} of {several(door.tries, 'request')} through {door.route} failed"
+        if door.served is Served.NO:
+            text += f", for {in_seconds(door.seconds)}"
+        if door.slow:
+            text += f", and {door.slow:,} took about a second or more"
+        if door.served is Served.YES:
+            text += f" (stopping up to {door.pods / 2:g} s too early could be missed)"
+        elif door.served is not Served.NO:
+            text += f", which decides nothing: {door.why}"
+        yield text
+
+    def timeline(self, context: TimelineContext) -> Iterator[Entry]:
+        yield from self._inside.timeline(context)
+        door = self._door
+        if door.tried is None:
+            yield Unmeasured("requests through its load balancer", door.why or context.no_result)
+            return
+        marks = [Mark(Shape.FAILING, burst.first, burst.last) for burst in door.failures]
+        tones = {Served.YES: Tone.GOOD, Served.NO: context.failure_tone(self.workload)}
+        yield Row(
+            "frontDoor",
+            "Failed at the load balancer",
+            time_span(marks[0].start, marks[-1].end) if marks else "none seen",
+            (Mark(Shape.WATCHED, 0.0, door.tried), *marks),
+            tones.get(door.served, Tone.NEUTRAL),
+            " ".join(map(as_sentence, self._door_figures())),
+        )

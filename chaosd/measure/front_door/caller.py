@@ -1,0 +1,128 @@
+"""The requests to a front door. Each has its own connection, and no redirect is followed."""
+
+from __future__ import annotations
+
+import re
+import socket
+from collections.abc import Callable
+from contextlib import closing, suppress
+from http import HTTPStatus
+from itertools import product
+
+from chaosd.http import Deadline, describe_os_error
+from chaosd.ledger.shown import DoorCause
+from chaosd.measure.client.dial import LOCAL_ERRNOS, TIMEOUT
+from chaosd.measure.client.wire import USER_AGENT, BadAnswer, Wire
+from chaosd.measure.front_door.door import Door, NotChecked
+from chaosd.measure.shutdown.check import Sample
+
+SLOW_SECONDS = 0.9
+_MAX_RESPONSE_BYTES = 64 * 1024
+_REFUSALS = (HTTPStatus.FORBIDDEN, HTTPStatus.TOO_MANY_REQUESTS)
+_HEAD = re.compile(rb"HTTP/1\.[01] ([1-5][0-9][0-9])(.*?)\n\r?\n", re.DOTALL)
+_CACHED = re.compile(
+    rb"^(age:[ \t]*0*[1-9]|(x-cache|x-proxy-cache|(x-|cf-)?cache-status):.*(hit|stale|updating))",
+    re.IGNORECASE | re.MULTILINE,
+)
+
+
+class Caller:
+    """Calls one door. Any thread may ``send``."""
+
+    def __init__(self, door: Door) -> None:
+        self.door = door
+        self.address = ""
+        self.port = door.ports[0]
+        self.slow: list[float] = []
+        """When the requests were sent that succeeded, but slowly."""
+        self.ended_by: NotChecked | None = None
+        """An answer after which no request is sent."""
+
+    def connect(self, may_connect: Callable[[str], bool]) -> None:
+        """Resolve the name once, and keep an address and port that answer. Raises NotChecked."""
+        addresses = _resolve(self.door.address)
+        if forbidden := next((each for each in addresses if not may_connect(each)), None):
+            raise NotChecked(f"chaosd never calls {forbidden}", DoorCause.NOT_LISTED)
+        failures = []
+        for port, address in product(self.door.ports, addresses):
+            self.port, self.address = port, address
+            tried = self.send(0.0) or Sample(0.0, "chaosd is out of sockets")
+            if self.ended_by:
+                raise self.ended_by
+            if not tried.error:
+                return
+            failures.append(tried)
+        raise failed_beforehand(self.door.route, max(failures, key=lambda each: each.status or 0))
+
+    def send(self, at: float) -> Sample | None:
+        """One request. None if it wasn't sent, or this process is out of resources."""
+        if self.ended_by:
+            return None
+        deadline = Deadline(TIMEOUT)
+        tls_host = self.door.host if self.port.tls else None
+        try:
+            with closing(Wire(self.address, self.port.number, deadline, tls_host)) as wire:
+                wire.send(self._request(), deadline)
+                tried = self._judge(at, *_read_head(wire, deadline))
+                if not tried.error and TIMEOUT - deadline.left > SLOW_SECONDS:
+                    self.slow.append(at)
+                _drop_body(wire, deadline)
+                return tried
+        except TimeoutError:
+            return Sample(at, f"no answer within {TIMEOUT:g} s")
+        except OSError as error:
+            is_local = error.errno in LOCAL_ERRNOS
+            return None if is_local else Sample(at, describe_os_error(error).lower())
+
+    def _request(self) -> bytes:
+        lines = (
+            f"GET {self.door.path} HTTP/1.1",
+            f"Host: {self.door.authority(self.port)}",
+            f"User-Agent: {USER_AGENT}",
+            "Accept: */*",
+            "Connection: close",
+        )
+        return "\r\n".join((*lines, "", "")).encode("ascii")
+
+    def _judge(self, at: float, status: int, headers: bytes) -> Sample:
+        host = self.door.host
+        is_success = HTTPStatus.OK <= status < HTTPStatus.MULTIPLE_CHOICES
+        if status in _REFUSALS:
+            self.ended_by = NotChecked(f"{host} answered {status}", DoorCause.REFUSED)
+        elif is_success and _CACHED.search(headers) and not self.ended_by:
+            self.ended_by = NotChecked(f"a cache answered for {host}", DoorCause.CACHE)
+        return Sample(at, "" if is_success else f"status {status}", status)
+
+
+def failed_beforehand(route: str, tried: Sample) -> NotChecked:
+    """Later failures would prove nothing."""
+    why = f"a request through {route} failed before the kill ({tried.error})"
+    return NotChecked(why, DoorCause.FAILS_BEFORE)
+
+
+def _resolve(name: str) -> list[str]:
+    """The first address of each family."""
+    try:
+        answers = socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)
+    except OSError as error:
+        raise NotChecked(f"{name} could not be resolved", DoorCause.FAILS_BEFORE) from error
+    by_family: dict[int, str] = {}
+    for family, *_, address in answers:
+        by_family.setdefault(family, str(address[0]))
+    return [*by_family.values()]
+
+
+def _read_head(wire: Wire, deadline: Deadline) -> tuple[int, bytes]:
+    response = b""
+    while wire.received < _MAX_RESPONSE_BYTES and (chunk := wire.receive(deadline)):
+        response += chunk
+        if head := _HEAD.match(response):
+            return int(head[1]), head[2]
+    raise BadAnswer("no HTTP answer")
+
+
+def _drop_body(wire: Wire, deadline: Deadline) -> None:
+    """Without that, the proxy would log a broken connection for each request."""
+    with suppress(OSError):
+        while wire.received < _MAX_RESPONSE_BYTES and wire.receive(deadline):
+            pass

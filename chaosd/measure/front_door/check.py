@@ -1,0 +1,156 @@
+"""Did a load balancer go on using a pod that had stopped? Pure.
+
+Times are seconds since the eviction, and a request has the time at which it was sent. Of N pods,
+the victim gets one request in N, so each limit grows with N. docs/front-door.md has the reasons.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Sequence
+from itertools import groupby, pairwise, takewhile
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from chaosd.ledger.shown import DoorCause, DoorResult, Served
+from chaosd.measure.moments import group_failures
+from chaosd.measure.shutdown.check import SPREAD, Sample
+from chaosd.text import several
+
+MAX_AFTER_END = 180.0
+MAX_SECONDS = 600.0
+MAX_PODS_TO_PASS = 50
+_MIN_QUIET = 30.0
+_BAD_GATEWAY = (None, 502, 503, 504)
+"""The statuses of a request to a pod that is gone. None is a reset or a timeout."""
+_MAX_PAUSE = 3.0
+_MIN_PER_SECOND = 5.0
+_MIN_STOP_SHIFT = 8.0
+"""Two kills whose pods stopped closer together than this don't show what a sleep changes."""
+
+
+class Observed(Struct, frozen=True):
+    """The ``tries`` since the eviction of one of so many ``pods``, and ``controls`` of the others.
+
+    The victim's preStop sleep kept it serving until ``slept``. It was seen to have ``ended``.
+    """
+
+    pods: int
+    tries: Sequence[Sample]
+    controls: Sequence[Sample] = ()
+    slept: float = 0.0
+    ended: float | None = None
+
+    @property
+    def failures(self) -> list[Sample]:
+        return [tried for tried in self.tries if tried.error]
+
+    @property
+    def is_quiet(self) -> bool:
+        """Whether the pod has ended, and nothing has failed for long enough to stop."""
+        if self.ended is None or not self.tries:
+            return False
+        since = max((self.ended, *(tried.at for tried in self.failures)))
+        return self.tries[-1].at >= since + min(max(_MIN_QUIET, self.pods), MAX_AFTER_END / 2)
+
+    def is_over(self, now: float) -> bool:
+        limit = MAX_SECONDS if self.ended is None else min(self.ended + MAX_AFTER_END, MAX_SECONDS)
+        return self.is_quiet or now >= limit
+
+
+def count_tries(result: DoorResult, observed: Observed) -> DoorResult:
+    """Add the figures, which decide nothing yet."""
+    failed = [round(tried.at, 1) for tried in observed.failures]
+    return replace(
+        result,
+        pods=observed.pods,
+        tries=len(observed.tries),
+        failed=len(failed),
+        failures=group_failures(failed),
+        tried=round(observed.tries[-1].at, 1) if observed.tries else None,
+        ended=None if observed.ended is None else round(observed.ended, 1),
+    )
+
+
+def judge_tries(result: DoorResult, observed: Observed) -> DoorResult:
+    """Decide whether the balancer's callers were served."""
+    if why := _why_incomplete(observed) or _why_not_the_victim(observed):
+        return replace(result, why=why, cause=DoorCause.INCONCLUSIVE)
+    if observed.failures:
+        return replace(result, served=Served.NO)
+    if observed.pods > MAX_PODS_TO_PASS:
+        why = f"among {observed.pods:,} pods, too few requests reach the evicted one"
+        return replace(result, why=why, cause=DoorCause.TOO_MANY_PODS)
+    return replace(result, served=Served.YES)
+
+
+def _why_incomplete(observed: Observed) -> str | None:
+    if not observed.is_quiet:
+        if observed.failures:
+            return "failures had not ended for long enough by the time limit, as with a rate limit"
+        return "the time limit came before the pod had been gone for long enough"
+    times = [0.0, *(tried.at for tried in observed.tries)]
+    has_pause = any(later - earlier > _MAX_PAUSE for earlier, later in pairwise(times))
+    if has_pause or len(times) < _MIN_PER_SECOND * times[-1]:
+        return "chaosd's own requests were too few or too far apart"
+    return None
+
+
+def _why_not_the_victim(observed: Observed) -> str | None:
+    """Why the failures, if there are any, may have another cause than the evicted pod."""
+    failures = observed.failures
+    if not failures:
+        return None
+    first, last = failures[0].at, failures[-1].at
+    if other := next((tried for tried in failures if tried.status not in _BAD_GATEWAY), None):
+        return f"a request got {other.error}, which a missing pod doesn't explain"
+    if first < observed.slept - SPREAD:
+        return "requests failed while the pod was still in its preStop sleep"
+    if any(each.error and first - SPREAD <= each.at <= last + SPREAD for each in observed.controls):
+        return "its other pods failed at the same time"
+    if not _has_three_close_together(failures, max(3, observed.pods / 2)):
+        return f"{several(len(failures), 'request')} failed, which may be chance"
+    if _is_whole_outage(observed):
+        return "all requests failed for a while, not only one pod's share, as with a rate limit"
+    return None
+
+
+def _has_three_close_together(failures: Sequence[Sample], seconds: float) -> bool:
+    are_close = (later.at - earlier.at <= seconds for earlier, later in pairwise(failures))
+    return any(first and second for first, second in pairwise(are_close))
+
+
+def _is_whole_outage(observed: Observed) -> bool:
+    """Whether more requests failed in a row than chance sends to one pod."""
+    groups = groupby(observed.tries, key=lambda tried: bool(tried.error))
+    runs = [len([*run]) for has_failed, run in groups if has_failed]
+    chance = (1 / max(observed.pods, 2)) ** (max(runs) - 1)
+    # Among many runs, a long one is more likely.
+    return chance < (0.01 if len(runs) == 1 else 1e-6)
+
+
+def fitted_sleep(result: DoorResult) -> int:
+    """Seconds of sleep that outlast the failures, with a margin for those that no request saw."""
+    seconds = 1.25 * result.failures[-1].last + max(5, result.pods / 2)
+    return 5 * math.ceil(seconds / 5)
+
+
+def outlasts_any_sleep(result: DoorResult, earlier: Iterable[DoorResult]) -> bool:
+    """Whether the failures' end has moved along with the pod's stop. ``earlier`` is newest first.
+
+    A balancer that follows the endpoints lets go at the same time, however long the pod sleeps.
+    """
+    same_route = (then for then in earlier if then.route == result.route)
+    for then in takewhile(lambda then: then.served is not Served.YES, same_route):
+        if then.served is Served.NO and then.failures:
+            shift = _stopped_by(result) - _stopped_by(then)
+            moved = result.failures[-1].last - then.failures[-1].last
+            if abs(shift) >= _MIN_STOP_SHIFT and moved / shift >= 0.5:
+                return True
+    return False
+
+
+def _stopped_by(result: DoorResult) -> float:
+    first = result.failures[0].first
+    return first if result.ended is None else min(first, result.ended)

@@ -1,0 +1,205 @@
+"""Find the front door of a Service in the cluster. It only reads from the API server."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import partial
+
+from msgspec import Struct
+
+from chaosd.calls import CallFailed, NotFound
+from chaosd.config.front_door import FrontDoor
+from chaosd.k8s.owner_keys import CHECK_PATH
+from chaosd.kill.measure import DoorPlan, Subject
+from chaosd.kube.api import Api
+from chaosd.kube.resources import GATEWAYS, HTTP_ROUTES, INGRESSES, SERVICES
+from chaosd.ledger.shown import DoorCause, Method
+from chaosd.measure.front_door.door import Door, NotChecked, Port
+from chaosd.measure.front_door.guard import admit, plain_path
+from chaosd.measure.front_door.objects import (
+    BalancedService,
+    Gateway,
+    HttpRoute,
+    Ingress,
+    ParentRef,
+)
+from chaosd.measure.front_door.rules import Backend, Match, Rule, rules_of
+from chaosd.measure.front_door.ways import (
+    Way,
+    find_rival,
+    has_other_balancer,
+    way_of_rule,
+    way_of_service,
+)
+from chaosd.measure.service.containers import TLS, ServingPod
+from chaosd.measure.service.destination import Destination, describe_read_failure
+
+_MAX_ROUTES = 20
+"""That lead to one workload. Anybody in its namespace can add more."""
+_MAX_RULES_TRIED = 5
+_PER_PAGE = 100
+
+
+class Found(Struct, frozen=True):
+    """A ``door`` that may be called, and an ``other`` balancer of the same pods."""
+
+    door: Door
+    other: str | None
+
+
+class Search:
+    """Looks for one workload's front door, as often as it is asked."""
+
+    def __init__(
+        self, api: Api, plan: DoorPlan, subject: Subject, pod: ServingPod, destination: Destination
+    ) -> None:
+        self._api = api
+        self._plan = plan
+        self._path = subject.path
+        self._pod = pod
+        self._serving = serving = destination.serving
+        self._route = destination.route
+        ports = filter(None, (serving.port_name, str(self._route.port)))
+        self._ours = {Backend(pod.namespace, serving.service, port) for port in ports}
+
+    def find(self, listed: FrontDoor, *, everywhere: bool = True) -> Found | None:
+        """None if nothing suggests a balancer. Raises NotChecked.
+
+        Without ``everywhere``, rivals are looked for only in the workload's namespace.
+        """
+        if not self._serving.service:
+            return None
+        try:
+            return self._find(listed, everywhere=everywhere)
+        except CallFailed as error:
+            raise NotChecked(describe_read_failure("read its routes", error)) from error
+
+    def _find(self, listed: FrontDoor, *, everywhere: bool) -> Found | None:
+        services = self._read_services()
+        balanced = [each for each in services if each.spec.type == "LoadBalancer"]
+        rules = self._read_rules({each.name for each in services})
+        if not (rules or balanced or self._serving.has_balancer):
+            return None
+        path = plain_path(self._path)
+        if self._route.method is not Method.PATH:
+            raise NotChecked(self._route.why or "its port speaks only gRPC or HTTP/2")
+        way, door = self._choose(rules, balanced, path, listed)
+        if door.host in self._plan.refusing_hosts():
+            why = f"{door.host} answered 403 or 429 in the last 7 days"
+            raise NotChecked(why, DoorCause.REFUSED)
+        if way.rule:
+            self._rule_out_rivals(way, path, None if everywhere else self._pod.namespace)
+        return Found(door, next(self._other_balancers(way, rules, balanced), None))
+
+    def _read_services(self) -> list[BalancedService]:
+        """The checked Service, and the others that select the pod."""
+        labels = self._pod.labels.items()
+        services: list[BalancedService] = []
+        for page in self._api.pages(SERVICES, self._pod.namespace, BalancedService):
+            for service in page:
+                selector = service.spec.selector
+                is_other = selector and selector.items() <= labels and len(services) < _MAX_ROUTES
+                if is_other or service.name == self._serving.service:
+                    services.append(service)
+        return services
+
+    def _read_rules(self, services: set[str]) -> list[Rule]:
+        wanted = {(self._pod.namespace, name) for name in services}
+        by_route: dict[str, list[Rule]] = {}
+        for source in _list_routes(self._api, self._pod.namespace):
+            for rule in rules_of(source):
+                if any((each.namespace, each.service) in wanted for each in rule.backends):
+                    by_route.setdefault(rule.route, []).append(rule)
+            if len(by_route) > _MAX_ROUTES:
+                why = f"more than {_MAX_ROUTES} routes lead to it"
+                raise NotChecked(why, DoorCause.UNCLEAR_ROUTE)
+        return [rule for rules in by_route.values() for rule in rules]
+
+    def _choose(
+        self, rules: list[Rule], balanced: list[BalancedService], path: str, listed: FrontDoor
+    ) -> tuple[Way, Door]:
+        """The first way that may be called. Without one, the first refusal is raised."""
+        serving = self._serving
+        ours = [rule for rule in rules if self._ours.intersection(rule.backends)]
+        ways: list[Callable[[], Way]] = [
+            partial(way_of_rule, rule, listed.hosts, self._read_gateway)
+            for rule in _matching(ours, path)[:_MAX_RULES_TRIED]
+        ]
+        port = Port(self._route.port, tls=serving.protocol in TLS)
+        checked = (service for service in balanced if service.name == serving.service)
+        ways += (partial(way_of_service, service, port) for service in checked)
+        refusals = []
+        for build in ways:
+            try:
+                way = build()
+                return way, admit(way.offer, path, listed)
+            except NotChecked as refusal:
+                refusals.append(refusal)
+        if refusals:
+            raise refusals[0]
+        if ours:
+            raise NotChecked(f"{ours[0].route} doesn't route the path in {CHECK_PATH} to it")
+        why = f"no route leads to port {serving.shown_port} of Service {serving.service}"
+        is_elsewhere = bool(rules or balanced)
+        raise NotChecked(why, DoorCause.OTHER_SERVICE if is_elsewhere else DoorCause.UNCLEAR_ROUTE)
+
+    def _read_gateway(self, parent: ParentRef) -> Gateway | None:
+        self._require_all_namespaces()
+        with suppress(NotFound):
+            return self._api.get(GATEWAYS, parent.namespace, parent.name, Gateway)
+        return None
+
+    def _require_all_namespaces(self) -> None:
+        if not self._plan.reads_all_namespaces:
+            why = "a rival route may be in a namespace that chaosd doesn't read"
+            raise NotChecked(why, DoorCause.UNCLEAR_ROUTE)
+
+    def _rule_out_rivals(self, way: Way, path: str, namespace: str | None) -> None:
+        self._require_all_namespaces()
+        for source in _list_routes(self._api, namespace):
+            if rival := find_rival(way, path.partition("?")[0], self._ours, source):
+                name = f"{rival.kind} {source.namespace}/{source.name}"
+                raise NotChecked(f"{name} may send the request elsewhere", DoorCause.RIVAL)
+
+    def _other_balancers(
+        self, way: Way, rules: list[Rule], balanced: list[BalancedService]
+    ) -> Iterator[str]:
+        for route, source in {rule.route: rule.source for rule in rules}.items():
+            if has_other_balancer(way, source):
+                yield f"another Gateway of {route}" if route == way.offer.route else route
+        for service in balanced:
+            if way.rule or service.name != self._serving.service:
+                yield f"the balancer of Service {service.name}"
+
+
+def _matching(rules: list[Rule], path: str) -> list[Rule]:
+    """Those that may get the path. The clear ones come first, and of these the closest."""
+    path = path.partition("?")[0]
+    clear = [rule for rule in rules if rule.matches(path)]
+    clear.sort(key=lambda rule: (rule.doubt is not None, not rule.hosts, -rule.precedence))
+    return clear + [rule for rule in rules if rule.match is Match.UNCLEAR and rule.may_match(path)]
+
+
+def _list_routes(api: Api, namespace: str | None) -> Iterator[Ingress | HttpRoute]:
+    for ingresses in api.pages(INGRESSES, namespace, Ingress, limit=_PER_PAGE):
+        yield from ingresses
+    with suppress(NotFound):  # Gateway API is not installed
+        for routes in api.pages(HTTP_ROUTES, namespace, HttpRoute, limit=_PER_PAGE):
+            yield from routes
+
+
+def suggest_url(api: Api, namespace: str, service: str, path: str | None) -> str | None:
+    """A URL that an Ingress seems to send to a Service, for a person to check. It isn't called."""
+    rules: list[Rule] = []
+    with suppress(CallFailed):
+        for page in api.pages(INGRESSES, namespace, Ingress, limit=_PER_PAGE):
+            every = (rule for ingress in page for rule in rules_of(ingress))
+            rules += (rule for rule in every if rule.backends[0].service == service)
+    choices = [(rule, path) for rule in _matching(rules, path)] if path else []
+    for rule, its_path in (*choices, *((rule, rule.path or "/") for rule in rules)):
+        plain = Rule(rule.source, rule.hosts, rule.path, Match.PREFIX, rule.backends)
+        with suppress(NotChecked):
+            offer = way_of_rule(plain, (), lambda _: None).offer
+            return Door(offer.route, "", offer.ports, offer.host or "", plain_path(its_path)).url
+    return None

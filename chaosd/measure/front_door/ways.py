@@ -1,0 +1,175 @@
+"""The way in that a rule or a Service offers, and the routes that compete with it. Pure.
+
+Where objects leave it unclear, NotChecked is raised.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from chaosd.config.front_door import NO_CLASS, is_host_name
+from chaosd.ledger.shown import DoorCause
+from chaosd.measure.front_door.door import HTTP, HTTPS, NotChecked, Port
+from chaosd.measure.front_door.guard import Offer, covers
+from chaosd.measure.front_door.objects import (
+    BalancedService,
+    Gateway,
+    HttpRoute,
+    Ingress,
+    Listener,
+    ParentRef,
+)
+from chaosd.measure.front_door.rules import (
+    Backend,
+    Match,
+    Rule,
+    addresses_of,
+    class_of,
+    is_gateway,
+    parents_of,
+    rules_of,
+)
+
+
+class Way(Struct, frozen=True):
+    """An ``offer``, and the ``rule`` behind it. ``parent`` has an HTTPRoute's listener and port."""
+
+    offer: Offer
+    rule: Rule | None = None
+    parent: ParentRef | None = None
+
+
+def way_of_service(service: BalancedService, port: Port) -> Way:
+    """kube-proxy sends a status IP straight to the pods, unless its mode is Proxy (KEP-1860)."""
+    route = f"the balancer of Service {service.name}"
+    entries = service.status.load_balancer.ingress or ()
+    if any(entry.ip and entry.ip_mode != "Proxy" for entry in entries):
+        raise NotChecked(f"requests from a pod bypass {route}", DoorCause.BYPASSED)
+    addresses = tuple(entry.ip or entry.hostname.lower() for entry in entries)
+    # A balancer often ends TLS at that port, before pods that speak plain HTTP.
+    ports = tuple(dict.fromkeys((HTTPS, port))) if port.number == HTTPS.number else (port,)
+    return Way(Offer(route, service.spec.load_balancer_class or NO_CLASS, addresses, ports))
+
+
+def way_of_rule(
+    rule: Rule, hosts: Iterable[str], read_gateway: Callable[[ParentRef], Gateway | None]
+) -> Way:
+    """Of the rule's hosts, one that ``hosts`` covers is preferred."""
+    if rule.doubt:
+        raise _unclear(rule, rule.doubt)
+    if rule.match is Match.UNCLEAR:
+        raise _unclear(rule, "has a path whose type is neither Exact nor Prefix")
+    named = [*filter(is_host_name, rule.hosts)]
+    if not named:
+        raise _unclear(rule, "names no host, or only a wildcard")
+    host = max(named, key=lambda name: any(covers(pattern, name) for pattern in hosts))
+    if isinstance(rule.source, Ingress):
+        return _way_of_ingress(rule, rule.source, host)
+    parents = _accepting_parents(rule.source)
+    gateway = read_gateway(parents[0]) if parents else None
+    if gateway is None:
+        raise _unclear(rule, "is not accepted by a Gateway")
+    return _way_of_gateway(rule, host, gateway, parents)
+
+
+def _unclear(rule: Rule, problem: str) -> NotChecked:
+    return NotChecked(f"{rule.route} {problem}", DoorCause.UNCLEAR_ROUTE)
+
+
+def _way_of_ingress(rule: Rule, ingress: Ingress, host: str) -> Way:
+    has_tls = any(covers(name, host) for tls in ingress.spec.tls or () for name in tls.hosts or ())
+    # Clouds take their certificates from annotations, and then close or redirect port 80.
+    ports = (HTTPS,) if has_tls else (HTTP, HTTPS)
+    return Way(Offer(rule.route, class_of(ingress), addresses_of(ingress), ports, host), rule)
+
+
+def _accepting_parents(route: HttpRoute) -> list[ParentRef]:
+    accepting = set()
+    for status in route.status.parents or ():
+        met = {
+            condition.type
+            for condition in status.conditions or ()
+            if condition.status == "True"
+            if condition.observed_generation in (None, route.generation)
+        }
+        if {"Accepted", "ResolvedRefs"} <= met:
+            ref = status.parent_ref
+            accepting.add(replace(ref, namespace=ref.namespace or route.namespace))
+    return [parent for parent in parents_of(route) if is_gateway(parent) and parent in accepting]
+
+
+def _way_of_gateway(rule: Rule, host: str, gateway: Gateway, parents: list[ParentRef]) -> Way:
+    def as_parent(listener: Listener) -> ParentRef:
+        return replace(parents[0], section_name=listener.name, port=listener.port)
+
+    for listener in _listeners_for(gateway, host):
+        if any(_attaches(parent, as_parent(listener)) for parent in parents):
+            addresses = tuple(each.value.lower() for each in gateway.status.addresses or ())
+            port = Port(listener.port, tls=listener.protocol == "HTTPS")
+            offer = Offer(rule.route, gateway.spec.gateway_class_name, addresses, (port,), host)
+            return Way(offer, rule, as_parent(listener))
+    raise _unclear(rule, f"has no listener for {host} in its Gateway")
+
+
+def _listeners_for(gateway: Gateway, host: str) -> list[Listener]:
+    """At each port, the listener with the closest name gets the host. HTTPS comes first."""
+    listeners = [
+        listener
+        for listener in gateway.spec.listeners or ()
+        if listener.protocol in ("HTTP", "HTTPS") and covers(listener.hostname or host, host)
+    ]
+    listeners.sort(key=lambda listener: (listener.hostname == host, len(listener.hostname)))
+    by_port = {listener.port: listener for listener in listeners}
+    return sorted(by_port.values(), key=lambda listener: listener.protocol != "HTTPS")
+
+
+def _is_same_gateway(parent: ParentRef, other: ParentRef) -> bool:
+    return is_gateway(parent) and (parent.namespace, parent.name) == (other.namespace, other.name)
+
+
+def _attaches(parent: ParentRef, listener: ParentRef) -> bool:
+    fits = parent.section_name in ("", listener.section_name) and parent.port in (0, listener.port)
+    return fits and _is_same_gateway(parent, listener)
+
+
+def shares_balancer(way: Way, source: Ingress | HttpRoute) -> bool:
+    """Whether a route is known to be served by the same balancer as the way."""
+    if isinstance(source, HttpRoute):
+        listener = way.parent
+        return listener is not None and any(_attaches(p, listener) for p in parents_of(source))
+    has_class = way.parent is None and class_of(source) == way.offer.class_name
+    return has_class and not set(addresses_of(source)).isdisjoint(way.offer.addresses)
+
+
+def has_other_balancer(way: Way, source: Ingress | HttpRoute) -> bool:
+    """Whether requests can also reach a route through something else than the way's balancer."""
+    if isinstance(source, HttpRoute) and way.parent:
+        return not all(_is_same_gateway(parent, way.parent) for parent in parents_of(source))
+    return not shares_balancer(way, source)
+
+
+def find_rival(
+    way: Way, path: str, ours: Collection[Backend], source: Ingress | HttpRoute
+) -> Rule | None:
+    """A rule of ``source`` that may send the way's request to another backend than ``ours``."""
+    own, host = way.rule, way.offer.host
+    is_shared = shares_balancer(way, source)
+    is_at_other_listener = not is_shared and not has_other_balancer(way, source)
+    if own is None or host is None or is_at_other_listener:
+        return None
+    for rule in rules_of(source):
+        is_ours = rule.doubt is None and any(backend in ours for backend in rule.backends)
+        is_for_host = not rule.hosts or any(covers(name, host) for name in rule.hosts)
+        if is_ours or not is_for_host or not rule.may_match(path):
+            continue
+        is_reordered = source.uid != own.source.uid and (rule.reorders or own.reorders)
+        if is_shared and (is_reordered or rule.precedence >= own.precedence):
+            # A rule without a host is the balancer's last choice.
+            if rule.hosts or is_reordered or way.parent:
+                return rule
+        elif not is_shared and host in rule.hosts:  # the way's address may be that balancer's
+            return rule
+    return None

@@ -1,0 +1,203 @@
+"""From the answers at a front door to the account, the patch and the confirmed fix."""
+
+from __future__ import annotations
+
+import random
+from datetime import timedelta
+
+import msgspec
+import pytest
+import yaml
+from msgspec.structs import replace
+
+from chaosd.evidence.account import details_of, tell
+from chaosd.evidence.assessment import assess
+from chaosd.evidence.causes import group_by_cause
+from chaosd.evidence.progress import Progress
+from chaosd.ledger.ledger import Revision
+from chaosd.ledger.refusing_hosts import MAX_REFUSING_HOSTS, hosts_to_leave_alone, with_refusal
+from chaosd.ledger.shown import DoorCause, DoorResult, Method, Served, Shown, Weakness
+from chaosd.measure.front_door.advice import Evicted, with_front_door
+from chaosd.measure.front_door.check import Observed, count_tries, fitted_sleep, judge_tries
+from chaosd.measure.service.containers import ServingPod
+from chaosd.measure.service.serving import Serving
+from chaosd.measure.shutdown.check import Sample
+from tests.evidence.findings import drops, fleet_of, of_chart
+from tests.evidence.kills import KEPT, NOW, WEB, kill
+from tests.measure.pods import META
+from tests.support.tables import named_rows
+
+INSIDE = replace(KEPT, method=Method.PATH, has_balancer=True)
+SOUND = Shown(passed={"cutsRequests": ""}, checks={WEB: INSIDE})
+
+
+def observe(fails, pods=2, sleep=4, status=502, **more):
+    """Ten requests a second, until the check stops by its own rule."""
+    observed = Observed(pods, [], slept=sleep, ended=sleep + 1, **more)
+    for step in range(6000):
+        at = step / 10
+        observed.tries.append(Sample(at, f"status {status}", status) if fails(at) else Sample(at))
+        if step % 20 == 0 and observed.is_over(at):
+            break
+    return observed
+
+
+def lagging(lag, pods=2, sleep=4, seed=0, **more):
+    chance = random.Random(seed).random
+    return observe(lambda at: sleep < at < lag and chance() < 1 / pods, pods, sleep, **more)
+
+
+def judged(observed, **fields):
+    return judge_tries(count_tries(DoorResult("Ingress web", **fields), observed), observed)
+
+
+def showed(observed, earlier=(), shown=SOUND, hook=None, **fields):
+    lifecycle = {"preStop": hook or {"sleep": {"seconds": observed.slept}}}
+    spec = {"containers": [{"name": "app", "lifecycle": lifecycle}, {"name": "proxy"}]}
+    pod = msgspec.convert({"metadata": {**META, "name": "a"}, "spec": spec}, ServingPod)
+    serving = Serving(container="app", grace=26 + observed.slept)
+    evicted = Evicted(pod, serving, frozenset({"app", "proxy"}))
+    return with_front_door(shown, judged(observed, **fields), evicted, earlier)
+
+
+@pytest.mark.parametrize("pods", [2, 10])
+def test_with_random_balancing_the_sleep_covers_the_lag(pods):
+    for seed in range(30):
+        result = judged(lagging(25, pods, seed=seed))
+        assert result.served is Served.NO
+        assert 30 <= fitted_sleep(result) <= 40
+    assert judged(lagging(25, pods, sleep=30)).served is Served.YES
+
+
+@named_rows(
+    ("observed", "why"),
+    {
+        "two errors": (observe(lambda at: at in (6, 7)), "may be chance"),
+        "far apart": (observe(lambda at: at in (6, 7, 11)), "may be chance"),
+        "500": (lagging(25, status=500), "status 500"),
+        "while it slept": (replace(lagging(25), slept=20), "still in its preStop sleep"),
+        "a control": (lagging(25, controls=[Sample(9, "refused")]), "its other pods failed"),
+        "a leaky bucket": (lagging(999), "rate limit"),
+        "a fixed window": (observe(lambda at: 10 < at % 60 < 20), "rate limit"),
+        "a pause": (replace(lagging(0), tries=lagging(0).tries[40:]), "too far apart"),
+        "few": (replace(lagging(0), tries=lagging(0).tries[::4]), "too few"),
+        "never ended": (replace(lagging(0), ended=None), "time limit"),
+        "51 pods": (lagging(0, 51), "among 51 pods"),
+    },
+)
+def test_other_failures_accuse_nobody_and_are_no_pass(observed, why):
+    record = kill(1, shown=showed(observed))
+    assessment = assess(record)
+    assert (assessment.outcome, assessment.weaknesses) == ("survived", [])
+    assert "balancerLags" not in record.shown.passed
+    step = tell(record).next_step
+    assert step.startswith("Not checked: load balancer.")
+    assert why in step
+
+
+def test_the_account_names_the_balancer_and_the_patch_covers_the_pod():
+    record = kill(1, shown=showed(lagging(25)))
+    account = tell(record)
+    assert account.word == "not survived"
+    assert account.cost.startswith("Callers of Ingress web failed for 2")
+    assert account.next_step.endswith(f"lets go. Patch: chaosd report {WEB}")
+    assert "0 of 140 requests to Service web failed" in " ".join(details_of(record))
+    (weakness,) = record.shown.weaknesses
+    pod = yaml.safe_load(weakness.remedy)["spec"]["template"]["spec"]
+    assert pod["terminationGracePeriodSeconds"] == 66
+    assert [each["lifecycle"]["preStop"]["sleep"]["seconds"] for each in pod["containers"]] == [
+        40,
+        40,
+    ]
+    assert "Every rollout and drain" in weakness.remedy
+
+
+def test_a_hook_that_runs_a_command_gets_a_sentence():
+    (weakness,) = showed(lagging(25), hook={"exec": {}}).weaknesses
+    assert "wait 36 s longer" in weakness.remedy
+
+
+def test_with_more_than_ten_pods_it_is_only_a_weakness():
+    account = tell(kill(1, shown=showed(lagging(25, 11))))
+    assert account.word == "survived"
+    assert account.cost.startswith("Callers of Ingress web failed")
+    assert account.next_step.startswith("Fix:")
+
+
+def test_a_pass_clears_the_blind_spot_of_that_balancer_only():
+    record = kill(1, shown=showed(lagging(0)))
+    assert tell(record).next_step == "Nothing to fix was found."
+    assert "up to 1 s too early could be missed" in " ".join(details_of(record))
+    second = kill(1, shown=showed(lagging(0), other="Ingress inner"))
+    assert tell(second).next_step.startswith("Not checked: Ingress inner.")
+
+
+@pytest.mark.parametrize(
+    ("lag", "outcome"), [(0, "recovered"), (25, "failed"), (999, "unmeasured")]
+)
+def test_a_url_can_fail_a_workload_but_proves_no_survival(lag, outcome):
+    unsent = Shown(checks={WEB: replace(INSIDE, method=Method.ENDPOINTS)})
+    assert assess(kill(1, shown=showed(lagging(lag), None, unsent, is_url=True))).outcome == outcome
+
+
+def test_it_agrees_with_the_other_weaknesses():
+    dropping = replace(SOUND, weaknesses=(drops(),))
+    assert showed(lagging(2, sleep=0), shown=dropping).weaknesses == (drops(),)
+    lags, dropped = showed(lagging(25, sleep=0), shown=dropping).weaknesses
+    assert ("seconds: 40" in lags.remedy, "seconds" in dropped.remedy) == (True, False)
+    early = replace(SOUND, weaknesses=(Weakness("readyTooEarly", ""),))
+    assert showed(lagging(25), shown=early).front_door.served is Served.NOT_MEASURED
+
+
+@named_rows(
+    ("earlier", "now", "code"),
+    {
+        "health checks": ([lagging(13)], lagging(34, sleep=25), "balancerOutlastsSleep"),
+        "shortened again": ([lagging(34, sleep=25)], lagging(13), "balancerOutlastsSleep"),
+        "half the advice": ([lagging(25)], lagging(25, sleep=15), "balancerLags"),
+        "the same sleep": ([lagging(25)], lagging(45), "balancerLags"),
+        "a pass since": ([lagging(0), lagging(13)], lagging(34, sleep=25), "balancerLags"),
+    },
+)
+def test_no_longer_sleep_is_suggested_once_one_has_not_helped(earlier, now, code):
+    (weakness,) = showed(now, [*map(judged, earlier)]).weaknesses
+    assert (weakness.code, "seconds:" in weakness.remedy) == (code, code == "balancerLags")
+
+
+def progress(*results):
+    """Each kill has another setup."""
+    kills = (
+        kill(9 - day, shown=shown, revision=Revision(f"{day}", f"{day}"))
+        for day, shown in enumerate(results)
+    )
+    return Progress((assess(each).trials[WEB] for each in kills), "")
+
+
+def test_only_a_pass_at_the_same_door_confirms_the_fix():
+    failed, passed = showed(lagging(13)), showed(lagging(0))
+    assert [(each.code, each.has_failed) for each in progress(failed).to_fix] == [
+        ("balancerLags", True)
+    ]
+    cached = replace(SOUND, front_door=DoorResult(why="a cache", cause=DoorCause.CACHE))
+    elsewhere = replace(passed.front_door, route="Ingress inner", other="Ingress web")
+    for blind in (SOUND, cached, replace(passed, front_door=elsewhere)):
+        assert progress(failed, blind).status == "changed"
+    assert [each.code for each in progress(failed, passed).fixed] == ["balancerLags"]
+    again = showed(lagging(34, sleep=25), [failed.front_door])
+    assert not progress(failed, again).to_retest
+    assert progress(failed, again, passed).status == "passed"
+
+
+def test_a_chart_gets_no_patch():
+    services = fleet_of(*of_chart("base", 3, *showed(lagging(25)).weaknesses))
+    (cause,) = group_by_cause(services.workloads)
+    assert (cause.services, cause.remedy) == (3, None)
+
+
+def test_a_refusal_lasts_a_week_and_no_tenant_pushes_it_out():
+    refusals = with_refusal({}, "shop", "a", NOW)
+    for number in range(MAX_REFUSING_HOSTS):
+        refusals = with_refusal(refusals, "loud", f"h{number}", NOW + timedelta(hours=1))
+    assert len(refusals) == MAX_REFUSING_HOSTS
+    assert "a" in hosts_to_leave_alone(refusals, NOW + timedelta(days=6.9))
+    assert "a" not in hosts_to_leave_alone(refusals, NOW + timedelta(days=7))

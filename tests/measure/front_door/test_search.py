@@ -1,0 +1,177 @@
+"""Which front door may be called. These tests only read objects."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+
+from chaosd.config.model import Select
+from chaosd.daemon.explain import explain
+from chaosd.loading.load import load_text
+from chaosd.measure.front_door.door import parse_url
+from chaosd.measure.front_door.guard import may_connect
+from chaosd.measure.front_door.search import suggest_url
+from chaosd.report.pages.page import text
+from tests.measure.front_door.routes import (
+    ADDRESS,
+    HOST,
+    PORT,
+    balancer,
+    find,
+    gateway,
+    ingress,
+    route,
+    search,
+    shop,
+)
+from tests.measure.kills import PATH, WEB
+from tests.support.scenes.scene import policy
+from tests.support.tables import named_rows
+
+NGINX = "nginx.ingress.kubernetes.io/"
+GROUP = {"alb.ingress.kubernetes.io/group.name": "all"}
+SECURE = {"name": "https", "port": 443, "protocol": "HTTPS", "hostname": "*.example.com"}
+REDIRECT = {"backendRefs": [], "filters": [{"type": "RequestRedirect"}]}
+VAGUE = "ImplementationSpecific"
+PLAIN, TLS = f"http://{HOST}", f"https://{HOST}"
+
+
+@named_rows(
+    ("objects", "origin"),
+    {
+        "Ingress": ([ingress()], PLAIN),
+        "TLS": ([ingress(tls=[{"hosts": [HOST]}], notes={f"{NGINX}ssl-redirect": "true"})], TLS),
+        "exact": ([ingress(path="/api/up", type="Exact")], PLAIN),
+        "a name": ([ingress(at="A.lb.example.com")], PLAIN),
+        "a shorter path": ([ingress(path="/api"), ingress("site/home")], PLAIN),
+        "another path": ([ingress(), ingress("site/home", "/cart(/|$)(.*)", type=VAGUE)], PLAIN),
+        "a solver": ([ingress(), ingress("site/acme", "/.well-known/x", type=VAGUE)], PLAIN),
+        "another host": ([ingress(), ingress("site/home", host="a.example.com")], PLAIN),
+        "a catch-all": ([ingress(), ingress("site/home", host="")], PLAIN),
+        "HTTPRoute": ([gateway(), route()], PLAIN),
+        "a redirect on port 80": (
+            [
+                gateway(more=[SECURE]),
+                route(section="https"),
+                route("shop/old", section="http", **REDIRECT),
+            ],
+            TLS,
+        ),
+        "a proxy": ([balancer(ip=ADDRESS, ipMode="Proxy")], f"http://{ADDRESS}:{PORT}"),
+        "an NLB": ([balancer(hostname="a.lb.example.com")], f"http://a.lb.example.com:{PORT}"),
+    },
+)
+def test_a_clear_and_listed_route_is_found(objects, origin):
+    found = find(*objects)
+    assert (found.door.url, found.other) == (f"{origin}/api/up", None)
+
+
+@named_rows(
+    ("objects", "cause"),
+    {
+        "class": ([ingress(ingressClassName="mine")], "notListed"),
+        "old class": ([ingress(notes={"kubernetes.io/ingress.class": "mine"})], "notListed"),
+        "host": ([ingress(host="shop.notexample.com")], "notListed"),
+        "address": ([ingress(at="192.0.2.16")], "notListed"),
+        "name": ([ingress(at="a.lb.example.com.example.net")], "notListed"),
+        "a Gateway's address": ([gateway("192.0.2.99"), route()], "notListed"),
+        "a Gateway's port": ([gateway(port=22), route()], "notListed"),
+        "a VIP": ([balancer(ip=ADDRESS, hostname="a.lb.example.com")], "bypassed"),
+        "vague": ([ingress(type=VAGUE)], "unclearRoute"),
+        "wildcard": ([ingress(host="*.example.com")], "unclearRoute"),
+        "rewrite": ([ingress(notes={f"{NGINX}rewrite-target": "/"})], "unclearRoute"),
+        "rejected": ([gateway(), route(accepted="False")], "unclearRoute"),
+        "no Gateway": ([route()], "unclearRoute"),
+        "mirror": ([gateway(), route(filters=[{"type": "RequestMirror"}])], "unclearRoute"),
+        "header": ([gateway(), route(matches=[{"headers": [{}]}])], "unclearRoute"),
+        "weights": (
+            [gateway(), route(backendRefs=[{"name": "web", "port": PORT}, {"name": "b"}])],
+            "unclearRoute",
+        ),
+        "port": ([gateway(), route(backendRefs=[{"name": "web", "port": 1}])], "otherService"),
+        "half a word": ([ingress(path="/ap")], None),
+        "a tie": ([ingress(), ingress("site/home")], "rivalRoute"),
+        "its own": ([ingress(), ingress("shop/out", "/api", service="external")], "rivalRoute"),
+        "a pattern": ([ingress(path="/api"), ingress("a/b", "/.*", type=VAGUE)], "rivalRoute"),
+        "a group": ([ingress(path="/api"), ingress("site/home", notes=GROUP)], "rivalRoute"),
+        "a borrowed address": ([gateway(), route(path="/api"), ingress("a/b")], "rivalRoute"),
+        "a longer route": ([gateway(), route(), route("site/home", "/api")], "rivalRoute"),
+    },
+)
+def test_anything_else_is_refused(objects, cause):
+    assert find(*objects).cause == cause
+
+
+@pytest.mark.parametrize(
+    "path", ["/a/../b", "/a/..", "/a/%2e%2e/b", "//b", "/a/..;/b", "/a\\b", "/a#b", "/a?<script>"]
+)
+def test_a_path_that_a_proxy_could_read_as_another_is_refused(path):
+    assert "a proxy may interpret" in find(ingress(), path=path).why
+
+
+def test_what_the_configuration_and_the_ledger_rule_out():
+    assert find() is None
+    assert find(ingress(service="external")) is None
+    assert find(ingress(), path=None).cause == "noPath"
+    assert find(ingress(), refusing_hosts=lambda: {HOST}).cause == "refused"
+    assert "doesn't read" in find(ingress(), reads_all_namespaces=False).why
+
+
+def test_routes_that_cannot_be_read_may_exist():
+    scene = shop()
+    api = scene.process().connection.api
+    scene.fault(path="ingresses", status=403)
+    assert search(api).why == "chaosd could not read its routes: permission denied"
+
+
+def test_a_second_balancer_is_named():
+    found = find(ingress("shop/inner", ingressClassName="inner"), ingress())
+    assert (found.door.route, found.other) == ("Ingress web", "Ingress inner")
+
+
+@pytest.mark.parametrize(
+    "address", ["127.0.0.1", "::1", "169.254.7.7", "fe80::1", "::", "::ffff:127.0.0.1", "224.0.0.1"]
+)
+def test_some_addresses_are_never_called(address):
+    assert not may_connect(address, "10.244.1.2")
+    assert may_connect(ADDRESS, "10.244.1.2")
+
+
+@pytest.mark.parametrize(
+    ("keys", "line"),
+    [
+        ({}, f"checked through Ingress web (http://{HOST}/ at {ADDRESS})"),
+        ({"host": "a.example.net"}, "not checked, because frontDoor.hosts lacks a.example.net"),
+    ],
+)
+def test_explain_says_what_would_be_called(keys, line):
+    scene = shop(ingress(**keys), notes=PATH)
+    process = scene.leader(without=("plan",))
+    young = replace(scene.configuration, policies=(policy(select=Select(min_age=timedelta(0))),))
+    result = explain(WEB, process.connection, young, scene.ledger(), {"web": ()}, {})
+    printed = text("explain.txt", scene.now(), "UTC", {"explanation": result, "etcd": ()})
+    assert f"load balancer: {line}" in " ".join(printed.split())
+
+
+@pytest.mark.parametrize(
+    "addresses", ["[]", "[0.0.0.0/0]", "['*']", "['http://a.b']", "[192.0.2.4/28]", "['a.b:80']"]
+)
+def test_a_list_that_means_too_much_or_nothing_is_an_error(addresses):
+    file = "policies: []\nfrontDoor: {classes: [a], addresses: %s}"
+    assert load_text(
+        (file % "[192.0.2.4, LB.example.com., '2001:db8::/64']").encode(), {}
+    ).configuration
+    assert load_text((file % addresses).encode(), {}).configuration is None
+
+
+def test_urls_for_people():
+    api = shop(ingress(path="/api", type=VAGUE)).process().connection.api
+    assert suggest_url(api, "shop", "web", "/api/up") == f"{PLAIN}/api/up"
+    assert suggest_url(api, "shop", "web", "/ready") == f"{PLAIN}/api"
+    assert suggest_url(api, "shop", "cart", None) is None
+    assert parse_url("HTTP://[::1]:81?a=1#b").url == "http://[::1]:81/?a=1"
+    for url in (HOST, "ftp://a", "http://me:x@a", "http://a:0", "http://a b", "http://a/b c"):
+        with pytest.raises(ValueError, match=r"URL|valid|path"):
+            parse_url(url)
