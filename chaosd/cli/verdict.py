@@ -37,7 +37,7 @@ from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import Kill
 from chaosd.kill.attempt import BEGUN
 from chaosd.kill.measure import is_measured
-from chaosd.ledger.ledger import Intent, Request, Result
+from chaosd.ledger.ledger import CHECKING_BALANCER, Intent, Request, Result
 from chaosd.ledger.shown import Bystanders, Shown
 from chaosd.ledger.store import LedgerUnusable
 from chaosd.ledger.verbs import describe_victim, verb
@@ -191,6 +191,8 @@ def _describe_wait(intent: Intent) -> str:
     seen = f" ({intent.seen})" if intent.seen else ""
     if intent.result is not Result.KILLED:
         return f"waiting for the outcome on {describe_victim(intent)}{seen}"
+    if intent.verdict is None and intent.seen == CHECKING_BALANCER:
+        return f"checking the load balancer of {intent.workload}, which has recovered"
     if intent.verdict is None:
         return f"waiting for {intent.workload} to recover{seen}"
     if awaited := awaited_workloads(intent):

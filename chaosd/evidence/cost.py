@@ -15,7 +15,7 @@ from chaosd.evidence.trials import Outcome, Trial
 from chaosd.evidence.witness import cost_to_witness
 from chaosd.history.kinds import nouns
 from chaosd.history.records import TAINT, Kill
-from chaosd.ledger.ledger import Verdict
+from chaosd.ledger.ledger import CHECKING_BALANCER, Verdict
 from chaosd.ledger.shown import Served
 from chaosd.text import as_sentence, listed, several
 
@@ -61,7 +61,7 @@ def _why_no_result(kill: Kill, workload: str) -> str:
     is_held = facts_of(kill.kind.action).lasts and kill.times and kill.times.undone is None
     if is_held or kill.planned:
         return f"the {nouns(kill.kind)[0]} is under way{why}"
-    return f"it is still recovering{why}"
+    return kill.why if kill.why == CHECKING_BALANCER else f"it is still recovering{why}"
 
 
 def _of_result(kill: Kill, assessment: Assessment, trial: Trial, workload: str) -> Iterator[str]:

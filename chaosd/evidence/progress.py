@@ -223,6 +223,9 @@ class Progress:
             findings.append(_Finding(trial))
         if any(finding.code in _OF_BALANCER for finding in findings):
             self._forget_balancer()
+        elif {BALANCER_LAGS, DROPS_CONNECTIONS} <= self._open.keys():
+            # This kill's usual sleep would undo the longer one that the balancer needs.
+            findings = [finding for finding in findings if finding.code != DROPS_CONNECTIONS]
         for finding in findings:
             self._open[finding.key] = finding
             self._unconfirmed.pop(finding.key, None)

@@ -32,7 +32,7 @@ from chaosd.kill.steps import Steps
 from chaosd.kill.thawing import Thawing, is_settling
 from chaosd.kill.verdict import Decision, decide
 from chaosd.kill.witness_watch import WitnessWatch
-from chaosd.ledger.ledger import Halt, Intent, Ledger, Result, StepState, Verdict
+from chaosd.ledger.ledger import CHECKING_BALANCER, Halt, Intent, Ledger, Result, StepState, Verdict
 from chaosd.ledger.rules import (
     Refusal,
     close_unclear,
@@ -322,7 +322,7 @@ class Observer:
         may_wait = decision.recovered_at is not None and now < intent.recover_by
         if may_wait and meter and meter.is_watching(intent) and not context.clock.doubt():
             self._held[intent.id] = recovery, decision
-            return recovery, Decision(None, f"{decision.seen}; checking its load balancer")
+            return recovery, Decision(None, CHECKING_BALANCER)
         return recovery, decision
 
     def _watch_recovery(self, intent: Intent) -> None:

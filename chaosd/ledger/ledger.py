@@ -45,6 +45,8 @@ words, so they can't change. Read it through :attr:`Step.was_not_sent`."""
 ABRIDGED = "the ledger was full, so only the history has the details"
 """What an abridged outcome has as ``seen``. Stored text: don't reword it. A field of its own would
 be dropped by an older chaosd. Read it through :attr:`Intent.is_abridged`."""
+CHECKING_BALANCER = "it has recovered, and its load balancer is still being checked"
+"""What an intent has as ``seen`` while its verdict waits for that. It decides only wording."""
 CAUSE_UNKNOWN = "the cause was not recorded"
 REPORTED = timedelta(minutes=30)
 """For how long after a result or a verdict any leader creates its missing Events. Clusters keep

@@ -94,19 +94,23 @@ class FrontDoorCheck(ServingCheck):
     def cost(self) -> str:
         door = self._door
         inside = self._inside
-        if not self._is_door_measured:
+        if not (self._is_door_measured or door.failed):
             return inside.cost()
         requests = several(door.tries, "request")
         cost = f"none of {requests} through {door.route} failed"
         if door.served is Served.NO:
             count = f"{door.failed:,} of {requests}"
             cost = f"callers of {door.route} failed for {in_seconds(door.seconds)} ({count})"
+        elif door.failed:
+            cost = (
+                f"{door.failed:,} of {requests} through {door.route} failed, for an unknown reason"
+            )
         if not inside.has_cost:
             return cost
         return f"{cost}. At its Service, {inside.cost()}"
 
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
-        if self._door.served is Served.NO:
+        if self._door.failed:
             return self.cost()
         return self._inside.cost_beside_witness(witnessed)
 

@@ -19,6 +19,7 @@ from chaosd.measure.front_door.check import fitted_sleep, outlasts_any_sleep
 from chaosd.measure.service.containers import Container, ServingPod
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import PRE_STOP_SLEEP
+from chaosd.measure.shutdown.ending import sleep_seconds
 from chaosd.measure.shutdown.sleep import plain_sleep, suggest_pod_sleep, with_note
 
 _CHEAP_SLEEP = 30
@@ -28,7 +29,7 @@ _NO_MEMORY = (
     " health checks."
 )
 _HEALTH_CHECKS = (
-    "A longer sleep won't help: the balancer may learn only from its health checks. Have it follow"
+    "A sleep alone won't help: the balancer may learn only from its health checks. Have it follow"
     " the Service's endpoints, or let the pod fail that health check while it still serves."
 )
 _SAME_FIX = "The longer preStop sleep that its load balancer needs also fixes this."
@@ -48,10 +49,10 @@ class Evicted(Struct, frozen=True):
         return max(containers, key=lambda each: each.name == self.serving.container)
 
     @property
-    def slept(self) -> float | None:
-        """Until when its sleep kept it from stopping; None if its hook is no plain sleep."""
-        sleep = plain_sleep(self.server)
-        return None if sleep is None else min(sleep, self.serving.grace)
+    def slept(self) -> float:
+        """Until when its hook should have kept it from stopping; 0 if that is unknown."""
+        hook = self.server.pre_stop
+        return min((sleep_seconds(hook) if hook else None) or 0, self.serving.grace)
 
 
 def with_front_door(
@@ -90,7 +91,7 @@ def with_front_door(
 
 def _increase(result: DoorResult, evicted: Evicted) -> int:
     slept = evicted.slept
-    if slept is None:
+    if plain_sleep(evicted.server) is None:  # a command may have done anything
         slept = min(result.failures[0].first, result.ended or math.inf)
     return max(1, math.ceil(fitted_sleep(result) - slept))
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
 from http import HTTPStatus
-from itertools import product
+from itertools import cycle, product
 
 from chaosd.http import Deadline, describe_os_error
 from chaosd.ledger.shown import DoorCause
@@ -19,7 +19,9 @@ from chaosd.measure.shutdown.check import Sample
 SLOW_SECONDS = 0.9
 _MAX_RESPONSE_BYTES = 64 * 1024
 _REFUSALS = (HTTPStatus.FORBIDDEN, HTTPStatus.TOO_MANY_REQUESTS)
-_HEAD = re.compile(rb"HTTP/1\.[01] ([1-5][0-9][0-9])(.*?)\n\r?\n", re.DOTALL)
+_MAX_READS = 100
+"""For the head, and again for the body. A server that drips single bytes must not cost CPU."""
+_STATUS = re.compile(rb"HTTP/1\.[01] ([1-5][0-9][0-9])")
 _CACHED = re.compile(
     rb"^(age:[ \t]*0*[1-9]|(x-cache|x-proxy-cache|(x-|cf-)?cache-status):.*(hit|stale|updating))",
     re.IGNORECASE | re.MULTILINE,
@@ -31,7 +33,7 @@ class Caller:
 
     def __init__(self, door: Door) -> None:
         self.door = door
-        self.address = ""
+        self._addresses = cycle([""])
         self.port = door.ports[0]
         self.slow: list[float] = []
         """When the requests were sent that succeeded, but slowly."""
@@ -39,13 +41,14 @@ class Caller:
         """An answer after which no request is sent."""
 
     def connect(self, may_connect: Callable[[str], bool]) -> None:
-        """Resolve the name once, and keep an address and port that answer. Raises NotChecked."""
-        addresses = _resolve(self.door.address)
+        """Resolve the name once, and keep addresses and a port that answer. Raises NotChecked."""
+        families = _resolve(self.door.address)
+        addresses = (address for family in families for address in family)
         if forbidden := next((each for each in addresses if not may_connect(each)), None):
             raise NotChecked(f"chaosd never calls {forbidden}", DoorCause.NOT_LISTED)
         failures = []
-        for port, address in product(self.door.ports, addresses):
-            self.port, self.address = port, address
+        for port, family in product(self.door.ports, families):
+            self.port, self._addresses = port, cycle(family)
             tried = self.send(0.0) or Sample(0.0, "chaosd is out of sockets")
             if self.ended_by:
                 raise self.ended_by
@@ -61,7 +64,7 @@ class Caller:
         deadline = Deadline(TIMEOUT)
         tls_host = self.door.host if self.port.tls else None
         try:
-            with closing(Wire(self.address, self.port.number, deadline, tls_host)) as wire:
+            with closing(Wire(next(self._addresses), self.port.number, deadline, tls_host)) as wire:
                 wire.send(self._request(), deadline)
                 tried = self._judge(at, *_read_head(wire, deadline))
                 if not tried.error and TIMEOUT - deadline.left > SLOW_SECONDS:
@@ -100,29 +103,39 @@ def failed_beforehand(route: str, tried: Sample) -> NotChecked:
     return NotChecked(why, DoorCause.FAILS_BEFORE)
 
 
-def _resolve(name: str) -> list[str]:
-    """The first address of each family."""
+def _resolve(name: str) -> list[list[str]]:
+    """The addresses, by family. A zonal balancer reaches each pod from only one of them."""
     try:
         answers = socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)
     except OSError as error:
         raise NotChecked(f"{name} could not be resolved", DoorCause.FAILS_BEFORE) from error
-    by_family: dict[int, str] = {}
+    by_family: dict[int, list[str]] = {}
     for family, *_, address in answers:
-        by_family.setdefault(family, str(address[0]))
+        by_family.setdefault(family, []).append(str(address[0]))
     return [*by_family.values()]
+
+
+def _chunks(wire: Wire, deadline: Deadline) -> Iterator[bytes]:
+    for _ in range(_MAX_READS):
+        if wire.received >= _MAX_RESPONSE_BYTES or not (chunk := wire.receive(deadline)):
+            return
+        yield chunk
 
 
 def _read_head(wire: Wire, deadline: Deadline) -> tuple[int, bytes]:
     response = b""
-    while wire.received < _MAX_RESPONSE_BYTES and (chunk := wire.receive(deadline)):
-        response += chunk
-        if head := _HEAD.match(response):
-            return int(head[1]), head[2]
+    for chunk in _chunks(wire, deadline):
+        *heads, response = (response + chunk.replace(b"\r", b"")).split(b"\n\n")
+        for head in heads:
+            if not (status := _STATUS.match(head)):
+                raise BadAnswer("no HTTP answer")
+            if int(status[1]) >= HTTPStatus.OK:  # and not 103 Early Hints
+                return int(status[1]), head
     raise BadAnswer("no HTTP answer")
 
 
 def _drop_body(wire: Wire, deadline: Deadline) -> None:
     """Without that, the proxy would log a broken connection for each request."""
     with suppress(OSError):
-        while wire.received < _MAX_RESPONSE_BYTES and wire.receive(deadline):
+        for _ in _chunks(wire, deadline):
             pass

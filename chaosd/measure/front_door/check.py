@@ -24,6 +24,7 @@ MAX_PODS_TO_PASS = 50
 _MIN_QUIET = 30.0
 _BAD_GATEWAY = (None, 502, 503, 504)
 """The statuses of a request to a pod that is gone. None is a reset or a timeout."""
+_MAX_ODD_FAILURES = 2
 _MAX_PAUSE = 3.0
 _MIN_PER_SECOND = 5.0
 _MIN_STOP_SHIFT = 8.0
@@ -45,6 +46,12 @@ class Observed(Struct, frozen=True):
     @property
     def failures(self) -> list[Sample]:
         return [tried for tried in self.tries if tried.error]
+
+    @property
+    def serves_until(self) -> float:
+        """The victim caused no failure before this. A hook without its command ends at once."""
+        has_slept = self.ended is None or self.ended >= self.slept
+        return self.slept - SPREAD if has_slept else 0.0
 
     @property
     def is_quiet(self) -> bool:
@@ -78,7 +85,8 @@ def judge_tries(result: DoorResult, observed: Observed) -> DoorResult:
     if why := _why_incomplete(observed) or _why_not_the_victim(observed):
         return replace(result, why=why, cause=DoorCause.INCONCLUSIVE)
     if observed.failures:
-        return replace(result, served=Served.NO)
+        times = [round(tried.at, 1) for tried in _of_victim(observed)]
+        return replace(result, served=Served.NO, failures=group_failures(times))
     if observed.pods > MAX_PODS_TO_PASS:
         why = f"among {observed.pods:,} pods, too few requests reach the evicted one"
         return replace(result, why=why, cause=DoorCause.TOO_MANY_PODS)
@@ -89,12 +97,19 @@ def _why_incomplete(observed: Observed) -> str | None:
     if not observed.is_quiet:
         if observed.failures:
             return "failures had not ended for long enough by the time limit, as with a rate limit"
-        return "the time limit came before the pod had been gone for long enough"
+        return "the policy's deadline or the time limit left too little time after the pod's end"
     times = [0.0, *(tried.at for tried in observed.tries)]
-    has_pause = any(later - earlier > _MAX_PAUSE for earlier, later in pairwise(times))
+    has_pause = any(_is_too_long(observed, *pause) for pause in pairwise(times))
     if has_pause or len(times) < _MIN_PER_SECOND * times[-1]:
         return "chaosd's own requests were too few or too far apart"
     return None
+
+
+def _is_too_long(observed: Observed, start: float, end: float) -> bool:
+    """Whether a pause could hide more than a pass admits to."""
+    is_at_stop = end > observed.serves_until and start < (observed.ended or 0.0)
+    is_strict = is_at_stop and not observed.failures
+    return end - start > (min(_MAX_PAUSE, max(1, observed.pods / 2)) if is_strict else _MAX_PAUSE)
 
 
 def _why_not_the_victim(observed: Observed) -> str | None:
@@ -102,23 +117,43 @@ def _why_not_the_victim(observed: Observed) -> str | None:
     failures = observed.failures
     if not failures:
         return None
-    first, last = failures[0].at, failures[-1].at
-    if other := next((tried for tried in failures if tried.status not in _BAD_GATEWAY), None):
-        return f"a request got {other.error}, which a missing pod doesn't explain"
-    if first < observed.slept - SPREAD:
-        return "requests failed while the pod was still in its preStop sleep"
-    if any(each.error and first - SPREAD <= each.at <= last + SPREAD for each in observed.controls):
-        return "its other pods failed at the same time"
-    if not _has_three_close_together(failures, max(3, observed.pods / 2)):
-        return f"{several(len(failures), 'request')} failed, which may be chance"
+    explained = _of_victim(observed)
+    odd = [tried for tried in failures if not _may_be_victims(observed, tried)]
+    if len(odd) > min(_MAX_ODD_FAILURES, len(explained) // 10):
+        if odd[0].status in _BAD_GATEWAY:
+            return "requests failed while the pod was still in its preStop sleep"
+        return f"a request got {odd[0].error}, which a missing pod doesn't explain"
     if _is_whole_outage(observed):
         return "all requests failed for a while, not only one pod's share, as with a rate limit"
+    if not explained:
+        return f"{several(len(failures), 'request')} failed, which may be chance"
+    first, last = explained[0].at, explained[-1].at
+    if any(each.error and first - SPREAD <= each.at <= last + SPREAD for each in observed.controls):
+        return "its other pods failed at the same time"
     return None
 
 
-def _has_three_close_together(failures: Sequence[Sample], seconds: float) -> bool:
-    are_close = (later.at - earlier.at <= seconds for earlier, later in pairwise(failures))
-    return any(first and second for first, second in pairwise(are_close))
+def _may_be_victims(observed: Observed, failure: Sample) -> bool:
+    return failure.status in _BAD_GATEWAY and failure.at >= observed.serves_until
+
+
+def _of_victim(observed: Observed) -> list[Sample]:
+    """The failures that came three or more close together. Stray ones must not lengthen a sleep."""
+    close = max(3, observed.pods / 2)
+    chains: list[list[Sample]] = []
+    for failure in observed.failures:
+        if not _may_be_victims(observed, failure):
+            continue
+        if not chains or failure.at - chains[-1][-1].at > close:
+            chains.append([])
+        chains[-1].append(failure)
+
+    def is_blip(chain: list[Sample]) -> bool:
+        # A proxy's retries can hide the first 20 s of a lag, so a late start alone means nothing.
+        is_late = chain[0].at > (observed.ended or 0.0) + close
+        return len(chain) < 3 or (is_late and chain[-1].at - chain[0].at < 1)
+
+    return [failure for chain in chains if not is_blip(chain) for failure in chain]
 
 
 def _is_whole_outage(observed: Observed) -> bool:
@@ -146,7 +181,9 @@ def outlasts_any_sleep(result: DoorResult, earlier: Iterable[DoorResult]) -> boo
         if then.served is Served.NO and then.failures:
             shift = _stopped_by(result) - _stopped_by(then)
             moved = result.failures[-1].last - then.failures[-1].last
-            if abs(shift) >= _MIN_STOP_SHIFT and moved / shift >= 0.5:
+            longer, shorter = (result, then) if shift > 0 else (then, result)  # by their sleeps
+            lasts_as_long = longer.seconds >= shorter.seconds / 2
+            if abs(shift) >= _MIN_STOP_SHIFT and moved / shift >= 0.5 and lasts_as_long:
                 return True
     return False
 

@@ -29,6 +29,10 @@ class NotChecked(Exception):
         self.cause = cause
 
 
+class RoutesUnread(NotChecked):
+    """The API server failed, and may answer the next time."""
+
+
 class Door(Struct, frozen=True):
     """A request for ``host`` and ``path``, to an IP ``address`` or a DNS name.
 

@@ -13,7 +13,7 @@ from chaosd.k8s.pods import Pod
 from chaosd.kill.measure import Subject
 from chaosd.kube.clock import ServerClock
 from chaosd.ledger.shown import DoorCause
-from chaosd.measure.front_door.door import NotChecked, parse_url
+from chaosd.measure.front_door.door import NotChecked, RoutesUnread, parse_url
 from chaosd.measure.front_door.guard import may_connect
 from chaosd.measure.front_door.search import Found, Search
 from chaosd.measure.service.destination import Destination
@@ -22,6 +22,8 @@ INTERVAL = 1.0
 """Seconds between two calls of ``refresh``."""
 _REREAD_OWN = 2.0
 _REREAD_ALL = 20.0
+_MAX_UNREAD = 6.0
+"""Seconds after the last good read in which a failed one doesn't end the check."""
 
 
 class Entrance(Protocol):
@@ -67,7 +69,11 @@ class ListedRoute:
 
     def refresh(self) -> Mapping[str, Pod]:
         destination = self._destination
-        self._reread_route()
+        try:
+            self._reread_route()
+        except RoutesUnread:
+            if self._clock.boot() > self._read_own + _MAX_UNREAD:
+                raise
         if destination.recheck_due(INTERVAL) <= self._clock.boot():
             destination.recheck()
         destination.read_endpoints(INTERVAL)

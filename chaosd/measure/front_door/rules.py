@@ -26,13 +26,20 @@ from chaosd.measure.front_door.objects import (
 )
 
 _REROUTES = re.compile(
-    r"rewrite|(?<!ssl-)redirect|mirror|canary|snippet|affinity|sticky|hash-by|regex|middlewares"
-    r"|plugins|^actions\.|^conditions\.|app-root|vhost|auth-url|default-backend|strip-path"
+    r"rewrite|(permanent|temporal|request)-redirect|redirect-to|mirror|canary|snippet|affinity|sticky|hash-by|regex|middlewares"
+    r"|plugins|^actions\.(?!ssl-redirect)|^conditions\.|app-root|vhost|auth-url|default-backend|strip-path"
     r"|backend-path|pathmatcher"
 )
-"""Parts of the names of annotations that can send a request elsewhere. Values aren't read."""
-_REORDERS = re.compile(r"^group\.(name|order)$|priority|snippet|regex")
-"""The same for those that can let a shorter path win."""
+"""Parts of the names of annotations that can send a request elsewhere."""
+_ORDERING = (
+    "alb.ingress.kubernetes.io/group.name",
+    "traefik.ingress.kubernetes.io/router.priority",
+)
+"""With these annotations, any rule can come before any other."""
+_AS_PATTERNS = ("use-regex", "rewrite-target", "router.pathmatcher")
+"""With these, a path of any type is a regular expression."""
+_EVERYTHING = ("", "/", "/*")
+"""Whatever its type, whoever writes such a path means all paths, and would have noticed if not."""
 _HARMLESS_FILTERS = ("RequestHeaderModifier", "ResponseHeaderModifier", "CORS")
 _REGEX_SIGN = re.compile(r"[^\w/~-]")
 
@@ -88,9 +95,9 @@ class Rule(Struct, frozen=True):
     def may_match(self, path: str) -> bool:
         """Whether any controller may match it. Some compare prefixes by letter, and ignore case."""
         own = self.path.lower()
-        if self.match is Match.EXACT and not self.reorders:
+        if self.match is Match.EXACT:
             return path.lower().rstrip("/") == own.rstrip("/")
-        if self.match is Match.UNCLEAR or self.reorders:
+        if self.match is Match.UNCLEAR:
             return _may_match_pattern(own, path.lower())
         return path.lower().startswith(own.rstrip("/"))
 
@@ -133,10 +140,12 @@ def rules_of(source: Ingress | HttpRoute) -> Iterator[Rule]:
 
 
 def _of_ingress(ingress: Ingress) -> Iterator[Rule]:
-    names = {key: key.rpartition("/")[2].lower() for key in ingress.annotations}
+    turned_on = (key for key, value in ingress.annotations.items() if value != "false")
+    names = {key: key.rpartition("/")[2].lower() for key in turned_on}
     rerouting = next((key for key, name in names.items() if _REROUTES.search(name)), None)
     doubt = f"has the annotation {rerouting}" if rerouting else None
-    reorders = any(_REORDERS.search(name) for name in names.values())
+    reorders = any(key in names for key in _ORDERING)
+    has_patterns = any(name in _AS_PATTERNS for name in names.values())
 
     def backends(backend: IngressBackend) -> tuple[Backend, ...]:
         port = backend.service.port
@@ -145,8 +154,11 @@ def _of_ingress(ingress: Ingress) -> Iterator[Rule]:
     for rule in ingress.spec.rules or ():
         hosts = (rule.host,) if rule.host else ()
         for path in rule.http.paths or ():
-            match = _MATCHES.get(path.path_type, Match.UNCLEAR)
-            yield Rule(ingress, hosts, path.path, match, backends(path.backend), doubt, reorders)
+            text = path.path
+            match = Match.UNCLEAR if has_patterns else _MATCHES.get(path.path_type, Match.UNCLEAR)
+            if match is Match.UNCLEAR and text in _EVERYTHING:
+                text, match = "/", Match.PREFIX
+            yield Rule(ingress, hosts, text, match, backends(path.backend), doubt, reorders)
     if default := ingress.spec.default_backend:
         yield Rule(ingress, (), "/", Match.PREFIX, backends(default), doubt)
 

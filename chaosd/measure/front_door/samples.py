@@ -156,7 +156,7 @@ class DoorSamples:
             pods=self._subject.replicas,
             tries=since_kill(self._tries()),
             controls=since_kill(tried for _, tried in controls),
-            slept=(self.evicted.slept if self.evicted else None) or 0.0,
+            slept=self.evicted.slept if self.evicted else 0.0,
             ended=None if self._ended is None else self._ended - sent,
         )
 

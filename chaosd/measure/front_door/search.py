@@ -15,7 +15,7 @@ from chaosd.kill.measure import DoorPlan, Subject
 from chaosd.kube.api import Api
 from chaosd.kube.resources import GATEWAYS, HTTP_ROUTES, INGRESSES, SERVICES
 from chaosd.ledger.shown import DoorCause, Method
-from chaosd.measure.front_door.door import Door, NotChecked, Port
+from chaosd.measure.front_door.door import Door, NotChecked, Port, RoutesUnread
 from chaosd.measure.front_door.guard import admit, plain_path
 from chaosd.measure.front_door.objects import (
     BalancedService,
@@ -37,6 +37,8 @@ from chaosd.measure.service.destination import Destination, describe_read_failur
 
 _MAX_ROUTES = 20
 """That lead to one workload. Anybody in its namespace can add more."""
+_MAX_RULES = 5_000
+"""In one namespace. They are read every few seconds."""
 _MAX_RULES_TRIED = 5
 _PER_PAGE = 100
 
@@ -73,7 +75,7 @@ class Search:
         try:
             return self._find(listed, everywhere=everywhere)
         except CallFailed as error:
-            raise NotChecked(describe_read_failure("read its routes", error)) from error
+            raise RoutesUnread(describe_read_failure("read its routes", error)) from error
 
     def _find(self, listed: FrontDoor, *, everywhere: bool) -> Found | None:
         services = self._read_services()
@@ -107,10 +109,13 @@ class Search:
     def _read_rules(self, services: set[str]) -> list[Rule]:
         wanted = {(self._pod.namespace, name) for name in services}
         by_route: dict[str, list[Rule]] = {}
-        for source in _list_routes(self._api, self._pod.namespace):
-            for rule in rules_of(source):
-                if any((each.namespace, each.service) in wanted for each in rule.backends):
-                    by_route.setdefault(rule.route, []).append(rule)
+        sources = _list_routes(self._api, self._pod.namespace)
+        for count, rule in enumerate(rule for source in sources for rule in rules_of(source)):
+            if any((each.namespace, each.service) in wanted for each in rule.backends):
+                by_route.setdefault(rule.route, []).append(rule)
+            if count >= _MAX_RULES:
+                why = f"the routes of its namespace have more than {_MAX_RULES:,} paths"
+                raise NotChecked(why, DoorCause.UNCLEAR_ROUTE)
             if len(by_route) > _MAX_ROUTES:
                 why = f"more than {_MAX_ROUTES} routes lead to it"
                 raise NotChecked(why, DoorCause.UNCLEAR_ROUTE)

@@ -35,11 +35,15 @@ from chaosd.measure.front_door.rules import (
 
 
 class Way(Struct, frozen=True):
-    """An ``offer``, and the ``rule`` behind it. ``parent`` has an HTTPRoute's listener and port."""
+    """An ``offer``, and the ``rule`` behind it. ``parent`` has an HTTPRoute's listener and port.
+
+    ``has_own_listener``: that listener names the host, and so do all routes that name none.
+    """
 
     offer: Offer
     rule: Rule | None = None
     parent: ParentRef | None = None
+    has_own_listener: bool = False
 
 
 def way_of_service(service: BalancedService, port: Port) -> Way:
@@ -48,6 +52,8 @@ def way_of_service(service: BalancedService, port: Port) -> Way:
     entries = service.status.load_balancer.ingress or ()
     if any(entry.ip and entry.ip_mode != "Proxy" for entry in entries):
         raise NotChecked(f"requests from a pod bypass {route}", DoorCause.BYPASSED)
+    if any("stickiness.enabled=true" in value for value in service.annotations.values()):
+        raise NotChecked(f"{route} sends each caller to one pod")
     addresses = tuple(entry.ip or entry.hostname.lower() for entry in entries)
     # A balancer often ends TLS at that port, before pods that speak plain HTTP.
     ports = tuple(dict.fromkeys((HTTPS, port))) if port.number == HTTPS.number else (port,)
@@ -55,24 +61,33 @@ def way_of_service(service: BalancedService, port: Port) -> Way:
 
 
 def way_of_rule(
-    rule: Rule, hosts: Iterable[str], read_gateway: Callable[[ParentRef], Gateway | None]
+    rule: Rule, hosts: Collection[str], read_gateway: Callable[[ParentRef], Gateway | None]
 ) -> Way:
     """Of the rule's hosts, one that ``hosts`` covers is preferred."""
     if rule.doubt:
         raise _unclear(rule, rule.doubt)
     if rule.match is Match.UNCLEAR:
         raise _unclear(rule, "has a path whose type is neither Exact nor Prefix")
-    named = [*filter(is_host_name, rule.hosts)]
-    if not named:
-        raise _unclear(rule, "names no host, or only a wildcard")
-    host = max(named, key=lambda name: any(covers(pattern, name) for pattern in hosts))
     if isinstance(rule.source, Ingress):
-        return _way_of_ingress(rule, rule.source, host)
+        return _way_of_ingress(rule, rule.source, _choose_host(rule, rule.hosts, hosts))
     parents = _accepting_parents(rule.source)
     gateway = read_gateway(parents[0]) if parents else None
     if gateway is None:
         raise _unclear(rule, "is not accepted by a Gateway")
+    inherited = (
+        listener.hostname
+        for listener in gateway.spec.listeners or ()
+        if parents[0].section_name in ("", listener.name)
+    )
+    host = _choose_host(rule, rule.hosts or inherited, hosts)
     return _way_of_gateway(rule, host, gateway, parents)
+
+
+def _choose_host(rule: Rule, names: Iterable[str], listed: Collection[str]) -> str:
+    plain = [*filter(is_host_name, names)]
+    if not plain:
+        raise _unclear(rule, "names no host, or only a wildcard")
+    return max(plain, key=lambda name: any(covers(pattern, name) for pattern in listed))
 
 
 def _unclear(rule: Rule, problem: str) -> NotChecked:
@@ -110,7 +125,7 @@ def _way_of_gateway(rule: Rule, host: str, gateway: Gateway, parents: list[Paren
             addresses = tuple(each.value.lower() for each in gateway.status.addresses or ())
             port = Port(listener.port, tls=listener.protocol == "HTTPS")
             offer = Offer(rule.route, gateway.spec.gateway_class_name, addresses, (port,), host)
-            return Way(offer, rule, as_parent(listener))
+            return Way(offer, rule, as_parent(listener), listener.hostname == host)
     raise _unclear(rule, f"has no listener for {host} in its Gateway")
 
 
@@ -141,7 +156,26 @@ def shares_balancer(way: Way, source: Ingress | HttpRoute) -> bool:
         listener = way.parent
         return listener is not None and any(_attaches(p, listener) for p in parents_of(source))
     has_class = way.parent is None and class_of(source) == way.offer.class_name
-    return has_class and not set(addresses_of(source)).isdisjoint(way.offer.addresses)
+    return has_class and _shares_address(way, source)
+
+
+def _shares_address(way: Way, source: Ingress | HttpRoute) -> bool:
+    addresses = addresses_of(source) if isinstance(source, Ingress) else ()
+    return not set(addresses).isdisjoint(way.offer.addresses)
+
+
+def _may_serve(source: Ingress | HttpRoute, host: str) -> bool:
+    """Most routes of a cluster are ruled out here, before their paths are read."""
+    if isinstance(source, Ingress):
+        is_for_host = (covers(rule.host or host, host) for rule in source.spec.rules or ())
+        return source.spec.default_backend is not None or any(is_for_host)
+    rejections = sum(
+        (condition.type, condition.status) == ("Accepted", "False")
+        for status in source.status.parents or ()
+        for condition in status.conditions or ()
+        if condition.observed_generation in (None, source.generation)
+    )
+    return rejections < max(len(source.spec.parent_refs or ()), len(source.status.parents or ()))
 
 
 def has_other_balancer(way: Way, source: Ingress | HttpRoute) -> bool:
@@ -158,8 +192,9 @@ def find_rival(
     own, host = way.rule, way.offer.host
     is_shared = shares_balancer(way, source)
     is_at_other_listener = not is_shared and not has_other_balancer(way, source)
-    if own is None or host is None or is_at_other_listener:
+    if own is None or host is None or is_at_other_listener or not _may_serve(source, host):
         return None
+    has_same_address = _shares_address(way, source)
     for rule in rules_of(source):
         is_ours = rule.doubt is None and any(backend in ours for backend in rule.backends)
         is_for_host = not rule.hosts or any(covers(name, host) for name in rule.hosts)
@@ -168,8 +203,8 @@ def find_rival(
         is_reordered = source.uid != own.source.uid and (rule.reorders or own.reorders)
         if is_shared and (is_reordered or rule.precedence >= own.precedence):
             # A rule without a host is the balancer's last choice.
-            if rule.hosts or is_reordered or way.parent:
+            if rule.hosts or is_reordered or way.has_own_listener:
                 return rule
-        elif not is_shared and host in rule.hosts:  # the way's address may be that balancer's
-            return rule
+        elif not is_shared and (rule.hosts or has_same_address):
+            return rule  # the way's address may be that balancer's
     return None

@@ -45,10 +45,10 @@ def gateway(at=ADDRESS, port=80, more=()):
     return _object("Gateway", "edge/main", spec, {"addresses": [{"value": at}]})
 
 
-def route(name="shop/web", path="/", *, section="", accepted="True", **rule):
+def route(name="shop/web", path="/", *, section="", accepted="True", hosts=(HOST,), **rule):
     parent = {"name": "main", "namespace": "edge", "sectionName": section}
     usual = {"matches": [{"path": {"value": path}}], "backendRefs": [{"name": "web", "port": PORT}]}
-    spec = {"parentRefs": [parent], "hostnames": [HOST], "rules": [usual | rule]}
+    spec = {"parentRefs": [parent], "hostnames": hosts, "rules": [usual | rule]}
     conditions = [{"type": kind, "status": accepted} for kind in ("Accepted", "ResolvedRefs")]
     status = {"parents": [{"parentRef": parent, "conditions": conditions}]}
     return _object("HTTPRoute", name, spec, status)

@@ -74,12 +74,17 @@ def test_with_random_balancing_the_sleep_covers_the_lag(pods):
     {
         "two errors": (observe(lambda at: at in (6, 7)), "may be chance"),
         "far apart": (observe(lambda at: at in (6, 7, 11)), "may be chance"),
+        "a late blip": (observe(lambda at: at in (30, 30.1, 30.2)), "may be chance"),
         "500": (lagging(25, status=500), "status 500"),
-        "while it slept": (replace(lagging(25), slept=20), "still in its preStop sleep"),
+        "while it slept": (replace(lagging(25), slept=20, ended=21), "still in its preStop sleep"),
         "a control": (lagging(25, controls=[Sample(9, "refused")]), "its other pods failed"),
         "a leaky bucket": (lagging(999), "rate limit"),
         "a fixed window": (observe(lambda at: 10 < at % 60 < 20), "rate limit"),
         "a pause": (replace(lagging(0), tries=lagging(0).tries[40:]), "too far apart"),
+        "a pause as it stops": (
+            replace(lagging(0), tries=lagging(0).tries[:40] + lagging(0).tries[60:]),
+            "too far apart",
+        ),
         "few": (replace(lagging(0), tries=lagging(0).tries[::4]), "too few"),
         "never ended": (replace(lagging(0), ended=None), "time limit"),
         "51 pods": (lagging(0, 51), "among 51 pods"),
@@ -93,6 +98,18 @@ def test_other_failures_accuse_nobody_and_are_no_pass(observed, why):
     step = tell(record).next_step
     assert step.startswith("Not checked: load balancer.")
     assert why in step
+    assert ("Ingress web failed" in tell(record).cost) == bool(observed.failures)
+
+
+def test_stray_errors_neither_hide_a_lag_nor_lengthen_the_sleep():
+    observed = observe(lambda at: (4 < at < 10 and round(at * 10) % 2) or at in (38, 66))
+    observed.tries[200] = Sample(20, "status 500", 500)
+    result = judged(observed)
+    assert (result.served, fitted_sleep(result), round(result.seconds)) == (Served.NO, 20, 6)
+
+
+def test_a_sleep_that_did_not_happen_excuses_nothing():
+    assert judged(replace(lagging(25), slept=60)).served is Served.NO
 
 
 def test_the_account_names_the_balancer_and_the_patch_covers_the_pod():
@@ -155,6 +172,7 @@ def test_it_agrees_with_the_other_weaknesses():
         "health checks": ([lagging(13)], lagging(34, sleep=25), "balancerOutlastsSleep"),
         "shortened again": ([lagging(34, sleep=25)], lagging(13), "balancerOutlastsSleep"),
         "half the advice": ([lagging(25)], lagging(25, sleep=15), "balancerLags"),
+        "much shorter": ([lagging(13)], lagging(27, sleep=25), "balancerLags"),
         "the same sleep": ([lagging(25)], lagging(45), "balancerLags"),
         "a pass since": ([lagging(0), lagging(13)], lagging(34, sleep=25), "balancerLags"),
     },
@@ -186,6 +204,13 @@ def test_only_a_pass_at_the_same_door_confirms_the_fix():
     again = showed(lagging(34, sleep=25), [failed.front_door])
     assert not progress(failed, again).to_retest
     assert progress(failed, again, passed).status == "passed"
+
+
+def test_an_unchecked_door_does_not_bring_the_short_sleep_back():
+    dropping = replace(SOUND, weaknesses=(drops(),))
+    kills = kill(2, shown=showed(lagging(25, sleep=0), shown=dropping)), kill(1, shown=dropping)
+    to_fix = Progress((assess(each).trials[WEB] for each in kills), "").to_fix
+    assert [each.code for each in to_fix if "seconds:" in each.remedy] == ["balancerLags"]
 
 
 def test_a_chart_gets_no_patch():

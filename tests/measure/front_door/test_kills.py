@@ -13,6 +13,7 @@ from chaosd.ledger.rules import halt
 from chaosd.ledger.shown import Served
 from chaosd.measure.front_door.caller import Caller
 from chaosd.measure.front_door.door import NotChecked, parse_url
+from chaosd.sandbox.faults import Rule
 from chaosd.sandbox.listener import Listener
 from tests.measure.front_door.routes import HOST, PORT, gateway, install, route
 from tests.measure.kills import PATH, PRE_STOP, PROBED, Kills, web
@@ -42,6 +43,7 @@ class Balancer:
         ("302 Found\r\nLocation: /login", "failsBefore"),
         ("nonsense", "failsBefore"),
         ("403 No", "refused"),
+        ("103 Hints\r\n\r\nHTTP/1.1 403 No", "refused"),
         ("429 Slow", "refused"),
         ("200 OK\r\nAge: 3", "cache"),
         ("200 OK\r\nX-Cache: Hit from cloudfront", "cache"),
@@ -143,6 +145,7 @@ def _veto(kills):
 def test_a_change_ends_the_requests_and_the_verdict_comes(tmp_path, change, why):
     with behind(tmp_path) as (kills, _):
         kills.attempt()
+        kills.site.sandbox.api.faults.add(Rule("status", path="ingresses", status=403, count=1))
         change(kills)
 
         def judged():

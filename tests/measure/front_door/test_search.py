@@ -50,6 +50,18 @@ PLAIN, TLS = f"http://{HOST}", f"https://{HOST}"
         "a solver": ([ingress(), ingress("site/acme", "/.well-known/x", type=VAGUE)], PLAIN),
         "another host": ([ingress(), ingress("site/home", host="a.example.com")], PLAIN),
         "a catch-all": ([ingress(), ingress("site/home", host="")], PLAIN),
+        "any priority": ([ingress(), ingress("a/b", host="", notes={"a.io/priority": "1"})], PLAIN),
+        "Helm's default": ([ingress(type=VAGUE, notes={f"{NGINX}use-regex": "false"})], PLAIN),
+        "GKE": (
+            [ingress(path="/*", type=VAGUE, notes={"ingress.kubernetes.io/redirect-url-map": "a"})],
+            PLAIN,
+        ),
+        "a rejected rival": ([gateway(), route(), route("a/b", accepted="False")], PLAIN),
+        "a route for any host": ([gateway(), route(), route("a/b", hosts=())], PLAIN),
+        "the listener's host": (
+            [gateway(more=[SECURE | {"hostname": HOST}]), route(hosts=())],
+            TLS,
+        ),
         "HTTPRoute": ([gateway(), route()], PLAIN),
         "a redirect on port 80": (
             [
@@ -79,7 +91,7 @@ def test_a_clear_and_listed_route_is_found(objects, origin):
         "a Gateway's address": ([gateway("192.0.2.99"), route()], "notListed"),
         "a Gateway's port": ([gateway(port=22), route()], "notListed"),
         "a VIP": ([balancer(ip=ADDRESS, hostname="a.lb.example.com")], "bypassed"),
-        "vague": ([ingress(type=VAGUE)], "unclearRoute"),
+        "vague": ([ingress(path="/api", type=VAGUE)], "unclearRoute"),
         "wildcard": ([ingress(host="*.example.com")], "unclearRoute"),
         "rewrite": ([ingress(notes={f"{NGINX}rewrite-target": "/"})], "unclearRoute"),
         "rejected": ([gateway(), route(accepted="False")], "unclearRoute"),
@@ -97,6 +109,8 @@ def test_a_clear_and_listed_route_is_found(objects, origin):
         "a pattern": ([ingress(path="/api"), ingress("a/b", "/.*", type=VAGUE)], "rivalRoute"),
         "a group": ([ingress(path="/api"), ingress("site/home", notes=GROUP)], "rivalRoute"),
         "a borrowed address": ([gateway(), route(path="/api"), ingress("a/b")], "rivalRoute"),
+        "the same, any host": ([gateway(), route(), ingress("a/b", host="")], "rivalRoute"),
+        "too many rules": ([ingress(rules=ingress()["spec"]["rules"] * 5001)], "unclearRoute"),
         "a longer route": ([gateway(), route(), route("site/home", "/api")], "rivalRoute"),
     },
 )
@@ -122,7 +136,7 @@ def test_what_the_configuration_and_the_ledger_rule_out():
 def test_routes_that_cannot_be_read_may_exist():
     scene = shop()
     api = scene.process().connection.api
-    scene.fault(path="ingresses", status=403)
+    scene.fault(do="status", path="ingresses", status=403)
     assert search(api).why == "chaosd could not read its routes: permission denied"
 
 
