@@ -69,6 +69,9 @@ class Subject(Struct, frozen=True):
     """The ``SERVICE:PORT`` that its owner chose, not yet validated."""
     ignored: tuple[str, ...] = ()
     """What is wrong with those of its labels and annotations that have no effect."""
+    is_remote: bool = False
+    """Whether this process may be outside its cluster, where a cluster IP or a pod's IP can be
+    another machine's. Nothing is sent to either."""
 
 
 class DoorPlan(Struct, frozen=True):

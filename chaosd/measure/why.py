@@ -19,6 +19,7 @@ class Why(NamedTuple):
 
 
 NOT_OPTED_IN = Why("not all of its pods have opted in", CheckCause.NOT_OPTED_IN)
+REMOTE = Why("nothing is sent to cluster or pod IPs from this machine")
 
 
 def blame_service(name: str, problem: str) -> Why:

@@ -84,7 +84,7 @@ class CutSampler:
         if name := destination.serving.service:
             ports = sorted({port for port, _ in destination.ports})
             self._service = HitService(subject.workload, name, due, ports)
-        if subject.path is None:
+        if subject.path is None or subject.is_remote:
             return
         route = choose_request(subject.path, self._first, destination.serving)
         if route.request is None:

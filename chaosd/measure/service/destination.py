@@ -10,6 +10,8 @@ import math
 from collections.abc import Iterator
 from contextlib import suppress
 
+from msgspec.structs import replace
+
 from chaosd.calls import CallFailed, Forbidden
 from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SHUTDOWN_PROBE, SLOW_PATH
 from chaosd.k8s.pods import Pod
@@ -21,7 +23,7 @@ from chaosd.measure.service.containers import ServingPod
 from chaosd.measure.service.routes import Route, describe_change, route_of, why_not_dialed
 from chaosd.measure.service.services import SERVICE, Endpoint, Service, ServiceSlice
 from chaosd.measure.service.serving import serving
-from chaosd.measure.why import NOT_OPTED_IN, Why, blame_service
+from chaosd.measure.why import NOT_OPTED_IN, REMOTE, Why, blame_service
 
 _SLICES_PER_PAGE = 100  # each has up to 100 endpoints, or 1,000 if the cluster is set up so
 _MAX_ENTRIES = 20_000
@@ -53,6 +55,8 @@ class Destination:
         self._subject = subject
         self._namespace = pod.namespace
         self.serving = serving(pod, self._list_slices(""), self._list_services(), subject)
+        if subject.is_remote:
+            self.serving = replace(self.serving, blind=REMOTE.text)
         self.endpoints: list[Endpoint] = []
         """All endpoints of the Service, also those that are not pods."""
         self.ports: set[tuple[str, int | None]] = set()
@@ -117,7 +121,9 @@ class Destination:
     def _choose_route(self) -> Route:
         served = self.serving
         why = None
-        if self._subject.silent:
+        if self._subject.is_remote:
+            why = REMOTE
+        elif self._subject.silent:
             why = NOT_OPTED_IN
         elif served.blind and not served.port:
             why = Why(served.blind)
@@ -178,6 +184,8 @@ class Destination:
     @property
     def is_permitted(self) -> bool:
         """Whether traffic may be sent now. Any thread may ask."""
+        if self._subject.is_remote:
+            return False
         return self.diverted is None and self._clock.boot() < self._permitted_until
 
     def may_connect(self, uid: str) -> bool:
