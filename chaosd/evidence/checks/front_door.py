@@ -64,6 +64,9 @@ class FrontDoorCheck(ServingCheck):
             return replace(figures, method=Method.PATH)
         if door.is_url and not self._is_door_measured and inside.served is not Served.NO:
             return not_measured(inside, door.why or "")
+        if door.is_url and door.served is Served.YES and inside.served is Served.NOT_MEASURED:
+            # Beside a URL only endpoints are read, and the requests have seen what those can't.
+            return replace(inside.with_why(""), served=Served.YES, is_failover=False)
         return inside
 
     @property
