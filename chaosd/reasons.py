@@ -133,6 +133,11 @@ class Code(OpenEnum):
     RESTORE_DRILL = "restoreDrill"
     # the component of the control plane that was examined
     NO_STATIC_POD = "noStaticPod"
+    # only in `chaosd try`
+    ALREADY_INSTALLED = "alreadyInstalled"
+    KEEPS_DATA = "keepsData"
+    HAS_WITNESS = "hasWitness"
+    NOT_CONFIRMED = "notConfirmed"
     # the draw
     NO_CANDIDATE = "noCandidate"
 

@@ -81,6 +81,7 @@ IMPURE_BUILTINS = frozenset(
 MAY_USE_THREADS = (
     "chaostoolkit.py",
     "cli",
+    "tryout",
     "daemon",
     "restore",
     "sandbox",

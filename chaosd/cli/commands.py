@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from importlib import import_module
 from inspect import getdoc
+from keyword import iskeyword
 from typing import Any, NamedTuple
 
 import typer
@@ -37,6 +38,9 @@ COMMANDS: Mapping[str, Entry] = {
     ),
     "sandbox": Entry(
         "run", RUN, "Try chaosd in a simulated cluster, whose API also works with kubectl."
+    ),
+    "try": Entry(
+        "tryout", RUN, "Evict one pod of a Deployment, with nothing installed, and show the result."
     ),
     "witness": Entry(
         "witness",
@@ -161,9 +165,10 @@ def _build_command(name: str, entry: Entry) -> Any:
     )
     panel = None if entry.subcommands else entry.panel
     for command_name in entry.subcommands or (name,):
-        function = getattr(module, command_name.replace("-", "_"))
+        suffix = "_" if iskeyword(command_name) else ""
+        function = getattr(module, command_name.replace("-", "_") + suffix)
         text = _unwrap(getdoc(function) or "")
-        app.command(cls=Command, help=text, rich_help_panel=panel)(function)
+        app.command(command_name, cls=Command, help=text, rich_help_panel=panel)(function)
     return typer.main.get_command(app)
 
 

@@ -70,8 +70,8 @@ Port = Annotated[
     int, typer.Option(min=0, max=65535, help="The API server's port; 0 picks a free one.")
 ]
 Scenario = Annotated[
-    Literal["shop", "nodes", "etcd", "control-plane"],
-    typer.Option(help="The cluster has a shop, two pools, real etcd, or a control plane."),
+    Literal["shop", "nodes", "etcd", "control-plane", "try"],
+    typer.Option(help="A shop, two pools, real etcd, a control plane, or a shop without chaosd."),
 ]
 Etcd = Annotated[
     Path | None,
@@ -99,6 +99,9 @@ def sandbox(
         raise typer.BadParameter("leave out --scenario, or write shop", param_hint="--demo")
     if etcd is not None and scenario != "etcd":
         raise typer.BadParameter("it needs --scenario etcd", param_hint="--etcd")
+    if scenario == "try" and (file or speed or listen):
+        advice = "no chaosd runs in it, so leave out --file, --speed and --listen"
+        raise typer.BadParameter(advice, param_hint="--scenario try")
     if file:
         _ = Session(file).configuration
     from chaosd.cli.sandbox_run import run_sandbox  # noqa: PLC0415 - loads the entire daemon

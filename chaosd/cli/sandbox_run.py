@@ -14,11 +14,11 @@ from chaosd.cli.sandbox import SCENARIOS, SPEED, START, Stage
 from chaosd.cli.sandbox_demo import run_demo
 from chaosd.cli.sandbox_etcd import find_etcd
 from chaosd.cli.sandbox_own_demo import Commentary, run_own_demo
+from chaosd.cli.sandbox_try import run_without_daemon
 from chaosd.daemon.run import on_signals
 from chaosd.report.logs.log import configure
 from chaosd.report.logs.reporter import Reporter
 from chaosd.report.metrics.metrics import Metrics
-from chaosd.sandbox import examples
 from chaosd.sandbox.server import AcceleratedClock
 
 
@@ -35,8 +35,7 @@ def run_sandbox(
     """Run the sandbox until it is stopped, or the demo to its end. Returns the exit code."""
     speed = speed or (SPEED if demo else 1.0)
     start = START if demo else None
-    fill = SCENARIOS[scenario]
-    program = find_etcd(etcd) if fill is examples.etcd else None
+    program = find_etcd(etcd) if scenario == "etcd" else None
     ended = Event()
     stop_signals = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)  # SIGHUP: the terminal was closed
     on_signals(stop_signals, lambda _: ended.set())
@@ -44,6 +43,10 @@ def run_sandbox(
         if demo and file is None:
             run_demo(speed, port, listen, ended)
             return 0
+        if scenario == "try":
+            run_without_daemon(port, ended)
+            return 0
+        fill = SCENARIOS[scenario]
         reporting = Commentary if demo else _make_log_reporter
         with Stage(speed, start, file, port, listen, reporting, fill, etcd=program) as stage:
             if not ended.is_set():

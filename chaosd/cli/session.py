@@ -295,7 +295,7 @@ def command(function: Callable[..., None]) -> Callable[..., None]:
 
     @wraps(function)
     def run(**options: Any) -> None:
-        _escape_unprintable_output()
+        escape_unprintable_output()
         output = options["output"]
         session = Session(**{name: options.pop(name) for name in shared} | {"output": output})
         try:
@@ -308,7 +308,7 @@ def command(function: Callable[..., None]) -> Callable[..., None]:
     return run
 
 
-def _escape_unprintable_output() -> None:
+def escape_unprintable_output() -> None:
     """Print an escape for a character that the locale lacks, such as an accent in a team's name."""
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")

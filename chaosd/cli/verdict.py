@@ -51,7 +51,7 @@ _AFTER_DEADLINE = timedelta(minutes=3)
 """How long after the kill's deadline the command waits by default."""
 _MAX_LEADERLESS = timedelta(minutes=2)
 """How long the command waits for a restarted daemon, or a standby, to take over."""
-_INTERRUPTED = 130
+INTERRUPTED = 130
 _CHECK_STATUS = "Next: see what chaosd is doing: chaosd status"
 _GOES_ON = "This stops nothing: `chaosd status` shows what goes on, and `chaosd halt` stops it."
 
@@ -67,7 +67,7 @@ class Outcome(StrEnum):
     """It is certain that nothing was killed. That includes a dry run."""
 
 
-_EXIT_CODES = {
+EXIT_CODES = {
     Outcome.SURVIVED: 0,
     Outcome.NOT_KILLED: EXIT_FAILURE,
     Outcome.FAILED: 3,
@@ -312,7 +312,7 @@ def run_for_verdict(
         wait.run(timeout)
     except KeyboardInterrupt:
         wait.give_up("The command was interrupted.")
-        exit_code = _INTERRUPTED
+        exit_code = INTERRUPTED
     except (CallFailed, Failed, LedgerUnusable) as error:
         wait.give_up(f"The command could not go on ({describe_error(error, read_only=True)}).")
     state = wait.state
@@ -323,16 +323,20 @@ def run_for_verdict(
         lines = (*state.account.body, *(state.more if is_verbose else ()))
         details = (f"  {line}" for line in lines)
         session.print_change(as_document(wait.answer, state), state.account.headline, *details)
-    raise typer.Exit(exit_code or _EXIT_CODES[state.outcome])
+    raise typer.Exit(exit_code or EXIT_CODES[state.outcome])
 
 
 def as_document(answer: Answer, state: AttemptState) -> dict[str, object]:
     """What ``--output json`` prints."""
-    intent = answer.intent
+    return {**answer.document, "verdict": as_verdict(answer.intent, state)}
+
+
+def as_verdict(intent: Intent | None, state: AttemptState) -> VerdictDocument:
+    """The field ``verdict`` of that."""
     shown = intent.shown if intent else Shown()
     bystanders = shown.bystanders or Bystanders()
     weaknesses = assess_intent(intent).weaknesses if intent else []
-    verdict = VerdictDocument(
+    return VerdictDocument(
         outcome=state.outcome,
         summary=state.summary,
         details=state.details,
@@ -349,7 +353,6 @@ def as_document(answer: Answer, state: AttemptState) -> dict[str, object]:
         witnesses=shown.witnesses,
         account=state.account,
     )
-    return {**answer.document, "verdict": verdict}
 
 
 def _as_case(answer: Answer, state: AttemptState, now: datetime) -> Case:

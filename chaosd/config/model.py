@@ -706,6 +706,11 @@ class OptIn(Keys):
         """The labels that may hold a veto, each once."""
         return tuple(dict.fromkeys((self.label, ENABLED)))
 
+    @property
+    def needs_label(self) -> bool:
+        """Whether only the label opts in. No configuration file can change that."""
+        return True
+
 
 @dataclass(frozen=True, slots=True)
 class Helper(Keys):

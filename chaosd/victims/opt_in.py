@@ -212,7 +212,8 @@ def opt_in_reasons(
     label = opt_in.label
     value = opt_in.value
     namespace_value = namespace.labels.get(label) if namespace else None
-    if value not in (workload.labels.get(label), pod.labels.get(label), namespace_value):
+    has_label = value in (workload.labels.get(label), pod.labels.get(label), namespace_value)
+    if not has_label and opt_in.needs_label:
         detail = f"no {label}={value} on workload, pods or namespace"
         reasons += (Reason(Code.NOT_OPTED_IN, detail),)
     return reasons

@@ -43,7 +43,7 @@ def test_the_page_names_every_command_and_option(name: str) -> None:
     assert [text for text in EVERYWHERE if text not in CLI] == []
 
 
-WITHOUT_ONE = ("probes", "schema", "risks", "check-backup", "witness")
+WITHOUT_ONE = ("probes", "schema", "risks", "check-backup", "witness", "try")
 
 
 @pytest.mark.parametrize("name", [name for name in COMMANDS if name not in WITHOUT_ONE])

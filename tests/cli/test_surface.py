@@ -42,6 +42,7 @@ COMMANDS = {
     "attempt": (f"attempt web --target {WEB}", 0),
     "attempt --verdict": (f"attempt web --target {WEB} --verdict --timeout 1", 4),
     "attempt --no-wait": ("attempt web --no-wait", 0),
+    "try": (f"try {WEB}", 1),
     "message": ("message", 1),
     "ledger show": ("ledger show", 0),
     "ledger init": ("ledger init", 0),
@@ -101,7 +102,7 @@ def test_a_missing_field_and_another_type_are_noticed() -> None:
 def test_a_command_answers_as_described(shop: Shop, name: str) -> None:
     line, code = COMMANDS[name]
     words = [*line.split(), "--output", "json"]
-    if not name.startswith("risks"):  # its files are manifests
+    if not name.startswith(("risks", "try")):  # they read no configuration
         words += ["--file", str(shop.file)]
     if name == "message":
         addresses = shop.folder / "addresses"

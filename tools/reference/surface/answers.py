@@ -19,6 +19,7 @@ from chaosd.daemon.explain import Explanation
 from chaosd.daemon.openapi import Problem as ApiProblem
 from chaosd.evidence.judged_answer import JudgedAnswer
 from chaosd.evidence.judgement import Evidence
+from chaosd.evidence.weaknesses import Fix
 from chaosd.findings import Coverage, Finding, Risks, ZoneForecast
 from chaosd.history.days import Days
 from chaosd.kill import forecast
@@ -144,6 +145,19 @@ SHAPES: Mapping[str, object] = {
         "workload": str | None,
         "victim": str | None,
         "verdict": VerdictDocument,
+    },
+    "try": {
+        "cluster": ClusterAddress,
+        "request": str,
+        "result": str,
+        "reasons": [Reason],
+        "intent": str | None,
+        "workload": str | None,
+        "victim": str | None,
+        "verdict": VerdictDocument,
+        "url": str | None,
+        "suggestedUrl": str | None,
+        "fixes": [Fix],
     },
     "attempt --no-wait": {"cluster": ClusterAddress, "request": str, "result": None},
     "message": {"to": str, "answers": [str]},

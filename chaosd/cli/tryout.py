@@ -1,0 +1,176 @@
+"""``chaosd try``: one eviction from this machine, with nothing installed in the cluster."""
+
+from __future__ import annotations
+
+import secrets
+import shlex
+import sys
+from typing import Annotated
+
+import typer
+from msgspec.structs import replace
+
+from chaosd.calls import CallFailed
+from chaosd.cli.options import Context, Kubeconfig, OutputFormat, not_empty
+from chaosd.cli.output import UsageError, describe_error, note, write
+from chaosd.cli.requests import Answer
+from chaosd.cli.session import Session, escape_unprintable_output, identify_user, poll
+from chaosd.cli.tryout_result import judge_try, print_try
+from chaosd.cli.verdict import EXIT_CODES, INTERRUPTED, AttemptState
+from chaosd.k8s.meta import WorkloadKey
+from chaosd.kill.attempt import SKIPPED
+from chaosd.ledger.ledger import Request, Result, Victim
+from chaosd.ledger.rules import REQUEST_LIFETIME
+from chaosd.measure.front_door.door import parse_url
+from chaosd.reasons import Code, Reason
+from chaosd.text import one_line
+from chaosd.tryout import target
+from chaosd.tryout.names import parse_name
+from chaosd.tryout.run import Run
+from chaosd.tryout.settings import POLICY
+from chaosd.tryout.suggestion import find_url
+
+_MAX_SECONDS = 13 * 60.0
+"""The deadline and 3 minutes, as for ``attempt --verdict``. Only a silent API server needs it."""
+_ANY_URL = "https://HOST/PATH"
+_URL = "Where users reach it. It gets GET requests during the test, and must answer 2xx."
+_CONFIRM = "For scripts: the name of the context, instead of typing it."
+
+Workload = Annotated[str, typer.Argument(metavar="deployment/NAME", help="The Deployment to test.")]
+Namespace = Annotated[
+    str | None, typer.Option("--namespace", "-n", metavar="NAME", help="Its namespace.")
+]
+Url = Annotated[str | None, typer.Option("--url", metavar="URL", callback=not_empty, help=_URL)]
+Confirm = Annotated[str | None, typer.Option(metavar="CONTEXT", callback=not_empty, help=_CONFIRM)]
+
+
+def try_(
+    workload: Workload,
+    namespace: Namespace = None,
+    url: Url = None,
+    confirm: Confirm = None,
+    kubeconfig: Kubeconfig = None,
+    context: Context = None,
+    output: OutputFormat = "text",
+) -> None:
+    """Evict one pod of a Deployment, with nothing installed, and show the result.
+
+    It uses your credentials, and asks first. Budgets and vetoes apply.
+
+    It exits 0 if the workload passed, 3 if it failed, 4 if that is unknown, and 1 if nothing was
+    evicted.
+    """
+    escape_unprintable_output()
+    try:
+        key = parse_name(workload, namespace)
+    except ValueError as error:
+        raise UsageError(str(error)) from None
+    if url is not None:
+        try:
+            parse_url(url)
+        except ValueError as error:
+            raise UsageError(f"--url: {error}") from None
+    session = Session(kubeconfig=kubeconfig, context=context, output=output)
+    raise typer.Exit(Tryout(session, key, url, confirm).run())
+
+
+class Tryout:
+    """The dialogue of one command: choose a pod, ask, evict, and tell the result."""
+
+    def __init__(
+        self, session: Session, workload: WorkloadKey, url: str | None, confirm: str | None
+    ) -> None:
+        self._session = session
+        self._connection = session.connection
+        self._workload = workload
+        self._url = url
+        self._suggested_url: str | None = None
+        where = self._connection.where()
+        self._context = where.context or where.server  # a pod's service account has no context
+        if confirm not in (None, self._context):
+            raise UsageError(f"--confirm names {confirm!r}, but the context is {self._context!r}")
+        self._is_confirmed = confirm is not None
+        now = self._connection.clock.stamp()
+        self._request = Request(
+            secrets.token_hex(4),
+            POLICY,
+            identify_user(),
+            now,
+            now + REQUEST_LIFETIME,
+            str(workload),
+        )
+        self._live: Run | None = None
+
+    def run(self) -> int:
+        """Print an account whatever goes wrong, and return the exit code. Raises UsageError."""
+        is_interrupted = False
+        try:
+            answer = self._choose_and_evict()
+        except KeyboardInterrupt:
+            is_interrupted = True
+            answer = Answer(*self._live.read()) if self._live else self._refuse(target.INTERRUPTED)
+        except CallFailed as error:
+            answer = self._refuse(Reason(Code.UNREADABLE, describe_error(error, read_only=True)))
+        state = self._judge(answer)
+        if state.waiting:
+            ended = "was interrupted" if is_interrupted else "timed out"
+            state = state.with_warnings(f"The command {ended}. There is nothing to clean up.")
+        print_try(self._session, answer, state, self._url, self._suggested_url)
+        return INTERRUPTED if is_interrupted else EXIT_CODES[state.outcome]
+
+    def _choose_and_evict(self) -> Answer:
+        with Run(self._connection, self._request, note) as dry_run:
+            dry_run.start()
+            dry_run.wait_for_attempt()
+        chosen = Answer(*dry_run.read())
+        if chosen.intent is None:
+            return chosen
+        pod = chosen.intent.victim
+        if self._url is None:
+            self._suggested_url = find_url(self._connection.api, self._workload, pod.name)
+        self._show_plan(pod)
+        if not (self._is_confirmed or self._ask()):
+            return self._refuse(Reason(Code.NOT_CONFIRMED, "that was not the context's name"))
+        with Run(self._connection, self._request, note, pod, self._url) as live:
+            self._live = live
+            live.start()
+            poll(lambda: Answer(*live.read()), self._describe_progress, _MAX_SECONDS)
+        return Answer(*live.read())
+
+    def _show_plan(self, pod: Victim) -> None:
+        suggestion = f". An Ingress has {self._suggested_url}" if self._suggested_url else ""
+        for line in (
+            f"chaosd will evict one pod of {self._workload}. Real requests may fail.",
+            f"  Context  {self._context} ({self._connection.where().server})",
+            f"  Pod      {pod.name}",
+            f"  URL      {self._url or f'none, so failed requests will not show{suggestion}'}",
+            "It knows no halts or windows: a chaosd that you can't see may be installed here.",
+        ):
+            write(one_line(line), err=True)
+
+    def _ask(self) -> bool:
+        if not (sys.stdin and sys.stdin.isatty()):
+            option = f"--confirm {shlex.quote(self._context)}"
+            raise UsageError(f"nothing was evicted: without a terminal, add {option}")
+        typer.echo("Type the context's name to go on: ", nl=False, err=True)
+        return sys.stdin.buffer.readline().decode(errors="replace").strip() == self._context
+
+    def _refuse(self, reason: Reason) -> Answer:
+        return Answer(replace(self._request, answer=SKIPPED, reasons=(reason,)))
+
+    def _judge(self, answer: Answer) -> AttemptState:
+        url_to_add = None if self._url else self._suggested_url or _ANY_URL
+        return judge_try(answer, self._connection.clock.now(), url_to_add)
+
+    def _describe_progress(self, answer: Answer) -> str | None:
+        intent = answer.intent
+        if intent is None:
+            checked = "that the URL answers" if self._url else "the pod again"
+            return None if answer.request.answer else f"checking {checked}"
+        if intent.result is Result.KILLED:
+            self._session.note_once(f"evicted {intent.victim.name}")
+            if self._url:
+                self._session.note_once(
+                    "calling the URL until 30 s after the pod's end or the last failure"
+                )
+        return self._judge(answer).waiting

@@ -1,0 +1,104 @@
+"""The last line of the account, for somebody who has no chaosd to ask and no policy to change."""
+
+from __future__ import annotations
+
+from chaosd.evidence.account import Account, Word
+from chaosd.evidence.assessment import Assessment
+from chaosd.evidence.weaknesses import Fix, fixes_after
+from chaosd.k8s.meta import WorkloadKey
+from chaosd.ledger.ledger import Intent, Result, Verdict
+from chaosd.reasons import Code, Reason
+from chaosd.text import as_sentence
+
+_INSTALL = "install chaosd to test it (docs/databases.md)"
+_AFTER_ROLLOUT = "try again after the rollout"
+_ASK_OWNER = "ask its owner whether that is still needed"
+_ASK_FOR_ROLE = "ask for the role edit in namespace {namespace}"
+_ANOTHER = "try another Deployment"
+_SEE_PODS = "kubectl get pods -n {namespace}"
+_STEPS = {
+    Code.ALREADY_INSTALLED: (
+        "use it, so that its halts and windows hold:"
+        " chaosd attempt POLICY --target {workload} --verdict"
+    ),
+    Code.KEEPS_DATA: _INSTALL,
+    Code.HAS_WITNESS: _INSTALL,
+    Code.KIND_NOT_SELECTED: "name a Deployment, or install chaosd for other kinds (docs/deploy.md)",
+    Code.NOT_CONFIRMED: "run it again, and type the context's name",
+    Code.CHECK_FAILS: "give --url an address that answers 2xx, without a login, redirect or cache",
+    Code.GONE: "check the name: kubectl get deployments -n {namespace}",
+    Code.TOO_FEW_REPLICAS: "run at least 2 replicas, and try again",
+    Code.DISRUPTION_BUDGET: "try again when the budget allows it, which may need another replica",
+    Code.SEVERAL_BUDGETS: "let only one budget select its pods: kubectl get pdb -n {namespace}",
+    Code.BAD_ANNOTATION: "correct the label or annotation",
+    Code.WINDOW_CLOSED: "try again in its owner's hours",
+    Code.FORBIDDEN: _ASK_FOR_ROLE,
+    Code.UNREADABLE: "check your access: kubectl get namespace {namespace}",
+    **dict.fromkeys((Code.VETOED, Code.ACTION_NOT_ACCEPTED, Code.DO_NOT_DISRUPT), _ASK_OWNER),
+    **dict.fromkeys((Code.ROLLOUT, Code.STATUS_STALE, Code.TERMINATING), _AFTER_ROLLOUT),
+    **dict.fromkeys(
+        (Code.NOT_ALL_READY, Code.NOT_READY, Code.LAST_SERVING_POD),
+        f"try again when all its pods are Ready: {_SEE_PODS}",
+    ),
+    **dict.fromkeys(
+        (
+            Code.SYSTEM_NAMESPACE,
+            Code.CRITICAL_PRIORITY,
+            Code.LOOKS_LIKE_ETCD,
+            Code.OWN_POD,
+            Code.WITNESS_POD,
+            Code.DEADLINE_TOO_SHORT,
+        ),
+        _ANOTHER,
+    ),
+}
+_CLAUSES = {
+    Code.TOO_FEW_REPLICAS: "it has fewer than 2 Ready pods, so nothing would be left to serve",
+    Code.SYSTEM_NAMESPACE: "chaosd try leaves kube-system alone",
+}
+"""For reasons whose detail names a key of the configuration."""
+
+
+def tell_refusal(workload: WorkloadKey, reason: Reason) -> Account:
+    """The account of an attempt that reserved nothing."""
+    cost = as_sentence(f"{_CLAUSES.get(reason.code, reason.clause)} [{reason.code}]")
+    step = _STEPS.get(reason.code, "try again")
+    return Account(Word.NOT_KILLED, str(workload), cost, _as_next_step(step, workload))
+
+
+def _as_next_step(step: str, workload: WorkloadKey) -> str:
+    end = "" if ": " in step else "."  # a full stop would be copied with a command
+    return f"Next: {step.format(workload=workload, namespace=workload.namespace)}{end}"
+
+
+def choose_step(intent: Intent, assessment: Assessment, url_to_add: str | None) -> str:
+    """The next step after an eviction was reserved. ``url_to_add`` is None if one was given."""
+    workload = WorkloadKey.parse(intent.workload)
+    if intent.result is Result.FAILED:
+        may_evict = "kubectl auth can-i create pods --subresource=eviction -n {namespace}"
+        return _as_next_step(f"try again, if you may evict: {may_evict}", workload)
+    if intent.result is Result.REFUSED:
+        return "Next: try again when that no longer applies."
+    if intent.verdict is not Verdict.RECOVERED:
+        return _as_next_step(f"see what became of its pods: {_SEE_PODS}", workload)
+    if fixes := fixes_after(assessment):
+        return describe_fix(fixes[0])
+    passed = "Passed. " if assessment.outcome.has_passed and not assessment.caveats else ""
+    if url_to_add:
+        return f"{passed}Next: to see whether requests fail, add --url {url_to_add}"
+    if passed:
+        return "Passed. Not checked: whether the URL leads to this workload."
+    return "Next: repeat the test."
+
+
+def list_fixes(intent: Intent | None, assessment: Assessment) -> tuple[Fix, ...]:
+    """The fixes to print. A workload that isn't back has a more urgent problem."""
+    return fixes_after(assessment) if intent and intent.verdict is Verdict.RECOVERED else ()
+
+
+def describe_fix(fix: Fix) -> str:
+    """One line. If the remedy is a patch, that has to follow."""
+    title = fix.title[0].lower() + fix.title[1:]
+    if fix.remedy is None:
+        return f"Next: {title}. {fix.seen}"
+    return f"Fix: {title}. {'Patch:' if fix.is_yaml else as_sentence(fix.remedy)}"

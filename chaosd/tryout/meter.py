@@ -1,0 +1,38 @@
+"""Measure a kill from outside the cluster: by the API server, and by the caller's URL."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from chaosd.kill.measure import DoorPlan, Plan
+from chaosd.kill.state import KillMeter
+from chaosd.ledger.ledger import Intent
+
+
+def from_outside(plan: Plan, url: str | None) -> Plan:
+    """Change a plan so that nothing is called but ``url``. The owner's paths play no part."""
+    subjects = tuple(
+        replace(subject, is_remote=True, path=None, slow_path=None, ignored=())
+        for subject in plan.subjects
+    )
+    door = DoorPlan(url=url) if url else None
+    return replace(plan, subjects=subjects, front_door=door, needs_good_baseline=bool(url))
+
+
+class OutsideMeter:
+    """Passes each plan on to ``meter``, as :func:`from_outside` changes it."""
+
+    def __init__(self, meter: KillMeter, url: str | None) -> None:
+        self._meter = meter
+        self._url = url
+        self.baseline_error: str | None = None
+        """What was wrong with the URL before the kill, which was then called off."""
+
+    def begin(self, plan: Plan, seconds: float) -> str | None:
+        """Take the baseline, and return the error that stops the kill."""
+        self.baseline_error = self._meter.begin(from_outside(plan, self._url), seconds)
+        return self.baseline_error
+
+    def is_watching(self, intent: Intent) -> bool:
+        """Whether the URL is still being checked."""
+        return self._meter.is_watching(intent)

@@ -1,0 +1,24 @@
+"""Find a URL that the caller could pass to ``--url``. It is only printed, never called."""
+
+from __future__ import annotations
+
+from chaosd.calls import CallFailed
+from chaosd.k8s.meta import WorkloadKey
+from chaosd.kill.measure import Subject
+from chaosd.kube.api import Api
+from chaosd.measure.front_door.search import suggest_url
+from chaosd.measure.service.destination import Destination
+from chaosd.measure.service.templates import read_pod_as_written
+
+
+def find_url(api: Api, workload: WorkloadKey, pod_name: str) -> str | None:
+    """The URL of an Ingress that leads to the pod's Service, if the caller can see one."""
+    subject = Subject(workload, pod_name, is_remote=True)
+    try:
+        pod = read_pod_as_written(api, workload.namespace, pod_name)
+        serving = Destination(api, subject, pod, connects=False).serving
+        if not serving.service:
+            return None
+        return suggest_url(api, workload.namespace, serving.service, serving.probe_path)
+    except CallFailed:
+        return None

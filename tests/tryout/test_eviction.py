@@ -1,0 +1,125 @@
+"""``chaosd try`` from its question to its result, in real time."""
+
+from __future__ import annotations
+
+import signal
+import sys
+
+import pytest
+import yaml
+
+from chaosd.sandbox import scenarios
+from tests.support.sandbox import Rule
+from tests.support.waiting import until
+from tests.tryout.laptop import CONTEXT, WEB, Laptop
+
+pytestmark = pytest.mark.slow
+needs_pod_addresses = pytest.mark.skipif(sys.platform != "linux", reason="needs 127.0.0.0/8")
+API_SERVER = "127.0.0.1"
+
+
+def test_without_a_url_it_calls_nothing_and_suggests_one(laptop: Laptop) -> None:
+    laptop.mark("annotations", "chaosd.io/check-path", "/")
+    laptop.mark("annotations", "chaosd.io/slow-path", "/slow")
+    backend = {"service": {"name": "web", "port": {"name": "http"}}}
+    paths = [{"path": "/", "pathType": "Prefix", "backend": backend}]
+    spec = {"rules": [{"host": "shop.localhost", "http": {"paths": paths}}]}
+    scenarios.add(laptop.cluster, "ingresses.networking.k8s.io", "shop", "web", {"spec": spec})
+    with laptop.terminal() as terminal:
+        assert laptop.writes == []
+        terminal.enter(CONTEXT)
+        answer = terminal.finish()
+    headline, cost, step = answer.out.splitlines()
+    assert headline == f"RECOVERED  shop/Deployment/web, eviction of {terminal.pod}"
+    assert "Callers not checked" in cost
+    assert step.endswith("add --url http://shop.localhost/ready")
+    assert "knows no halts or windows" in answer.err
+    assert (answer.code, laptop.writes, terminal.dialed) == (0, ["eviction"], {API_SERVER})
+
+
+@needs_pod_addresses
+@pytest.mark.timeout(300)
+def test_failures_at_the_url_end_in_the_patch(laptop: Laptop) -> None:
+    with laptop.terminal("--url", laptop.url) as terminal:
+        terminal.enter(CONTEXT)
+        answer = terminal.finish()
+    assert answer.code == 3, answer
+    patch = "\n".join(line for line in answer.out.splitlines() if line.startswith("    "))
+    (container,) = yaml.safe_load(patch)["spec"]["template"]["spec"]["containers"]
+    assert container["lifecycle"]["preStop"]["sleep"]["seconds"] > 6
+    assert "chaosd report" not in answer.out
+    assert (laptop.writes, terminal.dialed) == (["eviction"], {API_SERVER, laptop.ip})
+
+
+@pytest.mark.timeout(300)
+def test_a_url_that_never_fails_proves_no_survival(laptop: Laptop) -> None:
+    """It passes even without a readiness probe, when endpoints alone would show nothing."""
+    scenarios.service(laptop.cluster, "shop", "unprobed")
+    laptop.deploy("unprobed")
+    url = f"{laptop.server.url}/healthz"
+    answer = laptop.say(
+        "try", "shop/Deployment/unprobed", "--confirm", CONTEXT, "--url", url, "-o", "json"
+    )
+    assert (answer.code, answer.json["verdict"]["result"]) == (0, "recovered"), answer
+    assert "chaosd.io/" not in answer.out
+
+
+def test_a_url_that_fails_beforehand_stops_it(laptop: Laptop) -> None:
+    answer = laptop.say(*WEB, "--confirm", CONTEXT, "--url", f"{laptop.server.url}/missing")
+    assert (answer.code, laptop.writes) == (1, []), answer
+    assert "404" in answer.out
+
+
+def test_another_answer_confirms_nothing(laptop: Laptop) -> None:
+    with laptop.terminal() as terminal:
+        terminal.enter("yes")
+        answer = terminal.finish()
+    assert (answer.code, laptop.writes) == (1, []), answer
+
+
+def test_no_other_pod_takes_the_place_of_the_confirmed_one(laptop: Laptop) -> None:
+    with laptop.terminal() as terminal:
+        with laptop.cluster.edit("pods", "shop", terminal.pod) as pod:
+            pod["metadata"]["labels"]["chaosd.io/enabled"] = "false"
+        terminal.enter(CONTEXT)
+        answer = terminal.finish()
+    assert (answer.code, laptop.writes) == (1, []), answer
+    assert "[vetoed]" in answer.out
+
+
+@pytest.mark.parametrize("is_confirmed", [False, True])
+def test_ctrl_c_before_the_eviction_prevents_it(laptop: Laptop, is_confirmed: bool) -> None:
+    with laptop.terminal() as terminal:
+        if is_confirmed:
+            laptop.api.faults.add(Rule("delay", path="/poddisruptionbudgets", seconds=60))
+            terminal.enter(CONTEXT)
+            terminal.wait_for("checking")
+        terminal.process.send_signal(signal.SIGINT)
+        answer = terminal.finish()
+    assert (answer.code, laptop.writes) == (130, []), answer
+    assert answer.out.startswith("NOT KILLED")
+
+
+def test_ctrl_c_waits_for_the_answer_to_the_eviction(laptop: Laptop) -> None:
+    laptop.api.faults.add(Rule("delay", "after", path="/eviction$", seconds=2))
+    with laptop.terminal("--url", f"{laptop.server.url}/healthz", "-o", "json") as terminal:
+        terminal.enter(CONTEXT)
+        until(lambda: laptop.api.journal.removals)
+        terminal.process.send_signal(signal.SIGINT)
+        answer = terminal.finish()
+    assert (answer.code, answer.json["result"], laptop.writes) == (130, "killed", ["eviction"])
+    assert not answer.json["verdict"]["complete"]
+
+
+@pytest.mark.parametrize(
+    ("may_fence", "result", "code"), [(True, "failed", 1), (False, "unclear", 4)]
+)
+def test_a_lost_eviction_is_never_repeated(
+    laptop: Laptop, may_fence: bool, result: str, code: int
+) -> None:
+    if may_fence:
+        laptop.api.access.allow_all()
+    laptop.api.faults.add(Rule("lost", path="/eviction$"))
+    answer = laptop.say(*WEB, "--confirm", CONTEXT, "-o", "json")
+    assert (answer.code, answer.json["result"]) == (code, result), answer
+    assert laptop.writes.count("eviction") == 1

@@ -1,0 +1,100 @@
+"""What stops ``chaosd try`` before it writes anything."""
+
+from __future__ import annotations
+
+import pytest
+
+from chaosd.daemon.wiring import connect
+from chaosd.ports import KubeEvent
+from chaosd.sandbox import scenarios
+from tests.support.sandbox import Denial, Rule
+from tests.tryout.laptop import CONTEXT, WEB, Laptop
+
+
+def refusal(laptop: Laptop, workload: str = "deployment/web") -> str:
+    """The code of the reason, which the account has too."""
+    answer = laptop.say("try", workload, "-n", "shop", "--confirm", CONTEXT, "-o", "json")
+    assert (answer.code, laptop.writes) == (1, []), answer
+    verdict = answer.json["verdict"]
+    assert verdict["outcome"] == "notKilled"
+    assert "chaosd explain" not in answer.out
+    return verdict["account"]["cost"].rpartition("[")[2].removesuffix("].")
+
+
+@pytest.mark.parametrize(
+    ("field", "key", "value", "code"),
+    [
+        ("labels", "enabled", "false", "vetoed"),
+        ("annotations", "paused-until", "2999-01-01", "vetoed"),
+        ("annotations", "actions", "crash", "actionNotAccepted"),
+        ("annotations", "witness", "web-witness:http", "hasWitness"),
+        ("annotations", "shutdown-probe", "false", "vetoed"),
+    ],
+)
+def test_what_the_owner_wrote_holds(
+    laptop: Laptop, field: str, key: str, value: str, code: str
+) -> None:
+    laptop.mark(field, f"chaosd.io/{key}", value)
+    assert refusal(laptop) == code
+
+
+def test_a_budget_holds(laptop: Laptop) -> None:
+    scenarios.pdb(laptop.cluster, "shop", "web", min_available=2)
+    scenarios.settle(laptop.cluster)
+    assert refusal(laptop) == "disruptionBudget"
+
+
+def test_it_takes_only_deployments_with_a_second_pod_and_no_data(laptop: Laptop) -> None:
+    laptop.deploy("single", replicas=1)
+    volume = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
+    laptop.deploy("store", pod={"volumes": [volume]})
+    assert refusal(laptop, "deploy/single") == "tooFewReplicas"
+    assert refusal(laptop, "shop/Deployment/store") == "keepsData"
+    assert refusal(laptop, "statefulset/web") == "kindNotSelected"
+    assert refusal(laptop, "deployments.apps/typo") == "gone"
+
+
+def test_an_unreadable_namespace_may_hold_a_veto(laptop: Laptop) -> None:
+    laptop.api.access.deny(Denial(resource="namespaces"))
+    assert refusal(laptop) == "unreadable"
+
+
+@pytest.mark.parametrize("namespace", ["chaosd", "shop", "platform"])
+def test_a_ledger_shows_an_installed_chaosd(laptop: Laptop, namespace: str) -> None:
+    laptop.api.access.allow_all()
+    if namespace != "platform":
+        laptop.api.access.deny(Denial("list", namespace=""))
+    scenarios.add(laptop.cluster, "configmaps", namespace, "chaosd-ledger", {})
+    assert refusal(laptop) == "alreadyInstalled"
+
+
+def test_an_event_shows_an_installed_chaosd(laptop: Laptop) -> None:
+    event = KubeEvent("e", "Deployment", "shop", "web", "ChaosEvicted", "", laptop.cluster.now())
+    connect(laptop.kubeconfig).events.make(event)
+    laptop.api.journal.clear()
+    assert refusal(laptop) == "alreadyInstalled"
+
+
+def test_a_failed_search_for_an_installed_chaosd_stops_it(laptop: Laptop) -> None:
+    laptop.api.faults.add(Rule("status", path="/events", status=400))
+    assert refusal(laptop) == "unreadable"
+
+
+@pytest.mark.parametrize(
+    ("arguments", "error"),
+    [
+        (WEB, f"without a terminal, add --confirm {CONTEXT}"),
+        ((*WEB, "--confirm", "production"), "but the context is"),
+        ((*WEB, "--url", "shop"), "write a whole URL"),
+        ((*WEB, "--url", ""), "it is empty"),
+        (("try", "web", "-n", "shop"), "write it like deployment/web"),
+        (("try", "deployment/a,b", "-n", "shop"), "is not a workload"),
+        (("try", "deployment/web"), "name the namespace"),
+        (("try", "deployment/web", "-n", "*"), "is not a namespace"),
+        (("try", "shop/Deployment/web", "-n", "other"), "name only one namespace"),
+    ],
+)
+def test_bad_input_exits_2(laptop: Laptop, arguments: tuple[str, ...], error: str) -> None:
+    answer = laptop.say(*arguments)
+    assert (answer.code, laptop.writes) == (2, []), answer
+    assert error in answer.err
