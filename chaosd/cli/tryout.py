@@ -114,7 +114,10 @@ class Tryout:
         state = self._judge(answer)
         if state.waiting:
             ended = "was interrupted" if is_interrupted else "timed out"
-            state = state.with_warnings(f"The command {ended}. There is nothing to clean up.")
+            rest = "Its measurements are lost, and it left nothing in the cluster."
+            if answer.intent and answer.intent.unsettled:
+                rest = "The eviction may still land."
+            state = state.with_warnings(f"The command {ended}. {rest}")
         print_try(self._session, answer, state, self._url, self._suggested_url)
         return INTERRUPTED if is_interrupted else EXIT_CODES[state.outcome]
 
@@ -138,7 +141,8 @@ class Tryout:
         return Answer(*live.read())
 
     def _show_plan(self, pod: Victim) -> None:
-        suggestion = f". An Ingress has {self._suggested_url}" if self._suggested_url else ""
+        found = self._suggested_url
+        suggestion = f". An Ingress has {shlex.quote(found)}" if found else ""
         for line in (
             f"chaosd will evict one pod of {self._workload}. Real requests may fail.",
             f"  Context  {self._context} ({self._connection.where().server})",

@@ -19,7 +19,7 @@ from chaosd.ledger.shown import Moments, Shown
 from chaosd.measure.client.dial import TIMEOUT, Start
 from chaosd.measure.cut.sampler import CutSampler
 from chaosd.measure.freeze.sampler import FreezeSampler
-from chaosd.measure.front_door.sampler import FrontDoorSampler, door_patience
+from chaosd.measure.front_door.sampler import NO_BASELINE, FrontDoorSampler, door_patience
 from chaosd.measure.service.sampler import ServiceSampler
 from chaosd.measure.shutdown.holders import longest_wait
 from chaosd.measure.shutdown.samples import POD_TIMEOUT
@@ -82,6 +82,7 @@ class _Baseline(Event):
     """Is set when the attempt may go on. With an ``error``, it must not kill."""
 
     error: str | None = None
+    is_complete = False
 
 
 class KillMeter:
@@ -113,6 +114,8 @@ class KillMeter:
             baseline = clock.real(seconds + door_patience(plan))
             ready.wait(baseline + POD_TIMEOUT + first_try + longest_wait(plan, clock))
             ready.set()
+        if plan.front_door and plan.front_door.url and not ready.is_complete:
+            return ready.error or NO_BASELINE  # the URL may be down already
         return ready.error
 
     def is_watching(self, intent: Intent) -> bool:
@@ -162,6 +165,7 @@ class KillMeter:
             if not (ready.is_set() or is_ready):
                 until = max(until, clock.boot())
             elif clock.boot() >= until or not sampler.needs_baseline:
+                ready.is_complete |= not ready.is_set()
                 ready.set()
             was_placebo = intent is not None and intent.placebo
             intent = self._find_intent(plan.intent_id)

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import shlex
+
 from chaosd.evidence.account import Account, Word
 from chaosd.evidence.assessment import Assessment
 from chaosd.evidence.weaknesses import Fix, fixes_after
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Intent, Result, Verdict
+from chaosd.ledger.shown import DoorCause, DoorResult
 from chaosd.reasons import Code, Reason
 from chaosd.text import as_sentence
 
@@ -32,6 +35,7 @@ _STEPS = {
     Code.SEVERAL_BUDGETS: "let only one budget select its pods: kubectl get pdb -n {namespace}",
     Code.BAD_ANNOTATION: "correct the label or annotation",
     Code.WINDOW_CLOSED: "try again in its owner's hours",
+    Code.TOO_SLOW: "try again over a faster connection, with the role edit",
     Code.FORBIDDEN: _ASK_FOR_ROLE,
     Code.UNREADABLE: "check your access: kubectl get namespace {namespace}",
     **dict.fromkeys((Code.VETOED, Code.ACTION_NOT_ACCEPTED, Code.DO_NOT_DISRUPT), _ASK_OWNER),
@@ -83,11 +87,20 @@ def choose_step(intent: Intent, assessment: Assessment, url_to_add: str | None) 
         return _as_next_step(f"see what became of its pods: {_SEE_PODS}", workload)
     if fixes := fixes_after(assessment):
         return describe_fix(fixes[0])
-    passed = "Passed. " if assessment.outcome.has_passed and not assessment.caveats else ""
-    if url_to_add:
-        return f"{passed}Next: to see whether requests fail, add --url {url_to_add}"
-    if passed:
+    if url_to_add:  # a tenant wrote it
+        return f"Next: to see whether requests fail, add --url {shlex.quote(url_to_add)}"
+    if assessment.outcome.has_passed and not assessment.caveats:
         return "Passed. Not checked: whether the URL leads to this workload."
+    return _step_to_measure(intent.shown.front_door or DoorResult())
+
+
+def _step_to_measure(door: DoorResult) -> str:
+    if door.cause is DoorCause.REFUSED:
+        return "Next: have this machine exempted from the firewall or rate limit first."
+    if door.cause is DoorCause.CACHE:
+        return "Next: give --url an address that isn't cached."
+    if door.failed or door.cause is DoorCause.TOO_MANY_PODS:
+        return "Next: read the load balancer's log for that time, before you repeat the test."
     return "Next: repeat the test."
 
 

@@ -25,6 +25,7 @@ from chaosd.ledger.ledger import Intent, Request, Victim
 from chaosd.ledger.rules import action_id
 from chaosd.ledger.shown import Bystanders
 from chaosd.ledger.store import LedgerStore
+from chaosd.measure.front_door.sampler import NO_BASELINE
 from chaosd.measure.sampler import KillMeter
 from chaosd.reasons import Code, Reason
 from chaosd.schedule.times import Slot, intent_id
@@ -54,6 +55,7 @@ class Run:
     ) -> None:
         self._api = api = connection.api
         self._request = request
+        self._warn = warn
         self._workload = WorkloadKey.parse(request.workload)
         self._stopped = Event()
         self._ended = Future[Ended]()
@@ -97,7 +99,10 @@ class Run:
         except Exception as error:  # noqa: BLE001 - `read` raises it in the command's thread
             self._ended.set_exception(error)
             return
-        if why := self._meter.baseline_error:
+        why = self._meter.baseline_error
+        if why is NO_BASELINE:
+            ended = Ended(SKIPPED, (Reason(Code.TOO_SLOW, why),))
+        elif why:
             detail = f"the URL can't be used: {why}"
             ended = Ended(SKIPPED, (Reason(Code.CHECK_FAILS, detail),))
         self._ended.set_result(ended)
@@ -129,4 +134,5 @@ class Run:
         for loop in self._loops:
             loop.stop()
         if any(intent.unsettled for intent in self._context.open_intents().values()):
+            self._warn("waiting for the answer to an eviction that may be on its way")
             self.wait_for_attempt(SEND_WITHIN.total_seconds())

@@ -22,7 +22,7 @@ def test_without_a_url_it_calls_nothing_and_suggests_one(laptop: Laptop) -> None
     laptop.mark("annotations", "chaosd.io/check-path", "/")
     laptop.mark("annotations", "chaosd.io/slow-path", "/slow")
     backend = {"service": {"name": "web", "port": {"name": "http"}}}
-    paths = [{"path": "/", "pathType": "Prefix", "backend": backend}]
+    paths = [{"path": "/x?a&b", "pathType": "Prefix", "backend": backend}]
     spec = {"rules": [{"host": "shop.localhost", "http": {"paths": paths}}]}
     scenarios.add(laptop.cluster, "ingresses.networking.k8s.io", "shop", "web", {"spec": spec})
     with laptop.terminal() as terminal:
@@ -32,7 +32,7 @@ def test_without_a_url_it_calls_nothing_and_suggests_one(laptop: Laptop) -> None
     headline, cost, step = answer.out.splitlines()
     assert headline == f"RECOVERED  shop/Deployment/web, eviction of {terminal.pod}"
     assert "Callers not checked" in cost
-    assert step.endswith("add --url http://shop.localhost/ready")
+    assert step.endswith("add --url 'http://shop.localhost/x?a&b'")
     assert "knows no halts or windows" in answer.err
     assert (answer.code, laptop.writes, terminal.dialed) == (0, ["eviction"], {API_SERVER})
 
@@ -68,6 +68,13 @@ def test_a_url_that_fails_beforehand_stops_it(laptop: Laptop) -> None:
     answer = laptop.say(*WEB, "--confirm", CONTEXT, "--url", f"{laptop.server.url}/missing")
     assert (answer.code, laptop.writes) == (1, []), answer
     assert "404" in answer.out
+
+
+def test_a_url_that_was_never_tried_stops_it_too(laptop: Laptop) -> None:
+    laptop.api.faults.add(Rule("delay", path="/endpointslices|/services", seconds=8, count=4))
+    answer = laptop.say(*WEB, "--confirm", CONTEXT, "--url", f"{laptop.server.url}/missing")
+    assert (answer.code, laptop.writes) == (1, []), answer
+    assert "[tooSlow]" in answer.out
 
 
 def test_another_answer_confirms_nothing(laptop: Laptop) -> None:

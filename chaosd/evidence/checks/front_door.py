@@ -70,6 +70,13 @@ class FrontDoorCheck(ServingCheck):
         return inside
 
     @property
+    def why_unmeasured(self) -> str:
+        """Failures are named even if nothing decides."""
+        door = self._door
+        count = f" ({door.failed:,} of {door.tries:,} requests through {door.route} failed)"
+        return super().why_unmeasured + (count if door.failed else "")
+
+    @property
     def is_proof(self) -> bool:
         return self._inside.is_proof
 

@@ -63,8 +63,9 @@ class Caller:
             return None
         deadline = Deadline(TIMEOUT)
         tls_host = self.door.host if self.port.tls else None
+        address = next(self._addresses)
         try:
-            with closing(Wire(next(self._addresses), self.port.number, deadline, tls_host)) as wire:
+            with closing(Wire(address, self.port.number, deadline, tls_host)) as wire:
                 wire.send(self._request(), deadline)
                 tried = self._judge(at, *_read_head(wire, deadline))
                 if not tried.error and TIMEOUT - deadline.left > SLOW_SECONDS:
@@ -72,10 +73,12 @@ class Caller:
                 _drop_body(wire, deadline)
                 return tried
         except TimeoutError:
-            return Sample(at, f"no answer within {TIMEOUT:g} s")
+            return Sample(at, f"no answer from {address} within {TIMEOUT:g} s")
         except OSError as error:
             is_local = error.errno in LOCAL_ERRNOS
-            return None if is_local else Sample(at, describe_os_error(error).lower())
+            return (
+                None if is_local else Sample(at, f"{address}: {describe_os_error(error).lower()}")
+            )
 
     def _request(self) -> bytes:
         lines = (

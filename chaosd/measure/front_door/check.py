@@ -50,7 +50,7 @@ class Observed(Struct, frozen=True):
     @property
     def serves_until(self) -> float:
         """The victim caused no failure before this. A hook without its command ends at once."""
-        has_slept = self.ended is None or self.ended >= self.slept
+        has_slept = self.ended is None or self.ended >= self.slept - SPREAD
         return self.slept - SPREAD if has_slept else 0.0
 
     @property

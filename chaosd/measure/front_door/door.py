@@ -63,8 +63,12 @@ def parse_url(url: str) -> Door:
         raise ValueError("write a whole URL, such as https://shop.example.com/healthz")
     if parts.username is not None:
         raise ValueError("chaosd sends no credentials: use a URL that needs none")
-    host = parts.hostname.encode("idna").decode()
-    if not is_path(f"/{host}") or parts.port == 0:
+    try:
+        host = parts.hostname.encode("idna").decode()
+        is_valid = is_path(f"/{host}") and parts.port != 0
+    except ValueError:
+        is_valid = False
+    if not is_valid:
         raise ValueError("its host or port is not valid")
     path = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
     if not is_path(path):

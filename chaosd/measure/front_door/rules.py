@@ -27,10 +27,12 @@ from chaosd.measure.front_door.objects import (
 
 _REROUTES = re.compile(
     r"rewrite|(permanent|temporal|request)-redirect|redirect-to|mirror|canary|snippet|affinity|sticky|hash-by|regex|middlewares"
-    r"|plugins|^actions\.(?!ssl-redirect)|^conditions\.|app-root|vhost|auth-url|default-backend|strip-path"
+    r"|plugins|^actions\.(?!ssl-redirect$)|^conditions\.|app-root|vhost|auth-url|default-backend|strip-path"
     r"|backend-path|pathmatcher"
 )
 """Parts of the names of annotations that can send a request elsewhere."""
+_SWITCHES = ("/use-regex", "/canary", "/strip-path", "/cookie-based-affinity")
+"""Those of them that "false" turns off. To others, it is a name or a key."""
 _ORDERING = (
     "alb.ingress.kubernetes.io/group.name",
     "traefik.ingress.kubernetes.io/router.priority",
@@ -140,8 +142,12 @@ def rules_of(source: Ingress | HttpRoute) -> Iterator[Rule]:
 
 
 def _of_ingress(ingress: Ingress) -> Iterator[Rule]:
-    turned_on = (key for key, value in ingress.annotations.items() if value != "false")
-    names = {key: key.rpartition("/")[2].lower() for key in turned_on}
+    names = {
+        key: key.rpartition("/")[2].lower()
+        for key, value in ingress.annotations.items()
+        if not (value == "false" and key.endswith(_SWITCHES))
+    }
+    can_add_paths = "server-snippet" in names.values()
     rerouting = next((key for key, name in names.items() if _REROUTES.search(name)), None)
     doubt = f"has the annotation {rerouting}" if rerouting else None
     reorders = any(key in names for key in _ORDERING)
@@ -153,6 +159,8 @@ def _of_ingress(ingress: Ingress) -> Iterator[Rule]:
 
     for rule in ingress.spec.rules or ():
         hosts = (rule.host,) if rule.host else ()
+        if can_add_paths:
+            yield Rule(ingress, hosts, ".*", Match.UNCLEAR, backends(IngressBackend()), doubt)
         for path in rule.http.paths or ():
             text = path.path
             match = Match.UNCLEAR if has_patterns else _MATCHES.get(path.path_type, Match.UNCLEAR)

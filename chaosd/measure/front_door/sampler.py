@@ -13,12 +13,16 @@ from chaosd.kill.admission import MAX_LATE
 from chaosd.kill.measure import BASELINE, DoorPlan, Plan
 from chaosd.kube.api import Api
 from chaosd.ledger.ledger import Intent, Result
-from chaosd.ledger.shown import DoorResult, Served, Shown
+from chaosd.ledger.shown import DoorCause, DoorResult, Served, Shown
 from chaosd.measure.client.dial import Start
 from chaosd.measure.front_door.advice import with_front_door
 from chaosd.measure.front_door.samples import DoorSamples
 from chaosd.measure.service.sampler import ServiceSampler
 from chaosd.measure.timing import to_boot
+
+NO_BASELINE = "the check could not begin, because the API server was slow or refused a read"
+"""The error of a baseline for which the URL is not to blame."""
+_URLS_FAULT = (DoorCause.FAILS_BEFORE, DoorCause.CACHE, DoorCause.REFUSED)
 
 
 def door_patience(plan: Plan) -> float:
@@ -69,7 +73,9 @@ class FrontDoorSampler(ServiceSampler):
         """A route that can't be checked spares no pod. A URL does: it is all that is measured."""
         is_decisive = self._door_plan.url is not None and self._is_door_ready
         unchecked = self._door.why_unchecked(math.inf) if is_decisive else None
-        return unchecked.why if unchecked else super().baseline_error
+        if unchecked is None:
+            return super().baseline_error
+        return unchecked.why if unchecked.cause in _URLS_FAULT else NO_BASELINE
 
     def take_samples(self, *, baseline: bool) -> None:
         if not self._is_service_done:

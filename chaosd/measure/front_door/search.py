@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
+from itertools import islice
 
 from msgspec import Struct
 
@@ -196,11 +197,12 @@ def _list_routes(api: Api, namespace: str | None) -> Iterator[Ingress | HttpRout
 
 def suggest_url(api: Api, namespace: str, service: str, path: str | None) -> str | None:
     """A URL that an Ingress seems to send to a Service, for a person to check. It isn't called."""
-    rules: list[Rule] = []
-    with suppress(CallFailed):
-        for page in api.pages(INGRESSES, namespace, Ingress, limit=_PER_PAGE):
-            every = (rule for ingress in page for rule in rules_of(ingress))
-            rules += (rule for rule in every if rule.backends[0].service == service)
+    pages = api.pages(INGRESSES, namespace, Ingress, limit=_PER_PAGE)
+    every = (rule for page in pages for ingress in page for rule in rules_of(ingress))
+    try:
+        rules = [rule for rule in islice(every, _MAX_RULES) if rule.backends[0].service == service]
+    except CallFailed:
+        return None
     choices = [(rule, path) for rule in _matching(rules, path)] if path else []
     for rule, its_path in (*choices, *((rule, rule.path or "/") for rule in rules)):
         plain = Rule(rule.source, rule.hosts, rule.path, Match.PREFIX, rule.backends)

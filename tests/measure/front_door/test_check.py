@@ -154,7 +154,9 @@ def test_a_pass_clears_the_blind_spot_of_that_balancer_only():
 )
 def test_a_url_can_fail_a_workload_but_proves_no_survival(lag, outcome):
     unsent = Shown(checks={WEB: replace(INSIDE, method=Method.ENDPOINTS)})
-    assert assess(kill(1, shown=showed(lagging(lag), None, unsent, is_url=True))).outcome == outcome
+    record = kill(1, shown=showed(lagging(lag), None, unsent, is_url=True))
+    assert assess(record).outcome == outcome
+    assert f"of {record.shown.front_door.tries:,} requests" in tell(record).cost
 
 
 def test_it_agrees_with_the_other_weaknesses():

@@ -111,6 +111,11 @@ def test_a_clear_and_listed_route_is_found(objects, origin):
         "a borrowed address": ([gateway(), route(path="/api"), ingress("a/b")], "rivalRoute"),
         "the same, any host": ([gateway(), route(), ingress("a/b", host="")], "rivalRoute"),
         "too many rules": ([ingress(rules=ingress()["spec"]["rules"] * 5001)], "unclearRoute"),
+        "a snippet": (
+            [ingress(), ingress("a/b", "/b", notes={f"{NGINX}server-snippet": ""})],
+            "rivalRoute",
+        ),
+        "a constant hash": ([ingress(notes={f"{NGINX}upstream-hash-by": "false"})], "unclearRoute"),
         "a longer route": ([gateway(), route(), route("site/home", "/api")], "rivalRoute"),
     },
 )
@@ -186,6 +191,15 @@ def test_urls_for_people():
     assert suggest_url(api, "shop", "web", "/ready") == f"{PLAIN}/api"
     assert suggest_url(api, "shop", "cart", None) is None
     assert parse_url("HTTP://[::1]:81?a=1#b").url == "http://[::1]:81/?a=1"
-    for url in (HOST, "ftp://a", "http://me:x@a", "http://a:0", "http://a b", "http://a/b c"):
+    for url in (
+        HOST,
+        "ftp://a",
+        "http://me:x@a",
+        "http://a:0",
+        "http://a:x",
+        "http://a..b",
+        "http://a b",
+        "http://a/b c",
+    ):
         with pytest.raises(ValueError, match=r"URL|valid|path"):
             parse_url(url)
