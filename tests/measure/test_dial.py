@@ -16,6 +16,8 @@ from chaosd.daemon.wiring import run_in_background
 from chaosd.kube.clock import ServerClock
 from chaosd.ledger.shown import Method
 from chaosd.measure.client.dial import Dialer, dial
+from chaosd.measure.front_door.caller import Caller
+from chaosd.measure.front_door.door import Door, Port
 from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.shutdown.check import Sample
 from tests.support.etcd_members.authority import Authority
@@ -89,6 +91,25 @@ def test_https_needs_no_trusted_certificate(tmp_path: Path) -> None:
     with server(handle) as port:
         request = Request("/", "web.shop.svc", tls=True)
         assert dial(0, HERE, port, request, PATIENT) == Sample(0, "", 200)
+
+
+def test_a_front_door_is_tried_with_tls_after_a_redirect(tmp_path: Path) -> None:
+    files = Authority(tmp_path).issue("server")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(files.cert, files.key)
+    names = []
+    context.sni_callback = lambda _socket, name, _context: names.append(name)
+
+    def handle(connection: socket.socket) -> None:
+        with context.wrap_socket(connection, server_side=True) as secure:
+            answering(b"HTTP/1.1 200 OK\r\n\r\n")(secure)
+
+    with server(answering(b"HTTP/1.1 301 Moved\r\n\r\n")) as plain, server(handle) as secure:
+        ports = Port(plain, tls=False), Port(secure, tls=True)
+        caller = Caller(Door("Ingress web", HERE, ports, "shop.example.com", "/"))
+        caller.connect(lambda _: True)
+        assert caller.send(0) == Sample(0, "", 200)
+    assert names == ["shop.example.com"] * 2
 
 
 def test_a_frozen_server_accepts_connections_and_answers_no_request() -> None:
