@@ -302,6 +302,9 @@ class NodeRules(Keys):
     status_taint: types.Flag = False
     """Drain with a taint that [cluster-autoscaler](nodes.md#with-cluster-autoscaler) ignores, in
     place of `chaosd.io/drain`."""
+    switchover: types.Flag = False
+    """Drain the node of a CloudNativePG primary, and wait until the operator has
+    [switched over](databases.md#rehearse-the-switchover)."""
 
 
 @dataclass(frozen=True, slots=True)

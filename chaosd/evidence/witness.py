@@ -18,6 +18,7 @@ _FAULTS = {
     WitnessFault.RESTARTED: "its witness restarted",
     WitnessFault.UNWATCHED: "chaosd was away, and did not read its witness in time",
     WitnessFault.LATE: "its witness lost writes, but was read too late to tell when",
+    WitnessFault.UNFINISHED: "the drain ended before the old primary was evicted",
 }
 _FIX_ASYNCHRONOUS = (
     "Acknowledge a write only when a replica has it, and keep the data on a persistent volume."

@@ -543,6 +543,7 @@ class Attempt:
             group=examined.group,
             role=examined.role,
             with_data=examined.with_data,
+            switchovers=examined.switchovers,
         )
 
     def _execute(self, intent: Intent) -> Ended:

@@ -20,6 +20,7 @@ from chaosd.ledger.rules import (
     not_leading,
     note_apart,
     note_seen,
+    note_unmoved,
 )
 from chaosd.ledger.store import LedgerVersion
 from chaosd.victims.target import Next, Scope
@@ -77,7 +78,7 @@ class Steps:
                 self.note_seen(intent, step.seen, step.left)
                 return
             if step.victim is None:
-                self._finish(intent, step.why)
+                self._finish(intent, step.why, step.unmoved)
                 return
             # The reads that chose the victim may have hung past the deadline.
             if stop_reason := self._stop_reason(intent, current):
@@ -142,8 +143,12 @@ class Steps:
             if not was_executing:
                 context.work.executing.discard(intent.id)
 
-    def _finish(self, intent: Intent, why: str) -> None:
+    def _finish(self, intent: Intent, why: str, unmoved: tuple[str, ...] = ()) -> None:
         """Record that no further step comes. ``why`` is "" if the action is complete."""
         now = self._context.clock.now()
         self._next_step_at.pop(intent.id, None)
-        self._context.change(lambda ledger: finish_steps(ledger, intent.id, now, why))
+        self._context.change(
+            lambda ledger: finish_steps(
+                note_unmoved(ledger, intent.id, unmoved), intent.id, now, why
+            )
+        )

@@ -16,6 +16,7 @@ from chaosd.kill.witness_losses import follow_late_losses
 from chaosd.ledger.ledger import Intent, Ledger
 from chaosd.ledger.witness_rules import (
     awaited_workloads,
+    doubt_switchover,
     ended_at,
     followed_workloads,
     note_witnessed,
@@ -84,7 +85,7 @@ class WitnessWatch:
         """Write what is new. If that fails, the next run tries again."""
         context = self._context
         results: Mapping[str, Witnessed] = {
-            name: shown
+            name: doubt_switchover(intent, name, shown)
             for name in sorted(awaited_workloads(intent))
             if _is_worth_storing(
                 shown := self._tallies[intent.id, name].shown, intent.shown.witnesses.get(name)

@@ -88,6 +88,7 @@ def _abridged(outcome: Intent) -> Intent:
         witnesses={},
         incomplete=(),
         with_data=(),
+        switchovers=(),
         shown=Shown(),
         revision=UNKNOWN,
         helper=None,

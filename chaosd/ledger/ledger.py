@@ -381,11 +381,14 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The witness of each workload that it may hit, before the kill. ``shown`` has the results."""
     cut: Cut | None = None
     """The cut of the victim. It is kept out of ``freeze``, which an older chaosd would thaw."""
+    switchovers: tuple[str, ...] = ()
+    """The databases whose operator is to move their primary off the tainted node. An older chaosd
+    drops this, and waits only for their budgets."""
 
     def __post_init__(self) -> None:
         """Reject malformed workload names here, because every reader parses them."""
         others = (step.workload for step in self.steps if step.workload)
-        for name in {self.workload, *self.workloads, *others}:
+        for name in {self.workload, *self.workloads, *self.switchovers, *others}:
             WorkloadKey.parse(name)
 
     def keeps_data(self, workload: str) -> bool:
@@ -481,8 +484,14 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
         return bool(namespace) and all(lock.startswith(f"{namespace}/") for lock in self.locks)
 
     @property
+    def switched(self) -> tuple[str, ...]:
+        """The ``switchovers`` that may have begun, because the taint was set."""
+        is_tainted = any(step.state is StepState.DONE or step.number > 1 for step in self.steps)
+        return self.switchovers if is_tainted else ()
+
+    @property
     def struck(self) -> tuple[str, ...]:
-        """The workloads that lost a pod, or may have.
+        """The workloads that lost a pod or their primary, or may have.
 
         If a machine went down, these are all that ran on it.
         """
@@ -490,7 +499,7 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
         others = [step.workload for step in killed if step.workload]
         if self.machine_struck:
             others += self.workloads
-        return tuple(dict.fromkeys([self.workload, *others]))
+        return tuple(dict.fromkeys([self.workload, *others, *self.switched]))
 
     @property
     def taken(self) -> dict[str, tuple[str, ...]]:

@@ -296,7 +296,7 @@ def finish_steps(ledger: Ledger, intent_id: str, now: datetime, why: str = "") -
     states = [step.state for step in intent.steps]
     last = intent.steps[-1]
     detail = why or last.detail
-    if StepState.KILLED in states or (StepState.DONE in states and not why):
+    if StepState.KILLED in states or intent.switched or (StepState.DONE in states and not why):
         hold = 0.0 if why else intent.hold
         ended = replace(intent, result=Result.KILLED, detail=detail, settled_at=now, hold=hold)
         at = LastKill(_unix_seconds(last.settled_at or now))
@@ -343,6 +343,16 @@ def note_apart(ledger: Ledger, intent_id: str) -> Ledger:
     if not intent or not intent.group:
         return ledger
     return put_intent(ledger, replace(intent, group=replace(intent.group, is_apart=True)))
+
+
+def note_unmoved(ledger: Ledger, intent_id: str, workloads: tuple[str, ...]) -> Ledger:
+    """Record that these databases ignored a drain's taint, unless their witness saw harm."""
+    intent = ledger.intents.get(intent_id)
+    if not intent or intent.result is not None or not workloads:
+        return ledger
+    unharmed = set(workloads) - intent.shown.witnesses.keys()
+    switchovers = tuple(name for name in intent.switchovers if name not in unharmed)
+    return put_intent(ledger, replace(intent, switchovers=switchovers))
 
 
 def note_seen(ledger: Ledger, intent_id: str, seen: str, left: int | None = None) -> Ledger:

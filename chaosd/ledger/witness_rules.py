@@ -10,9 +10,9 @@ from msgspec.structs import replace
 from chaosd.actions import facts_of_step
 from chaosd.config.model import TargetKind
 from chaosd.ledger.fair_bound import bound_fairly
-from chaosd.ledger.ledger import Intent, Ledger, Result, Step, StepState
+from chaosd.ledger.ledger import Intent, Ledger, Result, Step, StepAction, StepState
 from chaosd.ledger.rules import put_intent
-from chaosd.ledger.witnessed import Loss, Witnessed
+from chaosd.ledger.witnessed import Loss, Witnessed, WitnessFault
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import several
 
@@ -26,9 +26,11 @@ _MAY_HAVE_KILLED = (StepState.KILLED, StepState.UNCLEAR)
 
 
 def witnessed_by_step(intent: Intent, step: Step) -> tuple[str, ...]:
-    """The workloads with a witness that a step takes a pod from."""
+    """The workloads with a witness that a step takes a pod from, or makes switch over."""
     if intent.target is not TargetKind.NODE:
         return tuple(intent.witnesses)
+    if step.action is StepAction.TAINT:
+        return tuple(name for name in intent.switchovers if name in intent.witnesses)
     if facts_of_step(step.action).stops_machine:
         return tuple(
             name
@@ -49,7 +51,7 @@ def hit_workloads(intent: Intent) -> frozenset[str]:
     steps = (step for step in intent.steps if step.state in _MAY_HAVE_KILLED)
     hit = {name for step in steps for name in witnessed_by_step(intent, step)}
     # A closed intent has only its last steps.
-    return frozenset(hit | (intent.took.keys() & intent.witnesses.keys()))
+    return frozenset(hit | ({*intent.took, *intent.switched} & intent.witnesses.keys()))
 
 
 def awaited_workloads(intent: Intent) -> frozenset[str]:
@@ -132,6 +134,14 @@ def loss_reasons(ledger: Ledger, workload: str) -> Reasons:
         detail = f"{who} lost {lost}. Fix it, then run chaosd forgive {name}"
         return (Reason(Code.DATA_LOST, detail),)
     return ()
+
+
+def doubt_switchover(intent: Intent, workload: str, shown: Witnessed) -> Witnessed:
+    """Keep a witness from passing a switchover that may never have happened."""
+    is_unproven = workload in intent.switchovers and not intent.taken.get(workload)
+    if is_unproven and shown.is_final and shown.fault is None:
+        return replace(shown, fault=WitnessFault.UNFINISHED)
+    return shown
 
 
 def note_witnessed(

@@ -232,6 +232,8 @@ def _check_bounds(configuration: Configuration, policy: Policy) -> Mistakes:
     evicts = policy.target == TargetKind.POD and facts_of(policy.action).removes_pod
     if policy.pdb is BudgetMode.EXERCISE and not evicts:
         yield ("pdb",), "exercise only works with target: pod and action: evict: write respect"
+    if policy.node.switchover and policy.pdb is BudgetMode.BYPASS:
+        yield ("node", "switchover"), "doesn't work with pdb: bypass: remove one of them"
     if policy.draw == "evidence" and isinstance(policy.schedule, MeanTime):
         yield ("draw",), "only works with every and cron: remove it"
     if policy.limits.unrecovered is not None:

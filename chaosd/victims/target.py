@@ -121,6 +121,8 @@ class Examined(Struct, frozen=True):
     """What a cut may take from the victim. chaosd draws one."""
     annotations: Mapping[str, str] = field(default_factory=dict)
     """The owner's keys on a pod's workload, as they were just read."""
+    switchovers: tuple[str, ...] = ()
+    """The keys of the databases whose operator moves their primary when the node is tainted."""
 
     @property
     def pods_planned(self) -> int:
@@ -189,6 +191,8 @@ class Next(Struct, frozen=True):
     """More steps that can follow at once."""
     is_apart: bool = False
     """Whether a pod that an earlier step took has been replaced already."""
+    unmoved: tuple[str, ...] = ()
+    """If a drain gives up, the keys of the databases whose switchover never began."""
 
 
 class Undone(Struct, frozen=True):

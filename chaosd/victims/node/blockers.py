@@ -14,6 +14,7 @@ from msgspec import Struct, field
 
 from chaosd.config.model import Action, NodeRules, OptIn
 from chaosd.k8s.budgets import Budget
+from chaosd.k8s.cloudnative_pg import is_left_by_switchover
 from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.k8s.owner_keys import PAUSED_UNTIL, WINDOWS, read_key
 from chaosd.k8s.pods import HELPER_LABEL, Pod
@@ -99,11 +100,14 @@ def pods_reasons(
     return _group_by_code(reasons_with_pods())
 
 
-def budget_reasons_of(pods: Iterable[Pod], budgets: Sequence[Budget], action: Action) -> Reasons:
+def budget_reasons_of(
+    pods: Iterable[Pod], budgets: Sequence[Budget], action: Action, *, switchover: bool = False
+) -> Reasons:
     """Every reason why ``budgets`` would keep a drain of a node's ``pods`` from finishing.
 
     A budget only has to allow one eviction now, since the others wait for replacements. Pods that a
-    drain leaves and a reboot or termination takes down can't wait for any budget.
+    drain leaves and a reboot or termination takes down can't wait for any budget. With
+    ``switchover``, the drain waits until a primary has left its budget.
     """
 
     def reasons_with_pods() -> Iterator[tuple[Reason, Pod]]:
@@ -112,13 +116,25 @@ def budget_reasons_of(pods: Iterable[Pod], budgets: Sequence[Budget], action: Ac
             if not covering or pod.finished:
                 continue
             if not is_left_by_drain(pod) and not pod.deleting:
-                yield from ((reason, pod) for reason in budget_reasons(pod, covering))
+                reasons = _eviction_reasons(pod, covering, switchover=switchover)
+                yield from ((reason, pod) for reason in reasons)
             elif is_left_by_drain(pod) and action is not Action.DRAIN:
                 names = ", ".join(sorted(budget.name for budget in covering))
                 detail = f"the disruption budget {names} covers what no drain evicts"
                 yield Reason(Code.DISRUPTION_BUDGET, detail), pod
 
     return _group_by_code(reasons_with_pods())
+
+
+def _eviction_reasons(pod: Pod, covering: Sequence[Budget], *, switchover: bool) -> Reasons:
+    reasons = budget_reasons(pod, covering)
+    if not (reasons and len(covering) == 1 and is_left_by_switchover(covering[0], pod)):
+        return reasons
+    detail = (
+        f"the disruption budget {covering[0].name} protects a CloudNativePG primary,"
+        " spared unless node.switchover is true"
+    )
+    return () if switchover else (Reason(Code.DISRUPTION_BUDGET, detail),)
 
 
 def majority_reasons(

@@ -22,9 +22,10 @@ from chaosd.victims.budgets import budget_reasons, budgets_after_eviction, budge
 from chaosd.victims.node.blockers import is_left_by_drain
 from chaosd.victims.node.drawn import DrawnNode
 from chaosd.victims.node.machine import FINAL_ACTIONS, final_step
+from chaosd.victims.node.switchover import is_untouched, switchover_blocker
 from chaosd.victims.node.witnesses import DrainWitnesses
 from chaosd.victims.target import Next, pod_victim
-from chaosd.victims.workloads import pods_on
+from chaosd.victims.workloads import pods_on, read_workload, workload_of
 
 _MIN_POLL_INTERVAL = timedelta(seconds=2)
 _MAX_POLL_INTERVAL = timedelta(seconds=15)
@@ -88,14 +89,14 @@ class Drain:
         if reasons := self._drawn.pod_blockers(owned, to_check):
             return Next(why=reasons[0].text)
         workloads = {pod.uid: str(workload) for pod, workload in owned if workload}
-        terminating = sum(pod.deleting for pod in left)
         blocked: list[str] = []
         is_overdue = self._now >= self._give_up_at
         victims: list[Next] = []
         for pod in sorted((pod for pod in left if not pod.deleting), key=str):
             workload = workloads.get(pod.uid, "")
             if why := (
-                self._blocker(pod)
+                self._switchover_blocker(pod, workload)
+                or self._blocker(pod)
                 or self._witnesses.blocker(pod, workload, left)
                 or self._witnesses.read_back_blocker(pod, self._now, self._give_up_at)
             ):
@@ -118,12 +119,18 @@ class Drain:
                 )
         if victims:
             return replace(victims[0], then=tuple(victims[1:]))
+        return self._wait_or_give_up(left, blocked)
+
+    def _wait_or_give_up(self, left: Sequence[Pod], blocked: Sequence[str]) -> Next:
+        terminating = sum(pod.deleting for pod in left)
         terminating_note = f"{terminating} of them terminating" if terminating else ""
         progress = "; ".join(
             filter(None, (f"{len(left)} pods left", terminating_note, listed(blocked)))
         )
-        if is_overdue:
-            return Next(why=f"not drained in time: {progress}")
+        if self._now >= self._give_up_at:
+            began = self._intent.reserved_at
+            unmoved = tuple(str(workload_of(pod)) for pod in left if is_untouched(pod, began))
+            return Next(why=f"not drained in time: {progress}", unmoved=unmoved)
         # Poll with no more requests than `kubectl drain` would send: one a second for each
         # terminating pod, and one every five seconds for each blocked pod.
         requests = 2 + len(self._budgets)  # the node, its pods, and each namespace's budgets
@@ -152,6 +159,11 @@ class Drain:
         known = {*self._intent.workloads, *self._intent.struck}
         was_not_sent = last is not None and last.was_not_sent
         return was_not_sent or str(workload) not in known
+
+    def _switchover_blocker(self, pod: Pod, workload: str) -> str | None:
+        if workload not in self._intent.switchovers:
+            return None
+        return switchover_blocker(pod, read_workload(self._reads, WorkloadKey.parse(workload)))
 
     def _blocker(self, pod: Pod) -> str | None:
         """Why a pod can't be evicted at this moment, or None."""

@@ -8,6 +8,7 @@ from functools import cached_property, partial
 from chaosd.actions import facts_of
 from chaosd.config.model import Action, BudgetMode
 from chaosd.k8s.budgets import Budget
+from chaosd.k8s.cloudnative_pg import is_primary
 from chaosd.k8s.data import keeps_data
 from chaosd.k8s.meta import NODE, PARTS, WorkloadKey
 from chaosd.k8s.nodes import CONTROL_PLANE_ROLES, STATUS_DRAIN_TAINT, Node
@@ -33,6 +34,7 @@ from chaosd.victims.node.eligibility import Fleet, NodeFilter, is_in_service
 from chaosd.victims.node.machine import final_step
 from chaosd.victims.node.quorum import control_plane_reasons
 from chaosd.victims.node.recovery import pool_lock
+from chaosd.victims.node.switchover import standby_reasons
 from chaosd.victims.opt_in import eviction_opt_outs, opt_in_state
 from chaosd.victims.serving import count_serving
 from chaosd.victims.target import Examined, Impact, Scope, node_victim
@@ -88,13 +90,7 @@ class DrawnNode:
         pods = pods_on(self._reads, self._name)
         policy = self._policy
         owned = self.with_workloads(pods)
-        blockers = self.pod_blockers(owned)
-        budgets = self._respected_budgets(pods)
-        pod_reasons = (
-            (*blockers, *budget_reasons_of(pods, budgets, policy.action))
-            or majority_reasons(owned, self._workloads, budgets)
-            or self._capacity_reasons(pods)
-        )
+        pod_reasons = self._read_pod_reasons(pods, owned)
         claims: tuple[Claim, ...] = ()
         if not pod_reasons:
             hits = self.hits(owned, are_evicted=self._drains)
@@ -126,7 +122,44 @@ class DrawnNode:
             with_data=tuple(
                 dict.fromkeys(str(key) for pod, key in owned if key and keeps_data(key, [pod]))
             ),
+            switchovers=tuple(map(str, self._primaries(pods))),
         )
+
+    def _read_pod_reasons(self, pods: Sequence[Pod], owned: Sequence[Owned]) -> Reasons:
+        policy = self._policy
+        reasons = self.pod_blockers(owned)
+        budgets = self._respected_budgets(pods)
+        reasons += budget_reasons_of(
+            pods, budgets, policy.action, switchover=policy.node.switchover
+        )
+        return (
+            reasons
+            or majority_reasons(owned, self._workloads, budgets)
+            or self._read_standby_reasons(self._primaries(pods))
+            or self._capacity_reasons(pods)
+        )
+
+    def recheck_switchovers(self, planned: Sequence[str]) -> Reasons:
+        """Check the databases again, right before the taint makes them switch over."""
+        if not (planned or self._policy.node.switchover):
+            return ()
+        primaries = self._primaries(pods_on(self._reads, self._name))
+        if set(map(str, primaries)) != set(planned):
+            return (Reason(Code.CHANGED, "a primary has moved since the node was chosen"),)
+        owned = [(pod, key) for key, pod in primaries.items()]
+        return self.pod_blockers(owned) or self._read_standby_reasons(primaries)
+
+    def _primaries(self, pods: Sequence[Pod]) -> dict[WorkloadKey, Pod]:
+        """The pods whose switchover the drain would wait for."""
+        if not self._policy.node.switchover:
+            return {}
+        return {workload_of(pod): pod for pod in pods if is_primary(pod)}
+
+    def _read_standby_reasons(self, primaries: Mapping[WorkloadKey, Pod]) -> Reasons:
+        for key, pod in primaries.items():
+            if reasons := standby_reasons(self._scope, pod, read_workload(self._reads, key)):
+                return reasons
+        return ()
 
     def pod_blockers(
         self, owned: Sequence[Owned], to_check: Sequence[Owned] | None = None

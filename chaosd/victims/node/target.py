@@ -87,6 +87,8 @@ class NodeTarget(Target):
             return Examined((Reason(Code.GONE, f"node {intent.victim.name} is gone"),))
         drawn = self._draw_node(scope, node.name)
         reasons = drawn.lasting_reasons(node)
+        if step.action is StepAction.TAINT:
+            reasons += drawn.recheck_switchovers(intent.switchovers)
         begins_reboot = step.action is StepAction.TAINT and intent.action is Action.REBOOT
         if begins_reboot and intent.helper and not intent.dry_run:
             # Not in `examine`: people run that too, and only chaosd's account is admitted.

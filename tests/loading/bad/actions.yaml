@@ -30,3 +30,9 @@ policies:
     action: drain
     pdb: exercise  # ! policies[6].pdb | exercise only works with target: pod and action: evict: write respect
     schedule: {every: 1d}
+  - name: h
+    target: node
+    action: drain
+    pdb: bypass
+    node: {switchover: true}  # ! policies[7].node.switchover | doesn't work with pdb: bypass: remove one of them
+    schedule: {every: 1d}

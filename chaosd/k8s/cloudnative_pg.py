@@ -1,0 +1,21 @@
+"""How CloudNativePG marks its primary, and the budget that protects it."""
+
+from __future__ import annotations
+
+from chaosd.k8s.budgets import Budget
+from chaosd.k8s.pods import Pod
+
+_ROLE = "cnpg.io/instanceRole"
+
+
+def is_primary(pod: Pod) -> bool:
+    """Whether a pod is the primary of a CloudNativePG Cluster."""
+    is_instance = pod.owner is not None and pod.owner.api_version.startswith("postgresql.cnpg.io/")
+    return is_instance and pod.labels.get(_ROLE) == "primary" and not pod.finished
+
+
+def is_left_by_switchover(budget: Budget, pod: Pod) -> bool:
+    """Whether ``pod`` is a primary that its ``budget`` no longer covers once it is a standby."""
+    if not is_primary(pod) or budget.selector is None:
+        return False
+    return not budget.selector.matches({**pod.labels, _ROLE: "replica"})

@@ -1,0 +1,125 @@
+"""A drain that waits for CloudNativePG's switchover. The tests play the operator's part."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from chaosd.config.model import NodeRules
+from chaosd.evidence.overall import serving_of
+from chaosd.ledger.ledger import Result, Verdict
+from chaosd.ledger.shown import Served
+from chaosd.reasons import Code
+from tests.support import scenarios
+from tests.support.scenes.cloudnative_pg import PG, add_instance, scene_of, set_role
+from tests.support.scenes.drains import HOLD, drains, pods_on, taints
+from tests.support.scenes.scene import Scene, configured, only
+
+WAITS = drains(node=NodeRules(switchover=True))
+HALF_DEADLINE = 120
+
+
+def tainted(**options: Any) -> Scene:
+    scene, process = scene_of(WAITS, **options)
+    process.attempt(policy="nodes")
+    scene.run(2)
+    assert taints(scene)
+    return scene
+
+
+def test_without_the_opt_in_the_node_is_spared_and_the_reason_names_it() -> None:
+    scene, process = scene_of(drains())
+    assert "node.switchover" in str(process.attempt(policy="nodes").reasons)
+    assert not taints(scene)
+
+
+def test_the_old_primary_is_evicted_after_the_switchover_whose_outage_counts() -> None:
+    scene = tainted()
+    scene.cluster.witnesses[PG].fail(12)
+    scene.run(12)
+    assert "switch over" in only(scene).seen
+    set_role(scene, "pg-1", "replica")
+    set_role(scene, "pg-2", "primary")
+    scene.run(30)
+    assert pods_on(scene) == []
+    add_instance(scene.cluster, "pg-1", "n4")
+    scene.run(HOLD + 30)
+    intent = only(scene)
+    assert (taints(scene), intent.verdict) == ([], Verdict.RECOVERED)
+    assert (intent.shown.witnesses[PG].outage, serving_of(intent)[0]) == (12, Served.YES)
+
+
+@pytest.mark.parametrize("has_budget", [True, False])
+def test_if_the_operator_does_nothing_the_node_returns_and_nothing_counts(has_budget: bool) -> None:
+    scene = tainted(has_budget=has_budget)
+    scene.run(HALF_DEADLINE + 5)
+    intent = only(scene)
+    assert (taints(scene), pods_on(scene)) == ([], ["pg"])
+    assert (intent.result, intent.taken) == (Result.REFUSED, {})
+    assert "DRAIN_TAINTS" in intent.detail
+
+
+def test_a_switchover_that_hangs_evicts_nothing_and_is_a_failure() -> None:
+    scene = tainted()
+    set_role(scene, "pg-1", "unhealthy")
+    scene.cluster.witnesses[PG].fail(1000)
+    scene.run(HALF_DEADLINE + 5)
+    assert (taints(scene), pods_on(scene)) == ([], ["pg"])
+    assert (only(scene).result, serving_of(only(scene))[0]) == (Result.KILLED, Served.NO)
+
+
+def test_a_pod_that_no_budget_covers_any_more_stays_until_another_is_the_primary() -> None:
+    scene = tainted()
+    set_role(scene, "pg-1", "unhealthy")
+    scene.run(60)
+    assert pods_on(scene) == ["pg"]
+
+
+def test_the_standbys_budget_holds_after_the_switchover() -> None:
+    scene = tainted()
+    standbys = {"cnpg.io/instanceRole": "replica"}
+    scenarios.pdb(scene.cluster, "shop", "pg", match=standbys, min_available=2)
+    set_role(scene, "pg-1", "replica")
+    set_role(scene, "pg-2", "primary")
+    scene.run(HALF_DEADLINE + 5)
+    assert (taints(scene), pods_on(scene)) == ([], ["pg"])
+
+
+def test_a_halt_returns_the_node_and_the_database_has_not_survived_anything() -> None:
+    scene = tainted()
+    scene.file.write(configured(WAITS, halted=True), "halted")
+    scene.run(40)
+    intent = only(scene)
+    assert (taints(scene), intent.taken) == ([], {PG: ()})
+    served, text = serving_of(intent)
+    assert served is Served.NOT_MEASURED
+    assert "before the old primary was evicted" in text
+
+
+def test_a_write_that_the_switchover_loses_ends_the_drain() -> None:
+    scene = tainted()
+    scene.cluster.witnesses[PG].lose(3)
+    scene.run(20)
+    assert (taints(scene), only(scene).shown.witnesses[PG].lost) == ([], 3)
+
+
+@pytest.mark.parametrize(
+    ("nodes", "instances"),
+    [(["n1"], 1), (["n1", "n2"], 3), (["n1", "n1", "n2"], 3)],
+    ids=["alone", "one is missing", "one shares the node"],
+)
+def test_the_node_is_spared_unless_all_standbys_run_elsewhere(
+    nodes: list[str], instances: int
+) -> None:
+    scene, process = scene_of(WAITS, nodes=nodes, instances=instances)
+    assert Code.NO_STANDBY in {reason.code for reason in process.attempt(policy="nodes").reasons}
+    assert not taints(scene)
+
+
+@pytest.mark.parametrize("has_budget", [True, False])
+def test_a_budget_that_no_switchover_opens_still_spares_the_node(has_budget: bool) -> None:
+    scene, process = scene_of(WAITS, has_budget=has_budget)
+    scenarios.pdb(scene.cluster, "shop", "all", match={"cnpg.io/cluster": "pg"}, min_available=3)
+    scene.run(2)
+    assert process.attempt(policy="nodes").result == "skipped"
