@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from chaosd.k8s.meta import Object
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.selector import from_label_selector
 from chaosd.risks import objects
+from chaosd.text import closest_match
 
 KINDS: Mapping[tuple[str, str], type[Object]] = {
     ("apps", "Deployment"): objects.Deployment,
@@ -35,6 +37,7 @@ KINDS: Mapping[tuple[str, str], type[Object]] = {
 }
 """By API group and kind. A Knative Service is not a Service."""
 _BY_KIND = {kind: into for (_, kind), into in KINDS.items()}
+_SHORT_NAMES = {"svc": "Service", "pdb": "PodDisruptionBudget", "hpa": "HorizontalPodAutoscaler"}
 CLUSTER_WIDE = frozenset(
     {"Namespace", "ValidatingWebhookConfiguration", "MutatingWebhookConfiguration", "APIService"}
 )
@@ -67,6 +70,22 @@ def type_of(api_version: str, kind: str) -> type[Object] | None:
     if not api_version:
         return _BY_KIND.get(kind)
     return KINDS.get((api_version.rpartition("/")[0], kind))
+
+
+@lru_cache(maxsize=256)
+def resembled_kind(kind: str) -> str | None:
+    """The known kind that this is, or that it may be a misspelling of."""
+    return _SHORT_NAMES.get(kind.lower()) or closest_match(kind, _BY_KIND)
+
+
+def intended_kind(group: str, kind: str) -> tuple[str, str] | None:
+    """The API group and kind that an unknown pair was probably meant to be.
+
+    A custom resource can have any name, but its group always has a dot.
+    """
+    resembled = resembled_kind(kind)
+    pairs = (pair for pair in KINDS if pair[1] == resembled)
+    return next((pair for pair in pairs if "." not in group or group == pair[0]), None)
 
 
 def find_invalid_field(item: Object) -> InvalidField | None:

@@ -19,6 +19,8 @@ NEVER_PULL = "Never"
 _SIDECAR = "Always"
 _DEFAULT_PERIOD_SECONDS = 10
 _DEFAULT_FAILURE_THRESHOLD = 3
+_TRACER = re.compile(r"-with-(?:jaeger|zipkin|tempo|prometheus)\b")
+"""That names a client library. An image ``-with-redis`` may really run the server."""
 _VARIANT = re.compile(r"v?[0-9.]+|amd64|arm64|alpine")
 _MAX_IMAGE_LENGTH = 500
 
@@ -106,8 +108,8 @@ class Container(Record, frozen=True):
 
     @property
     def image_words(self) -> list[str]:
-        """The words of its image's name, without versions and platforms. There is at least one."""
-        first, *rest = self.image_name.replace("_", "-").split("-")
+        """The words of its image's name, without versions, platforms and tracers. At least one."""
+        first, *rest = _TRACER.sub("", self.image_name.replace("_", "-")).split("-")
         return [first, *(word for word in rest if not _VARIANT.fullmatch(word))]
 
     @property

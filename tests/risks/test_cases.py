@@ -39,6 +39,7 @@ RULES_BY_CASE: dict[str, list[str]] = {
     "webhook-on-daemonset": [],
     "webhook-with-hpa": [],
     "spared-by-name": ["one-replica"],
+    "store-by-image-suffix": ["one-replica"],
     "spared-by-service-name": ["one-replica"],
     "spared-by-image-name": ["one-replica"],
     "same-probes-not-http": ["same-probes"],
@@ -120,3 +121,18 @@ def test_a_rule_is_skipped_if_its_objects_may_be_in_an_unread_file() -> None:
     findings, coverage = judge_manifests(located(load("control-plain")), None, NOW, unread)
     assert findings == []
     assert "one-replica" in coverage.skipped_rules
+
+
+@pytest.mark.parametrize(
+    ("image", "has_patch"),
+    [
+        ("routes-with-zipkin", True),
+        ("jaeger", False),
+        ("shop-jaeger", False),
+        ("routes-with-redis", False),
+        ("keycloak-with-jaeger", False),
+    ],
+)
+def test_only_a_tracer_after_with_is_taken_for_a_library(image: str, has_patch: bool) -> None:
+    text = json.dumps(load("store-by-image-suffix")).replace("routes-with-jaeger", image)
+    assert any(finding.change for finding in judged(json.loads(text))) is has_patch

@@ -25,7 +25,14 @@ from chaosd.risks.files.documents import (
 )
 from chaosd.risks.files.manifests import LocatedObject
 from chaosd.risks.files.reach import Reach
-from chaosd.risks.kinds import KINDS, RUN_PODS, find_invalid_field, type_of
+from chaosd.risks.kinds import (
+    KINDS,
+    RUN_PODS,
+    find_invalid_field,
+    intended_kind,
+    resembled_kind,
+    type_of,
+)
 from chaosd.text import clipped
 
 MAX_PROBLEMS = 50
@@ -162,7 +169,7 @@ def _find_kinds(part: Part) -> list[str]:
 
 def _can_skip(part: Part, kinds: list[str]) -> bool:
     """Whether a document needn't be parsed. ConfigMaps and CRDs are most of many projects."""
-    if len(kinds) != 1 or not kinds[0] or kinds[0] in KNOWN_KINDS or kinds[0].endswith("List"):
+    if len(kinds) != 1 or not kinds[0] or resembled_kind(kinds[0]) or kinds[0].endswith("List"):
         return False
     if (group := RUN_PODS.get(kinds[0])) and group.encode() in part.text:
         return False
@@ -230,6 +237,11 @@ def _is_known(file: str, document: Document, contents: Contents) -> bool:
     contents.skipped_kinds[name] += 1
     if RUN_PODS.get(kind) == group or dig(value, "spec", "template", "spec", "containers"):
         contents.unjudged.append(f"No rule knows the kind {name} in {file}, which runs pods.")
+    elif intended := intended_kind(group, kind):
+        contents.unjudged.append(
+            f"The manifest at {file}:{document.line} was not judged, because its apiVersion has no"
+            f" such kind. Did you mean {intended[1]}, in the {intended[0] or 'core'} API group?"
+        )
     return False
 
 

@@ -9,11 +9,12 @@ from pathlib import Path
 from typing import IO, NamedTuple
 
 from chaosd.k8s.meta import Object
+from chaosd.k8s.selector import from_label_selector
 from chaosd.loading.document import Problem
-from chaosd.risks.files import kustomization, overlays, templates
+from chaosd.risks.files import kustomization, overlays, reach, templates
 from chaosd.risks.files.documents import Unreadable, read_text
 from chaosd.risks.files.files import Contents, InvalidManifest, read_contents, read_file, show_path
-from chaosd.risks.objects import Budget, DaemonSet, Deployment, StatefulSet, Workload
+from chaosd.risks.objects import Budget, DaemonSet, Deployment, Service, StatefulSet, Workload
 from chaosd.text import listed
 
 STDIN = "stdin"
@@ -136,16 +137,42 @@ def _chart_of(path: Path, charts: set[Path]) -> Path | None:
 def _read_chart(chart: Path, files: Sequence[Path]) -> Iterator[Source]:
     """Yield the plain manifests among a chart's templates, and the chart for the rest."""
     unread = []
+    plain = []
     for path in files:
         text = _read(path)
         is_subchart = path.parts[len(chart.parts)] == "charts"
         if b"{{" in text or is_subchart or path.name == templates.CHART_FILE:
             unread.append(text)
         else:
-            yield _read_loose(path)
+            plain.append((_read_loose(path), text))
+    items = (item for source, _ in plain for item, _ in source.contents.objects)
+    workloads = [item for item in items if isinstance(item, Workload)]
+    has_unread_pods = any(map(reach.has_workload, unread))
+    for source, text in plain:
+        if has_unread_pods and _is_for_other_pods(source, workloads):
+            unread.append(text)
+        else:
+            yield source
     part = templates.unread_chart(chart, unread)
     if len(unread) > 1 or part.budgets:
         yield Source(chart / "templates", Contents(unread=[part]))
+
+
+def _is_for_other_pods(source: Source, workloads: Sequence[Workload]) -> bool:
+    """Whether a file has only Services and budgets that select none of these workloads.
+
+    Judged without their own pods, they would seem to have only a canary from outside the chart.
+    """
+    for item, _ in source.contents.objects:
+        if not isinstance(item, Service | Budget):
+            return False
+        written = item.spec.selector
+        selector = from_label_selector(
+            {"matchLabels": written} if isinstance(item, Service) else written
+        )
+        if selector is None or any(selector.matches(other.pod_labels) for other in workloads):
+            return False
+    return bool(source.contents.objects)
 
 
 def _read_loose(path: Path) -> Source:

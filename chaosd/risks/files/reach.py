@@ -32,6 +32,11 @@ class Reach(NamedTuple):
     labels: frozenset[Label] | None = None
 
 
+def has_workload(text: bytes) -> bool:
+    """Whether a text may render to something that runs pods."""
+    return _WORKLOAD.search(text) is not None
+
+
 def budget_reach(text: bytes, *, is_complete: bool = True) -> Reach | None:
     """What the budgets in a text may cover; None if it has none.
 
@@ -49,7 +54,7 @@ def budget_reach(text: bytes, *, is_complete: bool = True) -> Reach | None:
         return Reach(namespaces)
     selectors = [budget.partition(b"matchLabels")[2] for budget in budgets]
     are_literal = all(it and not PLACEHOLDER.search(it) for it in selectors)
-    if not are_literal and not _WORKLOAD.search(text):
+    if not are_literal and not has_workload(text):
         return Reach(namespaces)
     labels = frozenset((key.decode(), value.decode()) for key, value in _PAIR.findall(text))
     return Reach(namespaces, labels)
@@ -58,7 +63,7 @@ def budget_reach(text: bytes, *, is_complete: bool = True) -> Reach | None:
 def autoscaler_reach(text: bytes) -> Reach | None:
     """What the autoscalers in a text may scale. One beside a workload is taken to scale that."""
     documents = [part.text for part in split(text) if _AUTOSCALER.search(part.text)]
-    return Reach(_namespaces(documents)) if documents and not _WORKLOAD.search(text) else None
+    return Reach(_namespaces(documents)) if documents and not has_workload(text) else None
 
 
 def _namespaces(documents: Sequence[bytes]) -> frozenset[str] | None:

@@ -170,3 +170,48 @@ def test_a_shared_file_is_reported_once_if_one_environment_names_default(tmp_pat
     answer = scan(tmp_path)
     assert places_of(answer, tmp_path) == ["no-budget web.yaml:1"]
     assert answer.json["coverage"]["workloads"] == 3
+
+
+def test_a_misspelt_kind_is_a_gap_with_its_line() -> None:
+    answer = chaosd("risks", "--file", CASES / "misspelt-kind.yaml", "--strict")
+    assert answer.code == 2
+    assert "misspelt-kind.yaml:17" in answer.out
+
+
+@pytest.mark.parametrize(
+    ("api_version", "kind", "is_gap"),
+    [
+        ("v1", "Servcie", True),
+        ("apps/v1", "Service", True),
+        ("policy/v1", "PodDisruptonBudget", True),
+        ("policy/v1", "PDB", True),
+        ("v1", "PodDisruptionBudget", True),
+        ("autoscaling/v2", "HorizontalPodAutoScaler", True),
+        ("v1", "ServiceAccount", False),
+        ("v1", "Route", False),
+        ("policy/v1beta1", "PodSecurityPolicy", False),
+        ("serving.knative.dev/v1", "Service", False),
+    ],
+)
+def test_a_kind_that_its_group_lacks_is_a_gap(api_version: str, kind: str, is_gap: bool) -> None:
+    text = documents(SAFE, f"apiVersion: {api_version}\nkind: {kind}\nmetadata: {{name: x}}\n")
+    assert scan("-", "--strict", stdin=text).code == (2 if is_gap else 0)
+
+
+def test_a_charts_plain_service_is_not_judged_without_its_templated_pods() -> None:
+    answer = scan(CASES / "half-read-chart")
+    assert (rules_of(answer), len(answer.json["unread"])) == ([], 1)
+
+
+def test_a_charts_plain_budget_is_not_judged_without_them_either(tmp_path: Path) -> None:
+    files = {
+        **CHART,
+        "chart/templates/pdb.yaml": budget(limit="minAvailable: 2").replace("web", "api"),
+        "canary.yaml": app(2, "api"),
+    }
+    assert rules_of(scan(write(tmp_path, files))) == []
+
+
+def test_a_charts_plain_service_counts_for_its_plain_workload(tmp_path: Path) -> None:
+    plain = {"chart/templates/web.yaml": deployment(1), "chart/templates/service.yaml": service()}
+    assert rules_of(scan(write(tmp_path, CHART | plain))) == ["one-replica"]
