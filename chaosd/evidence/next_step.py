@@ -12,6 +12,7 @@ from chaosd.evidence.witness import why_incomplete
 from chaosd.history.records import TAINT, Kill
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Verdict
+from chaosd.ledger.witnessed import WitnessFault
 from chaosd.text import as_sentence
 
 WAIT = "Next: wait for the result."
@@ -71,6 +72,8 @@ def _describe_fix(kill: Kill, fixes: Sequence[Fix], workload: str) -> str:
 
 
 def _step_to_measure(trial: Trial) -> str:
+    if trial.witnessed and trial.witnessed.fault is WitnessFault.UNFINISHED:
+        return "Next: repeat the test."
     if trial.witnessed and (why_incomplete(trial.witnessed) or trial.witnessed.is_safe is False):
         return (
             f"Next: repeat the test, after you check its witness: chaosd explain {trial.workload}"

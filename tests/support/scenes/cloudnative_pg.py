@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any
 
 from chaosd.config.model import Policy
 from chaosd.sandbox.cluster import Cluster
@@ -37,6 +38,7 @@ def scene_of(
     instances: int = 3,
     *,
     has_budget: bool = True,
+    **options: Any,
 ) -> tuple[Scene, Process]:
     """The Cluster pg has a witness, and a pod on each of ``nodes``. pg-1 is the primary."""
 
@@ -58,6 +60,6 @@ def scene_of(
             scenarios.pdb(cluster, "shop", "pg-primary", match=primary, min_available=1)
 
     scene = Scene(configured(policy), fill)
-    process = scene.leader(without=("plan",))
+    process = scene.leader(without=("plan",), **options)
     scene.run(2)
     return scene, process

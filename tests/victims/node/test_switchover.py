@@ -14,7 +14,8 @@ from chaosd.reasons import Code
 from tests.support import scenarios
 from tests.support.scenes.cloudnative_pg import PG, add_instance, scene_of, set_role
 from tests.support.scenes.drains import HOLD, drains, pods_on, taints
-from tests.support.scenes.scene import Scene, configured, only
+from tests.support.scenes.process import Hook
+from tests.support.scenes.scene import LEDGER, Scene, configured, only
 
 WAITS = drains(node=NodeRules(switchover=True))
 HALF_DEADLINE = 120
@@ -123,3 +124,34 @@ def test_a_budget_that_no_switchover_opens_still_spares_the_node(has_budget: boo
     scenarios.pdb(scene.cluster, "shop", "all", match={"cnpg.io/cluster": "pg"}, min_available=3)
     scene.run(2)
     assert process.attempt(policy="nodes").result == "skipped"
+
+
+@pytest.mark.parametrize("change", ["standby", "witness", "primary", "veto"])
+def test_the_database_is_checked_again_right_before_the_taint(change: str) -> None:
+    def interfere() -> None:
+        match change:
+            case "standby":
+                scenarios.set_pod_ready(scene.cluster, "shop", "pg-2", ready=False)
+            case "witness":
+                scene.cluster.witnesses[PG].safe = False
+                process.network.pause(3)
+            case "primary":
+                set_role(scene, "pg-1", "replica")
+            case "veto":
+                with scene.cluster.edit("pods", "shop", "pg-1") as item:
+                    item["metadata"]["labels"]["chaosd.io/enabled"] = "false"
+
+    hook = Hook(f"PATCH {LEDGER}", interfere, on_request=None)
+    scene, process = scene_of(WAITS, through=hook)
+    hook.arm(on_request=1)  # the reservation
+    process.attempt(policy="nodes")
+    assert (only(scene).steps[0].was_not_sent, taints(scene), only(scene).taken) == (True, [], {})
+
+
+def test_the_next_leader_goes_on_waiting() -> None:
+    scene, process = scene_of(WAITS, has_budget=False)
+    process.attempt(policy="nodes")
+    process.die()
+    scene.process("b", without=("plan",)).start()
+    scene.run(HALF_DEADLINE + 10)
+    assert (taints(scene), pods_on(scene)) == ([], ["pg"])
