@@ -23,6 +23,7 @@ from chaosd.daemon.foresight import read_best_result
 from chaosd.daemon.wiring import Connection
 from chaosd.evidence.best_result import BestResult
 from chaosd.history.answer import Answer, Place, Question, look_up
+from chaosd.k8s.cloudnative_pg import is_primary
 from chaosd.k8s.data import keeps_data
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.k8s.owner_keys import WITNESS, read_keys
@@ -57,6 +58,10 @@ from chaosd.victims.workloads import WorkloadPods, pods_on, read_workload, read_
 DEFAULT_DEPTH = 50
 """How many workloads are checked pod by pod, unless one is named."""
 _MAX_CHOICES = 10
+_SMART_SHUTDOWN = (
+    "an evicted CloudNativePG primary refuses new connections for up to smartShutdownTimeout"
+    " (180 s by default) before a standby takes over. A drain with node.switchover avoids that"
+)
 _MAX_IGNORED_KEYS = 10
 
 
@@ -294,7 +299,7 @@ class Explainer:
             more=len(all_pods) - len(chosen) if only and not named_pods else 0,
             lacks_witness=policy.target is TargetKind.POD and self._lacks_witness(workload),
             dependencies=_dependencies(policy, workload),
-            notes=tuple(self._notes(drawn)) if isinstance(drawn, WorkloadPods) else (),
+            notes=tuple(self._notes(policy, drawn)) if isinstance(drawn, WorkloadPods) else (),
             at_best=self._at_best(policy, workload, all_pods, killable) if killable else None,
         )
 
@@ -309,7 +314,10 @@ class Explainer:
             self.api, target, self._scope(policy), workload, pods, examined, refusals=refusals
         )
 
-    def _notes(self, drawn: WorkloadPods) -> Iterator[str]:
+    def _notes(self, policy: Policy, drawn: WorkloadPods) -> Iterator[str]:
+        may_evict_primary = facts_of_policy(policy).removes_pod and policy.member != "follower"
+        if may_evict_primary and any(map(is_primary, drawn.pods)):
+            yield _SMART_SHUTDOWN
         if drawn.uncounted:
             yield drawn.uncounted
         ignored = ignored_keys(drawn.workload, self.configuration.opt_in)

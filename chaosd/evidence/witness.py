@@ -28,6 +28,11 @@ _FIX_LOSS = (
     "Check that the data is on a persistent volume, and that only a replica with all writes can"
     " become the primary. The witness's log has the time of each lost write."
 )
+_FIX_SHUTDOWN = (
+    "Shorten the shutdown: for most of the outage, the old pod was still stopping."
+    " A primary that waits for its clients delays the failover."
+    " With CloudNativePG, lower smartShutdownTimeout in the Cluster."
+)
 _FIX_OUTAGE = (
     "Check that the failover is automatic, shorten its timeouts, and let clients reconnect sooner."
     " If this outage is acceptable, raise the witness's tolerance."
@@ -110,7 +115,12 @@ def describe_outage(witnessed: Witnessed, kind: FailureKind) -> str:
     """The same with its tolerance, if that applies."""
     if not witnessed.outage or kind.excuses_any_outage:
         return outage_of(witnessed)
-    return f"{outage_of(witnessed)} (its witness tolerates {witnessed.tolerance:g} s)"
+    cause = ", mostly while the old pod was stopping" if _is_slow_to_stop(witnessed) else ""
+    return f"{outage_of(witnessed)} (its witness tolerates {witnessed.tolerance:g} s){cause}"
+
+
+def _is_slow_to_stop(witnessed: Witnessed) -> bool:
+    return witnessed.is_beyond_tolerance and witnessed.outage_while_stopping > witnessed.outage / 2
 
 
 def witness_weaknesses(witnessed: Witnessed | None, kind: FailureKind) -> Iterator[Weakness]:
@@ -119,4 +129,5 @@ def witness_weaknesses(witnessed: Witnessed | None, kind: FailureKind) -> Iterat
         fix = _FIX_ASYNCHRONOUS if witnessed.synchronous is False else _FIX_LOSS
         yield Weakness(LOSES_DATA, f"it lost data ({describe_writes(witnessed)})", fix)
     if witnessed and is_too_long(witnessed, kind):
-        yield Weakness(LONG_OUTAGE, f"it had {describe_outage(witnessed, kind)}", _FIX_OUTAGE)
+        fix = _FIX_SHUTDOWN if _is_slow_to_stop(witnessed) else _FIX_OUTAGE
+        yield Weakness(LONG_OUTAGE, f"it had {describe_outage(witnessed, kind)}", fix)

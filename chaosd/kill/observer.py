@@ -300,6 +300,8 @@ class Observer:
         )
         if not recovery.whole:
             self._saw_down(intent, now)
+        if recovery.is_stopping:
+            self._witnesses.note_stopping(intent)
         # Pods and nodes don't say when etcd had caught up.
         has_etcd = any(lock.startswith(f"{ETCD}/") for lock in intent.locks)
         return replace(recovery, since=None) if has_etcd else recovery

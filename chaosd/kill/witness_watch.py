@@ -26,7 +26,7 @@ from chaosd.ledger.witness_rules import (
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.victims.witness.lost_counts import note_tallied_counts
 from chaosd.victims.witness.samples import Sample
-from chaosd.victims.witness.tally import Tally, add_sample, begin_tally, end_tally
+from chaosd.victims.witness.tally import Tally, add_sample, begin_tally, end_tally, with_stopping
 
 _WAIT_SECONDS = 0.2
 """For all witnesses together. A slower answer is counted in the next run."""
@@ -68,6 +68,12 @@ class WitnessWatch:
         if not context.clock.doubt():
             follow_late_losses(context, ledger, samples, now)
         return bool(followed)
+
+    def note_stopping(self, intent: Intent) -> None:
+        """Note that the victim is still shutting down. That is stored with the witness's result."""
+        key = (intent.id, intent.workload)
+        if key in self._tallies:
+            self._tallies[key] = with_stopping(self._tallies[key])
 
     def _advance(self, intent: Intent, name: str, sample: Sample | None, now: datetime) -> Tally:
         baseline = intent.witnesses[name]

@@ -112,6 +112,8 @@ class Witnessed(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The metric ``safe`` at the last reading. An earlier release stored none."""
     was_unsafe: bool = False
     """Whether ``safe`` was 0 at any reading."""
+    outage_while_stopping: _Seconds = 0.0
+    """How much of ``outage`` had passed when the evicted pod was last seen shutting down."""
 
     @property
     def is_beyond_tolerance(self) -> bool:

@@ -54,7 +54,8 @@ def read_recovery(reads: ClusterClient, intent: Intent, name: str, now: datetime
     progress = judge_recovery(
         workload, pods, victim, desired, now, intent.reserved_at, restarts=restarts
     )
-    progress = _after_thaw(progress, intent)
+    is_stopping = any(pod.uid == victim.uid and pod.deleting and not pod.finished for pod in pods)
+    progress = replace(_after_thaw(progress, intent), is_stopping=is_stopping)
     breach = None
     if intent.drill and not progress.whole:
         breach = _budget_breach(pods, reads.budgets(key.namespace))

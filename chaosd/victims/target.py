@@ -410,6 +410,8 @@ class Recovery(Struct, frozen=True):
     since: datetime | None = None
     """When it became healthy, by the cluster's own timestamps. Without this, a verdict requires
     that chaosd was watching."""
+    is_stopping: bool = False
+    """Whether the evicted pod is still shutting down."""
 
 
 def pod_victim(pod: Pod, container: str = "", identity: str = "") -> Victim:

@@ -65,6 +65,11 @@ def add_sample(tally: Tally, sample: Sample, recovered_by: datetime | None = Non
     return replace(tally, shown=shown, last=sample, sampled_at=sample.at, checks_at_recovery=mark)
 
 
+def with_stopping(tally: Tally) -> Tally:
+    """Note that all of the outage so far came before the evicted pod had stopped."""
+    return replace(tally, shown=replace(tally.shown, outage_while_stopping=tally.shown.outage))
+
+
 def end_tally(tally: Tally, due: datetime) -> Tally:
     """Stop waiting, because the time for a read-back was over at ``due``."""
     was_watched = tally.sampled_at is not None and due - tally.sampled_at <= _MAX_GAP
