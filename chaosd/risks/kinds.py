@@ -78,11 +78,15 @@ def resembled_kind(kind: str) -> str | None:
     return _SHORT_NAMES.get(kind.lower()) or closest_match(kind, _BY_KIND)
 
 
-def intended_kind(group: str, kind: str) -> tuple[str, str] | None:
+def intended_kind(api_version: str, kind: str) -> tuple[str, str] | None:
     """The API group and kind that an unknown pair was probably meant to be.
 
-    A custom resource can have any name, but its group always has a dot.
+    A custom resource can have any name, but its group always has a dot. Other tools' files have
+    kinds too, as Datadog's ``apiVersion: v3`` with ``kind: service``.
     """
+    group = api_version.rpartition("/")[0]
+    if not group and api_version != "v1":
+        return None
     resembled = resembled_kind(kind)
     pairs = (pair for pair in KINDS if pair[1] == resembled)
     return next((pair for pair in pairs if "." not in group or group == pair[0]), None)

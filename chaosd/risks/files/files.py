@@ -232,12 +232,13 @@ def _is_known(file: str, document: Document, contents: Contents) -> bool:
         return False
     if _type_of(value) is not None:
         return True
-    group = (value.get("apiVersion") or "").rpartition("/")[0]
+    api_version = value.get("apiVersion") or ""
+    group = api_version.rpartition("/")[0]
     name = clipped(f"{kind}.{group}" if kind in KNOWN_KINDS and group else kind, 253)
     contents.skipped_kinds[name] += 1
     if RUN_PODS.get(kind) == group or dig(value, "spec", "template", "spec", "containers"):
         contents.unjudged.append(f"No rule knows the kind {name} in {file}, which runs pods.")
-    elif intended := intended_kind(group, kind):
+    elif intended := intended_kind(api_version, kind):
         contents.unjudged.append(
             f"The manifest at {file}:{document.line} was not judged, because its apiVersion has no"
             f" such kind. Did you mean {intended[1]}, in the {intended[0] or 'core'} API group?"

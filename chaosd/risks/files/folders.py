@@ -166,6 +166,10 @@ def _is_for_other_pods(source: Source, workloads: Sequence[Workload]) -> bool:
     for item, _ in source.contents.objects:
         if not isinstance(item, Service | Budget):
             return False
+        if isinstance(item, Budget) and (
+            item.spec.max_unavailable in (0, "0%") or item.spec.min_available == "100%"
+        ):
+            return False  # it blocks, however many pods it has
         written = item.spec.selector
         selector = from_label_selector(
             {"matchLabels": written} if isinstance(item, Service) else written

@@ -188,6 +188,7 @@ def test_a_misspelt_kind_is_a_gap_with_its_line() -> None:
         ("v1", "PodDisruptionBudget", True),
         ("autoscaling/v2", "HorizontalPodAutoScaler", True),
         ("v1", "ServiceAccount", False),
+        ("v3", "service", False),
         ("v1", "Route", False),
         ("policy/v1beta1", "PodSecurityPolicy", False),
         ("serving.knative.dev/v1", "Service", False),
@@ -210,6 +211,8 @@ def test_a_charts_plain_budget_is_not_judged_without_them_either(tmp_path: Path)
         "canary.yaml": app(2, "api"),
     }
     assert rules_of(scan(write(tmp_path, files))) == []
+    files["chart/templates/pdb.yaml"] = budget(limit="maxUnavailable: 0").replace("web", "api")
+    assert rules_of(scan(write(tmp_path, files)))
 
 
 def test_a_charts_plain_service_counts_for_its_plain_workload(tmp_path: Path) -> None:
