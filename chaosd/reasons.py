@@ -112,6 +112,7 @@ class Code(OpenEnum):
     MIN_NODES = "minNodes"
     LAST_OF_ZONE = "lastOfZone"
     NO_CAPACITY = "noCapacity"
+    NEEDS_SWITCHOVER = "needsSwitchover"
     NO_STANDBY = "noStandby"
     DO_NOT_DISRUPT = "doNotDisrupt"
     LOCAL_STORAGE = "localStorage"

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.pods import Pod
 
@@ -14,8 +16,13 @@ def is_primary(pod: Pod) -> bool:
     return is_instance and pod.labels.get(_ROLE) == "primary" and not pod.finished
 
 
+def as_standby(pod: Pod) -> Pod:
+    """A primary as it will be after a switchover."""
+    return replace(pod, metadata=replace(pod.metadata, labels={**pod.labels, _ROLE: "replica"}))
+
+
 def is_left_by_switchover(budget: Budget, pod: Pod) -> bool:
     """Whether ``pod`` is a primary that its ``budget`` no longer covers once it is a standby."""
     if not is_primary(pod) or budget.selector is None:
         return False
-    return not budget.selector.matches({**pod.labels, _ROLE: "replica"})
+    return not budget.selector.matches(as_standby(pod).labels)

@@ -100,7 +100,7 @@ class Run:
             self._ended.set_exception(error)
             return
         why = self._meter.baseline_error
-        if why is NO_BASELINE:
+        if why == NO_BASELINE:
             ended = Ended(SKIPPED, (Reason(Code.TOO_SLOW, why),))
         elif why:
             detail = f"the URL can't be used: {why}"

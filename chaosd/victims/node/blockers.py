@@ -14,7 +14,7 @@ from msgspec import Struct, field
 
 from chaosd.config.model import Action, NodeRules, OptIn
 from chaosd.k8s.budgets import Budget
-from chaosd.k8s.cloudnative_pg import is_left_by_switchover
+from chaosd.k8s.cloudnative_pg import as_standby, is_left_by_switchover, is_primary
 from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.k8s.owner_keys import PAUSED_UNTIL, WINDOWS, read_key
 from chaosd.k8s.pods import HELPER_LABEL, Pod
@@ -112,6 +112,8 @@ def budget_reasons_of(
 
     def reasons_with_pods() -> Iterator[tuple[Reason, Pod]]:
         for pod in pods:
+            if switchover and is_primary(pod):
+                yield from ((reason, pod) for reason in budget_reasons(as_standby(pod), budgets))
             covering = budgets_of(pod, budgets)
             if not covering or pod.finished:
                 continue

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from chaosd.calls import Forbidden
 from chaosd.config.model import Action, BudgetMode
 from chaosd.k8s.budgets import Budget
+from chaosd.k8s.cloudnative_pg import is_primary
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.nodes import DRAIN_TAINT, Node
 from chaosd.k8s.pods import Pod, Taint
@@ -129,7 +130,9 @@ class Drain:
         )
         if self._now >= self._give_up_at:
             began = self._intent.reserved_at
-            unmoved = tuple(str(workload_of(pod)) for pod in left if is_untouched(pod, began))
+            untouched = (str(workload_of(pod)) for pod in left if is_untouched(pod, began))
+            # A switchover shows at the witness before it shows on the pod.
+            unmoved = tuple(name for name in untouched if not self._witnesses.has_objection(name))
             return Next(why=f"not drained in time: {progress}", unmoved=unmoved)
         # Poll with no more requests than `kubectl drain` would send: one a second for each
         # terminating pod, and one every five seconds for each blocked pod.
@@ -163,7 +166,8 @@ class Drain:
     def _switchover_blocker(self, pod: Pod, workload: str) -> str | None:
         if workload not in self._intent.switchovers:
             return None
-        return switchover_blocker(pod, read_workload(self._reads, WorkloadKey.parse(workload)))
+        key = WorkloadKey.parse(workload)
+        return switchover_blocker(pod, None if is_primary(pod) else read_workload(self._reads, key))
 
     def _blocker(self, pod: Pod) -> str | None:
         """Why a pod can't be evicted at this moment, or None."""

@@ -34,7 +34,7 @@ from chaosd.victims.node.eligibility import Fleet, NodeFilter, is_in_service
 from chaosd.victims.node.machine import final_step
 from chaosd.victims.node.quorum import control_plane_reasons
 from chaosd.victims.node.recovery import pool_lock
-from chaosd.victims.node.switchover import standby_reasons
+from chaosd.victims.node.switchover import standby_reasons, unplanned_reasons
 from chaosd.victims.opt_in import eviction_opt_outs, opt_in_state
 from chaosd.victims.serving import count_serving
 from chaosd.victims.target import Examined, Impact, Scope, node_victim
@@ -122,7 +122,7 @@ class DrawnNode:
             with_data=tuple(
                 dict.fromkeys(str(key) for pod, key in owned if key and keeps_data(key, [pod]))
             ),
-            switchovers=tuple(map(str, self._primaries(pods))),
+            switchovers=self._switchovers(pods),
         )
 
     def _read_pod_reasons(self, pods: Sequence[Pod], owned: Sequence[Owned]) -> Reasons:
@@ -141,25 +141,34 @@ class DrawnNode:
 
     def recheck_switchovers(self, planned: Sequence[str]) -> Reasons:
         """Check the databases again, right before the taint makes them switch over."""
-        if not (planned or self._policy.node.switchover):
-            return ()
-        primaries = self._primaries(pods_on(self._reads, self._name))
-        if set(map(str, primaries)) != set(planned):
+        pods = pods_on(self._reads, self._name)
+        if set(self._switchovers(pods)) != set(planned):
             return (Reason(Code.CHANGED, "a primary has moved since the node was chosen"),)
+        primaries = self._primaries(pods)
         owned = [(pod, key) for key, pod in primaries.items()]
         return self.pod_blockers(owned) or self._read_standby_reasons(primaries)
 
     def _primaries(self, pods: Sequence[Pod]) -> dict[WorkloadKey, Pod]:
-        """The pods whose switchover the drain would wait for."""
-        if not self._policy.node.switchover:
-            return {}
-        return {workload_of(pod): pod for pod in pods if is_primary(pod)}
+        """The pods that the taint may make switch over."""
+        return {workload_of(pod): pod for pod in pods if self._drains and is_primary(pod)}
+
+    def _switchovers(self, pods: Sequence[Pod]) -> tuple[str, ...]:
+        return tuple(map(str, self._primaries(pods))) if self._policy.node.switchover else ()
 
     def _read_standby_reasons(self, primaries: Mapping[WorkloadKey, Pod]) -> Reasons:
         for key, pod in primaries.items():
-            if reasons := standby_reasons(self._scope, pod, read_workload(self._reads, key)):
+            database = read_workload(self._reads, key)
+            if self._policy.node.switchover:
+                reasons = standby_reasons(self._scope, pod, database, self._is_available)
+            else:
+                reasons = unplanned_reasons(pod, database)
+            if reasons:
                 return reasons
         return ()
+
+    def _is_available(self, name: str) -> bool:
+        node = self._reads.node(name)
+        return node is not None and is_in_service(node) and name not in self._scope.struck
 
     def pod_blockers(
         self, owned: Sequence[Owned], to_check: Sequence[Owned] | None = None

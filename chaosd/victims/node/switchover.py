@@ -6,25 +6,51 @@ hits the database, and the eviction only takes a standby.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from datetime import datetime
 
 from chaosd.k8s.cloudnative_pg import is_primary
 from chaosd.k8s.pods import Pod
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.eligibility import unhealthy_reasons
+from chaosd.victims.node.blockers import is_left_by_drain
 from chaosd.victims.serving import count_serving
 from chaosd.victims.target import Scope
 from chaosd.victims.workloads import WorkloadPods
 
 
-def standby_reasons(scope: Scope, primary: Pod, database: WorkloadPods | None) -> Reasons:
-    """A reason unless the operator would switch over at once, while the checks still hold."""
-    if database and _is_healthy(database):
-        on_node = {pod.uid for pod in database.pods if pod.node == primary.node}
+def unplanned_reasons(primary: Pod, database: WorkloadPods | None) -> Reasons:
+    """A reason if the taint may start a switchover that nothing would guard or measure.
+
+    DRAIN_TAINTS is the operator's, so it applies to every policy, and chaosd can't see it.
+    """
+    if database is None or len(database.pods) < 2:
+        return ()
+    detail = f"{primary} is a CloudNativePG primary, spared unless node.switchover is true"
+    return (Reason(Code.NEEDS_SWITCHOVER, detail),)
+
+
+def standby_reasons(
+    scope: Scope, primary: Pod, database: WorkloadPods | None, is_available: Callable[[str], bool]
+) -> Reasons:
+    """A reason unless the operator would switch over at once, while the checks still hold.
+
+    ``is_available`` says whether the node of that name is in service.
+    """
+    if database and database.workload.against:  # so its veto and its witness are unknown
+        detail = (
+            f"the Cluster of the primary {primary} can't be read:"
+            " add clusters.postgresql.cnpg.io to the chart's rbac.customResources"
+        )
+        return (Reason(Code.UNREADABLE, detail),)
+    # The other checks skip a pod that a drain leaves.
+    if database and _is_healthy(database) and not is_left_by_drain(primary):
+        usable = set(filter(is_available, {pod.node for pod in database.pods} - {primary.node, ""}))
+        unusable = {pod.uid for pod in database.pods if pod.node not in usable}
         standbys = sum(not pod.finished for pod in database.pods) - 1
-        if count_serving(scope, database, without=on_node) == standbys > 0:
+        if count_serving(scope, database, without=unusable) == standbys > 0:
             return ()
-    detail = f"the primary {primary} needs a standby, and all its standbys Ready on other nodes"
+    detail = f"the primary {primary} needs standbys, all Ready and on other nodes in service"
     return (Reason(Code.NO_STANDBY, detail),)
 
 

@@ -59,6 +59,10 @@ class DrainWitnesses:
             return None
         return "it is a witness, and gets time to read its writes back"
 
+    def has_objection(self, workload: str) -> bool:
+        """Whether its witness is stalled, unsafe or unreadable now."""
+        return workload in self._waits
+
     def note_planned(self, workload: str) -> None:
         """Count a pod of this workload as evicted."""
         self._are_healthy[workload] = False

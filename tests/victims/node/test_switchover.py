@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from chaosd.config.model import NodeRules
+from chaosd.config.model import BudgetMode, NodeRules
 from chaosd.evidence.overall import serving_of
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.ledger.shown import Served
@@ -29,8 +29,10 @@ def tainted(**options: Any) -> Scene:
     return scene
 
 
-def test_without_the_opt_in_the_node_is_spared_and_the_reason_names_it() -> None:
-    scene, process = scene_of(drains())
+@pytest.mark.parametrize("pdb", [BudgetMode.RESPECT, BudgetMode.BYPASS])
+@pytest.mark.parametrize("has_budget", [True, False])
+def test_without_the_opt_in_the_node_is_spared_and_the_reason_names_it(pdb, has_budget) -> None:
+    scene, process = scene_of(drains(pdb=pdb), has_budget=has_budget)
     assert "node.switchover" in str(process.attempt(policy="nodes").reasons)
     assert not taints(scene)
 
@@ -146,6 +148,40 @@ def test_the_database_is_checked_again_right_before_the_taint(change: str) -> No
     hook.arm(on_request=1)  # the reservation
     process.attempt(policy="nodes")
     assert (only(scene).steps[0].was_not_sent, taints(scene), only(scene).taken) == (True, [], {})
+
+
+def test_without_the_opt_in_a_new_primary_stops_the_taint() -> None:
+    hook = Hook(f"PATCH {LEDGER}", lambda: set_role(scene, "pg-1", "primary"), on_request=None)
+    scene, process = scene_of(drains(), through=hook)
+    set_role(scene, "pg-1", "replica")
+    hook.arm(on_request=1)
+    process.attempt(policy="nodes")
+    assert (only(scene).steps[0].was_not_sent, taints(scene)) == (True, [])
+
+
+@pytest.mark.parametrize("code", [Code.UNREADABLE, Code.DISRUPTION_BUDGET, Code.NO_STANDBY])
+def test_no_switchover_begins_that_is_unchecked_or_could_not_finish(code: Code) -> None:
+    scene, process = scene_of(WAITS)
+    if code is Code.UNREADABLE:
+        scene.fault(do="status", status=403, path="postgresql.cnpg.io")
+    elif code is Code.DISRUPTION_BUDGET:
+        standbys = {"cnpg.io/instanceRole": "replica"}
+        scenarios.pdb(scene.cluster, "shop", "pg", match=standbys, min_available=2)
+    else:
+        scenarios.node(scene.cluster, "n5", zone="a")
+        with scene.cluster.edit("nodes", "", "n2") as node:
+            node["spec"]["unschedulable"] = True
+    scene.run(2)
+    assert code in {reason.code for reason in process.attempt(policy="nodes").reasons}
+    assert not taints(scene)
+
+
+def test_an_outage_that_begins_just_before_the_drain_gives_up_counts() -> None:
+    scene = tainted()
+    scene.run(HALF_DEADLINE - 15)
+    scene.cluster.witnesses[PG].fail(100)
+    scene.run(150)
+    assert (only(scene).result, serving_of(only(scene))[0]) == (Result.KILLED, Served.NO)
 
 
 def test_the_next_leader_goes_on_waiting() -> None:
