@@ -21,7 +21,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help find-python venv test compile-tests lint types contracts tests test-slow test-real test-browser test-deploy \
-	test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts truth-table \
+	test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts e2e-doors truth-table \
 	tools tools-go tools-deploy walks planted fmt demo bench bench-fleet bench-page bench-largest bench-real soak-etcd docs site pictures monitoring manifests audit lock clean
 
 help: ## List the targets
@@ -75,14 +75,14 @@ test-e2e: $(READY) ## Install the built image on real kubelets, and test it ther
 	tools/cluster/run.sh $(E2E) -m "not full"
 
 # Each group has a cluster of its own, and takes less than an hour.
-GROUP ?= scenarios truth stores cuts
+GROUP ?= scenarios truth stores cuts doors
 
-test-e2e-full: ## The same, and all that is slow (GROUP=scenarios, truth, stores or cuts runs one part)
+test-e2e-full: ## The same, and all that is slow (GROUP=scenarios, truth, stores, cuts or doors runs one part)
 	$(MAKE) -j1 $(addprefix e2e-,$(GROUP))
 
 e2e-scenarios: $(READY)
 	E2E_RELEASES="8e440519 0b362c58 657edd85 61055ed7" tools/cluster/run.sh sh -c \
-		'$(E2E) --ignore tests/e2e/truth --ignore tests/e2e/stores --ignore tests/e2e/cuts && \
+		'$(E2E) $(addprefix --ignore tests/e2e/,truth stores cuts doors test_try.py) && \
 		$(BIN)/pytest -q --e2e tests/e2e/test_advice.py tests/e2e/test_zones.py'
 
 e2e-truth e2e-stores: e2e-%: $(READY)
@@ -95,6 +95,10 @@ e2e-cuts: $(READY)
 	E2E_RELEASES=657edd85 E2E_EXTRA_IMAGES="truth stores" tools/cluster/run.sh sh -c \
 		'$(E2E)/cuts -k "not patroni" && \
 		$(BIN)/pytest -q --e2e --durations 5 tests/e2e/cuts -k patroni'
+
+e2e-doors: $(READY)
+	E2E_RELEASES= E2E_EXTRA_IMAGES=doors tools/cluster/run.sh sh -c \
+		'$(E2E)/doors && $(BIN)/pytest -q --e2e tests/e2e/test_try.py'
 
 truth-table: $(READY) ## Compare what chaosd says of kills with what a client met (RUNS=5 repeats it)
 	@rm -f $(OUTCOMES)
