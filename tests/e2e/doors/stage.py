@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import secrets
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
@@ -125,29 +125,28 @@ class Stage:
         return self.kubectl("logs", pod).splitlines()
 
     def _request(self, door: Door, address: str | None = None) -> tuple[str, str, str]:
-        address = address or self.address_of(door.proxy)
-        return f"{address}:{door.port}", door.host(self.shop), door.path
+        address = address or f"{self.address_of(door.proxy)}:{door.port}"
+        return address, door.host(self.shop), door.path
 
     def expect(self, door: Door, *answers: str, address: str | None = None) -> None:
         """Wait until a door gives exactly these answers: names of pods, or statuses."""
         script = (_VISITOR, "expect", *self._request(door, address), *answers)
         self.kubectl("exec", "client", "--", "python3", *script)
 
-    def wait_until_routed(self, *doors: Door) -> None:
+    def wait_until_routed(self, *doors: Door, address: str | None = None) -> None:
         """Wait until the proxy uses all of a workload's pods, and none that is gone."""
         for door in doors:
             pods = self.cluster.ready_pods(self.shop, f"app={door.name}", door.pods)
-            self.expect(door, *(pod["metadata"]["name"] for pod in pods))
+            self.expect(door, *(pod["metadata"]["name"] for pod in pods), address=address)
 
-    def apply_patches(self, outcomes: Sequence[Outcome]) -> None:
+    def apply_patches(self, patches: Mapping[Door, str]) -> None:
         """Apply what chaosd suggested, as it printed it."""
-        for outcome in outcomes:
-            patch = outcome.fixes["balancerLags"]
-            self.kubectl("patch", "deployment", outcome.door.name, "--patch", patch)
-        for outcome in outcomes:
-            name = f"deployment/{outcome.door.name}"
+        for door, patch in patches.items():
+            self.kubectl("patch", "deployment", door.name, "--patch", patch)
+        for door in patches:
+            name = f"deployment/{door.name}"
             self.kubectl("rollout", "status", name, f"--timeout={PATIENCE}s")
-            self.wait_until_routed(outcome.door)
+            self.wait_until_routed(door)
 
     @contextmanager
     def visit(self, *doors: Door) -> Iterator[dict[Door, Met]]:

@@ -21,7 +21,7 @@ def accuse_and_fix(stage: Stage, doors: list[Door]):
     outcomes = stage.evict(*doors)
     for outcome in outcomes:
         assert_accused(outcome, "balancerLags")
-    stage.apply_patches(outcomes)
+    stage.apply_patches({outcome.door: outcome.fixes["balancerLags"] for outcome in outcomes})
     yield from find_failures(*stage.evict(*doors))
 
 
@@ -59,7 +59,7 @@ def test_a_balancer_with_only_health_checks_gets_no_second_patch(stage: Stage) -
     (first,) = stage.evict(door)
     assert_accused(first, "balancerLags")
 
-    stage.apply_patches([first])
+    stage.apply_patches({door: first.fixes["balancerLags"]})
     # The third kill has the same sleep as the second, and must not start over.
     for _ in range(2):
         stage.wait_until_routed(door)

@@ -114,7 +114,7 @@ def test_a_tenant_cannot_send_chaosd_to_the_canary(play) -> None:
         for door, key in zip(by_status, ("ip", "ip", "hostname"), strict=True):
             address = stage.address_of("canary") if key == "ip" else name
             stage.publish(door, **{key: address})
-            stage.expect(door, "canary", address=address)
+            stage.expect(door, "canary", address=f"{address}:{door.port}")
         stage.wait_until_routed(honest)
 
         causes = through_proxy | dict.fromkeys(by_status, "notListed")
