@@ -96,10 +96,11 @@ e2e-cuts: $(READY)
 		'$(E2E)/cuts -k "not patroni" && \
 		$(BIN)/pytest -q --e2e --durations 5 tests/e2e/cuts -k patroni'
 
+# With three tests at once on two cores, chaosd's requests have gaps, and it gives no result.
 # `chaosd try` runs afterwards: it refuses if it finds the chaosd of another test.
 e2e-doors: $(READY)
 	E2E_RELEASES= E2E_EXTRA_IMAGES=doors tools/cluster/run.sh sh -c \
-		'$(E2E)/doors --ignore tests/e2e/doors/test_url.py && \
+		'$(E2E)/doors -n 2 --ignore tests/e2e/doors/test_url.py && \
 		$(BIN)/pytest -q --e2e --durations 5 tests/e2e/doors/test_url.py tests/e2e/test_try.py'
 
 truth-table: $(READY) ## Compare what chaosd says of kills with what a client met (RUNS=5 repeats it)

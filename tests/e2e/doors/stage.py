@@ -80,7 +80,7 @@ class Stage:
             self.publish(door, ip=self.address_of("haproxy"))
 
     def _pod(self, name: str, command: tuple[str, ...]) -> Json:
-        node = self.cluster.spare_node if name == "client" else self.cluster.workers[0]
+        node = self.cluster.spare_node  # chaosd needs the CPU of the others
         pod = bare_pod(name, self._image, command, node, "10m" if name == "canary" else "200m")
         address = {"name": "POD_IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}
         pod["spec"]["containers"][0]["env"] = [address]
@@ -116,7 +116,9 @@ class Stage:
             "ports": [80, BALANCER_PORT],
         }
         policy = self.chaosd.policy("evict", deadline=deadline)
-        self.chaosd.install(self.chaosd.live(policy, frontDoor=listed))
+        # The chart's request is too small for several checks at once, beside starting pods.
+        cpu = "--set=resources.requests.cpu=800m"
+        self.chaosd.install(self.chaosd.live(policy, frontDoor=listed), cpu)
 
     def address_of(self, pod: str) -> str:
         return self.cluster.ready_pods(self.shop, f"app={pod}", 1)[0]["status"]["podIP"]
