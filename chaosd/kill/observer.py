@@ -315,6 +315,9 @@ class Observer:
         context = self._context
         if held := self._held.get(intent.id):
             recovery, decision = held
+            if context.clock.doubt():
+                # Only an answer ends the doubt, and `chaosd try` has nothing else to read.
+                self._read_recovery(intent, now)
         else:
             recovery = self._read_recovery(intent, now)
             may_blame = context.loaded.configuration is not None

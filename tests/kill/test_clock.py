@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from datetime import datetime, timedelta
+from types import SimpleNamespace
 
 import pytest
 
 from chaosd.config.model import Limits
 from chaosd.kill.halt import resume_now
-from chaosd.ledger.ledger import Verdict
+from chaosd.ledger.ledger import CHECKING_BALANCER, Verdict
 from chaosd.reasons import Code
 from chaosd.schedule.times import Every
 from chaosd.schedule.windows import Weekly, Windows
@@ -79,6 +80,27 @@ def test_while_the_time_is_in_doubt_nothing_is_begun_or_judged() -> None:
     process.step("observe")
     assert only(scene).verdict is Verdict.RECOVERED
     assert process.attempt().result == "killed"
+
+
+def test_a_held_recovery_asks_the_server_while_the_time_is_in_doubt() -> None:
+    """``chaosd try`` has its ledger in memory, so no other request would end the doubt."""
+    scene = Scene(fill=on.shop)
+    process = scene.leader()
+    assert process.attempt().result == "killed"
+    process.context.instruments.kill_meter = SimpleNamespace(is_watching=lambda _: True)
+    scene.run(20)
+    assert only(scene).seen == CHECKING_BALANCER
+
+    def count_reads_of_pods() -> int:
+        scene.clock.advance(1)
+        journal = scene.sandbox.journal
+        before = len(journal.requests)
+        process.step("observe")
+        return sum(each.path.endswith("/shop/pods") for each in list(journal.requests)[before:])
+
+    assert not count_reads_of_pods()
+    scene.clock.jump(timedelta(seconds=40))
+    assert count_reads_of_pods()
 
 
 def test_while_the_time_is_in_doubt_nothing_is_forgotten() -> None:
