@@ -86,7 +86,7 @@ def choose_step(intent: Intent, assessment: Assessment, url_to_add: str | None) 
     if intent.verdict is not Verdict.RECOVERED:
         return _as_next_step(f"see what became of its pods: {_SEE_PODS}", workload)
     if fixes := fixes_after(assessment):
-        return describe_fix(fixes[0])
+        return describe_fix(fixes[0], patch="The patch is in `fixes`.")  # only JSON has this line
     if url_to_add:  # a tenant wrote it
         return f"Next: to see whether requests fail, add --url {shlex.quote(url_to_add)}"
     if assessment.outcome.has_passed and not assessment.caveats:
@@ -109,9 +109,9 @@ def list_fixes(intent: Intent | None, assessment: Assessment) -> tuple[Fix, ...]
     return fixes_after(assessment) if intent and intent.verdict is Verdict.RECOVERED else ()
 
 
-def describe_fix(fix: Fix) -> str:
-    """One line. If the remedy is a patch, that has to follow."""
+def describe_fix(fix: Fix, patch: str = "Patch:") -> str:
+    """One line. If the remedy is a patch, ``patch`` says where that is."""
     title = fix.title[0].lower() + fix.title[1:]
     if fix.remedy is None:
         return f"Next: {title}. {fix.seen}"
-    return f"Fix: {title}. {'Patch:' if fix.is_yaml else as_sentence(fix.remedy)}"
+    return f"Fix: {title}. {patch if fix.is_yaml else as_sentence(fix.remedy)}"

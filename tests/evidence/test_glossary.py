@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosd.cli.verdict import _EXIT_CODES, judge_answer
+from chaosd.cli.verdict import EXIT_CODES, judge_answer
 from chaosd.cli.verdict import Outcome as PipelineOutcome
 from chaosd.evidence.account import Word, tell_intent
 from chaosd.evidence.assessment import Caveat
@@ -60,7 +60,7 @@ def test_every_word_has_the_outcome_and_exit_code_of_its_kills() -> None:
     assert sorted(row[0].lower() for row in rows) == sorted(Word)
     states = (judge_answer(answer_of(kill), NOW, has_service_check=True) for kill in KILLS.values())
     assert {(word, outcome, int(code)) for word, outcome, code, _ in rows} == {
-        (state.account.word.upper(), f"`{state.result}`", _EXIT_CODES[state.outcome])
+        (state.account.word.upper(), f"`{state.result}`", EXIT_CODES[state.outcome])
         for state in states
         if not state.assessment.caveats
     }

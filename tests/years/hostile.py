@@ -669,6 +669,7 @@ class _Writer:
         yield from _of(
             ["Event"],
             Field("message", self.filled),
+            Field("reportingComponent", self.filled),
             Field("lastTimestamp", TIMES),
             Field("count", [-1, 2**31 - 1]),
         )

@@ -53,7 +53,7 @@ _MAX_LEDGER_BYTES = 150_000
 NOT_ASKED = {
     **dict.fromkeys(("run", "sandbox", "schema", "probes", "check-backup"), "reads no object"),
     **dict.fromkeys(("windows", "message", "forgive", "resume", "witness"), "reads no object"),
-    **dict.fromkeys(("halt", "attempt"), "waits in real time: the year does what it does"),
+    **dict.fromkeys(("halt", "attempt", "try"), "waits in real time: the year does what it does"),
 }
 
 

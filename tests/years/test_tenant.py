@@ -41,6 +41,7 @@ SCENES = 12
 _ADMINS = "only an administrator can write it"
 DECODED_KINDS: dict[str, tuple[str, ...] | str] = {
     "chaosd.k8s.meta.Event": ("Event",),
+    "chaosd.tryout.installed._Event": ("Event",),
     "chaosd.k8s.budgets.Budget": ("PodDisruptionBudget",),
     "chaosd.k8s.custom.CustomObject": ("Rollout",),
     "chaosd.k8s.custom._Spec": "its fields take any JSON",
