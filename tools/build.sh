@@ -2,6 +2,7 @@
 # Builds what tests against a real Kubernetes need into .tools/bin. Nothing of it is shipped.
 #
 #   tools/build.sh           the control plane: go.mod beside this file
+#   tools/build.sh node      that, with a kubelet and kube-proxy
 #   tools/build.sh deploy    what checks the chart and the workflows: deploy/go.mod
 #
 # What is there already, newer than its go.mod, is left alone; so is what KUBEBUILDER_ASSETS has.
@@ -14,12 +15,15 @@ case ${1:-} in
 "")
   wanted="etcd etcdctl etcdutl kube-apiserver kube-controller-manager kube-scheduler kubectl kwok"
   ;;
+node)
+  wanted="etcd kube-apiserver kube-controller-manager kube-scheduler kubectl kubelet kube-proxy"
+  ;;
 deploy)
   cd deploy
   wanted="actionlint helm"
   ;;
 *)
-  echo "usage: tools/build.sh [deploy]" >&2
+  echo "usage: tools/build.sh [node | deploy]" >&2
   exit 2
   ;;
 esac

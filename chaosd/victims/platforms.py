@@ -149,7 +149,7 @@ VIRTUAL = _row(
 )
 _TEST_CLUSTER = _row(
     "chaosd's test cluster",
-    Entry(Feature.NODES, Support.TESTED, "only `drain`"),
+    Entry(Feature.NODES, Support.TESTED, "`drain`, and `reboot` of a virtual machine"),
     Entry(Feature.ETCD, Support.TESTED, "only an etcd beside the cluster's own"),
     usual=Support.TESTED,
 )

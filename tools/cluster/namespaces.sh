@@ -10,6 +10,9 @@
 #   namespaces.sh DIR node N COMMAND... run a command on node N (1 to 3)
 #   namespaces.sh DIR down              end it all, and remove DIR/run
 #
+# With E2E_VM=1, node3 is the virtual machine of vm.sh, and Go builds the newer Kubernetes of tools/go.mod.
+# `namespaces.sh DIR start-vm` starts that node, after the last `load`.
+#
 # Programs from conda-forge are kept in .tools/cluster; clusters with different DIRs share nothing else.
 #
 # Each "machine" (hub, node1...) is a set of namespaces that one process holds. No link leads to the
@@ -18,6 +21,7 @@
 set -euo pipefail
 
 NODES=(1 2 3)
+[[ -z ${E2E_VM:-} ]] || NODES=(1 2)
 # These networks exist only inside the namespaces.
 NET=10.200.0
 PODS=10.244
@@ -39,6 +43,8 @@ export KUBECONFIG=$PKI/admin.conf
 
 # shellcheck source=tools/cluster/debian.sh
 source "$(dirname "$SELF")/debian.sh"
+# shellcheck source=tools/cluster/vm.sh
+source "$(dirname "$SELF")/vm.sh"
 
 # ---- machines
 
@@ -125,6 +131,14 @@ control_plane() {
   daemon coredns -conf "$RUN/hub/Corefile"
 }
 
+pod_network() {  # N: a node's CNI configuration
+  cat <<END
+{"cniVersion": "0.4.0", "name": "pods", "plugins": [{
+  "type": "bridge", "bridge": "cni0", "isDefaultGateway": true, "hairpinMode": true,
+  "ipam": {"type": "host-local", "subnet": "$PODS.$1.0/24", "dataDir": "/run/cni-ipam"}}]}
+END
+}
+
 node() {
   local name=$1 n=${1#node} home=$RUN/$1 place setting controller
   # Programs come from the host's file system; the places where they write are the node's own.
@@ -147,11 +161,7 @@ node() {
   echo 1 >/proc/sys/net/bridge/bridge-nf-call-iptables  # or a Service's pod on this node answers unNATed
 
   mkdir -p "$home"/{cni,manifests}
-  cat >"$home/cni/10-pods.conflist" <<END
-{"cniVersion": "0.4.0", "name": "pods", "plugins": [{
-  "type": "bridge", "bridge": "cni0", "isDefaultGateway": true, "hairpinMode": true,
-  "ipam": {"type": "host-local", "subnet": "$PODS.$n.0/24"}}]}
-END
+  pod_network "$n" >"$home/cni/10-pods.conflist"
   cat >"$home/containerd.toml" <<END
 version = 2
 disabled_plugins = ["io.containerd.internal.v1.opt"]  # would make a folder in the host's /opt
@@ -170,6 +180,7 @@ volumePluginDir: $home/flex
 clusterDNS: [$HUB]
 clusterDomain: cluster.local
 cgroupDriver: cgroupfs
+failCgroupV1: false  # from 1.35 on, a kubelet would refuse to start
 failSwapOn: false
 oomScoreAdj: 0
 # The disk is the host's, however full, and an image that was collected could not be pulled again.
@@ -201,6 +212,9 @@ install() {
     micromamba create -qy -p "$PROGRAMS" --override-channels -c conda-forge "${CONDA[@]}"
     echo "${CONDA[*]}" >"$PROGRAMS/.pins"
   ) 9>"$PROGRAMS.lock"
+  [[ -n ${E2E_VM:-} ]] || return 0
+  vm_install
+  KUBEBUILDER_ASSETS='' "$(dirname "$SELF")/../build.sh" node
 }
 
 certificate() {  # NAME SUBJECT [ADDRESSES]: also writes NAME.conf, a kubeconfig
@@ -279,6 +293,10 @@ up() {
   done
   certificates
   pause_image
+  if [[ -n ${E2E_VM:-} ]]; then
+    ln -s "$(realpath "$PROGRAMS/../../bin")"/{etcd,kube*} "$RUN/bin"
+    vm_prepare
+  fi
   while IFS=: read -r _ controller own; do
     [[ $controller ]] || continue
     group=/sys/fs/cgroup/${controller#name=}${own%/}/chaosd-e2e-$(basename "$DIR")-$$
@@ -313,6 +331,7 @@ load() {
     load_on "node$n" "$1" &
     imports+=($!)
   done
+  [[ -z ${E2E_VM:-} ]] || vm_load "$1"
   for import in "${imports[@]}"; do wait "$import"; done
 }
 
@@ -334,6 +353,7 @@ case $2 in
   load) load "${3:?which archive?}" ;;
   exec) HELM_CACHE_HOME=$RUN/helm KUBECACHEDIR=$RUN/kubectl in_net hub "${@:3}" ;;
   node) on "node${3:?which node?}" "${@:4}" ;;
+  start-vm) vm_start ;;
   _init) init "$3" ;;
   *) die "unknown command: $2" ;;
 esac

@@ -8,6 +8,7 @@
 #
 # E2E_EXTRA_IMAGES="truth stores" adds the images of tests/e2e/truth/image and so on.
 # With E2E_ARCHIVES=FOLDER it loads those archives, and builds nothing.
+# E2E_VM=1 makes the third node a virtual machine, which only namespaces.sh can do.
 # The cluster is kind's where Docker runs, else that of namespaces.sh; E2E_CLUSTER=kind or
 # E2E_CLUSTER=namespaces chooses. The command gets the variables that docs/testing.md describes.
 set -euo pipefail
@@ -15,18 +16,20 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 if [[ -z ${E2E_CLUSTER:-} ]]; then
-  if docker info &>/dev/null; then
+  if [[ -z ${E2E_VM:-} ]] && docker info &>/dev/null; then
     E2E_CLUSTER=kind
   elif [[ $(id -u) == 0 && -d /sys/fs/cgroup/memory && -e /etc/debian_version ]]; then
     E2E_CLUSTER=namespaces
   else
-    echo "NO CLUSTER CAN BE STARTED: that needs Docker, or root on Debian with cgroup v1." >&2
+    echo "NO CLUSTER CAN BE STARTED: that needs Docker (without E2E_VM), or root on Debian with cgroup v1." >&2
     [[ -z ${CI:-} ]] || exit 1
     echo "THE END-TO-END TESTS ARE SKIPPED." >&2
     exit 0
   fi
 fi
 [[ $E2E_CLUSTER =~ ^(kind|namespaces)$ ]] || { echo "E2E_CLUSTER must be kind or namespaces" >&2; exit 2; }
+[[ -z ${E2E_VM:-} || "$E2E_VM $E2E_CLUSTER" == "1 namespaces" ]] ||
+  { echo "E2E_VM must be empty, or 1 with E2E_CLUSTER=namespaces" >&2; exit 2; }
 
 export E2E_CLUSTER
 version=$(sed -n 's/^appVersion: *"\{0,1\}\([^"]*\)"\{0,1\}$/\1/p' deploy/chart/Chart.yaml)
@@ -121,5 +124,6 @@ for name in $E2E_RELEASES $E2E_EXTRA_IMAGES; do
   step "load image $name" "${cluster[@]}" load "$archives/$name.tar"
 done
 rm -f "$work"/*.tar
+[[ -z ${E2E_VM:-} ]] || step "start the virtual machine" "${cluster[@]}" start-vm
 
 "${cluster[@]}" exec "$@"
