@@ -85,7 +85,7 @@ def intended_kind(api_version: str, kind: str) -> tuple[str, str] | None:
     kinds too, as Datadog's ``apiVersion: v3`` with ``kind: service``.
     """
     group = api_version.rpartition("/")[0]
-    if not group and api_version != "v1":
+    if not group and api_version != "v1" and kind not in _BY_KIND:
         return None
     resembled = resembled_kind(kind)
     pairs = (pair for pair in KINDS if pair[1] == resembled)

@@ -146,7 +146,13 @@ class DrawnNode:
             return (Reason(Code.CHANGED, "a primary has moved since the node was chosen"),)
         primaries = self._primaries(pods)
         owned = [(pod, key) for key, pod in primaries.items()]
-        return self.pod_blockers(owned) or self._read_standby_reasons(primaries)
+        moving = [*primaries.values()] if planned else []
+        budgets = self._respected_budgets(moving)
+        return (
+            self.pod_blockers(owned)
+            or budget_reasons_of(moving, budgets, self._policy.action, switchover=True)
+            or self._read_standby_reasons(primaries)
+        )
 
     def _primaries(self, pods: Sequence[Pod]) -> dict[WorkloadKey, Pod]:
         """The pods that the taint may make switch over."""

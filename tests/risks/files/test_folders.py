@@ -188,6 +188,7 @@ def test_a_misspelt_kind_is_a_gap_with_its_line() -> None:
         ("v1", "PodDisruptionBudget", True),
         ("autoscaling/v2", "HorizontalPodAutoScaler", True),
         ("v1", "ServiceAccount", False),
+        ("policy", "PodDisruptionBudget", True),
         ("v3", "service", False),
         ("v1", "Route", False),
         ("policy/v1beta1", "PodSecurityPolicy", False),

@@ -128,7 +128,7 @@ def test_a_budget_that_no_switchover_opens_still_spares_the_node(has_budget: boo
     assert process.attempt(policy="nodes").result == "skipped"
 
 
-@pytest.mark.parametrize("change", ["standby", "witness", "primary", "veto"])
+@pytest.mark.parametrize("change", ["standby", "witness", "primary", "veto", "budget"])
 def test_the_database_is_checked_again_right_before_the_taint(change: str) -> None:
     def interfere() -> None:
         match change:
@@ -139,6 +139,9 @@ def test_the_database_is_checked_again_right_before_the_taint(change: str) -> No
                 process.network.pause(3)
             case "primary":
                 set_role(scene, "pg-1", "replica")
+            case "budget":
+                standbys = {"cnpg.io/instanceRole": "replica"}
+                scenarios.pdb(scene.cluster, "shop", "pg", match=standbys, min_available=2)
             case "veto":
                 with scene.cluster.edit("pods", "shop", "pg-1") as item:
                     item["metadata"]["labels"]["chaosd.io/enabled"] = "false"
