@@ -375,9 +375,17 @@ class ClusterClient:
         dry_run = (("dryRun", "All"),)
         self._api.ask(resources.PODS, manifest, msgspec.Raw, namespace=namespace, query=dry_run)
 
-    def remove_pod(self, namespace: str, name: str, uid: str) -> None:
-        """Delete the helper pod with this UID, with its own grace period. Does not wait."""
-        options = {"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": {"uid": uid}}
+    def remove_pod(self, namespace: str, name: str, uid: str, *, force: bool = False) -> None:
+        """Delete the helper pod with this UID. Does not wait.
+
+        With ``force`` it has no grace period, and is gone before its kubelet confirms that.
+        """
+        options = {
+            "apiVersion": "v1",
+            "kind": "DeleteOptions",
+            "preconditions": {"uid": uid},
+            **({"gracePeriodSeconds": 0} if force else {}),
+        }
         with suppress(NotFound, Conflict):  # a conflict: another pod has its name now
             self._api.delete(resources.PODS, namespace, name, options)
 

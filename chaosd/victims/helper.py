@@ -184,12 +184,12 @@ def strike(
         manifest = build(intent, step)
         reads.make_pod(manifest["metadata"]["namespace"], manifest, timeout)
     except Conflict:
-        return Struck(None, f"helper pod {helper_name(intent.id)} is there already")
+        return Struck(None, f"helper pod {helper_name(intent.id)} already exists")
     except ServerFault:
         raise
     except (Answered, NotSent, ValueError) as error:
         return Struck(StepState.FAILED, f"no helper pod was created: {error}")
-    return Struck(None, f"helper pod {helper_name(intent.id)} was made")
+    return Struck(None, f"helper pod {helper_name(intent.id)} was created")
 
 
 def fence(reads: ClusterClient, intent: Intent, step: Step, now: datetime) -> Struck:
@@ -228,16 +228,26 @@ def fence(reads: ClusterClient, intent: Intent, step: Step, now: datetime) -> St
         fenced = Struck(fenced.state, f"its helper was stopped: {called_off}; {fenced.detail}")
     elif pod is None and late and not victim.change and fenced.state is not StepState.KILLED:
         fenced = with_start_failure(reads, intent.helper.namespace, intent, fenced)
-    if pod is not None and not pod.deleting and (fenced.state or late):
-        # It has ended or will refuse, so there is no need to wait if it can't be deleted.
-        with suppress(Forbidden):
-            reads.remove_pod(pod.namespace, pod.name, pod.uid)
+    if pod is not None and (fenced.state or late):
+        went_down = bool(victim.change) or fenced.state is StepState.KILLED
+        _remove(reads, pod, was_reset=went_down and step.action is StepAction.REBOOT)
     # Only static pods are crashed for etcd and the control plane. Their containers outlive their
     # mirror pods, so the helper may still act until its kubelet hears of the deletion.
     is_static = _ends_container(step) and intent.target is not TargetKind.POD
     if is_static and victim.gone and fenced.state is StepState.UNCLEAR and not late:
         return Struck(None)
     return fenced
+
+
+def _remove(reads: ClusterClient, pod: Pod, *, was_reset: bool) -> None:
+    """Delete a helper that has ended or will refuse, so nothing waits if that is forbidden.
+
+    A reset loses the unsynced CNI state of a pod as young as the helper. containerd may then never
+    remove its sandbox, and a graceful deletion would stay ``Terminating``.
+    """
+    if was_reset or not pod.deleting:
+        with suppress(Forbidden):
+            reads.remove_pod(pod.namespace, pod.name, pod.uid, force=was_reset)
 
 
 def _ends_container(step: Step) -> bool:

@@ -114,7 +114,7 @@ def test_a_kill_makes_the_pod_once(lab: Lab, action: StepAction) -> None:
     """Then it is under way; one that is there already is as good."""
     intent, step = order(lab, action)
     lab.requests()
-    made = Struck(None, f"helper pod {helper_name(ID)} was made")
+    made = Struck(None, f"helper pod {helper_name(ID)} was created")
     assert strike(lab.reads, intent, step, 5.0) == made
     assert lab.asked() == [f"create {PODS}"]
     again = strike(lab.reads, intent, step, 5.0)

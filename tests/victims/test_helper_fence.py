@@ -341,3 +341,29 @@ def test_an_intent_without_a_helper_has_failed(lab: Lab) -> None:
     """Nothing can have been made for it."""
     intent, step = order(lab, REBOOT, helper=None)
     assert fence(lab.reads, intent, step, step.strike_by).state is FAILED
+
+
+# ---- a reset can leave the kubelet unable to remove the helper
+
+
+def node_goes_down(lab: Lab) -> None:
+    with lab.cluster.edit("nodes", "", "node-a") as node:
+        node["status"]["conditions"] = [{"type": "Ready", "status": "Unknown"}]
+
+
+@pytest.mark.parametrize("was_deleted", [False, True])
+@pytest.mark.parametrize("reboot", [restart, node_goes_down])
+def test_the_helper_of_a_reboot_is_removed_without_its_kubelet(
+    lab: Lab, reboot: Change, was_deleted: bool
+) -> None:
+    intent, step = order(lab, REBOOT)
+    strike(lab.reads, intent, step, 5.0)
+    running(lab)
+    if was_deleted:
+        # A node that is down can still look Ready, so this deletion waits for the kubelet.
+        assert fence(lab.reads, intent, step, step.reserved_at + LATE).state is None
+        assert "deletionTimestamp" in helper_pod_of(lab)["metadata"]
+    reboot(lab)
+
+    assert fence(lab.reads, intent, step, step.reserved_at + LATE).state is KILLED
+    assert helper_pod_of(lab) is None
