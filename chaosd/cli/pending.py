@@ -27,7 +27,7 @@ def describe_pending_change(session: Session, leader_fingerprint: str | None) ->
     if file and not _is_mounted(file):
         return ""  # a local file, not the mounted ConfigMap
     try:
-        installed = read_installed(session.connection.api, session.connection.namespace)
+        installed = read_installed(session.access.api, session.access.namespace)
     except (NotInstalled, CallFailed):
         installed = None
     if file:

@@ -51,6 +51,7 @@ from chaosd.ledger.store import HALT_ANNOTATION, LedgerNewer, LedgerStore, Ledge
 from chaosd.victims.rights import may_list_nodes
 
 if TYPE_CHECKING:
+    from chaosd.daemon.access import Access
     from chaosd.daemon.wiring import Connection
 
 T = TypeVar("T")
@@ -80,36 +81,43 @@ class Session:
         self._noted: set[str] = set()
 
     @cached_property
-    def connection(self) -> Connection:
-        """The connection to the cluster. Raises SignInFailed."""
-        from chaosd.daemon.wiring import connect  # noqa: PLC0415
+    def access(self) -> Access:
+        """The API server, the ledger and the Lease. Raises SignInFailed."""
+        from chaosd.daemon.access import open_access  # noqa: PLC0415
 
-        connection = connect(self._kubeconfig, self._context, self._namespace)
-        connection.where()
-        return connection
+        access = open_access(self._kubeconfig, self._context, self._namespace)
+        access.where()
+        return access
+
+    @cached_property
+    def connection(self) -> Connection:
+        """The same, with the history and all kinds of victims. Raises SignInFailed."""
+        from chaosd.daemon.wiring import add_targets  # noqa: PLC0415
+
+        return add_targets(self.access)
 
     @cached_property
     def reads(self) -> ClusterClient:
         """The client for objects in the cluster."""
-        return ClusterClient(self.connection.api)
+        return ClusterClient(self.access.api)
 
     def connect_to_change(self) -> None:
         """Connect, and name the cluster before the command changes anything in it."""
-        note(f"cluster: {self.connection.where()}")
+        note(f"cluster: {self.access.where()}")
 
     @cached_property
     def clock(self) -> ServerClock:
         """The API server's clock, or this machine's while the server doesn't answer."""
-        clock = self.connection.clock
+        clock = self.access.clock
         if clock.doubt():
             with suppress(CallFailed):
-                self.connection.lease.read()
+                self.access.lease.read()
         return clock
 
     @cached_property
     def store(self) -> LedgerStore:
         """The ledger's store. `command` explains a LedgerUnusable that it raises."""
-        return LedgerStore(self.connection.ledger)
+        return LedgerStore(self.access.ledger)
 
     def newest(self) -> Ledger:
         """Read the ledger that the Lease names. Raises NotStarted.
@@ -118,10 +126,10 @@ class Session:
         """
         ledger_uid = None
         with suppress(Forbidden):  # permission to read ConfigMaps is enough
-            lease = self.connection.lease.read()
+            lease = self.access.lease.read()
             ledger_uid = lease.annotations.get(LEDGER_UID) if lease else None
         try:
-            return LedgerStore(self.connection.ledger, ledger_uid or None).read().ledger
+            return LedgerStore(self.access.ledger, ledger_uid or None).read().ledger
         except LedgerUnusable as error:
             failure = self.explain_unusable_ledger(error)
             if isinstance(failure, NotStarted):
@@ -131,16 +139,16 @@ class Session:
 
     def explain_unusable_ledger(self, error: LedgerUnusable) -> Failed:
         """Return the error that explains why the ledger is unusable. Raises CallFailed."""
-        connection = self.connection
+        access = self.access
         if isinstance(error, LedgerNewer):
-            halt = f"annotate configmap chaosd-ledger -n {connection.namespace} {HALT_ANNOTATION}"
+            halt = f"annotate configmap chaosd-ledger -n {access.namespace} {HALT_ANNOTATION}"
             return Failed(f"{error}. It may keep killing. Halt it with `kubectl {halt}=why`")
-        lease = connection.lease.read()
+        lease = access.lease.read()
         has_ledger_uid = bool(lease and lease.annotations.get(LEDGER_UID))
-        if has_ledger_uid or connection.ledger.read() is not None:
+        if has_ledger_uid or access.ledger.read() is not None:
             return Failed(f"{error}; nothing new is killed until this is fixed")
         return NotStarted(
-            f"chaosd has not started in namespace {connection.namespace}, there is no ledger: if "
+            f"chaosd has not started in namespace {access.namespace}, there is no ledger: if "
             "it runs in another one, name it with --namespace"
         )
 
@@ -150,7 +158,7 @@ class Session:
         Returns none if nodes can't be listed, or listing them isn't permitted.
         """
         try:
-            if may_list_nodes(self.connection.api):
+            if may_list_nodes(self.access.api):
                 return tuple(find_strays(self.reads, self.store, self.clock.stamp()))
         except CallFailed as error:
             self.note_once(
@@ -189,7 +197,7 @@ class Session:
             self.source, loaded = str(self.file), load(self.file, os.environ)
         else:
             try:
-                installed = read_installed(self.connection.api, self.connection.namespace)
+                installed = read_installed(self.access.api, self.access.namespace)
             except (NotInstalled, CallFailed) as error:
                 advice = f"name its file with --file: {describe_error(error, read_only=True)}"
                 raise UsageError(f"no configuration was found, {advice}") from None
@@ -254,7 +262,7 @@ class Session:
 
     def print_change(self, document: Mapping[str, object], *lines: str) -> None:
         """Like `print_result`, for a command that changes something: the JSON names the cluster."""
-        self.print_result({"cluster": self.connection.where(), **document}, *lines)
+        self.print_result({"cluster": self.access.where(), **document}, *lines)
 
     def print_report(
         self,

@@ -60,13 +60,13 @@ def read_status(session: Session, find_strays: FindStrays | None = None) -> tupl
     Raises CallFailed. Raises Failed where "nothing can be killed" might be false: a newer chaosd
     may be running or, with ``find_strays``, one in another namespace.
     """
-    connection = session.connection
+    access = session.access
     problem = ""
-    lease = connection.lease.read()
+    lease = access.lease.read()
     annotations = lease.annotations if lease else {}
     version: LedgerVersion | None = None
     try:
-        version = LedgerStore(connection.ledger, annotations.get(LEDGER_UID)).read()
+        version = LedgerStore(access.ledger, annotations.get(LEDGER_UID)).read()
     except LedgerUnusable as error:
         failure = session.explain_unusable_ledger(error)
         if isinstance(error, LedgerNewer) or (find_strays and isinstance(failure, NotStarted)):
@@ -115,7 +115,7 @@ def _print(session: Session, current: Status) -> None:
     if session.json:
         print_json(current)
         return
-    first, _, rest = status_text(current, session.connection.namespace).partition("\n")
+    first, _, rest = status_text(current, session.access.namespace).partition("\n")
     write(first, color=_choose_color(current), bold=True)
     write(rest.rstrip("\n"))
 
@@ -174,7 +174,7 @@ def _watch_on_screen(session: Session) -> None:
 
     from chaosd.cli.console import out  # noqa: PLC0415
 
-    namespace = session.connection.namespace
+    namespace = session.access.namespace
     poller = _Poller(session)
     with Live(console=out, screen=True, auto_refresh=False) as screen:
         while True:

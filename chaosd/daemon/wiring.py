@@ -4,26 +4,23 @@ from __future__ import annotations
 
 import math
 import os
-import socket
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from threading import Thread
 from typing import Any
 
-import msgspec
-
 from chaosd.config.model import Configuration, TargetKind
+from chaosd.daemon.access import Access, open_access
 from chaosd.daemon.witness_reader import WitnessNetwork, WitnessReader
 from chaosd.history.store import HistoryStore
 from chaosd.kill.context import Context, Report
 from chaosd.kill.state import ConfigState
-from chaosd.kube.api import Api, Observe, RetryPolicy, Transport
+from chaosd.kube.api import Observe, RetryPolicy, Transport
 from chaosd.kube.clock import ServerClock
 from chaosd.kube.cluster import ClusterClient
-from chaosd.kube.documents import LeaseDocument, LedgerDocument, history_documents
+from chaosd.kube.documents import history_documents
 from chaosd.kube.events import KubeEvents
-from chaosd.kube.transport import ApiServer, ClusterAddress
 from chaosd.ledger.store import LedgerStore
 from chaosd.loading.kinds import Targets
 from chaosd.ports import KubeEvent, Settings
@@ -39,7 +36,6 @@ from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.rights import needed_permissions
 from chaosd.victims.target import Guard, Right, Target
 
-DEFAULT_NAMESPACE = "chaosd"
 _OUTSIDE_HINT = " (asked from outside the cluster, where pods may be out of reach)"
 
 
@@ -56,32 +52,19 @@ class ExternalClients:
     witnesses: WitnessNetwork = field(default_factory=WitnessNetwork)
 
 
-class Connection:
-    """The clients, stores and targets for one cluster.
-
-    ``namespace`` is chaosd's own. ``pod`` is this process's pod, or empty outside of one.
-    """
+class Connection(Access):
+    """The clients, stores and targets for one cluster."""
 
     def __init__(
-        self,
-        api: Api,
-        server: ApiServer,
-        namespace: str,
-        pod: str,
-        etcd: EtcdClusters,
-        outside: ExternalClients,
-        backups: BackupGate,
+        self, access: Access, etcd: EtcdClusters, outside: ExternalClients, backups: BackupGate
     ) -> None:
+        api = access.api
+        namespace = access.namespace
+        pod = access.pod
+        super().__init__(api, access.server, namespace, pod)
         self.backups = backups
-        self.api = api
-        self._server = server
-        self.clock = api.clock
-        self.namespace = namespace
-        self.pod = pod
         self.etcd = etcd
         self._outside = outside
-        self.ledger = LedgerDocument(api, namespace)
-        self.lease = LeaseDocument(api, namespace)
         self.history = HistoryStore(history_documents(api, namespace))
         self.events = KubeEvents(api, pod)
         reads = ClusterClient(api)
@@ -95,40 +78,19 @@ class Connection:
         self.targets: Mapping[TargetKind, Target]
         self.targets = Targets({target.kind: target for target in kinds}, reads, own_pod)
         self.guard: Guard = BackupGuard(EtcdGuard(reads, etcd), backups)
-        hint = "" if server.in_cluster else _OUTSIDE_HINT
+        hint = "" if self.in_cluster else _OUTSIDE_HINT
         self.witnesses = WitnessReader(reads, api.clock, outside.witnesses, hint)
 
     def for_one_question(self, seconds: float = math.inf) -> Connection:
         """Return a connection that reads each object once, and gives up after real ``seconds``."""
         api = self.api.for_one_question(seconds)
         etcd = self.etcd.for_one_question(ClusterClient(api))
-        return Connection(
-            api=api,
-            server=self._server,
-            namespace=self.namespace,
-            pod=self.pod,
-            etcd=etcd,
-            outside=self._outside,
-            backups=self.backups,
-        )
-
-    @property
-    def in_cluster(self) -> bool:
-        return self._server.in_cluster
-
-    @property
-    def account(self) -> str:
-        """chaosd's service account, as ``NAMESPACE:NAME``; outside a pod the chart's usual one."""
-        return self._server.account() or f"{self.namespace}:chaosd"
+        access = Access(api, self.server, self.namespace, self.pod)
+        return Connection(access, etcd, self._outside, self.backups)
 
     def needs(self, configuration: Configuration) -> list[Right]:
         """List the permissions that a configuration needs in this cluster."""
         return needed_permissions(configuration, self.namespace, self.targets)
-
-    def where(self) -> ClusterAddress:
-        """Sign in, and say to which cluster. Raises SignInFailed."""
-        self._server.login()
-        return self._server.where()
 
 
 def connect(
@@ -141,30 +103,17 @@ def connect(
     retry: RetryPolicy = RetryPolicy(),  # noqa: B008 - frozen
     outside: ExternalClients | None = None,
 ) -> Connection:
-    """Set up the connection to a cluster. Nothing is sent yet.
+    """Set up the connection to a cluster, as `open_access` does. Nothing is sent yet."""
+    transport = outside.transport if outside else None
+    access = open_access(kubeconfig, context, namespace, clock, observe, environ, retry, transport)
+    return add_targets(access, outside)
 
-    chaosd's namespace is the one given, else ``POD_NAMESPACE``, else that of the service account,
-    else ``chaosd``.
-    """
-    clock = clock or ServerClock()
+
+def add_targets(access: Access, outside: ExternalClients | None = None) -> Connection:
+    """Complete an access with the kinds of victims, and their guards."""
     outside = outside or ExternalClients()
-    server = ApiServer(kubeconfig, context, environ)
-    in_cluster = server.in_cluster
-    pod_namespace = environ.get("POD_NAMESPACE") or (server.namespace() if in_cluster else None)
-    pod = environ.get("POD_NAME") or (socket.gethostname() if in_cluster else "")
-    retry = msgspec.structs.replace(retry, pace=clock.real(1))
-    api = Api(outside.transport or server, clock, observe, retry)
-    etcd = EtcdClusters(ClusterClient(api), outside.gateway, parallel_map)
-    own_namespace = namespace or pod_namespace or DEFAULT_NAMESPACE
-    return Connection(
-        api=api,
-        server=server,
-        namespace=own_namespace,
-        pod=pod,
-        etcd=etcd,
-        outside=outside,
-        backups=BackupGate(DrillRecord(api, own_namespace)),
-    )
+    etcd = EtcdClusters(ClusterClient(access.api), outside.gateway, parallel_map)
+    return Connection(access, etcd, outside, BackupGate(DrillRecord(access.api, access.namespace)))
 
 
 def build_context(

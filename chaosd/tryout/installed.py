@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from chaosd.calls import Forbidden, NotFound
-from chaosd.daemon.wiring import DEFAULT_NAMESPACE
+from chaosd.daemon.access import DEFAULT_NAMESPACE
 from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.kube.api import Api
 from chaosd.kube.documents import LEDGER_NAME

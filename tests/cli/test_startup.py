@@ -58,7 +58,7 @@ def test_status_imports_only_what_it_uses_and_the_holidays_of_one_country(shop: 
     )
     modules = imported_by("status", "-f", str(shop.file), KUBECONFIG=str(shop.kubeconfig))
     assert {"jinja2", "holidays.countries.france"} <= modules
-    assert modules & (NEVER | {"holidays.countries.japan", "rich"}) == set()
+    assert modules & (NEVER | {"holidays.countries.japan", "rich", "chaosd.daemon.wiring"}) == set()
 
 
 @pytest.mark.parametrize("name", COMMANDS)

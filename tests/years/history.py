@@ -40,7 +40,7 @@ class Asker:
         self._now = world.now()
         session = Session()
         connection = connected(InProcessTransport(world.api), ServerClock(world.now, world.boot))
-        session.connection = connection.for_one_question()
+        session.access = session.connection = connection.for_one_question()
         self._history = session.connection.history
         with redirect_stderr(io.StringIO()):  # programs only read the answer
             self._ledger = session.newest()

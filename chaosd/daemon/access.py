@@ -1,0 +1,70 @@
+"""The API server and chaosd's own documents in it, without any kind of victim.
+
+That is all that `chaosd status` needs, and it loads much faster than :mod:`chaosd.daemon.wiring`.
+"""
+
+from __future__ import annotations
+
+import os
+import socket
+from collections.abc import Mapping
+
+from msgspec.structs import replace
+
+from chaosd.kube.api import Api, Observe, RetryPolicy, Transport
+from chaosd.kube.clock import ServerClock
+from chaosd.kube.documents import LeaseDocument, LedgerDocument
+from chaosd.kube.transport import ApiServer, ClusterAddress
+
+DEFAULT_NAMESPACE = "chaosd"
+
+
+class Access:
+    """``namespace`` is chaosd's own. ``pod`` is this process's pod, or empty outside of one."""
+
+    def __init__(self, api: Api, server: ApiServer, namespace: str, pod: str) -> None:
+        self.api = api
+        self.server = server
+        self.clock = api.clock
+        self.namespace = namespace
+        self.pod = pod
+        self.ledger = LedgerDocument(api, namespace)
+        self.lease = LeaseDocument(api, namespace)
+
+    @property
+    def in_cluster(self) -> bool:
+        return self.server.in_cluster
+
+    @property
+    def account(self) -> str:
+        """chaosd's service account, as ``NAMESPACE:NAME``; outside a pod the chart's usual one."""
+        return self.server.account() or f"{self.namespace}:chaosd"
+
+    def where(self) -> ClusterAddress:
+        """Sign in, and say to which cluster. Raises SignInFailed."""
+        self.server.login()
+        return self.server.where()
+
+
+def open_access(
+    kubeconfig: str | None,
+    context: str | None,
+    namespace: str | None,
+    clock: ServerClock | None = None,
+    observe: Observe = lambda *_: None,
+    environ: Mapping[str, str] = os.environ,
+    retry: RetryPolicy = RetryPolicy(),  # noqa: B008 - frozen
+    transport: Transport | None = None,
+) -> Access:
+    """Set up the access to a cluster. Nothing is sent yet.
+
+    chaosd's namespace is the one given, else ``POD_NAMESPACE``, else that of the service account,
+    else ``chaosd``.
+    """
+    clock = clock or ServerClock()
+    server = ApiServer(kubeconfig, context, environ)
+    in_cluster = server.in_cluster
+    pod_namespace = environ.get("POD_NAMESPACE") or (server.namespace() if in_cluster else None)
+    pod = environ.get("POD_NAME") or (socket.gethostname() if in_cluster else "")
+    api = Api(transport or server, clock, observe, replace(retry, pace=clock.real(1)))
+    return Access(api, server, namespace or pod_namespace or DEFAULT_NAMESPACE, pod)
