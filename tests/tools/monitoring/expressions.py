@@ -15,7 +15,7 @@ from tools.monitoring.files import ALERTS, DASHBOARD, RESILIENCE, ROOT
 Json = dict[str, Any]
 
 DASHBOARDS = (DASHBOARD, RESILIENCE)
-PAGE = ROOT / "docs" / "dashboards.md"
+PAGE = ROOT / "docs" / "monitoring.md"
 VALUES = {
     "cluster": ".*",
     "namespace": ".*",

@@ -16,7 +16,7 @@ from tests.tools.monitoring.rules import alerts
 from tools.monitoring.files import ROOT
 
 RUNBOOKS = sorted((ROOT / "docs" / "runbooks").glob("*.md"))
-PAGES = (ROOT / "docs" / "monitoring.md", ROOT / "docs" / "dashboards.md")
+PAGES = (ROOT / "docs" / "monitoring.md",)
 
 
 def texts() -> Iterator[tuple[str, str]]:
@@ -36,7 +36,7 @@ def commands(text: str) -> set[str]:
     spans = re.findall(r"`([^`]+)`", re.sub(r"```.*?```", "", text, flags=re.DOTALL))
     blocks = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
     lines = [*spans, *(line for block in blocks for line in block.splitlines())]
-    flat = (" ".join(line.split()) for line in lines)
+    flat = (re.sub(r"^(kubectl .*? --|command) ", "", " ".join(line.split())) for line in lines)
     return {line for line in flat if re.match(r"chaosd [a-z]", line)}
 
 
