@@ -17,7 +17,7 @@ from tests.cli.support import EXAMPLES, ROOT
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 CLI = (ROOT / "docs" / "cli.md").read_text()
 GIVEN = re.compile(r"^\s*(?:#\s+|\$ )?(chaosd (?:[a-z]).*?)(?:\s{2,}#.*)?$")
-LINK = re.compile(r"\]\((?!https?:)([^)#]+)(#[^)]*)?\)")
+LINK = re.compile(r"\]\((?!https?:)([^)]+)\)")
 
 
 COMMANDS: dict[str, Any] = dict(get_command(app).commands)  # type: ignore[attr-defined]
@@ -76,20 +76,22 @@ def test_quoted_commands_are_valid(path: Path) -> None:
             command.make_context(name, list(rest), parent=top)
 
 
+def is_broken(link: str, page: Path) -> bool:
+    name, _, anchor = link.partition("#")
+    target = page.parent / name if name else page
+    if not anchor or not target.exists():
+        return not target.exists()
+    text = target.read_text()
+    headings = re.findall(r"^#+ (.*)$", text, re.MULTILINE)
+    slugs = [re.sub(r"[^a-z0-9 -]", "", heading.lower()).replace(" ", "-") for heading in headings]
+    return anchor not in slugs and f'<a id="{anchor}">' not in text
+
+
 @pytest.mark.parametrize("path", PAGES, ids=lambda path: path.name)
 def test_no_link_is_broken(path: Path) -> None:
-    """Files that are linked are there, and so are the headings."""
-    missing = []
-    for target, anchor in LINK.findall(path.read_text()):
-        result = path.parent / target
-        if not result.exists():
-            missing.append(target)
-        elif anchor:
-            headings = re.findall(r"^#+ (.*)$", result.read_text(), re.MULTILINE)
-            slugs = [
-                re.sub(r"[^a-z0-9 -]", "", heading.lower()).replace(" ", "-")
-                for heading in headings
-            ]
-            if anchor[1:] not in slugs:
-                missing.append(target + anchor)
-    assert missing == []
+    assert [link for link in LINK.findall(path.read_text()) if is_broken(link, path)] == []
+
+
+def test_the_links_in_released_alerts_messages_and_schemas_still_work() -> None:
+    links = Path(__file__).with_name("released_links.txt").read_text().split()
+    assert [link for link in links if is_broken(link, ROOT / "docs" / "README.md")] == []

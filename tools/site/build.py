@@ -15,6 +15,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 SETTINGS = Path(__file__).with_name("zensical.toml")
 SITE = ROOT / "build" / "site"
+MOVED_PAGES = ("docs/take.md", "docs/restore-drill.md")
+"""Only older releases link to these. Each names its new place."""
 PAGE_NAME = re.compile(r'"([\w/-]+\.md)"')
 LINK = re.compile(r"""(?:\]\(|(?:src|srcset|href)=")(?!\w+:|#)([^)#"\s]+)""")
 
@@ -23,7 +25,8 @@ def reachable() -> tuple[set[Path], list[str]]:
     """Return the files of the site, and the problems with its links."""
     files: set[Path] = set()
     problems = []
-    links = [(SETTINGS, ROOT / name) for name in PAGE_NAME.findall(SETTINGS.read_text())]
+    names = [*PAGE_NAME.findall(SETTINGS.read_text()), *MOVED_PAGES]
+    links = [(SETTINGS, ROOT / name) for name in names]
     while links:
         page, target = links.pop()
         if not target.is_file():
