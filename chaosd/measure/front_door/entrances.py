@@ -86,8 +86,8 @@ class ListedRoute:
         if self._found is None or now < self._read_own + _REREAD_OWN:
             return
         everywhere = now >= self._read_all + _REREAD_ALL
-        found = self._search.find(self._listed, everywhere=everywhere)
-        if found is None or found.door != self._found.door:
+        entry = self._search.find(self._listed, everywhere=everywhere)
+        if entry is None or entry.door != self._found.door:
             why = f"{self._found.door.route} changed during the check"
             raise NotChecked(why, DoorCause.INCONCLUSIVE)
         self._read_own = self._clock.boot()

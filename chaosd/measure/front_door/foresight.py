@@ -20,13 +20,13 @@ def read_best_door(
     if plan.listed is None:
         return None
     try:
-        found = Search(api, plan, subject, pod, destination).find(plan.listed)
+        entry = Search(api, plan, subject, pod, destination).find(plan.listed)
     except NotChecked as unchecked:
         return DoorResult(why=unchecked.why, cause=unchecked.cause)
-    if found is None:
+    if entry is None:
         return None
-    door = found.door
+    door = entry.door
     tries = [Sample(step / 10) for step in range(int(10 * MAX_AFTER_END))]
     observed = Observed(subject.replicas, tries, ended=0.0)
-    result = DoorResult(f"{door.route} ({door.url} at {door.address})", other=found.other)
+    result = DoorResult(f"{door.route} ({door.url} at {door.address})", other=entry.other)
     return judge_tries(count_tries(result, observed), observed)

@@ -87,15 +87,15 @@ class DoorSamples:
             entrance = ListedRoute(search, plan.listed, destination, api.clock)
         else:
             entrance = GivenUrl(plan.url or "", subject)
-        if (found := entrance.find()) is None:
+        if (entry := entrance.find()) is None:
             self._result = None
             return
-        self._result = DoorResult(found.door.route, other=found.other, is_url=plan.url is not None)
+        self._result = DoorResult(entry.door.route, other=entry.other, is_url=plan.url is not None)
         self.evicted = Evicted(pod, destination.serving, read_written_names(api, pod))
         entrance.refresh()
         if self._stopped.is_set() or not entrance.is_permitted():
             return
-        self._caller = Caller(found.door)
+        self._caller = Caller(entry.door)
         self._caller.connect(entrance.may_connect)
         route = replace(destination.route, method=Method.PATH)
         port = destination.serving.port
