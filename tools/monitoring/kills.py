@@ -107,7 +107,7 @@ _OUTCOMES = {
 _FIGURES = ("recovery_seconds", "failed_requests", "outage_seconds", "lost_writes")
 RECENT_KILLS = PanelInfo(
     "Recent kills",
-    "Who was killed in the time range, newest first, and whatever is still down. A workload "
+    "What was killed in the time range, newest first, and whatever is still down. A workload "
     "survived if it was back by its deadline and passed a measurement. Recovered means that it "
     "was back, and nothing showed more. Failed requests are "
     "chaosd's own. The outage and the lost writes are those of a workload's witness. "

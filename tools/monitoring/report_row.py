@@ -55,8 +55,8 @@ _FIXED = PanelInfo(
 )
 _CAUSES = PanelInfo(
     "What to fix first",
-    "Lost data comes first, then what did not survive, then the most services. Point at a cell to "
-    "read all of it. `chaosd report WORKLOAD` has the patch." + _WHOLE_CLUSTER,
+    "Lost data comes first, then what did not survive, then the most services. Hover over a cell"
+    " to read it all. `chaosd report WORKLOAD` has the patch." + _WHOLE_CLUSTER,
     width=24,
     height=8,
 )

@@ -31,7 +31,7 @@ _FAILURE = Field(
 EVERY_CLUSTER = PanelInfo(
     "Every cluster",
     "Each cluster whose chaosd this Prometheus has scraped in the last 7 days. Click a name to see"
-    " who was killed there. For a workload that has not recovered, see "
+    " what was killed there. For a workload that has not recovered, see "
     "docs/runbooks/ChaosdNotRecovered.md. For no data, see docs/runbooks/ChaosdAbsent.md.",
     width=24,
     height=6,
@@ -91,15 +91,15 @@ CLUSTERS = Row(
 
 _WEAKNESSES = PanelInfo(
     "Weaknesses",
-    "What kills and the nightly scan have found, by owner, with a suggested fix. Point at a cell to"
-    " read all of it. `chaosd report WORKLOAD` has the lines to add to the manifest.",
+    "What kills and the nightly scan have found, by owner, with a suggested fix. Hover over a cell"
+    " to read it all. `chaosd report WORKLOAD` has the lines to add to the manifest.",
     width=24,
     height=9,
 )
 _KINDS = PanelInfo(
     "Workloads by kind of failure",
-    "How many workloads of the whole cluster have met each kind of failure. A workload that failed "
-    "once counts as failed. No workload has met a kind that isn't listed.",
+    "How many workloads of the whole cluster were tested with each kind of failure. A workload"
+    " that failed once counts as failed. A kind that isn't listed is untested.",
     width=12,
 )
 _COMPLETENESS = PanelInfo(

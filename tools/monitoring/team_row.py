@@ -29,7 +29,7 @@ _CAUSES = PanelInfo(
 _SERVICES = PanelInfo(
     "Services",
     "Which service survived which failure in the last 90 days, worst first. Recovered means that "
-    "it came back, and nothing showed more. Point at a cell to read all of it.",
+    "it came back, and nothing showed more. Hover over a cell to read it all.",
     width=24,
     height=11,
 )

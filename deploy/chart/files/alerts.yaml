@@ -74,7 +74,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The configuration of chaosd is invalid
+          summary: The chaosd configuration is invalid
           description: The configuration has had errors for 5 minutes. Nothing new is killed until
             they are corrected. `chaosd check FILE` lists them.
           runbook_url: docs/runbooks/ChaosdConfigurationInvalid.md
@@ -279,7 +279,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The ledger of chaosd is nearly full
+          summary: The chaosd ledger is nearly full
           description: 'The ledger has reached {{ $value | humanizePercentage }} of its limit. When
             it is full, nothing new is killed.'
           runbook_url: docs/runbooks/ChaosdLedgerNearLimit.md

@@ -124,7 +124,7 @@ CASES = (
         {'configuration_valid{pod="a"}': "1x9", 'configuration_valid{pod="b"}': "0x9"},
         "6m",
         Fires(
-            "The configuration of chaosd is invalid",
+            "The chaosd configuration is invalid",
             "The configuration has had errors for 5 minutes. Nothing new is killed until "
             "they are corrected. `chaosd check FILE` lists them.",
         ),
@@ -349,7 +349,7 @@ CASES = (
         {"ledger_bytes": "829440x60"},
         "40m",
         Fires(
-            "The ledger of chaosd is nearly full",
+            "The chaosd ledger is nearly full",
             "The ledger has reached 90% of its limit. When it is full, nothing new is killed.",
         ),
     ),
