@@ -156,7 +156,7 @@ _CLAUSES = {
     Code.LIMIT_PER_HOUR: "the hourly limit is reached ({})",
     Code.LIMIT_PER_DAY: "the daily limit is reached ({})",
     Code.LIMIT_CONCURRENT: "too many kills are in progress ({})",
-    Code.ALREADY_ATTEMPTED: "{} was attempted already",
+    Code.ALREADY_ATTEMPTED: "{} was already attempted",
     Code.TOO_LATE: "the attempt came too late ({})",
     Code.NOT_OPTED_IN: "it has not opted in ({})",
     Code.NAMESPACE_NOT_SELECTED: "its namespace is not selected ({})",

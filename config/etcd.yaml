@@ -37,7 +37,7 @@ etcd:                       # no policy may break the quorum of a declared clust
       ca: /etc/chaosd/etcd/etcd-client/ca.crt       # without it the system's CAs are trusted
       cert: /etc/chaosd/etcd/etcd-client/tls.crt    # a client certificate, read again when
       key: /etc/chaosd/etcd/etcd-client/tls.key     # it changes
-    # auth:                 # if etcd's own authentication is on: a user with the role root
+    # auth:                 # if etcd's own authentication is on: a user with the root role
     #   username: root
     #   passwordFile: /etc/chaosd/etcd/etcd-user/password     # etcdSecrets: [etcd-client, etcd-user]
     backup:                 # no member is killed while the newest backup is too old

@@ -69,7 +69,7 @@ def remove_strays(session: Session) -> None:
     try:
         session.store.read()
     except LedgerUnusable as error:
-        note(f"{session.explain_unusable_ledger(error)}; so every taint of chaosd counts as stray")
+        note(f"{session.explain_unusable_ledger(error)}; so every chaosd taint counts as stray")
     removed: list[dict[str, str]] = []
     remaining: list[dict[str, str]] = []
     for stray in find_strays(session.reads, session.store, session.clock.stamp()):

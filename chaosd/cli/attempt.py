@@ -15,16 +15,18 @@ from chaosd.kill.attempt import BEGUN
 from chaosd.ledger.ledger import Result
 from chaosd.refusals import real_reasons
 
-_VERDICT = "Wait for what the kill shows. Exits 0 if it passed, 3 if it failed, 4 if inconclusive."
+_VERDICT = "Wait for the kill's result. Exits 0 if it passed, 3 if it failed, 4 if inconclusive."
 _STRICT = "With --verdict: exit 4 if the workload recovered, but nothing showed that it survived."
-_VERBOSE = "With --verdict: add all that the kill showed."
+_VERBOSE = "With --verdict: add the kill's full results."
 _TIMEOUT = "With --verdict: how long to wait. Default: until 3 minutes after the kill's deadline."
 _OUTPUT = "Text for people, JSON for programs, or with --verdict JUnit XML for CI."
 
 PolicyArgument = Annotated[str, typer.Argument(metavar="POLICY", help="One of chaosd's policies.")]
 TargetOption = Annotated[
     str,
-    typer.Option(metavar="WORKLOAD", callback=not_empty, help="Kill here, not in a random one."),
+    typer.Option(
+        metavar="WORKLOAD", callback=not_empty, help="The workload. Default: a random one."
+    ),
 ]
 VerdictOption = Annotated[bool, typer.Option("--verdict", help=_VERDICT)]
 StrictOption = Annotated[bool, typer.Option("--strict", help=_STRICT)]

@@ -56,7 +56,7 @@ WorkDir = Annotated[
         exists=True,
         file_okay=False,
         writable=True,
-        help="Where the backup is restored for a moment. Default: TMPDIR.",
+        help="Where the backup is temporarily restored. Default: TMPDIR.",
     ),
 ]
 Timeout = Annotated[

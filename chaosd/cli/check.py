@@ -134,7 +134,7 @@ def _check_cluster(
         },
         summary,
         f"Asked {connection.where()}, with the permissions of the current account.",
-        *([need.said(account) for need in absent] or ["No permission that it needs is missing."]),
+        *([need.said(account) for need in absent] or ["It has all the permissions it needs."]),
         *(forecast.says if forecast else ()),
         *helper,
         *_describe_witnesses(roll, len(witnessed)),
@@ -153,7 +153,7 @@ def _describe_witnesses(roll: Roll, total: int) -> Iterator[str]:
     unasked = f" {total - len(roll):,} more were not asked." if total > len(roll) else ""
     count = several(len(roll), "witness", "witnesses")
     yield f"{len(roll) - len(problems):,} of {count} answered.{unasked}"
-    yield from (f"WARNING: {why}. While that lasts, the workload is spared." for why in problems)
+    yield from (f"WARNING: {why}. The workload is spared until it is fixed." for why in problems)
 
 
 @command

@@ -86,7 +86,7 @@ COMMANDS: Mapping[str, Entry] = {
     "report": Entry(
         "history",
         INSPECT,
-        "Show what to fix first, grouped by cause, or all that is known of one workload.",
+        "Show what to fix first, grouped by cause, or the details of one workload.",
     ),
     "risks": Entry(
         "risks",

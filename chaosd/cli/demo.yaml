@@ -25,7 +25,7 @@ policies:
     select: {namespaces: [shop], names: "^(api|cart)$", minAge: 10s}
     deadline: 90s
     cooldown: 60s
-  - name: search                  # a PodDisruptionBudget never lets go of one of its pods
+  - name: search                  # a PodDisruptionBudget never allows an eviction
     target: pod
     action: evict
     schedule: {every: 60s}

@@ -47,10 +47,10 @@ def halt(
     session.connect_to_change()
     in_force, pending = halt_and_wait(session, reason, timeout, policy, length)
     summary = "halted everything"
-    end = "somebody runs `chaosd resume`"
+    end = "you run `chaosd resume`"
     if policy:
         summary = f"paused policy {policy}"
-        end = f"somebody runs `chaosd resume --policy {policy}`"
+        end = f"you run `chaosd resume --policy {policy}`"
     if in_force.until is not None:
         end = f"{local(in_force.until, session.zone)}, unless {end} earlier"
     lines = [f"{summary} by {in_force.who} at {local(in_force.at, session.zone)}: {in_force.why}"]
@@ -60,7 +60,7 @@ def halt(
     session.print_change({"acknowledged": not pending, **document}, *lines)
     if pending:
         raise Failed(
-            f"the outcome of {', '.join(pending)} is not known yet. The halt stays in force; run "
+            f"the outcome of {', '.join(pending)} is not known yet. The halt stays active; run "
             "the command again to keep waiting"
         )
     if not is_policy_checked:
@@ -86,7 +86,7 @@ def _check_policy_name(session: Session, policy: str) -> None:
             f"{', '.join(sorted(names)) or 'its policies'}, or {advice}"
         )
     print_error(
-        f"warning: is there a policy {policy}? The ledger has no action of it. If the name is "
+        f"warning: is there a policy {policy}? The ledger has no record of it. If the name is "
         f"wrong, nothing was halted: check it with --file, or {advice}"
     )
 
@@ -145,11 +145,11 @@ def resume(session: Session, policy: PolicyName = "") -> None:
     ended = [halt for halt in before if halt not in remaining]
     lines = [f"resumed {_describe_halt(halt)}" for halt in ended]
     if not ended:
-        what = f"policy {policy} was not paused" if policy else "no halt of everything was in force"
+        what = f"policy {policy} was not paused" if policy else "no global halt was active"
         lines = [f"{what}: there was nothing to resume"]
     if outage and not ended and not policy:
         until = local(outage.at, session.zone)
-        lines = [f"no halt was in force; kills no longer wait because of the outage until {until}"]
+        lines = [f"no halt was active; kills no longer wait because of the outage until {until}"]
     lines += [f"not resumed: {_describe_halt(halt)}" for halt in remaining]
     paused = [halt.policy for halt in remaining if halt.policy]
     lines += [f"to resume policy {name}: chaosd resume --policy {name}" for name in paused]

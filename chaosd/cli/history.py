@@ -21,7 +21,7 @@ from chaosd.text import clipped, closest_match, listed
 
 At = Annotated[str, typer.Option(metavar="TIME", help="Only around this time, like 14:05.")]
 Since = Annotated[str, typer.Option(metavar="DURATION", help="Only this far back, like 24h.")]
-Verbose = Annotated[bool, typer.Option("--verbose", help="Add all that each kill showed.")]
+Verbose = Annotated[bool, typer.Option("--verbose", help="Add each kill's full results.")]
 Tables = Annotated[bool, typer.Option("--verbose", help="Add the results of each workload.")]
 Owner = Annotated[
     str | None,
@@ -68,7 +68,7 @@ def history(
 def report(
     session: Session, target: TargetArgument = "", owner: Owner = None, verbose: Tables = False
 ) -> None:
-    """Show what to fix first, grouped by cause, or all that is known of one workload.
+    """Show what to fix first, grouped by cause, or the details of one workload.
 
     TARGET may also be a namespace. Only kills of the last 90 days count.
     """
@@ -94,7 +94,7 @@ def report(
     if owner is not None:
         evidence = _select_owner(evidence, owner.strip())
         if not evidence.owners_complete:
-            unread += ("not all labels that name owners could be read",)
+            unread += ("some owner labels could not be read",)
     session.print_report(
         evidence,
         "report.txt",

@@ -92,12 +92,12 @@ def init(session: Session, yes: Yes = False) -> None:
     """Create an empty ledger, or accept one that was restored or replaced.
 
     chaosd creates its first ledger by itself, and a running one replaces a lost ledger and halts.
-    This command doesn't halt. An empty ledger knows no halts, limits or cooldowns.
+    This command doesn't halt. An empty ledger has no halts, limits or cooldowns.
     """
     session.connect_to_change()
     uid, changed = _retry_on_conflict(lambda: _init(session, yes=yes))
     done = f"chaosd now trusts ledger {uid}"
-    unchanged = "nothing to do: the ledger is there, and the Lease names it"
+    unchanged = "nothing to do: the ledger exists, and the Lease names it"
     session.print_change({"changed": changed, "uid": uid}, done if changed else unchanged)
 
 
@@ -240,7 +240,7 @@ def _confirm(question: str, *, yes: bool) -> None:
     if yes:
         return
     if not sys.stdin.isatty():
-        raise UsageError(f"{question} There is no terminal to ask on: add --yes")
+        raise UsageError(f"{question} Can't ask without a terminal: add --yes")
     if not typer.confirm(question, err=True):
         raise Failed("nothing was changed")
 

@@ -64,7 +64,7 @@ PolicyName = Annotated[
 
 
 Timeout = Annotated[float, typer.Option(min=1, metavar="SECONDS", help="How long to wait.")]
-HaltReason = Annotated[str, typer.Option("--reason", "-r", help="Why you halt. Shown in status.")]
+HaltReason = Annotated[str, typer.Option("--reason", "-r", help="The reason, shown in status.")]
 TargetArgument = Annotated[
     str,
     typer.Argument(

@@ -16,7 +16,7 @@ from chaosd.loading.load import fingerprint, load_text, read_file
 
 _DELAY = "pods get a new configuration within about two minutes"
 _LEADER_DIFFERS = (
-    f"the leader uses another configuration than the one shown here, and may act on it: {_DELAY}"
+    f"the leader uses a different configuration from this one, and may act on it: {_DELAY}"
 )
 
 
@@ -33,7 +33,7 @@ def describe_pending_change(session: Session, leader_fingerprint: str | None) ->
     if file:
         content = read_file(file)
         if installed and installed.text.encode() != content:
-            return f"a change is on its way: {installed.where} {_summarize(installed)}; {_DELAY}"
+            return f"a change is pending: {installed.where} {_summarize(installed)}; {_DELAY}"
         shown = fingerprint(content, os.environ)
     elif installed:
         shown = fingerprint(installed.text.encode(), installed.environ)

@@ -21,7 +21,7 @@ SOURCE = "stdin"
 _API_VERSION = re.compile(rb'^[ -]*apiVersion:|"apiVersion" *:', re.MULTILINE)
 _HINTS = {
     rb"^ *\t": "has a tab, so indent with spaces",
-    rb"^```": "has the ``` of Markdown, so remove it",
+    rb"^```": "has Markdown's ```, so remove it",
     rb"\xc2\xa0": "has a no-break space, so type a plain one there",
 }
 

@@ -45,7 +45,7 @@ class Answer(Struct, frozen=True):
         past_tense = verb(intent.performed).did if intent else "killed"
         detail = f": {intent.detail}" if intent and intent.detail else ""
         summaries = {
-            Result.KILLED: f"{past_tense}{victim}; chaosd watches whether it recovers",
+            Result.KILLED: f"{past_tense}{victim}; chaosd is watching its recovery",
             Result.DRY_RUN: f"dry run: would have {past_tense}{victim}; nothing was touched",
             BEGUN: f"begun:{victim}; `chaosd status` shows its progress",
             NOT_TAKEN: "the request was not picked up: is chaosd running?",

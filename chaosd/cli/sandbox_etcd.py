@@ -54,7 +54,7 @@ def _check_version(program: Path) -> str | None:
     except OSError as error:
         return f"it doesn't start ({error.strerror})"
     except subprocess.TimeoutExpired:
-        return f"--version doesn't end within {_VERSION_SECONDS:g} s"
+        return f"--version doesn't exit within {_VERSION_SECONDS:g} s"
     if any(line.startswith("etcd Version: ") for line in output.splitlines()):
         return None
     first_line = output.strip().partition("\n")[0][:80]
@@ -76,5 +76,5 @@ def _report_crash_loop(name: str, log: Path) -> None:
     except OSError as error:
         tail = f"  ({error.strerror})"
     print_error(
-        f"the process of {name} keeps ending before it is healthy. The end of {log}:\n{tail}"
+        f"the process of {name} keeps exiting before it is healthy. The end of {log}:\n{tail}"
     )

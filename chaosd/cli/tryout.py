@@ -141,14 +141,14 @@ class Tryout:
         return Answer(*live.read())
 
     def _show_plan(self, pod: Victim) -> None:
-        found = self._suggested_url
-        suggestion = f". An Ingress has {shlex.quote(found)}" if found else ""
+        url = self._suggested_url
+        suggestion = f". An Ingress has {shlex.quote(url)}" if url else ""
         for line in (
             f"chaosd will evict one pod of {self._workload}. Real requests may fail.",
             f"  Context  {self._context} ({self._connection.where().server})",
             f"  Pod      {pod.name}",
             f"  URL      {self._url or f'none, so failed requests will not show{suggestion}'}",
-            "It knows no halts or windows: a chaosd that you can't see may be installed here.",
+            "It ignores halts and windows: a chaosd that you can't see may be installed here.",
         ):
             write(one_line(line), err=True)
 
@@ -156,7 +156,7 @@ class Tryout:
         if not (sys.stdin and sys.stdin.isatty()):
             option = f"--confirm {shlex.quote(self._context)}"
             raise UsageError(f"nothing was evicted: without a terminal, add {option}")
-        typer.echo("Type the context's name to go on: ", nl=False, err=True)
+        typer.echo("Type the context name to confirm: ", nl=False, err=True)
         return sys.stdin.buffer.readline().decode(errors="replace").strip() == self._context
 
     def _refuse(self, reason: Reason) -> Answer:

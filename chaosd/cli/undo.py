@@ -61,7 +61,7 @@ def undo(
         with suppress(LedgerUnusable):  # reported below
             _, pending = halt_and_wait(session, reason, timeout)
             summary = "halted, but not acknowledged" if pending else "halted everything"
-            note(f"{summary}: nothing is killed until somebody runs `chaosd resume`")
+            note(f"{summary}: nothing is killed until you run `chaosd resume`")
     _undo_or_list(session, named or (), timeout, everything=everything)
 
 
@@ -76,7 +76,7 @@ def _undo_or_list(
             _put_back(session, (), frozen, timeout)
         raise Failed(f"{failure}; to see which nodes chaosd has tainted: chaosd undo")
     if failure:
-        note(f"{failure}; so every taint of chaosd counts as stray")
+        note(f"{failure}; so every chaosd taint counts as stray")
     if everything:
         note("stray nodes, which the ledger doesn't know, stay as they are: chaosd undo lists them")
     strays = () if everything else session.find_stray_taints()
@@ -122,7 +122,7 @@ def _select_named(
             continue
         node = None if is_intent else session.reads.node(name)
         if node and node.drained_by:
-            reason = "has a taint of chaosd, and nodes can't be listed now"
+            reason = "has a chaosd taint, and nodes can't be listed now"
             command = f"kubectl taint node {name} {node.drain_taint_key}-"
             raise Failed(f"{name} {reason}; to remove it: {command}")
         if node is None and not is_intent:

@@ -53,7 +53,7 @@ _MAX_LEADERLESS = timedelta(minutes=2)
 """How long the command waits for a restarted daemon, or a standby, to take over."""
 INTERRUPTED = 130
 _CHECK_STATUS = "Next: see what chaosd is doing: chaosd status"
-_GOES_ON = "This stops nothing: `chaosd status` shows what goes on, and `chaosd halt` stops it."
+_GOES_ON = "This stops nothing: `chaosd status` shows its progress, and `chaosd halt` stops it."
 
 
 class Outcome(StrEnum):
@@ -287,7 +287,7 @@ class _Wait:
             raise Failed(f"chaosd has had no leader for {silence.total_seconds():.0f} s")
         if is_held and silence <= LEASE_LOST:
             return self.state.waiting
-        return "chaosd has no leader; waiting for the next one to go on"
+        return "chaosd has no leader; waiting for a new one to continue"
 
     def give_up(self, why: str) -> None:
         """End with what is known, and say why there is no more."""
@@ -314,7 +314,7 @@ def run_for_verdict(
         wait.give_up("The command was interrupted.")
         exit_code = INTERRUPTED
     except (CallFailed, Failed, LedgerUnusable) as error:
-        wait.give_up(f"The command could not go on ({describe_error(error, read_only=True)}).")
+        wait.give_up(f"The command had to stop ({describe_error(error, read_only=True)}).")
     state = wait.state
     if as_junit:
         typer.echo(render_junit(_as_case(wait.answer, state, session.clock.now())))

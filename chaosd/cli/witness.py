@@ -41,7 +41,7 @@ ReplicasOption = Annotated[
     ),
 ]
 ToleranceOption = Annotated[
-    str, typer.Option(metavar="DURATION", help="For how long writes may fail during a kill.")
+    str, typer.Option(metavar="DURATION", help="How long writes may fail during a kill.")
 ]
 ListenOption = Annotated[
     str, typer.Option(metavar="[HOST]:PORT", help="Where to serve the metrics.")
@@ -101,7 +101,7 @@ def redis(
 ) -> None:
     """Write to Redis or Valkey, and count outages and lost writes.
 
-    It uses the key chaosd:witness. Without a file, the password is that in REDISCLI_AUTH.
+    It uses the key chaosd:witness. Without a file, the password comes from REDISCLI_AUTH.
     """
     options = Options(replicas, _parse_tolerance(tolerance), is_cache=cache)
     with _explained():

@@ -317,11 +317,11 @@ class Limits(Keys):
     """
 
     per_hour: types.Kills | None = None
-    """The most kills within any 60 minutes."""
+    """Maximum kills within any 60 minutes."""
     per_day: types.KillsADay | None = None
-    """The most kills within any 24 hours. At most 1000."""
+    """Maximum kills within any 24 hours. At most 1000."""
     concurrent: types.Kills | None = None
-    """The most kills in progress at once. A kill counts until its workload recovers or its deadline
+    """Maximum kills in progress at once. A kill counts until its workload recovers or its deadline
     passes."""
     unrecovered: types.Kills | None = None
     """Top level only. A workload that didn't recover by its deadline blocks kills in its namespace.
@@ -376,8 +376,8 @@ class Policy(Keys):
     clusters: tuple[types.Name, ...] = ()
     """Required with `target: etcd`: names of clusters in `etcd`."""
     components: tuple[Component, ...] = COMPONENTS
-    """With `target: controlPlane`: the components that may lose an instance. Of a scheduler or
-    controller manager, that is the one that leads."""
+    """With `target: controlPlane`: the components that may lose an instance. For a scheduler or
+    controller manager, that is the leader."""
     member: MemberRole = "any"
     """For pods, and for etcd with `kill`: which one to kill, by its role at that moment."""
     leader: LeaderKeys | None = None
@@ -702,7 +702,7 @@ class OptIn(Keys):
     """The value that opts in."""
     other_values: OtherValues = "veto"
     """What other values of the label mean: a `veto`, or nothing (`ignore`), for labels such as
-    `environment=test`. `chaosd.io/enabled` with any other value than `true` is always a veto."""
+    `environment=test`. `chaosd.io/enabled` with any value other than `true` is always a veto."""
 
     @property
     def labels(self) -> tuple[str, ...]:

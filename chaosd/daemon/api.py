@@ -328,7 +328,7 @@ class Api:
 
 
 def _busy() -> HTTPException:
-    detail = "another question is being answered: try again"
+    detail = "busy with another request: try again"
     return HTTPException(HTTPStatus.TOO_MANY_REQUESTS, detail, {"Retry-After": "1"})
 
 

@@ -146,7 +146,7 @@ def tell_loss(intent: Intent, workload: str, witnessed: Witnessed) -> Account:
 
 def _tell_abridged(intent: Intent, title: str) -> Account:
     dropped = "The ledger was full, and has dropped the measurements."
-    step = f"Next: read the whole result: chaosd history {intent.workload}"
+    step = f"Next: see the full result: chaosd history {intent.workload}"
     if assess_intent(intent).outcome is Outcome.FAILED:
         cost = f"It did not recover in time. {dropped}"
         return Account(Word.NOT_RECOVERED, title, cost, step, Tone.BAD)

@@ -145,8 +145,8 @@ def _advice(falls: Falls, victim: str | None) -> str:
     dependency = victim or "a service that ran on those nodes"
     if all(map(_has_only_errors, falls.hurt)):
         return (
-            f"Check whether it reconnects to {dependency}, and looks up its address again. nginx,"
-            " for one, resolves a name in proxy_pass only at its start."
+            f"Check whether it reconnects to {dependency}, and looks up its address again. For"
+            " example, nginx resolves a proxy_pass name only at startup."
         )
     if any(fall.restarts for fall in falls.hurt):
         return (
@@ -165,10 +165,10 @@ def describe_bystanders(bystanders: Bystanders | None) -> str:
         why = f" ({bystanders.why})" if bystanders else ""
         return f"Other workloads were not measured{why}."
     if not bystanders.watched:
-        return "Other workloads were not measured (there was no calm one to watch)."
+        return "Other workloads were not measured (none was stable enough to watch)."
     gap = f" Some workloads were not measured ({bystanders.why})." if bystanders.why else ""
     if not bystanders.hurt:
-        calm = "No other workload that was calm before lost readiness or restarted"
+        calm = "No other previously stable workload lost readiness or restarted"
         return f"{calm} ({bystanders.watched:,} watched). {describe_counted(bystanders)}{gap}"
     caution = "One kill alone may be a coincidence; `chaosd report` says whether it repeats."
     hurt = describe_hurt(bystanders)
@@ -178,7 +178,7 @@ def describe_bystanders(bystanders: Bystanders | None) -> str:
 def describe_hurt(bystanders: Bystanders) -> str:
     """Name the other workloads that were hurt, each with its symptom."""
     falls = [f"{hurt.workload} {_symptom([hurt])}" for hurt in bystanders.hurt]
-    more = f", and {bystanders.more:,} more were hurt" if bystanders.more else ""
+    more = f", and {bystanders.more:,} more were affected" if bystanders.more else ""
     return ", ".join(falls) + more
 
 

@@ -30,7 +30,7 @@ def unearned_reasons(
         last = next((kill for kill in reversed(counted) if kill.kind == kind), None)
         noun, plural = nouns(kind)
         if last is None:
-            why = f"it has met no {plural} in {EVIDENCE_SPAN.days} days"
+            why = f"it has had no {plural} in {EVIDENCE_SPAN.days} days"
         elif has_new_setup(last.revision, revision):
             why = f"its setup has changed since its last {noun}"
         elif last.outcome is Outcome.FAILED:
@@ -44,5 +44,5 @@ def unearned_reasons(
             why = f"its last {noun} showed only that it recovers; {step}"
         else:
             continue
-        return (Reason(Code.NOT_EARNED, f"it waits for a survived {noun}: {why}"),)
+        return (Reason(Code.NOT_EARNED, f"it must first survive one {noun}: {why}"),)
     return ()

@@ -42,5 +42,5 @@ def freeze_figures(pod: FrozenPod) -> str:
     elif pod.stayed:
         parts.append(f"the frozen pod stayed in its Service for all {in_seconds(pod.held)}")
     else:
-        parts.append("the frozen pod was not seen to leave its Service")
+        parts.append("the frozen pod was not seen leaving its Service")
     return ", and ".join(parts)

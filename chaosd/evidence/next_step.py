@@ -20,7 +20,7 @@ WAIT = "Next: wait for the result."
 
 def step_to_explain(target: str) -> str:
     """The next step after a refusal."""
-    return f"Next: see what is in the way: chaosd explain {target}"
+    return f"Next: see what blocks it: chaosd explain {target}"
 
 
 def describe_next_step(
@@ -52,12 +52,12 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
     if not outcome.has_passed:
         return "Next: repeat the test."
     if assessment.caveats:
-        return "Next: find out what got in the way, and repeat the test."
+        return "Next: find out what interfered, and repeat the test."
     if assessment.blind_spots:
         return _describe_blind_spots(assessment, workload)
     if not any(has_callers(kill, name) for name in assessment.trials):
         return "Not checked: workloads. Repeat the test on a node that runs some."
-    return "Nothing to fix was found."
+    return "Found nothing to fix."
 
 
 def _describe_fix(kill: Kill, fixes: Sequence[Fix], workload: str) -> str:

@@ -102,7 +102,7 @@ class Overview(Struct, frozen=True, rename="camel"):
         """The groups under their headings."""
         headings = (
             ("Can't be judged", self.unjudged),
-            ("Opted in, but never killed as they are", self.blocked),
+            ("Opted in, but currently never killed", self.blocked),
             ("Left out", self.left_out),
         )
         return [(heading, groups) for heading, groups in headings if groups]
@@ -120,7 +120,7 @@ class Overview(Struct, frozen=True, rename="camel"):
         if not self.with_risks:
             return None
         services = several(self.with_risks, "service")
-        return f"Besides, the nightly scan found risks in {services}: chaosd risks"
+        return f"The nightly scan also found risks in {services}: chaosd risks"
 
     @property
     def fixes_in_short(self) -> str | None:

@@ -60,7 +60,7 @@ TITLES = {
     SLOW_FAILOVER: "Find out why the failover was slow",
     NOT_SERVED: "Find out why its callers failed",
     PROBE_FAILED: "Find out why a probe failed",
-    FALLS_WITH_OTHERS: "Cope with the loss of a dependency's pod",
+    FALLS_WITH_OTHERS: "Tolerate the loss of a dependency's pod",
 }
 """What to do, by the code of a weakness."""
 PROBLEMS = {
@@ -85,7 +85,7 @@ PROBLEMS = {
     SLOW_FAILOVER: "Fails over slowly",
     NOT_SERVED: "Fails its callers",
     PROBE_FAILED: "Makes a probe fail",
-    FALLS_WITH_OTHERS: "Falls over with another workload",
+    FALLS_WITH_OTHERS: "Fails with another workload",
 }
 """What is wrong, by the same codes."""
 

@@ -84,10 +84,10 @@ def gap_reasons(
         return tuple(reasons)
     gap_ends = kill.at + min_gap.total_seconds()
     if now.timestamp() < gap_ends:
-        reasons.append(Reason(Code.MIN_GAP, f"{_time_left(gap_ends, now)} of the gap are left"))
+        reasons.append(Reason(Code.MIN_GAP, f"{_time_left(gap_ends, now)} left in the gap"))
     if kill.whole_at and now < kill.whole_at + policy.cooldown:
         left = _time_left((kill.whole_at + policy.cooldown).timestamp(), now)
-        reasons.append(Reason(Code.COOLDOWN, f"{left} of the cooldown are left"))
+        reasons.append(Reason(Code.COOLDOWN, f"{left} left in the cooldown"))
     return tuple(reasons)
 
 

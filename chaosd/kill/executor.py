@@ -208,7 +208,7 @@ def settle_without_leader(
     if step is None:
         return None
     if now <= step.strike_by + _IN_FLIGHT_GRACE and not call_off_detail(step):
-        return f"its {step.action} may still be on the way"
+        return f"its {step.action} may still be pending"
     fenced = target.fence(intent, step, now)
     if fenced.state is None:
         return fenced.detail or f"the outcome of its {step.action} is unknown"

@@ -174,11 +174,11 @@ def limit_warnings(configuration: Configuration, now: datetime) -> Iterator[str]
             asked = _scheduled_per_week(policy, now) * policy.fewest_pods / days
             limit = policy.limits.per_day
             if limit is not None and round(asked) > limit:
-                allowed = f"its limits.perDay lets {limit} through"
+                allowed = f"its limits.perDay allows {limit}"
                 yield f"{policy.name} asks for {asked:.0f} a day, {allowed}"
             total += asked if limit is None else min(asked, limit)
         limit = configuration.limits.per_day
         if limit is not None and round(total) > limit:
             what = "dry runs" if dry_run else "kills"
-            allowed = f"limits.perDay lets {limit} through"
+            allowed = f"limits.perDay allows {limit}"
             yield f"the policies ask for {total:.0f} {what} a day, {allowed}"

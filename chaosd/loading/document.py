@@ -39,14 +39,14 @@ _MERGE = f"{_TAG}merge"
 
 # PyYAML's errors differ only in their text. These patterns choose advice, and nothing else.
 _HINTS = {
-    r"character '`'": "remove the lines with ``` of Markdown, or quote a text that begins with `",
+    r"character '`'": "remove the lines with Markdown's ```, or quote text that begins with `",
     r"'\\t'": "indent with spaces, YAML forbids tabs",
     r"mapping values are not allowed": (
-        "check the indentation, and quote a text that holds a colon and a space"
+        "check the indentation, and quote text that contains a colon and a space"
     ),
     r"could not find expected ':'": "write a colon and a space after the key",
     r"cannot start any token|scanning an? (alias|anchor)|undefined alias": (
-        "quote a text that begins with one of * & ! % @ `"
+        "quote text that begins with one of * & ! % @ `"
     ),
     r"unknown escape": "write the text in single quotes, in which a backslash is a backslash",
     r"unexpected end of stream|scanning a quoted scalar": "close the quotes",
@@ -56,9 +56,9 @@ _HINTS = {
         "keep one document, and remove the line with ---. To check rendered manifests, run"
         " `chaosd check - < FILE`"
     ),
-    r"duplicate anchor": "give each anchor a name of its own",
-    r"unhashable key": "a key must be a text: write `key: value`",
-    r"tag": "remove the tag, and quote a text that begins with !",
+    r"duplicate anchor": "give each anchor a unique name",
+    r"unhashable key": "a key must be a string: write `key: value`",
+    r"tag": "remove the tag, and quote text that begins with !",
 }
 
 

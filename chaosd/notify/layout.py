@@ -15,7 +15,7 @@ from msgspec import Struct
 from chaosd.text import clipped, one_line
 
 MAX_PARTS = 12
-_CUT = "[The rest is cut. Run chaosd status and chaosd report.]"
+_CUT = "[Truncated. Run chaosd status and chaosd report.]"
 _OVERHEAD = 24
 """Characters that each part needs for its number, its block and line breaks."""
 _MIN_ROOM = 60

@@ -61,7 +61,7 @@ def check_backup(
     except OSError as error:
         is_full = error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
         outcome = Outcome.NO_SPACE if is_full else Outcome.UNREADABLE
-        detail = f"No copy of the backup can be made to restore it ({describe_os_error(error)})."
+        detail = f"The backup can't be copied for the restore ({describe_os_error(error)})."
     except KeyboardInterrupt:
         outcome = Outcome.INTERRUPTED
         detail = "The check was interrupted, so it says nothing about the backup."
@@ -78,12 +78,12 @@ def judge_contents(contents: Contents, request: Request, now: datetime) -> tuple
     if not contents.has_namespace:
         return Outcome.NOT_KUBERNETES, (
             f"The backup holds {several(contents.keys, 'key')}, but no namespace kube-system under"
-            f" {request.prefix}. It is of another etcd, or the API server uses another prefix."
+            f" {request.prefix}. It is from another etcd, or the API server uses another prefix."
         )
     if uid and request.cluster_uid and uid != request.cluster_uid:
         return Outcome.OTHER_CLUSTER, (
-            f"The backup is of another cluster. The UID of kube-system is {uid} in the backup, and"
-            f" {request.cluster_uid} in this cluster."
+            f"The backup is from another cluster. The UID of kube-system is {uid} in the backup,"
+            f" and {request.cluster_uid} in this cluster."
         )
     if age is not None and request.max_age and age > request.max_age:
         limit = render(request.max_age)

@@ -34,7 +34,7 @@ def judge_certificates(cluster: Cluster, now: datetime) -> Iterator[Finding]:
             cluster.unjudged.append(f"The caBundle of {about} has no readable certificate.")
         elif expires - now < EXPIRY_WARNING:
             what = f"its caBundle {_describe_expiry(expires, now)}"
-            advice = Advice(what, check="Renew the CA, and check what should have done that.")
+            advice = Advice(what, check="Renew the CA, and check why it wasn't renewed.")
             yield finding(cluster, CERTIFICATE, item, about, advice)
 
 

@@ -281,7 +281,7 @@ def _sign_in_names(workload: Workload, container: Container) -> str | None:
     if any(f"-{scraper}-" in f"-{container.image_name}-" for scraper in _SCRAPERS):
         return f"a second {container.image_name} would report all that it polls twice"
     if not _LOAD_GENERATORS.isdisjoint((*words, *container.command_line[:1])):
-        return f"a second {container.image_name} would double the load that it makes"
+        return f"a second {container.image_name} would double the load it generates"
     subcommands = takewhile(lambda word: not word.startswith("-"), container.command_line)
     if role := next((word for word in subcommands if word in _SINGLE_ROLES), None):
         return f"it runs as {role}, which suggests that there must be only one"

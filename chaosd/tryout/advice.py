@@ -16,12 +16,12 @@ from chaosd.text import as_sentence
 _INSTALL = "install chaosd to test it (docs/databases.md)"
 _AFTER_ROLLOUT = "try again after the rollout"
 _ASK_OWNER = "ask its owner whether that is still needed"
-_ASK_FOR_ROLE = "ask for the role edit in namespace {namespace}"
+_ASK_FOR_ROLE = "ask for the edit role in namespace {namespace}"
 _ANOTHER = "try another Deployment"
 _SEE_PODS = "kubectl get pods -n {namespace}"
 _STEPS = {
     Code.ALREADY_INSTALLED: (
-        "use it, so that its halts and windows hold:"
+        "use it, so that its halts and windows apply:"
         " chaosd attempt POLICY --target {workload} --verdict"
     ),
     Code.KEEPS_DATA: _INSTALL,
@@ -35,7 +35,7 @@ _STEPS = {
     Code.SEVERAL_BUDGETS: "let only one budget select its pods: kubectl get pdb -n {namespace}",
     Code.BAD_ANNOTATION: "correct the label or annotation",
     Code.WINDOW_CLOSED: "try again in its owner's hours",
-    Code.TOO_SLOW: "try again over a faster connection, with the role edit",
+    Code.TOO_SLOW: "try again over a faster connection, with the edit role",
     Code.FORBIDDEN: _ASK_FOR_ROLE,
     Code.UNREADABLE: "check your access: kubectl get namespace {namespace}",
     **dict.fromkeys((Code.VETOED, Code.ACTION_NOT_ACCEPTED, Code.DO_NOT_DISRUPT), _ASK_OWNER),
@@ -84,7 +84,7 @@ def choose_step(intent: Intent, assessment: Assessment, url_to_add: str | None) 
     if intent.result is Result.REFUSED:
         return "Next: try again when that no longer applies."
     if intent.verdict is not Verdict.RECOVERED:
-        return _as_next_step(f"see what became of its pods: {_SEE_PODS}", workload)
+        return _as_next_step(f"check its pods: {_SEE_PODS}", workload)
     if fixes := fixes_after(assessment):
         return describe_fix(fixes[0], patch="The patch is in `fixes`.")  # only JSON has this line
     if url_to_add:  # a tenant wrote it

@@ -134,5 +134,5 @@ class Run:
         for loop in self._loops:
             loop.stop()
         if any(intent.unsettled for intent in self._context.open_intents().values()):
-            self._warn("waiting for the answer to an eviction that may be on its way")
+            self._warn("waiting for the answer to an eviction that may be in flight")
             self.wait_for_attempt(SEND_WITHIN.total_seconds())

@@ -114,11 +114,11 @@ def _refusals(pod: Pod, budget: Budget) -> Iterator[Reason]:
         yield Reason(Code.DISRUPTION_BUDGET, detail)
         return
     if budget.stale:
-        detail = f"the status of budget {name} is of generation {observed}, its spec of"
+        detail = f"the status of budget {name} is at generation {observed}, its spec at"
         yield Reason(Code.BUDGET_STALE, f"{detail} {budget.generation}")
     disrupted = status.disrupted_pods or {}
     if pod.name in disrupted:
-        detail = f"budget {name} has granted this pod's eviction already"
+        detail = f"budget {name} has already granted this pod's eviction"
         yield Reason(Code.DISRUPTION_BUDGET, detail)
     charged = budget if isinstance(budget, _ChargedBudget) else None
     allowed = status.disruptions_allowed

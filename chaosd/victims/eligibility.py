@@ -312,7 +312,7 @@ def unhealthy_reasons(
     observed = workload.status.observed_generation
     generation = workload.generation
     if workload.reports and observed != generation:
-        detail = f"its status is of generation {observed}, its spec of {generation}"
+        detail = f"its status is at generation {observed}, its spec at {generation}"
         yield Reason(Code.STATUS_STALE, detail)
     if counts.rolling_out:
         yield Reason(Code.ROLLOUT, f"{counts.updated} of {desired} pods are updated")
@@ -357,4 +357,4 @@ def job_reasons(job: Workload, lost: int = 1, *, evicted: bool = True) -> Reason
         why = f"its backoffLimit is {limit}, and {failed} pods failed before"
     else:
         return ()
-    return (Reason(Code.JOB_WOULD_FAIL, f"Job {job.name} might fail for good: {why}"),)
+    return (Reason(Code.JOB_WOULD_FAIL, f"Job {job.name} might fail permanently: {why}"),)

@@ -145,7 +145,7 @@ TALOS = _row(
 KIND = _row("kind", _CONTAINER, _NOT_EC2, _needs(Feature.ETCD, "three control plane nodes"))
 WINDOWS = _row("Windows nodes", *_no_helpers("the helper runs on Linux only"), _NO_ETCD)
 VIRTUAL = _row(
-    "Virtual nodes", *_no_helpers("a virtual-kubelet node is no machine"), _NOT_EC2, _NO_ETCD
+    "Virtual nodes", *_no_helpers("a virtual-kubelet node isn't a machine"), _NOT_EC2, _NO_ETCD
 )
 _TEST_CLUSTER = _row(
     "chaosd's test cluster",

@@ -174,7 +174,7 @@ def _job_failure(workload: Workload, since: datetime) -> str | None:
         return None
     if (ended.last_transition_time or LONG_AGO) < since.replace(microsecond=0):
         return None
-    return _shorten(f"the Job has failed for good: {ended.reason}: {ended.message}")
+    return _shorten(f"the Job failed permanently: {ended.reason}: {ended.message}")
 
 
 def _is_serving(pod: Pod, min_ready: timedelta, now: datetime) -> bool:
@@ -189,7 +189,7 @@ def _closed_detail(workload: Workload, victim: Pod | None) -> str | None:
     if ended := ended_reason(workload, workload.desired):
         return ended.detail
     if workload.key.kind == BARE and (victim is None or victim.finished):
-        return "it was a bare pod, which nothing brings back"
+        return "it was a bare pod, which nothing recreates"
     return None
 
 

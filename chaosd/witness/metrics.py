@@ -88,7 +88,7 @@ def serve_metrics(host: str | None, port: int, read: Callable[[], Numbers]) -> I
     except OSError as error:
         raise Unusable(f"--listen: can't listen on port {port}: {error.strerror}") from None
     except UnicodeError:
-        raise Unusable("--listen: can't listen on that host: it is no name or address") from None
+        raise Unusable("--listen: can't listen on that host: not a name or an address") from None
     Thread(target=server.serve_forever, name="metrics", daemon=True).start()
     try:
         yield

@@ -85,7 +85,7 @@ rules:
     resources: [configmaps]
     resourceNames: [chaosd-history-0, chaosd-history-1, chaosd-history-2, chaosd-history-3, chaosd-history-4, chaosd-history-5, chaosd-history-6, chaosd-history-sums, chaosd-risks, chaosd-messages]
     verbs: [get, patch]
-  # For seeing that a new configuration is on its way.
+  # For seeing that a new configuration is pending.
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [chaosd-config]

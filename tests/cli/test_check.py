@@ -53,8 +53,8 @@ def test_a_valid_file_is_summed_up(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("changes", "says"),
     [
-        ("", "the policies ask for 70 dry runs a day, limits.perDay lets 20 through"),
-        (", limits: {perDay: 30}", "web asks for 70 a day, its limits.perDay lets 30 through"),
+        ("", "the policies ask for 70 dry runs a day, limits.perDay allows 20"),
+        (", limits: {perDay: 30}", "web asks for 70 a day, its limits.perDay allows 30"),
     ],
 )
 def test_a_limit_that_cuts_a_schedule_short_is_reported(

@@ -156,7 +156,7 @@ def test_the_placeholder_image_is_a_warning(output: str) -> None:
         "helm failed": ("\n", "empty: did the command before the pipe fail?"),
         "not YAML": (stream(config_map()) + "---\na: [\n", "not YAML"),
         "tab": ("apiVersion: v1\nmetadata:\n\tname: a\n", "line 3 has a tab"),
-        "Markdown": ("```yaml\napiVersion: v1\n```\n", "line 1 has the ``` of Markdown"),
+        "Markdown": ("```yaml\napiVersion: v1\n```\n", "line 1 has Markdown's ```"),
         "no-break space": ("apiVersion:\xa0v1\nkind: Pod\n", "line 1 has a no-break space"),
         "not a map": ("Error: no chart", "unknown key"),
         "no Deployment": (stream(config_map()), "no Deployment of chaosd"),

@@ -18,7 +18,7 @@ def test_check_describes_what_the_configuration_would_do(shop: Shop) -> None:
     """Permissions are fine, and each policy says what it would take down how often."""
     answer = shop.say("check", shop.file, "--cluster")
     assert answer.code == 0
-    assert "No permission that it needs is missing." in answer.out
+    assert "It has all the permissions it needs." in answer.out
     assert "web: kills one pod every 1h, within PodDisruptionBudgets" in answer.out
     assert "Candidates now: 1 of 2 workloads" in answer.out
     assert "mean: DRY RUN, would kill one pod" in answer.out

@@ -19,7 +19,7 @@ def test_a_halt_records_who_and_why_and_is_acknowledged(shop: Shop) -> None:
     before = shop.now
     answer = shop.say("halt", "--reason", "release 4.2")
     assert answer.code == 0
-    assert "nothing is killed until somebody runs `chaosd resume`" in answer.out
+    assert "nothing is killed until you run `chaosd resume`" in answer.out
     halt = shop.ledger().halt
     assert halt is not None
     assert (halt.who, halt.why) == ("ann@laptop", "release 4.2")
@@ -79,7 +79,7 @@ def test_halt_waits_for_a_kill_that_may_still_land(shop: Shop) -> None:
     answer = shop.say("halt", "--reason", "incident", "--timeout", 1)
     assert answer.code == 1
     assert f"{1:020x}" in answer.err
-    assert "The halt stays in force" in answer.err
+    assert "The halt stays active" in answer.err
     assert shop.ledger().halt is not None
 
 
@@ -248,7 +248,7 @@ def test_resume_where_only_policies_are_paused(shop: Shop) -> None:
     answer = shop.say("resume")
     assert answer.code == 0
     assert answer.out.splitlines() == [
-        "no halt of everything was in force: there was nothing to resume",
+        "no global halt was active: there was nothing to resume",
         "not resumed: policy mean, paused by bob@desk: noisy",
         "to resume policy mean: chaosd resume --policy mean",
     ]

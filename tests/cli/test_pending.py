@@ -42,7 +42,7 @@ def test_in_the_pod_it_says_what_the_config_map_will_change(
     file = mount(shop, DRY_RUN)
     text = " ".join(shop.say("status", CHAOSD_FILE=file).out.split())
     assert "every policy is a dry run" in text
-    assert f"on its way: ConfigMap chaosd-config in namespace chaosd {summary}" in text
+    assert f"is pending: ConfigMap chaosd-config in namespace chaosd {summary}" in text
 
 
 def test_nothing_is_reported_once_the_change_has_arrived(shop: Shop) -> None:
@@ -60,7 +60,7 @@ def test_on_a_laptop_it_says_that_the_leader_is_behind(shop: Shop) -> None:
     with leading(shop):
         status = shop.say("status", "-o", "json").json
     assert status["whyNot"] == "dryRun"
-    assert status["pendingChange"].startswith("the leader uses another configuration")
+    assert status["pendingChange"].startswith("the leader uses a different configuration")
 
 
 def test_without_the_permission_it_says_that_it_cannot_know(shop: Shop) -> None:

@@ -54,7 +54,7 @@ def test_it_says_why_a_service_is_never_killed(shop, ask):
         "starting": None,
         "single": "tooFewReplicas",
     }
-    assert "never killed as they are: 1 with a bad annotation, 1 whose budget" in words(ask())
+    assert "currently never killed: 1 with a bad annotation, 1 whose budget" in words(ask())
     assert "1 whose budget allows nothing: shop/Deployment/api" in words(ask("shop"))
     bypassing = LIVE.replace("    action: evict", "    pdb: bypass\n    action: evict")
     assert spared(ask("-o", "json", file=bypassing))["api"] is None

@@ -117,7 +117,7 @@ def test_without_a_ledger_every_taint_is_a_stray(shop: Shop) -> None:
     assert answer.code == 0
     assert [(item["node"], item["intent"]) for item in answer.json["undone"]] == [("node-a", ID)]
     assert answer.json["owed"] == []
-    assert "every taint of chaosd counts as stray" in answer.err
+    assert "every chaosd taint counts as stray" in answer.err
 
 
 @pytest.mark.parametrize("fresh", [True, False])

@@ -210,7 +210,7 @@ def test_queries_that_cost_api_requests_are_limited(tmp_path: Path) -> None:
         with result.web.api.question:
             busy = result.get("/api/v1/explain", **EXPLAINED)
         assert result.daemon.total("chaosd_api_requests_total") == before
-    assert "another question" in problem(busy, 429)["detail"]
+    assert "busy with another request" in problem(busy, 429)["detail"]
     assert busy.headers["retry-after"] == "1"
 
 

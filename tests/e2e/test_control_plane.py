@@ -135,7 +135,7 @@ def test_one_of_two_api_servers_is_crashed_once_and_its_client_is_named(
     (pod,) = cluster.ready_pods(chaosd.shop, f"app={FRAGILE.name}", 1)
     ready = next(item for item in pod["status"]["conditions"] if item["type"] == "Ready")
     ready_since = datetime.fromisoformat(ready["lastTransitionTime"])
-    assert ready_since >= datetime.fromisoformat(kill["at"]), "the client never lost its readiness"
+    assert ready_since >= datetime.fromisoformat(kill["at"]), "the client never lost readiness"
     hurt = [item["workload"] for item in kill["shown"]["bystanders"]["hurt"]]
     assert hurt == [FRAGILE.key(chaosd.shop)]
     assert kill["shown"]["bystanders"]["watched"] >= 2

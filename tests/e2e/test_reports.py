@@ -151,7 +151,7 @@ def test_status_reports_a_pending_configuration_change(chaosd: Release) -> None:
         done = chaosd.run("status")
         text = " ".join((done.stdout + done.stderr).split())
         if "dry run" in text:
-            assert "on its way" in text
+            assert "a change is pending" in text
         return "dry run" not in text
 
     until(is_live, "the new configuration", PATIENCE)

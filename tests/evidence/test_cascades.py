@@ -53,5 +53,5 @@ def test_a_placebo_run_counts_when_its_own_fall_would_be_a_weakness() -> None:
 def test_no_workload_is_cleared_without_a_read() -> None:
     for unmeasured in (None, Bystanders(), Bystanders(why="namespace shop could not be read")):
         assert describe_bystanders(unmeasured).startswith("Other workloads were not measured")
-    assert describe_bystanders(kill(None)).startswith("No other workload that was calm before")
+    assert describe_bystanders(kill(None)).startswith("No other previously stable workload")
     assert describe_bystanders(kill(DAY)).startswith(f"At the same time, {API} restarted.")

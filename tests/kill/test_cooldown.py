@@ -114,8 +114,8 @@ def test_reasons_say_what_is_left_and_what_to_do() -> None:
     ledger = healed(led(), intent(), NOW + SECOND)
     reasons = gap_reasons(ledger, policy(cooldown=90 * SECOND), WEB, NOW + SECOND, HOUR)
     assert [reason.detail for reason in reasons] == [
-        "59m59s of the gap are left",
-        "90s of the cooldown are left",
+        "59m59s left in the gap",
+        "90s left in the cooldown",
     ]
     [unrecovered] = gap_reasons(stuck(), policy(), WEB, NOW + DAY)
     assert unrecovered.detail.endswith(f"did not recover: chaosd forgive {WEB}")

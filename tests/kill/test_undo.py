@@ -70,7 +70,7 @@ def test_a_taint_under_way_is_fenced_first(when: str) -> None:
     assert step is not None
     scene.clock.advance(step.strike_by - scene.now() + timedelta(seconds=1))
     waiting = undo()
-    assert [*waiting.values()] == ["its taint may still be on the way"]
+    assert [*waiting.values()] == ["its taint may still be pending"]
     scene.clock.advance(timedelta(seconds=30))
     assert (undo(), taints(scene)) == ({}, [])
     item = scene.cluster.get("nodes", "", "n1")

@@ -274,7 +274,7 @@ def test_a_path_without_a_file(tmp_path: Path) -> None:
         (b"\x7fELF\x02\x01\x01\x00\x00\xff", 1, "save the file as UTF-8"),
         (b"\xff\xfep\x00o", 1, "save the file as UTF-8"),
         (b"dryRun:\xc2\xa0true\npolicies: []", 2, "line 1 has a no-break space"),
-        (b"```yaml\npolicies: []\n```", 1, "remove the lines with ``` of Markdown"),
+        (b"```yaml\npolicies: []\n```", 1, "remove the lines with Markdown's ```"),
         (b"policies: []\ncluster: \x07", 2, "which YAML forbids"),
         (b"policies: " + b"[" * 900 + b"]" * 900, None, "nested too deep"),
         (b"policies: [" + b"x, " * 20_000 + b"]", None, "more than 20000 keys and values"),

@@ -130,7 +130,7 @@ OTHER_PORT = [{"name": "http", "port": 81, "targetPort": PORT, "protocol": "TCP"
         (another_pod, "not this workload's pods"),
         (an_address_without_a_pod, "not this workload's pods"),
         (its_pod_at_another_address, "not this workload's pods"),
-        (its_pod_at_another_port, "another port than"),
+        (its_pod_at_another_port, "a port other than"),
         (too_many_endpoints, "too many endpoints"),
         (service_with(selector={"app": "bank"}), "the selector of Service web changed"),
         (service_with(selector={"app": "nothing"}), "the selector of Service web changed"),

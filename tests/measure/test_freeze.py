@@ -155,12 +155,12 @@ def test_a_spoiled_measurement_is_inconclusive() -> None:
     for observed, why in (
         (replace(hung, controls=controls), "could not reach the untouched pods"),
         (replace(hung, tries=early), "failed before the kill"),
-        (replace(observe(4), tries=gap), "could not try it all the time"),
+        (replace(observe(4), tries=gap), "checks of it had gaps"),
     ):
         check, shown = judge(observed)
         assert (check.served, shown.freeze and shown.freeze.callers_failed) == (NOT_MEASURED, None)
         assert why in check.why
-        assert check.was_slow is ("all the time" in why)
+        assert check.was_slow is ("had gaps" in why)
 
 
 def test_few_requests_to_one_of_many_pods_do_not_prove_survival() -> None:

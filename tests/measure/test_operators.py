@@ -166,7 +166,7 @@ def test_siblings_share_the_cooldown() -> None:
     process.attempt()
     label(scene, SECOND, ROLE, "master")
     scene.run(120)
-    assert "of the cooldown are left" in refusal(process)
+    assert "left in the cooldown" in refusal(process)
 
 
 def cert_manager(**keys: Any) -> tuple[Scene, list[str]]:

@@ -136,9 +136,9 @@ def test_failures_without_a_control_are_inconclusive(seen: dict[str, Any], why: 
     {
         "gap in the requests": (
             {"tries": [attempt for attempt in tries() if not 1 < attempt.at < 3]},
-            "all the time",
+            "had gaps",
         ),
-        "requests end early": ({"tries": tries(end=10)}, "all the time"),
+        "requests end early": ({"tries": tries(end=10)}, "had gaps"),
         "not recovered": ({"recovered_at": None, "tries": tries(end=61)}, "not back"),
         "no serving endpoint": (
             {"snapshots": snapshots(lambda at: 2 < at < 9)},
@@ -164,11 +164,11 @@ def test_failures_without_a_control_are_inconclusive(seen: dict[str, Any], why: 
         ),
         "snapshots end early": (
             {"method": Method.ENDPOINTS, "snapshots": snapshots(end=2)},
-            "could not be read",
+            "could not always be read",
         ),
         "gap in the snapshots": (
             {"method": Method.ENDPOINTS, "snapshots": snapshots()[:12] + snapshots()[-5:]},
-            "could not be read",
+            "could not always be read",
         ),
     },
 )

@@ -111,7 +111,7 @@ def test_a_failed_request_is_followed_by_a_quick_one() -> None:
 @pytest.mark.slow
 def test_requests_are_few_and_each_follows_an_answer_on_its_connection() -> None:
     check = Check(seconds=3)
-    assert "not seen to begin its shutdown" in check.run()
+    assert "not seen starting to shut down" in check.run()
     assert (check.server.slow_requests, check.server.most_in_flight) == (MAX_REQUESTS, 2)
     assert {tuple(paths) for paths in check.server.paths} == {("/ready",), ("/ready", "/slow")}
 

@@ -83,7 +83,7 @@ def test_a_user_without_the_role_root_and_a_rotated_password(
     member = etcd.members[0]
     cluster = as_user(etcd, "chaosd", file)
     etcd.etcdctl(ROOT, "user", "add", f"chaosd:{PASSWORD}", member=member)
-    with pytest.raises(Forbidden, match="the user needs the role root"):
+    with pytest.raises(Forbidden, match="the user needs the root role"):
         gateway.snapshot(cluster, member.client_url, PATIENT, lambda _: None)
     etcd.etcdctl(ROOT, "user", "grant-role", "chaosd", "root", member=member)
     assert gateway.read_member(cluster, member.client_url, PATIENT).error == ""

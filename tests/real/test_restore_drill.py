@@ -91,7 +91,7 @@ def others(good: bytes, tmp_path_factory: pytest.TempPathFactory) -> dict[str, b
         etcdctl(url, "put", "/vault/key", SECRET)
         snapshots["of an application"] = save(url, folder / "2")
         etcdctl(url, "put", key, json.dumps({"metadata": {"uid": OTHER_UID}}))
-        snapshots["of another cluster"] = save(url, folder / "3")
+        snapshots["from another cluster"] = save(url, folder / "3")
         put_lease(url, "kube-scheduler", datetime.now(UTC) - timedelta(days=3))
         put_lease(url, "operator", datetime.now(UTC))
         snapshots["old, beside a wrong clock"] = save(url, folder / "clock")
@@ -153,7 +153,7 @@ def test_a_good_backup_is_this_clusters_and_recent(checker: Checker, good: bytes
 def test_a_real_backup_of_another_cluster_is_named(checker: Checker, good: bytes) -> None:
     code, text = checker.run(gzip.compress(good, 1), f"--cluster-uid={OTHER_UID}")
     assert code == 1
-    assert text.startswith("NOT PASSED (otherCluster). The backup is of another cluster.")
+    assert text.startswith("NOT PASSED (otherCluster). The backup is from another cluster.")
 
 
 def with_digest(database: bytes) -> bytes:
@@ -201,7 +201,7 @@ def test_each_damage_has_its_answer(checker: Checker, good: bytes, name: str) ->
     [
         ("no keys", bz2.compress, "empty", "holds no keys"),
         ("of an application", lzma.compress, "notKubernetes", "holds 1 key,"),
-        ("of another cluster", zipped, "otherCluster", OTHER_UID),
+        ("from another cluster", zipped, "otherCluster", OTHER_UID),
         ("encrypted", bytes, "unverified", "encrypted, so its cluster is unknown"),
         ("with users", bytes, "unverified", "authentication is on"),
     ],

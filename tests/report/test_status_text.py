@@ -141,7 +141,7 @@ def test_tables_show_policies_limits_and_kills() -> None:
         ["web", "kill pod", "open", "-", "killed 34s ago"],
         ["dry", "kill pod, dry run", "closed until 22:00:00", "-", "skipped now"],
     ]
-    assert section(text, "LIMITS")[1] == ["all together", "kills per hour", "1 of 6"]
+    assert section(text, "LIMITS")[1] == ["all policies", "kills per hour", "1 of 6"]
     _, (*columns, outcome), *wrapped = section(text, "LAST KILLS")
     assert columns == ["10:00:00", "web", "shop/web-7f9c-x2k4p"]
     assert " ".join((outcome, *(line for (line,) in wrapped))) == (

@@ -74,10 +74,10 @@ def test_a_member_that_never_starts_is_reported_with_its_output(tmp_path: Path) 
     program = script(tmp_path / "etcd", text)
     with started(tmp_path, "--scenario=etcd", f"--etcd={program}", "--speed=20") as process:
         assert process.stdout is not None
-        assert any("keeps ending before it is healthy" in line for line in process.stdout)
+        assert any("keeps exiting before it is healthy" in line for line in process.stdout)
         assert any("no such flag: --name=etcd-" in line for line in process.stdout)
         process.terminate()
-        assert "keeps ending" not in process.stdout.read()
+        assert "keeps exiting" not in process.stdout.read()
         assert process.wait(PATIENCE) == 0
 
 

@@ -25,7 +25,7 @@ from tests.support.waiting import PATIENCE, until
 
 CONTEXT = "chaosd-sandbox"
 WEB = ("try", "deployment/web", "-n", "shop")
-QUESTION = "Type the context's name"
+QUESTION = "Type the context name"
 EDIT = (
     Denial(resource="nodes"),
     Denial(resource="pods/status"),

@@ -85,7 +85,7 @@ def test_a_failed_search_for_an_installed_chaosd_stops_it(laptop: Laptop) -> Non
     [
         (WEB, f"without a terminal, add --confirm {CONTEXT}"),
         ((*WEB, "--confirm", "production"), "but the context is"),
-        ((*WEB, "--url", "shop"), "write a whole URL"),
+        ((*WEB, "--url", "shop"), "write a full URL"),
         ((*WEB, "--url", ""), "it is empty"),
         (("try", "web", "-n", "shop"), "write it like deployment/web"),
         (("try", "deployment/a,b", "-n", "shop"), "is not a workload"),

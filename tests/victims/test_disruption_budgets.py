@@ -35,16 +35,16 @@ SEVERAL = "severalBudgets: budgets all, web all cover it, and the Eviction API t
         ),
         "granted already": (
             [budget(disrupted_pods=frozenset({"web-1"}))],
-            ["disruptionBudget: budget web has granted this pod's eviction already"],
+            ["disruptionBudget: budget web has already granted this pod's eviction"],
         ),
         "granted to a sibling": ([budget(disrupted_pods=frozenset({"web-2"}))], []),
         "stale": (
             [budget(generation=2)],
-            ["budgetStale: the status of budget web is of generation 1, its spec of 2"],
+            ["budgetStale: the status of budget web is at generation 1, its spec at 2"],
         ),
         "never observed": (
             [budget(observed_generation=0)],
-            ["budgetStale: the status of budget web is of generation 0, its spec of 1"],
+            ["budgetStale: the status of budget web is at generation 0, its spec at 1"],
         ),
         "sync failed": (
             [budget(disruptions_allowed=0, observed_generation=0, sync_failed="no scale")],
@@ -59,7 +59,7 @@ SEVERAL = "severalBudgets: budgets all, web all cover it, and the Eviction API t
             [
                 SEVERAL,
                 f"{NEEDS} 3 currently",
-                "budgetStale: the status of budget all is of generation 1, its spec of 2",
+                "budgetStale: the status of budget all is at generation 1, its spec at 2",
             ],
         ),
     },

@@ -79,7 +79,7 @@ def test_opting_in(labels: dict[str, str], opt_in: OptIn, expected: list[str]) -
             [
                 (
                     "locked: it carries the taint chaosd.io/drain for intent 9f2c;"
-                    " chaosd undo n1 takes it off"
+                    " chaosd undo n1 removes it"
                 )
             ],
         ),
@@ -88,20 +88,20 @@ def test_opting_in(labels: dict[str, str], opt_in: OptIn, expected: list[str]) -
             [
                 (
                     "locked: it carries the taint chaosd.io/drain for no intent;"
-                    " kubectl taint node n1 chaosd.io/drain- takes it off"
+                    " kubectl taint node n1 chaosd.io/drain- removes it"
                 )
             ],
         ),
         "Karpenter taint": (
             {"taints": (Taint("karpenter.sh/disrupted", "", "NoSchedule"),)},
-            ["unschedulable: its taint karpenter.sh/disrupted says that it is about to go"],
+            ["unschedulable: its taint karpenter.sh/disrupted marks it for removal"],
         ),
         "spot interruption": (
             {"taints": (Taint("aws-node-termination-handler/spot-itn", "1", "NoExecute"),)},
             [
                 (
-                    "unschedulable: its taint aws-node-termination-handler/spot-itn says that it is"
-                    " about to go"
+                    "unschedulable: its taint aws-node-termination-handler/spot-itn marks it for"
+                    " removal"
                 )
             ],
         ),
@@ -155,19 +155,19 @@ def test_a_young_or_unhealthy_node_is_still_selected() -> None:
         (
             Action.DRAIN,
             NodeRules(),
-            ["controlPlane: a node of the control plane, spared unless node.controlPlane is true"],
+            ["controlPlane: a control plane node, spared unless node.controlPlane is true"],
         ),
         (Action.DRAIN, NodeRules(control_plane=True), []),
         (Action.REBOOT, NodeRules(control_plane=True), []),
         (
             Action.TERMINATE,
             NodeRules(control_plane=True),
-            ["controlPlane: a node of the control plane, which is never terminated"],
+            ["controlPlane: a control plane node, which is never terminated"],
         ),
         (
             Action.TERMINATE,
             NodeRules(),
-            ["controlPlane: a node of the control plane, which is never terminated"],
+            ["controlPlane: a control plane node, which is never terminated"],
         ),
     ],
 )

@@ -214,7 +214,7 @@ def test_a_kill_under_way_is_fenced_before_it_is_undone() -> None:
     undo = partial(put_back, scene.store(), scene.clock, targets, "ann", intents)
     undo()
     scene.clock.advance(timedelta(seconds=10))
-    assert [why.rpartition(" may ")[2] for why in undo().values()] == ["still be on the way"]
+    assert [why.rpartition(" may ")[2] for why in undo().values()] == ["still be pending"]
     scene.clock.advance(timedelta(seconds=30))
     assert (undo(), only(scene).unsettled) == ({}, None)
 

@@ -71,7 +71,7 @@ def test_a_pod_that_is_fine_has_no_reasons() -> None:
             {"priority_class": "system-node-critical"},
             ["criticalPriority: its priority class is system-node-critical"],
         ),
-        "no controller": ({"owner": None}, ["noController: nothing would bring it back"]),
+        "no controller": ({"owner": None}, ["noController: nothing would recreate it"]),
         "do-not-disrupt": (
             {"annotations": {"karpenter.sh/do-not-disrupt": "true"}},
             ["doNotDisrupt: the pod says karpenter.sh/do-not-disrupt: true"],

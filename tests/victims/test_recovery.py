@@ -127,7 +127,7 @@ def test_custom_kinds_must_return_to_their_earlier_count() -> None:
         (workload("Job", finished=True), "it has finished"),
         (workload("CronJob", finished=True), "no Job of it is active"),
         (workload("Job", suspended=True), "it is suspended"),
-        (bare_pod(), "it was a bare pod, which nothing brings back"),
+        (bare_pod(), "it was a bare pod, which nothing recreates"),
     ],
 )
 def test_when_an_intent_is_closed(of: Workload | None, detail: str) -> None:

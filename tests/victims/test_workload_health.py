@@ -12,7 +12,7 @@ from tests.victims.subjects import custom, texts, workload
     ("kind", "changes", "expected"),
     [
         ("Deployment", {}, []),
-        ("Deployment", {"observed_generation": 3}, ["statusStale: its status is of generation 3"]),
+        ("Deployment", {"observed_generation": 3}, ["statusStale: its status is at generation 3"]),
         ("Deployment", {"ready": 2}, ["notAllReady: 2 of 3 pods Ready"]),
         ("Deployment", {"ready": 2, "replicas": 2}, ["notAllReady: 2 of 3 pods Ready"]),
         ("Deployment", {"updated": 1}, ["rollout: 1 of 3 pods are updated"]),
@@ -52,7 +52,7 @@ from tests.victims.subjects import custom, texts, workload
             {"observed_generation": 3, "ready": 1, "updated": 2, "deleting": True},
             [
                 "terminating: it is being deleted",
-                "statusStale: its status is of generation 3",
+                "statusStale: its status is at generation 3",
                 "rollout: 2 of 3 pods are updated",
                 "notAllReady: 1 of 3 pods Ready",
             ],

@@ -149,7 +149,7 @@ def check_cut(shown: Shown, workload: str) -> ServiceCheck:
     cut = shown.cut
     if cut is None:  # an older chaosd has stored the record again
         is_doubted = check.served is Served.YES
-        return not_measured(check, "what the cut did is no longer known") if is_doubted else check
+        return not_measured(check, "the cut's result is no longer known") if is_doubted else check
     due = shown.cut_pod.well_by if shown.cut_pod else cut.well_by
     witnessed = shown.witnesses.get(workload)
     if witnessed and due is not None and check.served is not Served.NO:
@@ -168,9 +168,9 @@ def with_effect(check: ServiceCheck, cut: CutOff) -> ServiceCheck:
             CheckCause.NO_PACKETS,
         )
     if cut.packets is None and check.served is Served.NO:
-        return not_measured(check, f"{check.why}, but the cut was not seen to drop a packet")
+        return not_measured(check, f"{check.why}, but no dropped packet was seen")
     if check.served is Served.YES and not (cut.packets and cut.is_complete):
-        return not_measured(check, "the cut was not seen to last for its hold")
+        return not_measured(check, "the cut may not have lasted its full hold")
     return check
 
 
@@ -203,7 +203,7 @@ def _describe(cut: CutOff, pod: CutPod | None, check: ServiceCheck) -> str:
     elif check.served is Served.NO:
         result = f"stayed broken after {name}: {check.why}"
     elif pod is None or pod.well_after is None:
-        result = f"was well in time after {name}"
+        result = f"recovered in time after {name}"
     elif pod.well_after:
         result = f"had its pod back {in_seconds(pod.well_after)} after {name}"
     else:
@@ -212,7 +212,7 @@ def _describe(cut: CutOff, pod: CutPod | None, check: ServiceCheck) -> str:
 
 
 def _figures(pod: CutPod) -> Iterator[str]:
-    readiness = "lost its readiness" if pod.unready else "stayed Ready"
+    readiness = "lost readiness" if pod.unready else "stayed Ready"
     yield f"the pod {readiness}, with {several(pod.restarts, 'restart')}"
     if pod.requests:
         yield describe_requests(pod)

@@ -148,7 +148,7 @@ class FrontDoorCheck(ServingCheck):
         if door.served is Served.YES:
             text += f" (stopping up to {door.pods / 2:g} s too early could be missed)"
         elif door.served is not Served.NO:
-            text += f", which decides nothing: {door.why}"
+            text += f", which is inconclusive: {door.why}"
         yield text
 
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:

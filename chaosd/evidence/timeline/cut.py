@@ -75,14 +75,14 @@ def _well_again(check: ServiceCheck, pod: CutPod, ended: float) -> Entry:
     if check.served is Served.NO:
         limit = (Mark(Shape.LIMIT, pod.well_by, pod.well_by),)
         when = f"not {by_time(pod.well_by)}"
-        return Row("well", "Well again", when, limit, Tone.BAD, as_sentence(check.why))
+        return Row("well", "Pod recovered", when, limit, Tone.BAD, as_sentence(check.why))
     if check.served is not Served.YES:
         return Unmeasured("whether it comes back from a cut", check.why)
     if pod.well_after is None:
-        return Unmeasured("how soon it was well again", "chaosd could not read the pod for a while")
+        return Unmeasured("how soon it recovered", "chaosd could not read the pod for a while")
     at = ended + pod.well_after
     note = f"That is {in_seconds(pod.well_after)} after the cut ended."
-    return Row("well", "Well again", by_time(at), point(at), Tone.GOOD, note)
+    return Row("well", "Pod recovered", by_time(at), point(at), Tone.GOOD, note)
 
 
 def describe_requests(pod: CutPod) -> str:

@@ -70,7 +70,7 @@ class ServiceRows:
 
     def _left_service(self) -> Entry:
         if self._moments.left is None:
-            return self._context.missing("when it left its Service", "it was not seen to leave")
+            return self._context.missing("when it left its Service", "it was not seen leaving")
         return seen_row("left", "Left its Service", self._moments.left)
 
     def _why_not_followed(self, otherwise: str) -> str:
@@ -84,7 +84,7 @@ class ServiceRows:
         if moments.accepted is not None:
             yield self._last_connection(moments.accepted)
         elif self._facts.removes_pod:
-            why = self._why_not_followed(self._shown.blind or "the pod was not tried")
+            why = self._why_not_followed(self._shown.blind or "the pod wasn't checked")
             yield self._context.missing("the last connection accepted", why)
         yield self._left_service()
         if moments.ended is not None:
@@ -103,7 +103,7 @@ class ServiceRows:
         moments = self._moments
         if moments.successor is None:
             why = self._why_not_followed("no new pod was seen Ready in its Service")
-            yield self._context.missing("when the successor was Ready", why)
+            yield self._context.missing("when the new pod was Ready", why)
             return
         is_early = READY_TOO_EARLY in self._weaknesses
         tone = Tone.BAD if is_early else Tone.GOOD
@@ -118,7 +118,7 @@ class ServiceRows:
             at = recovered
         yield Row("successor", "Successor Ready", when, point(at), tone, note)
         if is_early and moments.serving is not None:
-            yield seen_row("serving", "Successor first answered", moments.serving)
+            yield seen_row("serving", "New pod first answered", moments.serving)
 
     def _requests(self, label: str) -> Entry:
         workload = self._workload
@@ -145,7 +145,7 @@ class ServiceRows:
             label = "No serving pod"
         note = as_sentence(figures(check))
         if check.served is Served.NOT_MEASURED:
-            note += f" That decides nothing, because {check.why}."
+            note += f" That is inconclusive, because {check.why}."
         if not is_own and moments.hit is not None:
             note += f" Its first pod was evicted {by_time(moments.hit)}."
         good = Tone.GOOD if check.served is Served.YES and not has_failed else Tone.NEUTRAL

@@ -28,7 +28,7 @@ _MIN_UNREADY_READS = 3
 _MAX_READ_GAP = 10.0
 _TIMEOUTS = (
     "Give every call to {0} a timeout of a second or two, for connecting and for each answer, and"
-    " fail the request when it is over."
+    " fail the request when it expires."
 )
 _DNS_TIMEOUTS = (
     "Many clients' timeouts don't cover a lookup. Shorten the option timeout in the pod's"
@@ -163,7 +163,7 @@ def _judge(span: Span, watched: Watched, due: float) -> tuple[Served, Why | None
 def _judge_unready(watched: Watched, due: float, later: str) -> tuple[Served, Why]:
     around = (state for state in watched.states if abs(state.at - due) <= _MAX_READ_GAP)
     if sum(not state.is_ready for state in around) < _MIN_UNREADY_READS:
-        return Served.NOT_MEASURED, Why(f"the pod lost its readiness for a moment {later}")
+        return Served.NOT_MEASURED, Why(f"the pod briefly lost readiness {later}")
     return Served.NO, Why(f"the pod was not Ready {later}")
 
 
@@ -220,7 +220,7 @@ def _check_liveness(watched: Watched, dependency: str) -> Shown:
     code = LIVENESS_NEEDS_DEPENDENCY
     if watched.states[-1].liveness_kills:
         seen = (
-            f"its liveness probe had a pod restarted that was cut off from {dependency}, so a real"
+            f"its liveness probe restarted a pod that was cut off from {dependency}, so a real"
             " outage could restart all its pods (this depends on the load)"
         )
         fix = f"{_fix_hangs(dependency)} {_FIX_LIVENESS.format(dependency)}"

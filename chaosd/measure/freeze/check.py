@@ -190,7 +190,7 @@ def _check(
     if late and not has_strays and counted[-len(late) :] != late:
         return replace(check, why="chaosd could not reach the untouched pods either"), None
     if not is_covered:
-        return replace(check, why="chaosd could not try it all the time", was_slow=True), None
+        return replace(check, why="chaosd's checks of it had gaps", was_slow=True), None
     check = replace(check, seconds=round(last - hold.began, 1))
     # The last requests to the frozen pod don't fail: they are answered after the thaw.
     clean = sum(last < tried.at < hold.ended - SLACK for tried in tries)

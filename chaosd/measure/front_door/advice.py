@@ -25,7 +25,7 @@ from chaosd.measure.shutdown.sleep import plain_sleep, suggest_pod_sleep, with_n
 _CHEAP_SLEEP = 30
 _COST = "Every rollout and drain then waits that long for each pod, and a spot node may not wait."
 _NO_MEMORY = (
-    "If requests still fail for as long, sleep no longer: the balancer may learn only from its"
+    "If failures last just as long, don't add more sleep: the balancer may learn only from its"
     " health checks."
 )
 _HEALTH_CHECKS = (

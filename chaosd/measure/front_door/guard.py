@@ -57,7 +57,7 @@ def plain_path(path: str | None) -> str:
     if path is None:
         raise NotChecked(f"it has no {CHECK_PATH}", DoorCause.NO_PATH)
     if not (is_path(path) and _PLAIN_PATH.fullmatch(path)):
-        raise NotChecked(f"the path in {CHECK_PATH} has dots or signs that a proxy may interpret")
+        raise NotChecked(f"the path in {CHECK_PATH} has dots or symbols that a proxy may interpret")
     return path
 
 

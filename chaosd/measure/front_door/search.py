@@ -158,7 +158,7 @@ class Search:
 
     def _require_all_namespaces(self) -> None:
         if not self._plan.reads_all_namespaces:
-            why = "a rival route may be in a namespace that chaosd doesn't read"
+            why = "another route may be in a namespace that chaosd doesn't read"
             raise NotChecked(why, DoorCause.UNCLEAR_ROUTE)
 
     def _rule_out_rivals(self, way: Way, path: str, namespace: str | None) -> None:

@@ -160,7 +160,7 @@ def _check_by_tries(check: ServiceCheck, serving: Serving, observed: Observed) -
             check, f"failures were too close to {observed.limit.seconds:g} s to tell"
         )
     if not _is_covered(observed):
-        return _too_slow(check, "chaosd could not try it all the time")
+        return _too_slow(check, "chaosd's checks of it had gaps")
     return _pass_if_answered(check, serving, observed)
 
 
@@ -353,7 +353,7 @@ def _pass_if_observed(check: ServiceCheck, serving: Serving, observed: Observed)
     ]
     for earlier, later in pairwise(times):  # later, reads come less often on purpose
         if later - earlier > MAX_SNAPSHOT_GAP + (later - observed.kills[0].known) / 10:
-            return _too_slow(check, "its endpoints could not be read all the time")
+            return _too_slow(check, "its endpoints could not always be read")
     answers_seen = check.method is Method.PATH and observed.recovered_at <= tried_until
     if serving.unprobed and not answers_seen:
         return _not_measured(check, f"a new pod may answer with errors, because {serving.unprobed}")

@@ -178,7 +178,7 @@ class Destination:
         pods = (*(pod for _, pod in self._gone.values()), *self._known.values())
         why = why_not_dialed(service, self.endpoints, pods)
         if any(name == served.port_name and port != served.port for name, port in self.ports):
-            why = why or f"also leads to another port than {served.port}"
+            why = why or f"also leads to a port other than {served.port}"
         return blame_service(service.name, why) if why else None
 
     @property

@@ -48,7 +48,7 @@ class PodExit(Struct, frozen=True):
 def evaluate_ending(pod: ServingPod, grace: float, ending: PodExit) -> Shown:
     """Evaluate how a pod ended, given ``grace`` seconds to stop."""
     if ending.ended is None:
-        return Shown(unknown={IGNORES_SIGTERM: "it was not seen to end"})
+        return Shown(unknown={IGNORES_SIGTERM: "its exit was not seen"})
     if ending.ended < grace:
         return Shown(passed={IGNORES_SIGTERM: f"it ended within {math.ceil(ending.ended)} s"})
     ends = {status.name: status.state.terminated for status in ending.statuses}

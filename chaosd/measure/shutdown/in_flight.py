@@ -116,7 +116,7 @@ def evaluate_requests(
             )
             return Shown((Weakness(CUTS_REQUESTS, seen, _FINISH_REQUESTS),))
     if stopping is None or stopping < stop.sent:
-        why = why or "the pod was not seen to begin its shutdown while a slow request was in flight"
+        why = why or "the pod was not seen starting to shut down while a slow request was in flight"
         return Shown(unknown={CUTS_REQUESTS: why})
     held = [request for request in accepted if request.ended > stopping]
     if not held or not all(request.has_succeeded for request in held):

@@ -62,7 +62,7 @@ _CLUSTER_LABELS = ("cluster", "cluster_name", "k8s_cluster", "k8s_cluster_name")
 """The labels that metrics stores commonly use to tell clusters apart."""
 _BY_CLUSTER = f"by ({', '.join(_CLUSTER_LABELS)})"
 _SUGGESTED_FIX = (
-    "Let pods finish their requests: end gracefully at SIGTERM, after a preStop sleep of 10 s"
+    "Let pods finish their requests: exit gracefully on SIGTERM, after a preStop sleep of 10 s"
     " in each container."
 )
 _FIX_FOR_LASTING_ERRORS = (

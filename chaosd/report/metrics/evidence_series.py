@@ -41,11 +41,11 @@ _GAPS = Declared(
 _WORKLOADS = Declared(
     "chaosd_workloads{status}",
     "For your own queries: all workloads, each counted once. Unlike `chaosd_services`, it counts"
-    " witnesses, and takes a risk from the nightly scan for a weakness.",
+    " witnesses, and treats a risk from the nightly scan as a weakness.",
 )
 _BY_FAILURE = Declared(
     "chaosd_failure_workloads{failure,outcome}",
-    "All workloads by how they came through a kind of failure. One that failed once counts as"
+    "All workloads by their result for a kind of failure. One that failed once counts as"
     " failed. No series for a kind that was never tried.",
 )
 _OWNED = f"{WORKLOAD},owner"

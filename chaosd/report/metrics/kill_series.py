@@ -46,7 +46,7 @@ _AT = Declared(
 _OUTCOME = Declared(
     "chaosd_kill_outcome_timestamp_seconds"
     f"{{{_KILL},failure,pods,owner,verdict,state,outcome,weakness,problem,fix}}",
-    "What became of a recent kill. The value is the Unix time at which the labels were last known"
+    "The outcome of a recent kill. The value is the Unix time at which the labels were last known"
     " to be true, so the series with the highest value has the last outcome.",
 )
 _RECOVERY = Declared(
@@ -60,7 +60,7 @@ _FAILED_REQUESTS = Declared(
 )
 _OUTAGE = Declared(
     f"chaosd_kill_outage_seconds{{{_ROW}}}",
-    "For how long the witness of a workload had no success during a recent kill. No series without"
+    "How long the witness of a workload had no success during a recent kill. No series without"
     " a witness, or if it saw none before it became unreadable.",
 )
 _LOST_WRITES = Declared(
@@ -70,7 +70,7 @@ _LOST_WRITES = Declared(
 )
 _DATA_LOST = Declared(
     f"chaosd_data_lost_writes{{{WORKLOAD},owner}}",
-    "How many witness writes a workload lost in a kill that nobody has forgiven yet. It has a"
+    "How many witness writes a workload lost in a kill that is not yet forgiven. It has a"
     f" series for at most {MAX_LOSSES} workloads.",
 )
 DECLARED = (_AT, _OUTCOME, _RECOVERY, _FAILED_REQUESTS, _OUTAGE, _LOST_WRITES, _DATA_LOST)

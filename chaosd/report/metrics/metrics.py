@@ -222,7 +222,7 @@ OF_LEDGER = (
     ),
     Declared(
         "chaosd_halted{source}",
-        "1 for each source of a halt in force: command (chaosd halt), annotation (chaosd.io/halt on"
+        "1 for each source of an active halt: command (chaosd halt), annotation (chaosd.io/halt on"
         " the ledger), configuration (halted: true).",
         _halt_sources,
     ),
@@ -271,13 +271,13 @@ OF_LEDGER = (
     ),
     Declared(
         "chaosd_nodes_held{policy}",
-        "Nodes that the policy has out of service. Without a policy: nodes with a taint of chaosd"
+        "Nodes that the policy has out of service. Without a policy: nodes with a chaosd taint"
         " that the ledger does not know.",
         _nodes_held,
     ),
     Declared(
         "chaosd_node_held_since_timestamp_seconds{policy}",
-        "Unix time since when the policy has had a node out of service; no series if it has none.",
+        "Unix time since which the policy has had a node out of service; no series if it has none.",
         _held_since,
     ),
     Declared(
@@ -425,7 +425,7 @@ COUNTED = (
     Declared(
         "chaosd_verdicts_total{policy,verdict}",
         "Verdicts on killed workloads: recovered, notRecovered (past the policy's deadline),"
-        " inconclusive (something else happened to them), forgiven (a person said so).",
+        " inconclusive (something else happened to them), forgiven (by a person).",
     ),
     Declared(
         "chaosd_recovery_seconds{policy,namespace}",
@@ -448,8 +448,8 @@ COUNTED = (
     ),
     Declared(
         "chaosd_cut_recovery_seconds{policy}",
-        "For your own queries: seconds from the end of a cut that dropped packets until its pod was"
-        " well again, for those that were in time.",
+        "For your own queries: seconds from the end of a cut that dropped packets until its pod"
+        " recovered, for those that were in time.",
         buckets=_FAULT_BUCKETS,
     ),
     Declared(

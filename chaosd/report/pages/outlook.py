@@ -112,13 +112,13 @@ def _sentences(
         drill_note = ", counting each budget drill as one" if has_drills else ""
         yield f"Expect {_weekly(total, 'kill') or 'no kills'}{drill_note}."
     for policy, entry in zip(configuration.policies, outlooks, strict=True):
-        frequency = _weekly(entry.a_week, "time") or "but never as things stand"
+        frequency = _weekly(entry.a_week, "time") or "but currently never"
         yield f"{policy.name}: {_describe_policy(policy)}, {frequency}."
         yield f"  {_describe_candidates(policy, entry)}."
         if entry.other_value:
             opt_in = configuration.opt_in
             yield (
-                f"  Another value of {opt_in.label} than {opt_in.value} vetoes"
+                f"  A value of {opt_in.label} other than {opt_in.value} vetoes"
                 f" {entry.other_value} of them. If the label only classifies, write"
                 " optIn.otherValues: ignore."
             )

@@ -205,14 +205,14 @@ class _Timeline:
             yield Unmeasured(what, self._context.no_result)
             return
         if not others.watched:
-            yield Unmeasured(what, others.why or "there was no calm one to watch")
+            yield Unmeasured(what, others.why or "none was stable enough to watch")
             return
         if others.why:
             yield Unmeasured(f"some {what}", others.why)
         if not others.hurt:
-            note = f"chaosd watched {several(others.watched, 'calm workload')}."
+            note = f"chaosd watched {several(others.watched, 'stable workload')}."
             note += f" {describe_counted(others)}"
-            yield Row("others", "Others hurt", "none seen", (), Tone.GOOD, note)
+            yield Row("others", "Also affected", "none seen", (), Tone.GOOD, note)
         # They are read once before the kill and once after it, so the moment is not known.
         marks = (Mark(Shape.SOMETIME, 0.0, others.seconds),)
         when = f"within {whole_seconds(others.seconds)}"
@@ -223,10 +223,10 @@ class _Timeline:
                 failed = several(hurt.errors, "request")
                 symptoms.append(f"{failed} failed within {whole_seconds(TRAFFIC_SECONDS)}")
             note = f"{', '.join(symptoms)}. That may be a coincidence."
-            title = f"{hurt.workload} was hurt"
+            title = f"{hurt.workload} was affected"
             if hurt.unready or hurt.restarts:
                 yield Row("hurt", title, when, marks, Tone.OPEN, note)
             else:
                 yield Row("hurt", title, "its requests failed", (), Tone.OPEN, note)
         if others.more:
-            yield Row("hurt", f"{others.more:,} more were hurt", when, marks, Tone.OPEN)
+            yield Row("hurt", f"{others.more:,} more were affected", when, marks, Tone.OPEN)

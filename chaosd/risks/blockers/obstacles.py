@@ -64,7 +64,7 @@ def explain_protected_node() -> Explanation:
         always=True,
         holds_for=(Drainer.KARPENTER,),
         override="deleting the node, or its expiry",
-        check="Find out why the annotation was set, and remove it if that is over.",
+        check="Find out why the annotation was set, and remove it if it is stale.",
     )
 
 
@@ -247,7 +247,7 @@ def _explain_no_controller(_: Case) -> Explanation:
         always=True,
         holds_for=(Drainer.KUBECTL,),
         override="kubectl drain --force, which deletes the pod for good",
-        check="Run it from a Deployment or a Job, or delete it if nobody needs it.",
+        check="Run it from a Deployment or a Job, or delete it if it isn't needed.",
     )
 
 
@@ -282,7 +282,7 @@ def _explain_do_not_disrupt(case: Case) -> Explanation:
 def _explain_tolerated_cordon(case: Case) -> Explanation:
     """https://docs.aws.amazon.com/eks/latest/userguide/managed-node-update-behavior.html"""
     why = "it tolerates the cordon, so its replacement may start on the drained node again"
-    check = "Replace that toleration by one for each taint that it needs."
+    check = "Replace that toleration with one for each taint that it needs."
     if not case.obstacle.is_permanent:
         return Explanation(why, holds_for=(), override=None, check=check)
     return Explanation(

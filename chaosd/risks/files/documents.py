@@ -319,7 +319,7 @@ class _YamlReader:
                 return key
             if not isinstance(key, dict | list):
                 return json.dumps(key)  # kubectl turns the key `on` into "true"
-        raise self._error("not YAML: a key must be a text", event)
+        raise self._error("not YAML: a key must be a string", event)
 
     def _merge(self, values: dict[str, Any], event: Any, depth: int) -> None:
         merged = self._read_value(event, depth)

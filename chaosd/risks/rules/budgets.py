@@ -133,7 +133,7 @@ def _judge(scan: Scan, budget: Budget) -> BudgetVerdict | None:
         is_too_tight = False
     if is_too_tight and (without_scale or not any(map(_is_replicated, others))):
         check = (
-            "Set minAvailable to a number below that of its pods, if they can spare one."
+            "Set minAvailable lower than the number of its pods, if they can spare one."
             " maxUnavailable works only if all their owners have a scale subresource."
         )
         return BudgetVerdict(_tightness(scan, others), check=check)

@@ -105,7 +105,9 @@ def _why_pin_must_stay(subject: Subject) -> str | None:
     if spec.uses_node_ports:
         return "It listens on that node's address. Find out who calls it there before you unpin it."
     if pinned_node(free):
-        return "Replace its nodeName or required node affinity by a preferred one, if it can move."
+        return (
+            "Replace its nodeName or required node affinity with a preferred one, if it can move."
+        )
     nodes = _known_placement(subject, free)
     if nodes is not None and (nodes.nodes < 2 or not _can_be_relaxed(subject, free)):
         return "Add a node that it can run on before you unpin it."

@@ -17,7 +17,7 @@ from chaosd.risks.zones.objects import HARD, HONOR
 from chaosd.risks.zones.outage import Cause
 
 _RELEASE = (
-    "If a node is off for certain, delete it or taint it node.kubernetes.io/out-of-service, and"
+    "If a node is definitely off, delete it or taint it node.kubernetes.io/out-of-service, and"
     " its pods are deleted."
 )
 REASONS = {

@@ -256,7 +256,7 @@ def _describe(loss: _Loss) -> str:
         lost = "loses its only pod" if loss.pods == 1 else f"loses all {loss.pods:,} pods"
     else:
         lost = f"loses {loss.lost:,} of {loss.pods:,} pods"
-        lost += ", among them all that are Ready" if loss.loses_all else ""
+        lost += ", including all Ready ones" if loss.loses_all else ""
     if loss.obstacle is None:
         return f"{lost}, and there is room for replacements in other zones"
     if loss.pending:
@@ -281,7 +281,7 @@ def _control_plane_findings(
             yield _cluster_finding("zone-quorum", quorum.about, what, check, quorum.members, lost)
     zones = [layout.nodes.zone_of[node] for node in control_plane_nodes(layout.nodes)]
     if set(zones) == {zone}:
-        what = "loses all of its nodes, so none of the replacements in this forecast is made"
+        what = "loses all of its nodes, so none of the replacements in this forecast happens"
         check = "Run control plane nodes in three zones."
         count = len(zones)
         yield _cluster_finding(
@@ -307,15 +307,15 @@ def _cluster_finding(
 
 def _etcd_limits(layout: Layout, etcds: Sequence[Etcd]) -> Iterator[str]:
     if not control_plane_nodes(layout.nodes):
-        yield "No control plane node is visible, as in a managed cluster. Ask who runs it."
+        yield "No control plane node is visible, as in a managed cluster. Ask its provider."
     if any(etcd.is_assumed for etcd in etcds):
-        yield "No static pod of etcd is visible, so its members were assumed by the nodes' roles."
+        yield "No static pod of etcd is visible, so its members were inferred from node roles."
 
 
 def _gaps(layout: Layout, etcds: Sequence[Etcd], namespace: str | None) -> Iterator[str]:
     nodes = layout.nodes
     if unzoned := [name for name, node in nodes.numbers.items() if nodes.zone_of[node] is None]:
-        yield f"These nodes have no zone label, and were taken to survive: {listed(unzoned)}."
+        yield f"These nodes have no zone label, and are assumed to survive: {listed(unzoned)}."
     for doubt, sentence in _DOUBTS.items():
         doubted = layout.doubts.get(doubt, ())
         if keys := sorted(str(key) for key in doubted if _is_reported(key, namespace)):

@@ -67,7 +67,7 @@ def health_reasons(
     for component in dict.fromkeys(instance.component for instance in plane.instances):
         versions = sorted({clipped(instance.version) for instance in plane.of(component)})
         if len(versions) > 1:
-            yield Reason(Code.ROLLOUT, f"{component} runs in the versions {listed(versions)}")
+            yield Reason(Code.ROLLOUT, f"{component} runs mixed versions: {listed(versions)}")
 
 
 def _node_reasons(node: Node, heartbeat: Lease | None, now: datetime) -> Iterator[Reason]:

@@ -107,7 +107,7 @@ class ControlPlane(Struct, frozen=True):
             if self.endpoints.isdisjoint(other.node.addresses)
         ]
         if instance in unmatched and len(self.endpoints - known) != len(unmatched):
-            return f"{subject}, and its node is no endpoint of the Service default/kubernetes"
+            return f"{subject}, and its node isn't an endpoint of the Service default/kubernetes"
         if now - instance.pod.started < _STALE_ENDPOINT:
             return f"{subject}, and has only just started"
         return None

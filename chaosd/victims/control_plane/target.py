@@ -175,7 +175,7 @@ class _Reading:
         instances = self.plane.of(key.name)
         instance = next((item for item in instances if str(item.pod) == path), None)
         if instance is None:
-            return Examined((Reason(Code.GONE, f"{path} is no static pod of {key.name}"),))
+            return Examined((Reason(Code.GONE, f"{path} isn't a static pod of {key.name}"),))
         if reasons := self.reasons(instance):
             return Examined(reasons)
         return Examined(

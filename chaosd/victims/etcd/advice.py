@@ -19,7 +19,7 @@ def _advise(configuration: Configuration, cluster: EtcdCluster) -> Iterator[str]
     policies = [policy for policy in configuration.policies if cluster.name in policy.clusters]
     if any(policy.action is Action.KILL for policy in policies):
         if cluster.nodes == NO_NODE:
-            yield "its members run on no node, so they can hand over the lead, but not be killed."
+            yield "its members run on no node, so they can transfer leadership, but not be killed."
         elif configuration.helper is None:
             yield (
                 "there is no helper, so only members that are pods with a PersistentVolumeClaim"

@@ -247,7 +247,7 @@ class EtcdGuard:
                     detail = f"can't tell on which node {member} runs"
                     advice = _NODES_ADVICE
                     if not member.endpoint:
-                        advice = "no declared pod or endpoint is its own"
+                        advice = "no declared pod or endpoint matches it"
                     yield health.reason(Code.ETCD_UNREADABLE, f"{detail}: {advice}")
                 elif impact.disks_lost or self._deletes_data(member, impact):
                     yield health.reason(Code.ETCD_DATA, f"{member} would lose its data")
@@ -297,7 +297,7 @@ class EtcdGuard:
         lost_addresses = {address for node in hit_nodes for address in node.addresses}
         if self._reads.api_servers() <= lost_addresses:
             names = [node.name for node in hit_nodes]
-            detail = f"no API server is ready but on {', '.join(names)}"
+            detail = f"no API server is ready except on {', '.join(names)}"
             yield health.reason(Code.ETCD_CONTROL_PLANE, detail)
 
 

@@ -67,6 +67,6 @@ def error_of(reply: Reply, where: str, token: str = "") -> CallFailed:
     if code == _UNAUTHENTICATED or message in _NEEDS_TOKEN:
         return NotSignedIn(reply.status, "", detail)
     if code == _PERMISSION_DENIED or message == "auth: permission denied":
-        return Forbidden(reply.status, "", f"{detail}: the user needs the role root")
+        return Forbidden(reply.status, "", f"{detail}: the user needs the root role")
     kind = ServerFault if reply.status >= 500 else Answered
     return kind(reply.status, "", detail)

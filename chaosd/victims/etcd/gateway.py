@@ -65,7 +65,7 @@ class HttpGateway:
         if not status.is_learner:
             member_list = self._ask(cluster, endpoint, "cluster/member/list", _MemberList, deadline)
             if member_list.header != status.header:
-                raise Unanswered(f"{url_origin(endpoint)}: two members answer there, by turns")
+                raise Unanswered(f"{url_origin(endpoint)}: two members answer there in turn")
         try:
             self.read(cluster, endpoint, deadline.left)
             if not status.is_learner:

@@ -189,7 +189,7 @@ def read_health(
         problems = [(Code.ETCD_UNREADABLE, message) for _, message in silent]
     elif len(answers) > len(listed):
         detail = f"{len(answers)} are declared, and its members list {len(listed)}"
-        problems.append((Code.ETCD_UNREADABLE, f"{detail}: declare each by an address of its own"))
+        problems.append((Code.ETCD_UNREADABLE, f"{detail}: declare each with its own address"))
     # Silent members can't be told apart, so each gets the errors of all of them.
     why = "; ".join(message for _, message in silent) or "no declared endpoint answers as it"
     places = iter([place for place, _ in silent])
@@ -294,7 +294,7 @@ def _disagreements(
     healthy = [reply for reply in replies.values() if not reply.error]
     clusters = sorted({f"{reply.status.header.cluster_id:x}" for reply in healthy})
     if len(clusters) > 1:
-        detail = f"its members say that they are of {len(clusters)} clusters: {', '.join(clusters)}"
+        detail = f"its members say that they are in {len(clusters)} clusters: {', '.join(clusters)}"
         yield Code.ETCD_DISAGREES, detail
     voters = [reply for reply in healthy if reply.id in listed and not listed[reply.id].is_learner]
     lists = {frozenset((entry.id, entry.is_learner) for entry in reply.listed) for reply in voters}
@@ -310,7 +310,7 @@ def _disagreements(
         named = ", ".join(f"{leader:x}" for leader in leaders)
         yield Code.ETCD_DISAGREES, f"its members name {len(leaders)} leaders: {named}"
     elif leaders[0] not in listed or listed[leaders[0]].is_learner:
-        yield Code.ETCD_NO_LEADER, f"its leader {leaders[0]:x} is no voter that it lists"
+        yield Code.ETCD_NO_LEADER, f"its leader {leaders[0]:x} is not a listed voter"
 
 
 def _alarms(

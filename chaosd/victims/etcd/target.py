@@ -158,7 +158,7 @@ class EtcdTarget(Target):
             )
         port = peer_port_on(cluster, member, node) if node else None
         if node is None or port is None:
-            why = "no node is known to run it, so it can hand over the lead, but not be killed"
+            why = "no node is known to run it, so it can transfer leadership, but not be killed"
             return _refuse(member, f"{why}. If one does, name the members' nodes under nodes")
         if not pods:
             return _plan_process_kill(scope, node, port)

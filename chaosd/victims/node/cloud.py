@@ -38,8 +38,8 @@ def fence_machine(cloud: Ec2, step: Step, now: datetime, give_up_at: datetime) -
     if state in _TERMINATED_STATES:
         return Struck(StepState.KILLED, f"the machine is {state}")
     if now < settled_at:
-        return Struck(None, "the machine runs, and the request may still take effect")
-    return Struck(StepState.FAILED, "the machine runs on")
+        return Struck(None, "the machine is up, and the request may still take effect")
+    return Struck(StepState.FAILED, "the machine is still up")
 
 
 class Ec2:

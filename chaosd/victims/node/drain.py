@@ -227,7 +227,7 @@ class Drain:
         try:
             volumes = self._reads.attached(node, staying)
         except Forbidden as error:
-            return Next(why=f"whether its volumes are detached can't be seen: {error}")
+            return Next(why=f"can't tell whether its volumes are detached: {error}")
         if not volumes:
             return None
         detail = f"still attached to node {node}: {listed(volumes)}"

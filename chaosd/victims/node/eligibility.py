@@ -83,16 +83,16 @@ class NodeFilter:
     def _action_reasons(self, node: Node) -> Iterator[Reason]:
         action = self.policy.action
         if node.control_plane and action is Action.TERMINATE:
-            detail = "a node of the control plane, which is never terminated"
+            detail = "a control plane node, which is never terminated"
             yield Reason(Code.CONTROL_PLANE, detail)
         elif node.control_plane and not self.policy.node.control_plane:
-            detail = "a node of the control plane, spared unless node.controlPlane is true"
+            detail = "a control plane node, spared unless node.controlPlane is true"
             yield Reason(Code.CONTROL_PLANE, detail)
         if action is Action.TERMINATE and not node.spec.provider_id:
-            detail = "no spec.providerID, so no cloud can be told which machine it is"
+            detail = "no spec.providerID, so its cloud instance is unknown"
             yield Reason(Code.NO_PROVIDER, detail)
         if action is Action.REBOOT and not self._has_helper:
-            detail = "a reboot takes a helper pod, and helper.namespace allows none"
+            detail = "a reboot needs a helper pod, and helper.namespace allows none"
             yield Reason(Code.NO_HELPER, detail)
         if why := obstacle_on(node, Feature.NODES):
             yield Reason(Code.NO_PROVIDER, why)
@@ -158,7 +158,7 @@ class Fleet:
         is_available = node.name in self.left
         others = [name for name in self._unavailable if name != node.name]
         if len(others) >= rules.max_unavailable:
-            detail = f"{len(others)} of the selected nodes are away already"
+            detail = f"{len(others)} of the selected nodes are unavailable"
             if others:
                 names = [
                     f"{name} (held by chaosd)" if name in self._held else name for name in others
@@ -214,13 +214,13 @@ def _state_reasons(node: Node) -> Iterator[Reason]:
         detail = f"somebody cordoned it; kubectl uncordon {node.name} when they are done"
         yield Reason(Code.UNSCHEDULABLE, detail)
     if taint := _removal_taint(node):
-        yield Reason(Code.UNSCHEDULABLE, f"its taint {taint} says that it is about to go")
+        yield Reason(Code.UNSCHEDULABLE, f"its taint {taint} marks it for removal")
     if node.held:
         owner = f"for intent {node.drained_by}"
         command = f"chaosd undo {node.name}"
         if not node.drained_by:  # set by a person
             owner = "for no intent"
             command = f"kubectl taint node {node.name} {node.drain_taint_key}-"
-        detail = f"it carries the taint {node.drain_taint_key} {owner}; {command} takes it off"
+        detail = f"it carries the taint {node.drain_taint_key} {owner}; {command} removes it"
         yield Reason(Code.LOCKED, detail)
     yield from eviction_opt_outs("the node", node.annotations)

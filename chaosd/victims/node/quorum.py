@@ -24,7 +24,7 @@ def control_plane_reasons(
     others = [other for other in nodes if other.control_plane and other.name != node.name]
     api_servers = (other for other in others if other.has_api_role)
     if node.has_api_role and not any(map(is_available, api_servers)):
-        yield Reason(Code.CONTROL_PLANE, "no other Ready node of the control plane would be left")
+        yield Reason(Code.CONTROL_PLANE, "no other Ready control plane node would be left")
     elif stops_machine and (detail := _quorum_risk(node, others, is_available)):
         yield Reason(Code.CONTROL_PLANE, detail)
 

@@ -137,8 +137,8 @@ class NodeTarget(Target):
         if node is None:
             return Struck(StepState.FAILED, "the node is gone")
         if node.drained_by == intent.id:
-            return Struck(StepState.DONE, "the taint is there")
-        return Struck(StepState.FAILED, "there is no taint, and no late one can come now")
+            return Struck(StepState.DONE, "the taint is set")
+        return Struck(StepState.FAILED, "there is no taint, and no late one can be set")
 
     def undo(self, intent: Intent, now: datetime, *, early: bool) -> Undone:
         """Remove this intent's taint, and no other, from that same node.

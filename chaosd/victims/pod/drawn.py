@@ -112,9 +112,9 @@ class DrawnWorkload(WorkloadPods, frozen=True, kw_only=True):
             detail = "a static pod: its kubelet runs it, whatever the API says"
             yield Reason(Code.MIRROR_POD, detail)
         if pod.owner is None and not is_selected_bare_pod:
-            yield Reason(Code.NO_CONTROLLER, "nothing would bring it back")
+            yield Reason(Code.NO_CONTROLLER, "nothing would recreate it")
         elif pod.owner is None and rules.facts.keeps_pod and pod.spec.restart_policy == "Never":
-            detail = "nothing would start its container again: its restartPolicy is Never"
+            detail = "nothing would restart its container: its restartPolicy is Never"
             yield Reason(Code.NO_CONTROLLER, detail)
         if rules.facts.keeps_pod:
             yield from unsupported_pod_reasons(pod)

@@ -53,7 +53,7 @@ def _evict_instead(reads: ClusterClient, intent: Intent, drawn: DrawnWorkload) -
     if pod is None:
         return Next(why="its workload no longer has that pod")
     if pod.owner is None:
-        return Next(why="nothing would bring the pod back")
+        return Next(why="nothing would recreate the pod")
     reasons = [
         reason
         for reason in (*drawn.shared(), *read_pod_reasons(reads, drawn, pod))

@@ -95,11 +95,11 @@ def find_by_named_lease(
         where = "" if is_system_lease(name) else " in its namespace"
         return unknown_leader(f"there is no Lease {name}{where}")
     if lease.holder is None:
-        return unknown_leader(f"nobody holds Lease {name}")
+        return unknown_leader(f"Lease {name} has no holder")
     pod = Holders(pods).of(lease)
     if pod is None:
         holder = describe_stranger(name, lease)
-        return unknown_leader(f"Lease {name} is held by {holder}, which is no running pod of it")
+        return unknown_leader(f"Lease {name} is held by {holder}, not one of its running pods")
     return _check_term(pod, lease, now)
 
 

@@ -52,7 +52,7 @@ def choose_drill(
     allowed = budget.status.disruptions_allowed
     if covered != drawn.desired:
         mismatch = f"covers {covered} pods, and the workload wants {drawn.desired}"
-        detail = f"budget {budget.name} {mismatch}: give it a budget of its own"
+        detail = f"budget {budget.name} {mismatch}: give it its own budget"
         return Reason(Code.DISRUPTION_BUDGET, detail)
     if allowed >= covered:
         detail = f"budget {budget.name} lets all {covered} pods go at once"
@@ -157,12 +157,12 @@ def next_pod(reads: ClusterClient, scope: Scope, intent: Intent, drawn: DrawnWor
     remaining = _remaining_pods(intent, drawn)
     is_all = group is not None and group.is_all
     if group and not is_all and sum(pod.ready for pod in remaining) < _untouched(intent):
-        return Next(why="another pod of it went down meanwhile")
+        return Next(why="another of its pods has gone down")
     # Pods that depend on each other fail when the first ones go. "All" still means them too.
     ignored = (Code.NOT_READY,) if is_all else ()
     pod = next(_eligible_pods(reads, drawn, remaining, ignored), None)
     if pod is None:
-        return Next(why="no other pod of it may be killed")
+        return Next(why="none of its other pods may be killed")
     if intent.pdb is not BudgetMode.BYPASS:
         budgets = budgets_of(pod, read_budgets(reads, scope, pod.namespace))
         if intent.drill and not budgets:

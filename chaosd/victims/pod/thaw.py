@@ -97,7 +97,7 @@ def thaw(
         return proven
     step = intent.unsettled
     if step and step.number == 1 and not helpers.pods and now <= step.strike_by + _IN_FLIGHT:
-        return Undone(done=False, detail="its helper may still be on the way")
+        return Undone(done=False, detail="its helper may still be pending")
     ends_at = _hold_ends_at(intent, freeze)
     is_held = helpers.is_first_alive and now <= ends_at + _REPORT_WITHIN
     # A pod that is being deleted must get the chance to shut down.

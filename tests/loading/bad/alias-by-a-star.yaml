@@ -1,3 +1,3 @@
 policies:
   - name: web
-    select: {namespaces: [*-prod]}  # ! | quote a text that begins with one of *
+    select: {namespaces: [*-prod]}  # ! | quote text that begins with one of *

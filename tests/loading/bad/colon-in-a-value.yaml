@@ -1,2 +1,2 @@
-cluster: prod: eu  # ! | quote a text that holds a colon
+cluster: prod: eu  # ! | quote text that contains a colon
 policies: []

@@ -3,4 +3,4 @@ policies:
     target: pod
     action: evict
     schedule: {every: 1h}
-    select: {namespaces: [!kube-system ]}  # ! | quote a text that begins with !
+    select: {namespaces: [!kube-system ]}  # ! | quote text that begins with !

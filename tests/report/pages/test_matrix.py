@@ -198,7 +198,7 @@ def test_an_owner_name_is_escaped() -> None:
 
 
 def test_owners_that_could_not_be_read_are_not_called_missing() -> None:
-    warning = "could not read all labels that name owners"
+    warning = "could not read all owner labels"
     assert warning not in view(evidence_of()).words
     assert warning in view(replace(evidence_of(), owners_complete=False)).words
 

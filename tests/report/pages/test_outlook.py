@@ -68,7 +68,7 @@ def test_workloads_vetoed_by_another_label_value_are_counted() -> None:
 
     result = looked(file(top="dryRun: false\noptIn: {label: env, value: test}"), fill)
     words = "\n".join(result.says)
-    assert "Another value of env than test vetoes 1 of them" in words
+    assert "A value of env other than test vetoes 1 of them" in words
     assert "write optIn.otherValues: ignore" in words
 
 

@@ -72,7 +72,7 @@ def test_with_a_helper_every_member_can_be_killed() -> None:
 @pytest.mark.parametrize(
     ("keys", "words"),
     [
-        ("endpoints: ['https://a:1'], nodes: none", "hand over the lead, but not be killed"),
+        ("endpoints: ['https://a:1'], nodes: none", "transfer leadership, but not be killed"),
         (
             "endpoints: ['http://a:1'], auth: {username: root, passwordFile: /password}",
             "the password of root is sent unencrypted",

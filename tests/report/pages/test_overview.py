@@ -69,7 +69,7 @@ def test_a_patch_is_printed_only_for_those_that_it_fits():
     assert mixed.overview.causes[0].remedy is None
     assert "terminationGracePeriodSeconds" not in report(mixed)
     assert "Example: chaosd report shop/" in report(mixed)
-    assert "No one patch fits all." in view(mixed).words
+    assert "No single patch fits all." in view(mixed).words
 
 
 def test_a_chart_that_few_share_does_not_hide_the_owner():

@@ -241,7 +241,7 @@ def test_the_quorum_of_the_control_plane(
     assert [quorum["isKept"] for quorum in region.outage()["etcd"]] == [is_kept]
     answer = region.ask()
     assert answer.code == (0 if is_kept else 1)
-    assert ("were assumed" in answer.out) is not static
+    assert ("were inferred" in answer.out) is not static
 
 
 def test_the_quorum_of_declared_clusters(region: Region) -> None:

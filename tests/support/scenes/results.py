@@ -11,7 +11,7 @@ CHECKS = {
     "survived": ServiceCheck(Served.YES, "web", Method.PATH, tries=160),
     "failed": ServiceCheck(Served.NO, "web", Method.PATH, tries=160, failed=40, seconds=4),
     "recovered": ServiceCheck(Served.NO_SERVICE),
-    "unmeasured": ServiceCheck(why="chaosd could not try it all the time"),
+    "unmeasured": ServiceCheck(why="chaosd's checks of it had gaps"),
 }
 
 

@@ -88,7 +88,7 @@ def test_an_api_server_is_crashed_and_the_client_that_needs_it_is_named() -> Non
     assert f"/kills/{intent.id}" in message
     words = page_words(scene)
     assert words.startswith(f"RECOVERED {intent.workload}, crash of ")
-    assert "fragile was hurt" in words
+    assert "fragile was affected" in words
     assert "survived" not in words.lower()  # nobody measured its callers
 
 

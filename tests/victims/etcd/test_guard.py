@@ -79,7 +79,7 @@ def test_a_static_pod_that_the_api_server_does_not_show() -> None:
     lab.cluster.remove("pods", "kube-system", "etcd-cp-1")
     result = asked(lab, Impact(machines=("cp-1",)))
     assert codes(result.reasons) >= {"etcdQuorum", "etcdUnreadable"}
-    assert "runs: no declared pod or endpoint is its own" in str(result.reasons[-1])
+    assert "runs: no declared pod or endpoint matches it" in str(result.reasons[-1])
     assert result.locks == LOCK
 
 
@@ -168,7 +168,7 @@ def single_server(lab: EtcdLab) -> None:
     ("ill", "detail"),
     [
         (unready, "of the control plane's nodes with its members, cp-2 is not Ready"),
-        (single_server, "no API server is ready but on cp-0"),
+        (single_server, "no API server is ready except on cp-0"),
     ],
 )
 def test_the_control_plane_around_a_member(ill: Callable[[EtcdLab], None], detail: str) -> None:

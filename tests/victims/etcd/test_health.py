@@ -54,7 +54,7 @@ def test_figures(voters: int, quorum: int, margin: int) -> None:
         "another cluster": (
             {"cluster_id": 0xD},
             Code.ETCD_DISAGREES,
-            "they are of 2 clusters: c, d",
+            "they are in 2 clusters: c, d",
         ),
         "another member list": ({"of": "ab"}, Code.ETCD_DISAGREES, "2 different member lists"),
         "another leader": ({"leader": "c"}, Code.ETCD_DISAGREES, "name 2 leaders: a, c"),

@@ -49,14 +49,14 @@ def blocked(pods: Iterable[Pod], *budgets: Budget, action: Action = Action.DRAIN
             [budget(generation=2)],
             [
                 (
-                    "budgetStale: the status of budget web is of generation 1, its spec of 2:"
+                    "budgetStale: the status of budget web is at generation 1, its spec at 2:"
                     " shop/web-1, shop/web-2, shop/web-3"
                 )
             ],
         ),
         "granted already": (
             [budget(disrupted_pods=frozenset({"web-2"}))],
-            ["disruptionBudget: budget web has granted this pod's eviction already: shop/web-2"],
+            ["disruptionBudget: budget web has already granted this pod's eviction: shop/web-2"],
         ),
         "allows all": ([budget(desired_healthy=0, disruptions_allowed=3)], []),
     },

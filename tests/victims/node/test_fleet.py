@@ -59,7 +59,7 @@ def test_which_nodes_are_unavailable(changes: dict[str, object]) -> None:
     """A node that is not in service for whatever reason counts as away, and not as left."""
     away = node("n2", **changes)
     assert texts(asked(node(), [away, node("n3")])) == [
-        "maxUnavailable: 1 of the selected nodes are away already: n2; node.maxUnavailable is 1"
+        "maxUnavailable: 1 of the selected nodes are unavailable: n2; node.maxUnavailable is 1"
     ]
     two = NodeRules(max_unavailable=2)
     assert asked(node(), [away, node("n3")], two) == ()
@@ -80,7 +80,7 @@ def test_nodes_that_open_intents_hold_are_unavailable() -> None:
     others, rules = [node("n2"), node("n3")], NodeRules(min_nodes=2)
     assert texts(asked(node(), others, rules, frozenset({"n2"}))) == [
         (
-            "maxUnavailable: 1 of the selected nodes are away already: n2 (held by chaosd);"
+            "maxUnavailable: 1 of the selected nodes are unavailable: n2 (held by chaosd);"
             " node.maxUnavailable is 1"
         ),
         "minNodes: 1 Ready nodes would be left in its pool, node.minNodes is 2",
@@ -99,7 +99,7 @@ def test_max_unavailable_of_zero() -> None:
     """A budget of nothing lets nothing go."""
     result = asked(node(), [node("n2")], NodeRules(max_unavailable=0))
     assert texts(result) == [
-        "maxUnavailable: 0 of the selected nodes are away already; node.maxUnavailable is 0"
+        "maxUnavailable: 0 of the selected nodes are unavailable; node.maxUnavailable is 0"
     ]
 
 
@@ -109,7 +109,7 @@ def test_a_long_list_of_unavailable_nodes_is_cut() -> None:
     result = fleet([*away, node("n9")], NodeRules(max_unavailable=2))
     assert texts(result.reasons(away[1])) == [
         (
-            "maxUnavailable: 7 of the selected nodes are away already: n1, n3, n4, n5, n6 and"
+            "maxUnavailable: 7 of the selected nodes are unavailable: n1, n3, n4, n5, n6 and"
             " 2 more; node.maxUnavailable is 2"
         )
     ]

@@ -44,7 +44,7 @@ def counted(scene: Scene, action: str) -> float | None:
     [
         (helper_is_forbidden, "reboot failed: no helper pod was created"),
         (budget_refuses_one_pod, "reboot refused: not drained in time"),
-        (volumes_are_unreadable, "reboot refused: whether its volumes are detached"),
+        (volumes_are_unreadable, "reboot refused: can't tell whether its volumes"),
     ],
 )
 def test_a_reboot_that_did_not_happen_is_recorded_as_a_drain(

@@ -172,7 +172,7 @@ def test_an_undo_gives_no_pods_to_a_machine_that_is_about_to_restart() -> None:
     scene, process = begun(through=Hook(MAKES_HELPER, undo))
     process.attempt(policy="nodes")
     scene.run(60)
-    assert output == [(True, ["its reboot may still be on the way"])]
+    assert output == [(True, ["its reboot may still be pending"])]
     assert (taints(scene), scene.ledger().intents) == ([], {})
 
 
@@ -188,7 +188,7 @@ def test_an_undo_sees_a_restart_that_was_reserved_while_it_ran() -> None:
     ann = scene.process("ann", through=Hook(f"PATCH {LEDGER}", until_the_restart_is_reserved))
     ann.alive = False  # only its connection is used
     left = put_back(ann.context.store, scene.clock, ann.context.targets, "ann", [only(scene).id])
-    assert (taints(scene) != [], [*left.values()]) == (True, ["its reboot may still be on the way"])
+    assert (taints(scene) != [], [*left.values()]) == (True, ["its reboot may still be pending"])
 
 
 # ------------------------------------------------------------------ what goes wrong outside

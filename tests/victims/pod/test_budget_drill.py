@@ -95,7 +95,7 @@ def mostly_vetoed(cluster: Cluster) -> None:
         (budget(min_available=5), "needs 5 healthy pods and has 5 currently"),
         (budget(max_unavailable="100%"), "lets all 5 pods go at once"),
         (on.web(5, opt_in=True), "no PodDisruptionBudget covers it"),
-        (shared, "covers 7 pods, and the workload wants 5: give it a budget of its own"),
+        (shared, "covers 7 pods, and the workload wants 5: give it its own budget"),
         (two, "the Eviction API takes one at most"),
         (mostly_vetoed, "lets 2 pods go at once, and only 1 may be killed"),
     ],

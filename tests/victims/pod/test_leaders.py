@@ -77,10 +77,10 @@ def test_the_holder_leads_and_the_others_follow(holder: str, keys: LeaderKeys | 
 @pytest.mark.parametrize(
     ("holder", "age", "why"),
     [
-        ("", 1, "nobody holds"),
-        (None, 1, "nobody holds"),
+        ("", 1, "has no holder"),
+        (None, 1, "has no holder"),
         ("db-1", 17, "has expired"),
-        ("other-0_x", 1, "held by other-0_x, which is no running pod"),
+        ("other-0_x", 1, "held by other-0_x, not one of its running pods"),
         ("db-10", 1, "held by db-10"),
         ("db-1-x", 1, "held by db-1-x"),
         ("db-1-external-dns-0", 1, "held by"),

@@ -211,7 +211,7 @@ def test_it_stops_when_another_pod_goes_down() -> None:
     process.attempt()
     assert (len(scene.victims()), only(scene).detail) == (
         1,
-        "another pod of it went down meanwhile",
+        "another of its pods has gone down",
     )
 
 
