@@ -138,7 +138,7 @@ fmt: $(READY) ## Format the code, and fix what can be fixed
 	$(BIN)/ruff check --fix-only .
 	$(BIN)/ruff format .
 
-bench: $(READY) ## Measure what chaosd costs to run (docs/performance.md)
+bench: $(READY) ## Measure what chaosd costs to run (docs/test-results.md)
 	$(BIN)/python -m tools.benchmarks
 
 bench-fleet: $(READY) ## Simulate a year of 300 services, and measure their report (12 minutes)

@@ -28,7 +28,7 @@ helper:
 policies:
   - name: evict             # 16 a day are 320 in four weeks
     target: pod
-    action: evict           # one pod shuts down politely, as in every deploy
+    action: evict           # one pod shuts down gracefully, as in every deploy
     schedule: {cron: "0,30 9-16 * * MON-FRI"}  # twice an hour
     draw: evidence          # possible fixes, then untested workloads, then the oldest tests
     # For other kinds, list them in each policy, and in the chart's rbac.customResources:
@@ -39,11 +39,11 @@ policies:
     action: crash           # one container is killed without warning, as when it runs out of memory
     after: evict            # only workloads that survived their last eviction
     schedule: {cron: "10 9-16 * * MON-FRI"}  # once an hour
-    draw: evidence          # a queue of its own
+    draw: evidence          # its own queue
 
   - name: freeze            # 8 a day
     target: pod
     action: freeze          # one container hangs for a minute, and its probe has to notice
     after: [evict, crash]   # only those that survived both
     schedule: {cron: "40 9-16 * * MON-FRI"}  # once an hour
-    draw: evidence          # a queue of its own
+    draw: evidence          # its own queue

@@ -69,7 +69,8 @@ TargetArgument = Annotated[
     str,
     typer.Argument(
         metavar="TARGET",
-        help="namespace/Kind/name, namespace/pod-name, Node/NAME or Etcd/NAME. Default: all.",
+        help="A namespace, namespace/Kind/name, namespace/pod-name, Node/NAME or Etcd/NAME. "
+        "Default: all.",
     ),
 ]
 

@@ -76,7 +76,8 @@ class EtcdBackup(Keys):
 
 @dataclass(frozen=True, slots=True)
 class RestoreDrill(Keys):
-    """What chaosd expects of the [restore drill](restore-drill.md), which the chart's CronJob runs.
+    """What chaosd expects of the [restore drill](etcd-backups.md#restore-drill), which the
+    chart's CronJob runs.
 
     A result that is missing, unreadable or too old counts as failed.
     """

@@ -384,8 +384,8 @@ class Policy(Keys):
     """For pods with `member`: how the leader is found. By default it is the pod of the workload
     that holds a Lease in its namespace."""
     take: Pods | None = None
-    """With `evict`: [how many pods](take.md) of one workload go down together, like `2`, `50%` or
-    `all`. Each counts in every limit. By default one."""
+    """With `evict`: [how many pods](evict-and-crash.md#take-several-pods) of one workload go down
+    together, like `2`, `50%` or `all`. Each counts in every limit. By default one."""
     container: types.Container = ""
     """With `crash` and `freeze`: the container to act on. By default the pod's default one, or
     else its first, but never the proxy of a mesh."""
@@ -408,7 +408,7 @@ class Policy(Keys):
     failure of this kind, such as `evict`, or of each kind in a list."""
     pdb: BudgetMode = BudgetMode.RESPECT
     """`respect` never breaks a PodDisruptionBudget. `exercise` evicts as many pods of a workload at
-    once as its budget allows ([budget drills](evidence.md#budget-drills)). `bypass` ignores
+    once as its budget allows ([budget drills](evict-and-crash.md#budget-drills)). `bypass` ignores
     budgets."""
     deadline: types.Duration = timedelta(minutes=10)
     """How long a workload may take to recover, or a node to be drained, held and returned. Nothing
@@ -429,7 +429,7 @@ class Policy(Keys):
     spare_failed: types.Flag = False
     """Spare a workload that [didn't survive](evidence.md#skip-workloads-that-failed) this action,
     until it has changed, until `chaosd forgive`, or for 90 days. With `freeze`, `cut` or `take`,
-    and for pods with `member`, the default is `true`."""
+    for pods with `member`, and for the control plane, the default is `true`."""
     dry_run: types.Flag = False
     """Decide and report, but kill nothing. `false` can't override a global `true`."""
     windows: Annotated[Windows, WrittenAs(WindowKeys)] = ALWAYS
@@ -775,8 +775,8 @@ class Configuration(Keys):
     """Declared etcd clusters. No policy may break their quorum, and only these can be a policy's
     target."""
     restore_drill: RestoreDrill | None = None
-    """Report the result of the [restore drill](restore-drill.md), and optionally wait for it. The
-    chart sets this with `restoreDrill.enabled`. By default no result is read."""
+    """Report the result of the [restore drill](etcd-backups.md#restore-drill), and optionally wait
+    for it. The chart sets this with `restoreDrill.enabled`. By default no result is read."""
     prometheus: Prometheus | None = None
     """Your Prometheus. Critical alerts that are firing there stop all kills."""
     alertmanager: Alertmanager | None = None

@@ -113,8 +113,8 @@ TABLE: Mapping[str, Row] = {
         Effect.PERMITS,
         (Place.ANNOTATION,),
         "true",
-        "Lets a policy [take](take.md) all pods, more than a budget allows, or a StatefulSet's"
-        " majority.",
+        "Lets a policy [take](evict-and-crash.md#take-several-pods) all pods, more than a budget"
+        " allows, or a StatefulSet's majority.",
         is_exact=True,
     ),
     ALLOW_DATA_LOSS: Row(

@@ -241,7 +241,7 @@ class ApiServer:
             named = self._explicit_kubeconfig()
             hint = "" if named else "~/.kube/config (set KUBECONFIG, or name one with --kubeconfig)"
             raise self._sign_in_error(
-                f"no cluster to talk to: there is no kubeconfig {named}{hint}"
+                f"no cluster is configured: there is no kubeconfig {named}{hint}"
             )
         available = f"it has {', '.join(merged.contexts) or 'none'}"
         if not name:

@@ -367,7 +367,7 @@ def _judge_by_helper(pod: Pod | None, step: Step, late: bool, ready: bool) -> St
         detail = f"{step.victim} is not Ready, and its helper did not report: assumed killed"
         return Struck(StepState.KILLED, detail)
     if late and pod is None:
-        return Struck(StepState.FAILED, "no helper pod is there, and nothing was killed")
+        return Struck(StepState.FAILED, "no helper pod exists, and nothing was killed")
     return Struck(None)
 
 

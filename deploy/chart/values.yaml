@@ -61,11 +61,11 @@ rbac:
   customResources: []       # grants get and list for the custom kinds in `select.kinds`, each as
                             # plural.group: [rollouts.argoproj.io, clusters.postgresql.cnpg.io]
 
-# If a policy is for nodes, `helm uninstall` first halts chaosd and returns all nodes to service.
+# With node, freeze or cut policies, `helm uninstall` first halts chaosd and restores all nodes and pods.
 undoOnDelete: true          # false: run `chaosd undo --all` yourself
 
 # A CronJob that restores the newest etcd backup, and checks that it is this cluster's and recent
-# (docs/restore-drill.md). It needs Kubernetes 1.29. `config.restoreDrill` says how long a result counts.
+# (docs/etcd-backups.md#restore-drill). It needs Kubernetes 1.29. `config.restoreDrill` says how long a result counts.
 restoreDrill:
   enabled: false
   etcdImage: ""             # required: the image that your cluster's etcd runs, with its tag

@@ -188,7 +188,7 @@ def test_an_unknown_host_was_not_sent(tmp_path: Path) -> None:
 
 def test_a_failed_sign_in_means_not_sent(tmp_path: Path) -> None:
     """A missing kubeconfig is a sentence."""
-    with pytest.raises(NotSent, match="no cluster to talk to"):
+    with pytest.raises(NotSent, match="no cluster is configured"):
         transport(tmp_path / "nothing").send("GET", "/x", (), {}, None, 2.0)
 
 

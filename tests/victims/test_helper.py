@@ -182,4 +182,4 @@ def test_a_lost_answer_leaves_it_open(lab: Lab, do: Any, when: Any) -> None:
     assert fence(lab.reads, intent, step, lab.clock.now() + EARLY) == Struck(None)
     known = fence(lab.reads, intent, step, lab.clock.now() + LATE)
     if when == "before":
-        assert known == Struck(FAILED, "no helper pod is there, and nothing was killed")
+        assert known == Struck(FAILED, "no helper pod exists, and nothing was killed")

@@ -140,7 +140,7 @@ def test_after_its_window_the_helper_is_deleted_and_awaited(lab: Lab, action: St
         f"delete {PODS}/{helper_name(ID)}"
     ]
     lab.cluster.remove("pods", HELPER.namespace, helper_name(ID))
-    gone = Struck(FAILED, "no helper pod is there, and nothing was killed")
+    gone = Struck(FAILED, "no helper pod exists, and nothing was killed")
     assert fence(lab.reads, intent, step, now) == gone
 
 

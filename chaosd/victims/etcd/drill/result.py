@@ -9,7 +9,7 @@ from msgspec import Struct
 
 
 class Outcome(StrEnum):
-    """The answer about a backup. docs/restore-drill.md explains each."""
+    """The answer about a backup. docs/etcd-backups.md#restore-drill explains each."""
 
     GOOD = "good"
     UNVERIFIED = "unverified"
