@@ -14,7 +14,7 @@ from chaosd.actions import facts_of_policy
 from chaosd.k8s.meta import Texts, WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.selector import Requirement, Selector
-from chaosd.k8s.workloads import Workload
+from chaosd.k8s.workloads import TemplateMeta, Workload
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped, listed
 from chaosd.victims.dependencies import dependency_reasons
@@ -65,6 +65,7 @@ class Filter:
         self.in_namespace = cache(self.select.in_namespace)
         self.opt_in = scope.configuration.opt_in
         self.facts = facts_of_policy(scope.policy)
+        self._keeps_pod = self.facts.keeps_pod
         self.own = own
         self.members = members
         self.nodes_readable = scope.configuration.namespaces is None
@@ -95,20 +96,23 @@ class Filter:
         """
         if pods is not None:
             pod_labels = (pod.labels for pod in pods)
+        # A survey runs this for each workload, so it skips the rules whose field is empty.
         template = workload.template
-        return (
-            *self.key_reasons(workload, namespace, pods_opted_in=pods_opted_in),
-            *self._selection_reasons(workload, pod_labels),
-            *self.rate_reasons(workload, namespace or UNMARKED),
-            *age_reasons(workload.created, self.now, self.select.min_age),
-            *unhealthy_reasons(workload, self.select.min_replicas, pods),
-            *priority_reasons(template.spec.priority_class_name),
-            *eviction_opt_outs("its pod template", template.metadata.annotations or NO_LABELS),
-            *job_reasons(workload, evicted=not self.facts.keeps_pod),
-            *(dependency_reasons(workload) if self.facts.isolates else ()),
-            *(sandbox_reasons(template.spec.runtime_class_name) if self.facts.keeps_pod else ()),
-            *workload.against,
-        )
+        reasons = self.key_reasons(workload, namespace, pods_opted_in=pods_opted_in)
+        reasons += self._selection_reasons(workload, template.metadata, pod_labels)
+        reasons += self.rate_reasons(workload, namespace or UNMARKED)
+        reasons += age_reasons(workload.created, self.now, self.select.min_age)
+        reasons += tuple(unhealthy_reasons(workload, self.select.min_replicas, pods))
+        if priority := template.spec.priority_class_name:
+            reasons += priority_reasons(priority)
+        if annotations := template.metadata.annotations:
+            reasons += eviction_opt_outs("its pod template", annotations)
+        reasons += job_reasons(workload, evicted=not self._keeps_pod)
+        if self.facts.isolates:
+            reasons += dependency_reasons(workload)
+        if self._keeps_pod:
+            reasons += sandbox_reasons(template.spec.runtime_class_name)
+        return reasons + workload.against
 
     def key_reasons(
         self, workload: Workload, namespace: OptInState | None, *, pods_opted_in: bool
@@ -120,9 +124,9 @@ class Filter:
         workload_state = self.state_of(workload)
         pod_state = plain_label_state(pod_labels, self.scope)
         return (
-            *opt_in_reasons(self.opt_in, workload_state, pod_state, namespace),
-            *unaccepted_reasons(self.scope, workload_state, namespace),
-            *self._name_reasons(workload.key, namespace),
+            opt_in_reasons(self.opt_in, workload_state, pod_state, namespace)
+            + unaccepted_reasons(self.scope, workload_state, namespace)
+            + self._name_reasons(workload.key, namespace)
         )
 
     def rate_reasons(self, workload: Workload, namespace: OptInState) -> Reasons:
@@ -140,46 +144,50 @@ class Filter:
         value = self.opt_in.value
         return any(pod.labels.get(label) == value for pod in pods)
 
-    def _name_reasons(self, key: WorkloadKey, namespace: OptInState | None) -> Iterator[Reason]:
+    def _name_reasons(self, key: WorkloadKey, namespace: OptInState | None) -> Reasons:
         select = self.select
+        reasons: Reasons = ()
         if select.namespaces and not self.in_namespace(key.namespace):
             detail = f"{key.namespace} is not among {', '.join(select.namespaces)}"
-            yield Reason(Code.NAMESPACE_NOT_SELECTED, detail)
+            reasons += (Reason(Code.NAMESPACE_NOT_SELECTED, detail),)
         if key.namespace == SYSTEM_NAMESPACE and key.namespace not in select.namespaces:
             detail = f"{key.namespace} is spared unless select.namespaces names it in full"
-            yield Reason(Code.SYSTEM_NAMESPACE, detail)
+            reasons += (Reason(Code.SYSTEM_NAMESPACE, detail),)
         # An unreadable namespace already has a reason of its own.
         if namespace and (mismatch := describe_mismatch(select.namespace_labels, namespace.labels)):
-            yield Reason(Code.NAMESPACE_NOT_SELECTED, f"its labels: {mismatch}")
+            reasons += (Reason(Code.NAMESPACE_NOT_SELECTED, f"its labels: {mismatch}"),)
         if key.kind not in select.kinds:
             detail = f"{key.kind} is not among {', '.join(select.kinds)}"
-            yield Reason(Code.KIND_NOT_SELECTED, detail)
+            reasons += (Reason(Code.KIND_NOT_SELECTED, detail),)
         if select.names and not name_matches(select.names, key.name):
-            yield Reason(Code.NAME_NOT_SELECTED, f"{key.name} does not match {select.names}")
+            detail = f"{key.name} does not match {select.names}"
+            reasons += (Reason(Code.NAME_NOT_SELECTED, detail),)
+        return reasons
 
     def _selection_reasons(
-        self, workload: Workload, pod_labels: Iterable[Texts]
-    ) -> Iterator[Reason]:
+        self, workload: Workload, template: TemplateMeta, pod_labels: Iterable[Texts]
+    ) -> Reasons:
         select = self.select
-        template = workload.template.metadata
+        reasons: Reasons = ()
         if CHAOSD_LABEL in (template.labels or NO_LABELS).items():
-            yield Reason(Code.OWN_POD, "it is chaosd itself")
-        mismatch = describe_mismatch(select.labels, workload.labels, template.labels)
-        if mismatch and not _has_selected_pod(select.labels, workload, pod_labels):
-            yield Reason(Code.LABELS_NOT_SELECTED, mismatch)
-        if mismatch := describe_mismatch(
-            select.annotations, workload.annotations, template.annotations
-        ):
-            yield Reason(Code.ANNOTATIONS_NOT_SELECTED, mismatch)
+            reasons += (Reason(Code.OWN_POD, "it is chaosd itself"),)
+        if select.labels.requirements:
+            mismatch = describe_mismatch(select.labels, workload.labels, template.labels)
+            if mismatch and not _has_selected_pod(select.labels, workload, pod_labels):
+                reasons += (Reason(Code.LABELS_NOT_SELECTED, mismatch),)
+        if select.annotations.requirements:
+            annotations = workload.annotations
+            if mismatch := describe_mismatch(select.annotations, annotations, template.annotations):
+                reasons += (Reason(Code.ANNOTATIONS_NOT_SELECTED, mismatch),)
         min_ready_seconds = workload.spec.min_ready_seconds
         deadline = self.policy.deadline
-        if (
-            min_ready_seconds and min_ready_seconds >= deadline.total_seconds()
-        ):  # by then no new pod can be available
+        # By then no new pod can be available.
+        if min_ready_seconds and min_ready_seconds >= deadline.total_seconds():
             detail = (
                 f"minReadySeconds is {min_ready_seconds}, deadline is {duration.render(deadline)}"
             )
-            yield Reason(Code.DEADLINE_TOO_SHORT, detail)
+            reasons += (Reason(Code.DEADLINE_TOO_SHORT, detail),)
+        return reasons
 
 
 def label_reasons(selector: Selector, workload: Workload, pod_labels: Texts) -> Reasons:

@@ -41,21 +41,21 @@ class _NeedsBacktrackingError(Exception):
 def name_matches(pattern: str, name: str) -> bool:
     """Whether a part of ``name`` matches, as by `re.search`."""
     parsed = _parse(pattern)
-    if parsed is None:
-        return re.search(pattern, name) is not None
+    if not isinstance(parsed, _Pattern):
+        return parsed.search(name) is not None
     everywhere = (2 << len(name)) - 1
     return bool(_Search(name).advance(parsed, everywhere))
 
 
 @lru_cache(maxsize=256)
-def _parse(pattern: str) -> _Pattern | None:
-    """Parse a pattern; None if `re` should match it, or only `re` can."""
+def _parse(pattern: str) -> _Pattern | re.Pattern[str]:
+    """Parse a pattern, or compile it if `re` should match it, or only `re` can."""
     tree = _parser.parse(pattern)
     try:
         parsed = _compile_steps(tree, tree.state.flags)
     except _NeedsBacktrackingError:
-        return None
-    return parsed if _count_ways(parsed) > _MAX_WAYS else None
+        return re.compile(pattern)
+    return parsed if _count_ways(parsed) > _MAX_WAYS else re.compile(pattern)
 
 
 def _count_ways(pattern: _Pattern) -> float:

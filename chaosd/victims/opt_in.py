@@ -223,6 +223,8 @@ def unaccepted_reasons(
     scope: Scope, workload: OptInState, namespace: OptInState | None, pod: Pod | None = None
 ) -> Reasons:
     """A reason unless the workload, its namespace and ``pod`` all accept the policy's action."""
+    if pod is None and workload.actions is None and (namespace or UNMARKED).actions is None:
+        return ()  # the common case
     accepted = {
         "the workload": workload.actions,
         "the namespace": namespace.actions if namespace else None,
