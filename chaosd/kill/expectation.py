@@ -35,6 +35,8 @@ def _scheduled_per_week(policy: Policy, now: datetime) -> float:
     """Count the kills that `every` or `cron` schedules in an average week, over up to a year."""
     schedule = policy.schedule
     kills_per_slot = policy.count * 1.0
+    if isinstance(schedule, Every) and weekly_share(policy.windows, policy.deadline) == 1:
+        return kills_per_slot * (WEEK / schedule.every)  # no window drops a slot
     if isinstance(schedule, Every) and schedule.every < _MINUTE:
         kills_per_slot *= _MINUTE / schedule.every
         schedule = Every(_MINUTE)
