@@ -5,6 +5,8 @@ from __future__ import annotations
 import atexit
 import gc
 import os
+import sys
+from importlib import import_module
 
 _STARTUP_OBJECTS = 250_000
 """More than the daemon's imports create. Those are rarely garbage, so scanning them is wasted."""
@@ -17,6 +19,19 @@ def tune_interpreter() -> None:
     atexit.register(gc.freeze)
     # To find its plug-ins, pydantic would read the metadata of every installed package.
     os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "__all__")
+
+
+def import_structlog_alone() -> None:
+    """Import structlog as if Rich weren't installed. Call this before any thread starts.
+
+    structlog would load Rich and Pygments for tracebacks that chaosd never prints.
+    """
+    if "rich" not in sys.modules:
+        sys.modules["rich"] = None  # type: ignore[assignment]  # makes its import fail
+        try:
+            import_module("structlog")
+        finally:
+            del sys.modules["rich"]
 
 
 def _delay_first_collection() -> None:

@@ -8,6 +8,7 @@ from typing import Annotated, Literal
 
 import typer
 
+from chaosd.cli.interpreter import import_structlog_alone
 from chaosd.cli.options import BareFile, Context, Kubeconfig, Namespace
 from chaosd.cli.output import UsageError
 from chaosd.cli.session import Session
@@ -47,6 +48,7 @@ def run(
         raise UsageError("name the configuration file: chaosd run FILE")
     if not is_in_pod():
         _ = session.configuration  # raises if it is invalid
+    import_structlog_alone()
     # Imported late, because it loads the entire daemon.
     from chaosd.daemon.run import run_daemon, split_address  # noqa: PLC0415
 

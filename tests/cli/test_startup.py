@@ -87,6 +87,18 @@ for node in ast.parse(pathlib.Path(kubernetes.__file__).read_text()).body:
     assert run_python(code).split()[0] == "kubernetes"
 
 
+def test_the_daemon_loads_without_rich_and_leaves_it_usable() -> None:
+    code = """
+import sys
+from chaosd.cli.interpreter import import_structlog_alone
+import_structlog_alone()
+import chaosd.daemon.run
+print({"rich", "pygments", "structlog"} & {*sys.modules})
+import rich.console
+"""
+    assert run_python(code) == "{'structlog'}\n"
+
+
 def test_garbage_is_collected_as_usual_after_the_start() -> None:
     code = """
 import gc

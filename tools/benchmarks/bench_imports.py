@@ -21,7 +21,7 @@ STEPS: Mapping[str, Sequence[str]] = {
     "msgspec, cronsim": ("msgspec.json", "cronsim"),
     "pydantic-settings, yaml": ("pydantic", "pydantic_settings", "yaml"),
     "prometheus-client": ("prometheus_client.exposition",),
-    "structlog": ("structlog",),
+    "structlog": ("chaosd.cli.interpreter:import_structlog_alone",),
     "apscheduler": ("apscheduler.schedulers.background", "apscheduler.executors.pool"),
     "starlette, uvicorn": ("starlette.applications", "uvicorn"),
     "urllib3": ("urllib3",),
