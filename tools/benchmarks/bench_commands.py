@@ -28,6 +28,8 @@ from tools.benchmarks.figures import Figure
 from tools.benchmarks.lab import Lab
 
 _GOAL_SECONDS = 0.5
+_GOAL_TIMES_BARE = 6
+_BARE = "import ssl, http.client"
 _CHAOSD = ("-c", "from chaosd.cli.start import main; main()")
 _LIBRARIES = """
 import gc; gc.disable()
@@ -51,7 +53,10 @@ def measure(lab: Lab) -> Iterator[Figure]:
         rounds = [_measure_round(store, environ) for _ in range(lab.scale.repeat)]
     fastest = {name: min(costs[name] for costs in rounds) for name in rounds[0]}
     libraries = fastest.pop("libraries")
-    yield Figure("Python and the libraries of halt, alone: CPU", libraries, "s")
+    bare = fastest.pop("bare")
+    yield Figure("Python and the libraries of halt, alone: CPU", libraries, "s", bare, _BARE)
+    status = fastest["status"]
+    yield Figure("status beside Python", status, "s", bare, _BARE, ratio_at_most=_GOAL_TIMES_BARE)
     for name, seconds in fastest.items():
         yield Figure(f"{name}: CPU", seconds, "s", libraries, "libraries", at_most=_GOAL_SECONDS)
 
@@ -59,6 +64,7 @@ def measure(lab: Lab) -> Iterator[Figure]:
 def _measure_round(store: LedgerStore, environ: Mapping[str, str]) -> dict[str, float]:
     """Run everything once, so that noise affects all of it alike."""
     costs = {
+        "bare": _cpu_seconds(("-c", _BARE), {}),
         "libraries": _cpu_seconds(("-c", _LIBRARIES), {}),
         "--help": _cpu_seconds((*_CHAOSD, "--help"), {}),
         "status": _cpu_seconds((*_CHAOSD, "status"), environ),

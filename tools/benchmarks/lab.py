@@ -51,7 +51,7 @@ class Scale:
     real: tuple[int, int] = (2_000, 10_000)  # Deployments
     real_store: Path = CACHE
     real_pages: int = 20
-    real_every: str = "15s"
+    real_every: str = "20s"
     real_decisions: int = 3
     largest: int = 30_000  # Deployments
     fleet: int = 300  # services
