@@ -30,7 +30,7 @@ def unearned_reasons(
         last = next((kill for kill in reversed(counted) if kill.kind == kind), None)
         noun, plural = nouns(kind)
         if last is None:
-            why = f"it has had no {plural} in {EVIDENCE_SPAN.days} days"
+            why = f"it has had no conclusive {plural} in {EVIDENCE_SPAN.days} days"
         elif has_new_setup(last.revision, revision):
             why = f"its setup has changed since its last {noun}"
         elif last.outcome is Outcome.FAILED:

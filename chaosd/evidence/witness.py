@@ -16,7 +16,7 @@ _FAULTS = {
     WitnessFault.SILENT: "its witness stopped answering",
     WitnessFault.GARBLED: "its witness sent invalid metrics",
     WitnessFault.RESTARTED: "its witness restarted",
-    WitnessFault.UNWATCHED: "chaosd was down, and did not read its witness in time",
+    WitnessFault.UNWATCHED: "chaosd did not read its witness in time",
     WitnessFault.LATE: "its witness lost writes, but was read too late to tell when",
     WitnessFault.UNFINISHED: "the drain ended before the old primary was evicted",
 }

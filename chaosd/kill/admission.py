@@ -244,7 +244,7 @@ def _outage_reasons(
     if resumed is None:
         return ()
     away = duration.render(timedelta(seconds=round(resumed.away)))
-    why = f"was down for {away}"
+    why = f"was unavailable for {away}"
     ends = resumed.at + configuration.pause_after_outage
     if resumed.unsure_at and policy and not policy.dry_run:
         limits = (*rolling_limits(configuration.limits), *rolling_limits(policy.limits))

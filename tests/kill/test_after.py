@@ -62,7 +62,7 @@ def why_it_waits(scene, process, name="crash"):
 @named_rows(
     ("evictions", "why"),
     {
-        "none": ((), "had no evictions in 90 days"),
+        "none": ((), "had no conclusive evictions in 90 days"),
         "survived": (("survived",), None),
         "failed": (("failed",), "did not survive its last eviction"),
         "failed later": (("survived", "failed"), "did not survive its last eviction"),

@@ -42,7 +42,8 @@ def test_kills_pause_after_an_outage_longer_than_the_lease(seconds: int, pause: 
     why = [str(reason) for ended in process.ended for reason in ended.reasons]
     assert (
         any(
-            "was down for" in text and "kills resume at Wed 2026-03-04 10:0" in text for text in why
+            "was unavailable for" in text and "kills resume at Wed 2026-03-04 10:0" in text
+            for text in why
         )
         is pause
     )

@@ -203,7 +203,7 @@ def _describe(cut: CutOff, pod: CutPod | None, check: ServiceCheck) -> str:
     elif check.served is Served.NO:
         result = f"stayed broken after {name}: {check.why}"
     elif pod is None or pod.well_after is None:
-        result = f"recovered in time after {name}"
+        result = f"had its pod back in time after {name}"
     elif pod.well_after:
         result = f"had its pod back {in_seconds(pod.well_after)} after {name}"
     else:

@@ -191,7 +191,7 @@ class _Step:
         now = self._reading.at
         terms = self._terms_since(lease)
         if not self._is_watching and (terms or 0) > 1:
-            return unmeasured(role, f"the leader changed {terms} times while chaosd was down")
+            return unmeasured(role, f"the leader changed {terms} times between two readings")
         if at and self._intent.reserved_at <= at < self._killed_at - _SKEW:
             return unmeasured(role, f"{pod.name} had taken over before the kill took effect")
         if at is None or not self._killed_at - _SKEW <= at <= now + _SKEW:

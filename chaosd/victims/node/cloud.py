@@ -38,8 +38,8 @@ def fence_machine(cloud: Ec2, step: Step, now: datetime, give_up_at: datetime) -
     if state in _TERMINATED_STATES:
         return Struck(StepState.KILLED, f"the machine is {state}")
     if now < settled_at:
-        return Struck(None, "the machine is up, and the request may still take effect")
-    return Struck(StepState.FAILED, "the machine is still up")
+        return Struck(None, f"the machine is {state}, and the request may still take effect")
+    return Struck(StepState.FAILED, f"the machine is still {state}")
 
 
 class Ec2:
