@@ -8,6 +8,8 @@ from chaosd.k8s.budgets import Budget
 from chaosd.k8s.pods import Pod
 
 _ROLE = "cnpg.io/instanceRole"
+_OLD_ROLE = "role"
+"""Deprecated, but the operator still sets it."""
 
 
 def is_primary(pod: Pod) -> bool:
@@ -18,7 +20,8 @@ def is_primary(pod: Pod) -> bool:
 
 def as_standby(pod: Pod) -> Pod:
     """A primary as it will be after a switchover."""
-    return replace(pod, metadata=replace(pod.metadata, labels={**pod.labels, _ROLE: "replica"}))
+    roles = {key: "replica" for key in (_ROLE, _OLD_ROLE) if pod.labels.get(key) == "primary"}
+    return replace(pod, metadata=replace(pod.metadata, labels={**pod.labels, **roles}))
 
 
 def is_left_by_switchover(budget: Budget, pod: Pod) -> bool:

@@ -90,14 +90,21 @@ class Drain:
         if reasons := self._drawn.pod_blockers(owned, to_check):
             return Next(why=reasons[0].text)
         workloads = {pod.uid: str(workload) for pod, workload in owned if workload}
+        running = sorted((pod for pod in left if not pod.deleting), key=str)
+        # Any other pod here may be the operator, which has to finish the switchover first.
+        if switching := [
+            f"{pod}: {why}"
+            for pod in running
+            if (why := self._switchover_blocker(pod, workloads.get(pod.uid, "")))
+        ]:
+            return self._wait_or_give_up(left, switching)
         blocked: list[str] = []
         is_overdue = self._now >= self._give_up_at
         victims: list[Next] = []
-        for pod in sorted((pod for pod in left if not pod.deleting), key=str):
+        for pod in running:
             workload = workloads.get(pod.uid, "")
             if why := (
-                self._switchover_blocker(pod, workload)
-                or self._blocker(pod)
+                self._blocker(pod)
                 or self._witnesses.blocker(pod, workload, left)
                 or self._witnesses.read_back_blocker(pod, self._now, self._give_up_at)
             ):

@@ -194,3 +194,35 @@ def test_the_next_leader_goes_on_waiting() -> None:
     scene.process("b", without=("plan",)).start()
     scene.run(HALF_DEADLINE + 10)
     assert (taints(scene), pods_on(scene)) == ([], ["pg"])
+
+
+def test_no_other_pod_is_evicted_during_the_switchover_since_it_may_be_the_operator() -> None:
+    scene, process = scene_of(WAITS)
+    cluster = scene.cluster
+    scenarios.custom(
+        cluster, scenarios.custom_kind(cluster, "App", "x.example"), "shop", "operator"
+    )
+    owner = cluster.resources["apps.x.example"], cluster.get("apps.x.example", "shop", "operator")
+    scenarios.pod(cluster, "shop", "operator-1", owner=owner, node_name="n1")
+    scene.run(2)
+    process.attempt(policy="nodes")
+    scene.run(20)
+    set_role(scene, "pg-1", "replica")
+    scene.run(20)
+    assert taints(scene)
+    assert pods_on(scene) == ["operator", "pg"]
+    set_role(scene, "pg-2", "primary")
+    scene.run(40)
+    assert pods_on(scene) == []
+
+
+def test_a_closed_budget_on_the_older_role_label_spares_the_node() -> None:
+    scene, process = scene_of(WAITS)
+    for name, role in (("pg-1", "primary"), ("pg-2", "replica"), ("pg-3", "replica")):
+        with scene.cluster.edit("pods", "shop", name) as pod:
+            pod["metadata"]["labels"]["role"] = role
+    scenarios.pdb(scene.cluster, "shop", "old", match={"role": "replica"}, min_available=2)
+    scene.run(2)
+    reasons = process.attempt(policy="nodes").reasons
+    assert Code.DISRUPTION_BUDGET in {reason.code for reason in reasons}
+    assert not taints(scene)
