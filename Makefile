@@ -202,7 +202,7 @@ endif
 $(VENV)/.requirements: requirements-dev.txt
 	@$(MAKE) --no-print-directory find-python PYTHON="$(PYTHON)"
 	"$(PYTHON)" -m venv --clear $(VENV)
-	@echo "Installing pinned packages (less than a minute) ..."
+	@echo "Installing pinned packages (about a minute) ..."
 	@$(BIN)/python -m pip install --quiet --no-compile --require-hashes -r requirements-dev.txt
 	@$(BIN)/python -m compileall -q -j 0 $(VENV)/lib || :
 	@touch $@

@@ -1,4 +1,4 @@
-# A fleet of about 300 services: evictions, then crashes, then freezes. See docs/fleet.md.
+# A fleet of about 300 services: evictions, then crashes, then freezes. See docs/production.md.
 #
 # As it stands, this file is a dry run. To begin, set dryRun to false. Each workload that has opted
 # in then moves on by itself, when it has survived the step before.
@@ -19,7 +19,7 @@ limits:                     # what the schedules below need, and room for `chaos
 # prometheus:               # nothing is killed while a critical alert is firing there
 #   url: http://prometheus.monitoring:9090
 
-# Crashes and freezes need the helper pod, which runs as root on the node: read docs/helper.md first.
+# Crashes and freezes need the helper pod, which runs as root on the node (docs/helper.md).
 helper:
   namespace: chaosd-helper  # admits only helper pods
   # With the chart, remove this key, and set the chart's image.digest. Otherwise write your image's digest.

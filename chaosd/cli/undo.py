@@ -172,7 +172,7 @@ def _put_back(
             undone.append({**row, "detail": detail})
             lines.append(f"{detail} (intent {pod.intent})")
     if not (held or frozen):
-        lines = ["no nodes to put back"]
+        lines = ["found no node or pod to restore"]
     session.print_change({"undone": undone, "owed": owed}, *lines)
     if errors:
         raise Failed("\n".join(errors))

@@ -36,7 +36,7 @@ def test_a_node_is_put_back_by_its_name_or_an_intent_id(shop: Shop, name: str) -
     assert not intent.owes_undo
     assert intent.ended_by == "ann@laptop"
     again = shop.say("undo", name)
-    assert (again.code, "no nodes to put back" in again.out) == (0, True)
+    assert (again.code, "found no node or pod to restore" in again.out) == (0, True)
 
 
 def test_undo_all_prints_json(shop: Shop) -> None:
@@ -65,7 +65,7 @@ def test_undo_can_halt_first(shop: Shop) -> None:
 def test_nothing_is_pending_where_chaosd_never_started(shop: Shop) -> None:
     """An uninstall of what never ran must not fail."""
     answer = shop.say("undo", "--all", "--halt", "--reason", "helm uninstall")
-    assert (answer.code, answer.out) == (0, "no nodes to put back\n")
+    assert (answer.code, answer.out) == (0, "found no node or pod to restore\n")
     assert "has not started" in answer.err
 
 
@@ -134,7 +134,7 @@ def test_a_stray_is_put_back_by_name(shop: Shop, fresh: bool) -> None:
     answer = shop.say("undo", "node-b")
     assert (answer.code, taints(shop, "node-b")) == (0, ["team"])
     assert "removed the drain taint lost from node node-b" in answer.out
-    assert "no nodes to put back" in shop.say("undo").out
+    assert "found no node or pod to restore" in shop.say("undo").out
 
 
 def test_status_shows_strays(shop: Shop) -> None:
