@@ -82,7 +82,11 @@ class Drain:
             return Next(why=f"somebody removed the taint from node {node.name}")
         pods = pods_on(self._reads, node.name)
         left = [pod for pod in pods if not is_left_by_drain(pod) and not self._has_come_back(pod)]
-        return self._plan_evictions(left) if left else self._finish(node, pods)
+        if left:
+            return self._plan_evictions(left)
+        if switching := self._unfinished_switchovers((), {}):
+            return self._wait_or_give_up((), switching)
+        return self._finish(node, pods)
 
     def _plan_evictions(self, left: Sequence[Pod]) -> Next:
         owned = self._drawn.with_workloads(left)
@@ -92,11 +96,7 @@ class Drain:
         workloads = {pod.uid: str(workload) for pod, workload in owned if workload}
         running = sorted((pod for pod in left if not pod.deleting), key=str)
         # Any other pod here may be the operator, which has to finish the switchover first.
-        if switching := [
-            f"{pod}: {why}"
-            for pod in running
-            if (why := self._switchover_blocker(pod, workloads.get(pod.uid, "")))
-        ]:
+        if switching := self._unfinished_switchovers(running, workloads):
             return self._wait_or_give_up(left, switching)
         blocked: list[str] = []
         is_overdue = self._now >= self._give_up_at
@@ -170,11 +170,18 @@ class Drain:
         was_not_sent = last is not None and last.was_not_sent
         return was_not_sent or str(workload) not in known
 
-    def _switchover_blocker(self, pod: Pod, workload: str) -> str | None:
-        if workload not in self._intent.switchovers:
-            return None
-        key = WorkloadKey.parse(workload)
-        return switchover_blocker(pod, None if is_primary(pod) else read_workload(self._reads, key))
+    def _unfinished_switchovers(
+        self, running: Sequence[Pod], workloads: Mapping[str, str]
+    ) -> list[str]:
+        """What each database still waits for. ``workloads`` has those of the pods, by UID."""
+        waits = []
+        for name in self._intent.switchovers:
+            here = [pod for pod in running if workloads.get(pod.uid) == name]
+            key = WorkloadKey.parse(name)
+            database = None if any(map(is_primary, here)) else read_workload(self._reads, key)
+            if why := switchover_blocker(here, database, self._intent.victim.name):
+                waits.append(f"{here[0] if here else name}: {why}")
+        return waits
 
     def _blocker(self, pod: Pod) -> str | None:
         """Why a pod can't be evicted at this moment, or None."""

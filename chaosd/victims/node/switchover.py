@@ -6,7 +6,7 @@ hits the database, and the eviction only takes a standby.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import datetime
 
 from chaosd.k8s.cloudnative_pg import is_primary
@@ -60,12 +60,18 @@ def is_untouched(pod: Pod, since: datetime) -> bool:
     return is_primary(pod) and has_stayed_ready
 
 
-def switchover_blocker(pod: Pod, database: WorkloadPods | None) -> str | None:
-    """Why the old primary can't be evicted yet. No budget may cover it while its role changes."""
-    if is_primary(pod):
+def switchover_blocker(here: Sequence[Pod], database: WorkloadPods | None, node: str) -> str | None:
+    """Why a switchover away from ``node`` isn't over. ``here`` are the database's pods to evict.
+
+    No budget may cover the old primary while its role changes, so it waits for a healthy database.
+    Once it has gone, a new primary is enough: its replacement may need this very node.
+    """
+    if any(map(is_primary, here)):
         return "waiting for CloudNativePG to switch over (is chaosd's taint in its DRAIN_TAINTS?)"
-    if database and _is_healthy(database) and any(map(is_primary, database.pods)):
-        return None
+    if database and (not here or _is_healthy(database)):
+        elsewhere = (pod for pod in database.pods if pod.node != node and not pod.deleting)
+        if any(is_primary(pod) and pod.ready for pod in elsewhere):
+            return None
     return "waiting for CloudNativePG to finish the switchover"
 
 

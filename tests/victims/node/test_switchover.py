@@ -196,7 +196,8 @@ def test_the_next_leader_goes_on_waiting() -> None:
     assert (taints(scene), pods_on(scene)) == ([], ["pg"])
 
 
-def test_no_other_pod_is_evicted_during_the_switchover_since_it_may_be_the_operator() -> None:
+@pytest.mark.parametrize("old_primary", ["demoted", "gone"])
+def test_no_other_pod_is_evicted_during_the_switchover_since_it_may_be_the_operator(old_primary):
     scene, process = scene_of(WAITS)
     cluster = scene.cluster
     scenarios.custom(
@@ -208,12 +209,22 @@ def test_no_other_pod_is_evicted_during_the_switchover_since_it_may_be_the_opera
     process.attempt(policy="nodes")
     scene.run(20)
     set_role(scene, "pg-1", "replica")
+    if old_primary == "gone":
+        cluster.remove("pods", "shop", "pg-1")
     scene.run(20)
     assert taints(scene)
-    assert pods_on(scene) == ["operator", "pg"]
+    assert "operator" in pods_on(scene)
     set_role(scene, "pg-2", "primary")
     scene.run(40)
     assert pods_on(scene) == []
+
+
+def test_an_empty_node_is_not_drained_while_its_database_has_no_primary() -> None:
+    scene = tainted()
+    scene.cluster.remove("pods", "shop", "pg-1")
+    scene.run(HALF_DEADLINE + 5)
+    assert (taints(scene), only(scene).result) == ([], Result.KILLED)
+    assert "to finish the switchover" in only(scene).detail
 
 
 def test_a_closed_budget_on_the_older_role_label_spares_the_node() -> None:
