@@ -51,7 +51,7 @@ class Counts(Struct, frozen=True, gc=False):
         """
         if self.desired is None or self.replicas is None or self.updated is None:
             return False
-        return self.updated < min(self.desired, self.replicas)
+        return self.updated < self.desired and self.updated < self.replicas
 
 
 class TemplateMeta(Record, frozen=True):
@@ -206,7 +206,9 @@ class Workload(Object, frozen=True):
     @property
     def finished(self) -> bool:
         """Whether a Job has ended, or no Job of a CronJob is active."""
-        return not self.status.active if self.kind == "CronJob" else self.ended is not None
+        if self.kind == "Job":
+            return self.ended is not None
+        return self.kind == "CronJob" and not self.status.active
 
     @property
     def suspended(self) -> bool:

@@ -101,13 +101,14 @@ class Filter:
         reasons = self.key_reasons(workload, namespace, pods_opted_in=pods_opted_in)
         reasons += self._selection_reasons(workload, template.metadata, pod_labels)
         reasons += self.rate_reasons(workload, namespace or UNMARKED)
-        reasons += age_reasons(workload.created, self.now, self.select.min_age)
+        reasons += age_reasons(workload.metadata.creation_timestamp, self.now, self.select.min_age)
         reasons += tuple(unhealthy_reasons(workload, self.select.min_replicas, pods))
         if priority := template.spec.priority_class_name:
             reasons += priority_reasons(priority)
         if annotations := template.metadata.annotations:
             reasons += eviction_opt_outs("its pod template", annotations)
-        reasons += job_reasons(workload, evicted=not self._keeps_pod)
+        if workload.kind == "Job":
+            reasons += job_reasons(workload, evicted=not self._keeps_pod)
         if self.facts.isolates:
             reasons += dependency_reasons(workload)
         if self._keeps_pod:
@@ -154,8 +155,10 @@ class Filter:
             detail = f"{key.namespace} is spared unless select.namespaces names it in full"
             reasons += (Reason(Code.SYSTEM_NAMESPACE, detail),)
         # An unreadable namespace already has a reason of its own.
-        if namespace and (mismatch := describe_mismatch(select.namespace_labels, namespace.labels)):
-            reasons += (Reason(Code.NAMESPACE_NOT_SELECTED, f"its labels: {mismatch}"),)
+        if select.namespace_labels.requirements and namespace:
+            mismatch = describe_mismatch(select.namespace_labels, namespace.labels)
+            if mismatch:
+                reasons += (Reason(Code.NAMESPACE_NOT_SELECTED, f"its labels: {mismatch}"),)
         if key.kind not in select.kinds:
             detail = f"{key.kind} is not among {', '.join(select.kinds)}"
             reasons += (Reason(Code.KIND_NOT_SELECTED, detail),)
@@ -301,8 +304,8 @@ def unhealthy_reasons(
     whose status doesn't count pods (custom kinds, CronJob) is only judged by its pods.
     """
     counts = workload.counts
-    terminating = []
-    unready = []
+    terminating: Sequence[str] = ()
+    unready: Sequence[str] = ()
     if pods is not None:
         # Finished ones count for nothing: they stay behind for people to read their logs.
         running = [pod for pod in pods if not pod.finished]
@@ -318,7 +321,7 @@ def unhealthy_reasons(
     if terminating:
         yield Reason(Code.TERMINATING, f"terminating: {listed(sorted(terminating))}")
     observed = workload.status.observed_generation
-    generation = workload.generation
+    generation = workload.metadata.generation
     if workload.reports and observed != generation:
         detail = f"its status is at generation {observed}, its spec at {generation}"
         yield Reason(Code.STATUS_STALE, detail)
