@@ -17,7 +17,6 @@ from tools.benchmarks.lab import Lab
 _CLIENT = ("chaosd.kube.official_client:import_client", "kubernetes.client.configuration")
 STEPS: Mapping[str, Sequence[str]] = {
     "typer": ("typer", "typer.core"),
-    "rich": ("rich.console", "rich.table"),
     "msgspec, cronsim": ("msgspec.json", "cronsim"),
     "pydantic-settings, yaml": ("pydantic", "pydantic_settings", "yaml"),
     "prometheus-client": ("prometheus_client.exposition",),

@@ -62,7 +62,8 @@ def misses_hard_goal(figure: Figure) -> bool:
 
 
 def _cost(figure: Figure, yardstick: Yardstick) -> float:
-    if figure.ratio is not None:
+    # The baseline of a count can vary: how often kubectl polls depends on timing.
+    if figure.ratio is not None and figure.unit != "requests":
         return figure.ratio
     if figure.unit in _TIME_UNITS:
         return figure.value / yardstick.cpu
