@@ -111,12 +111,20 @@ class Assessment(Struct, frozen=True):
 
 def assess(kill: Kill) -> Assessment:
     """Judge a kill. An unclear one proves nothing, and an inconclusive one only a loss of data."""
-    undecided = Outcome.INCONCLUSIVE if kill.verdict or kill.ended else Outcome.PENDING
     if kill.unclear:
-        return Assessment(undecided)
-    trials = {trial.workload: trial for trial in _trials_of(kill, undecided)}
-    worst = _worst_outcome(kill, trials, undecided)
+        return Assessment(_undecided(kill))
+    trials = _trials_by_workload(kill)
+    worst = _worst_outcome(kill, trials, _undecided(kill))
     return Assessment(worst, trials, frozenset(_caveats_of(kill)))
+
+
+def _undecided(kill: Kill) -> Outcome:
+    return Outcome.INCONCLUSIVE if kill.verdict or kill.ended else Outcome.PENDING
+
+
+def _trials_by_workload(kill: Kill) -> dict[str, Trial]:
+    trials = () if kill.unclear else _trials_of(kill, _undecided(kill))
+    return {trial.workload: trial for trial in trials}
 
 
 def assess_intent(intent: Intent) -> Assessment:
@@ -227,6 +235,6 @@ def recent_trials(kills: Iterable[Kill], now: datetime) -> dict[str, list[Trial]
     trials: dict[str, list[Trial]] = {}
     for kill in kills:
         if kill.at >= now - EVIDENCE_SPAN:
-            for workload, trial in assess(kill).trials.items():
+            for workload, trial in _trials_by_workload(kill).items():
                 trials.setdefault(workload, []).append(trial)
     return trials

@@ -318,6 +318,8 @@ def _may_differ(then: Revision, now: Revision) -> bool:
 
 
 def _list_causes(findings: Mapping[object, _Finding]) -> tuple[ToFix, ...]:
+    if not findings:
+        return ()  # as for most of a fleet
     with_failure = {key for finding in findings.values() for key in finding.explained_by}
     causes = (
         ToFix(

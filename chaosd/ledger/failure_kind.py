@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from enum import StrEnum
+from functools import cached_property
 
 from chaosd.actions import ACTIONS, facts_of
 from chaosd.config.model import Action
@@ -46,12 +47,12 @@ class FailureKind(OpenEnum):
         """Return the kind of an action with an extent."""
         return cls(action + extent)
 
-    @property
+    @cached_property
     def extent(self) -> Extent:
         """What it takes from a workload."""
         return _EXTENTS.get(self, Extent.ONE)
 
-    @property
+    @cached_property
     def costs_an_outage(self) -> bool:
         """Whether even a sound workload fails its callers. Its Service check then isn't judged."""
         return self.extent in (Extent.LEADER, Extent.ALL)
@@ -61,7 +62,7 @@ class FailureKind(OpenEnum):
         """Whether even a sound workload may be down for longer than its witness tolerates."""
         return self.extent is Extent.ALL or facts_of(self.action).isolates
 
-    @property
+    @cached_property
     def action(self) -> Action:
         """The action that causes it."""
         return Action(self.removesuffix(self.extent))
