@@ -148,7 +148,7 @@ def test_a_setup_that_changes_after_the_survey_has_to_survive_again():
 def test_a_failed_eviction_also_stops_the_step_after_the_next():
     scene, process = started()
     kill(scene, process, "web", "survived")
-    assert "no crashes" in why_it_waits(scene, process, "freeze")
+    assert "no conclusive crashes" in why_it_waits(scene, process, "freeze")
     kill(scene, process, "crash", "survived")
     kill(scene, process, "web", "failed")
     assert "last eviction" in why_it_waits(scene, process, "freeze")
