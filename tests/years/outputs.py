@@ -131,7 +131,7 @@ class _Session(Session):
             self.source, self.configuration = str(world.file), configuration
         # The address is only printed: requests never leave this process.
         kubeconfig = write_kubeconfig(world.file.with_name("kubeconfig"), "http://sandbox.invalid")
-        self.connection = connect(
+        self.access = self.connection = connect(
             kubeconfig=str(kubeconfig),
             clock=ServerClock(world.now, world.boot),
             environ={},
