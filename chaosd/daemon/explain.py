@@ -11,6 +11,7 @@ from collections.abc import Collection, Container, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import cached_property
 
 import msgspec
 from msgspec import Struct
@@ -40,6 +41,7 @@ from chaosd.kube.api import Api
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.ledger import Ledger
 from chaosd.loading.kinds import parse_workload
+from chaosd.measure.own_pod import read_why_blind
 from chaosd.measure.service.containers import ServingPod
 from chaosd.ports import Clock
 from chaosd.reasons import Code, Reason, Reasons
@@ -167,6 +169,7 @@ class Explainer:
     witnesses: WitnessSource = field(default_factory=NoWitnesses)
     records: TrackRecords | None = None
     api: Api | None = None
+    own_pod: str = ""
     _failed: Failures = field(default_factory=dict)  # of the policy that is being explained
     _with_data: set[str] = field(default_factory=set)  # as far as pods were examined
     _witness_check: WitnessCheck = field(init=False)
@@ -303,6 +306,10 @@ class Explainer:
             at_best=self._at_best(policy, workload, all_pods, killable) if killable else None,
         )
 
+    @cached_property
+    def _why_blind(self) -> str | None:
+        return read_why_blind(self.api, self.own_pod) if self.api else None
+
     def _at_best(
         self, policy: Policy, workload: Candidate, pods: Sequence[Candidate], examined: Examined
     ) -> BestResult | None:
@@ -311,7 +318,14 @@ class Explainer:
         target = self.targets[policy.target]
         refusals = self.ledger.refusing_hosts
         return read_best_result(
-            self.api, target, self._scope(policy), workload, pods, examined, refusals=refusals
+            self.api,
+            target,
+            self._scope(policy),
+            workload,
+            pods,
+            examined,
+            refusals=refusals,
+            why_blind=self._why_blind,
         )
 
     def _notes(self, policy: Policy, drawn: WorkloadPods) -> Iterator[str]:
@@ -457,6 +471,7 @@ def explain(
         witnesses=connection.witnesses,
         records=TrackRecords(connection.history, connection.clock),
         api=connection.api,
+        own_pod=connection.own_pod,
     )
     now = connection.clock.now()
     if not target:

@@ -28,6 +28,7 @@ def read_best_result(
     examined: Examined,
     *,
     refusals: HostRefusals,
+    why_blind: str | None,
 ) -> BestResult | None:
     """The best result of killing the ``examined`` one of its ``pods``. Dry runs count as live."""
     if examined.victim is None:
@@ -40,7 +41,7 @@ def read_best_result(
     else:
         subject = measured_subject(target, scope, workload, pods, examined.victim.name)
         consent = Consent(pods[0].seen.pods)  # they were just read
-        subject = replace(subject, read_consent=lambda: consent)
+        subject = replace(subject, read_consent=lambda: consent, why_blind=why_blind)
         door = listed_doors(scope.configuration, lambda: hosts_to_leave_alone(refusals, scope.now))
         try:
             shown = read_best_case(api, policy, subject, door)

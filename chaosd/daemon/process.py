@@ -175,7 +175,9 @@ def make_process(
     risk scan.
     """
     context = build_context(connection, settings, reporter, holder)
-    context.instruments.kill_meter = KillMeter(context, connection.api, run_in_background)
+    context.instruments.kill_meter = KillMeter(
+        context, connection.api, run_in_background, connection.own_pod
+    )
     context.instruments.etcd_meter = EtcdMeter(context, connection.etcd, run_in_background)
     traffic = RealTraffic(context, connection.api, run_in_background)
     aftermath = Aftermath(context, ClusterClient(connection.api), run_in_background, traffic)

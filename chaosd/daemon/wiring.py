@@ -68,7 +68,7 @@ class Connection(Access):
         self.history = HistoryStore(history_documents(api, namespace))
         self.events = KubeEvents(api, pod)
         reads = ClusterClient(api)
-        own_pod = f"{namespace}/{pod}" if pod else ""
+        self.own_pod = own_pod = f"{namespace}/{pod}" if pod else ""
         kinds = (
             PodTarget(reads, own_pod),
             NodeTarget(reads, own_pod, outside.cloud),

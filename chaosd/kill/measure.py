@@ -72,6 +72,8 @@ class Subject(Struct, frozen=True):
     is_remote: bool = False
     """Whether this process may be outside its cluster, where a cluster IP or a pod's IP can be
     another machine's. Nothing is sent to either."""
+    why_blind: str | None = None
+    """Why no connection that this process opens proves anything, as from a pod in a mesh."""
 
 
 class DoorPlan(Struct, frozen=True):

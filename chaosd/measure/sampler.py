@@ -20,6 +20,7 @@ from chaosd.measure.client.dial import TIMEOUT, Start
 from chaosd.measure.cut.sampler import CutSampler
 from chaosd.measure.freeze.sampler import FreezeSampler
 from chaosd.measure.front_door.sampler import NO_BASELINE, FrontDoorSampler, door_patience
+from chaosd.measure.own_pod import read_why_blind
 from chaosd.measure.service.sampler import ServiceSampler
 from chaosd.measure.shutdown.holders import longest_wait
 from chaosd.measure.shutdown.samples import POD_TIMEOUT
@@ -88,11 +89,12 @@ class _Baseline(Event):
 class KillMeter:
     """Measures kills from before they are sent until their workloads are back.
 
-    ``start`` runs something on a thread of its own.
+    ``start`` runs something on a thread of its own. ``own_pod`` is this process's, if it has one.
     """
 
-    def __init__(self, process: Process, api: Api, start: Start) -> None:
+    def __init__(self, process: Process, api: Api, start: Start, own_pod: str = "") -> None:
         self._process = process
+        self._own_pod = own_pod
         self._api = api
         self._start = start
         self._traffic = RealTraffic(process, api, start)
@@ -124,6 +126,9 @@ class KillMeter:
         return sampler is not None and sampler.is_watching
 
     def _new_sampler(self, plan: Plan) -> Sampler:
+        if why := read_why_blind(self._api, self._own_pod):
+            subjects = tuple(replace(subject, why_blind=why) for subject in plan.subjects)
+            plan = replace(plan, subjects=subjects)
         if plan.front_door is None:
             return SAMPLERS[plan.check](self._api, plan)
         sampler = self._doors[plan.victim.uid] = FrontDoorSampler(self._api, plan, plan.front_door)

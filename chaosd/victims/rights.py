@@ -220,6 +220,9 @@ TABLE = (
         *_MEASURED,
     ),
     _optional(
+        "own", "pods", "get", "seeing whether chaosd is in a mesh (shutdownProbe)", *_MEASURED
+    ),
+    _optional(
         "victims", SERVICES.full_name, "list", "finding the witness of a workload", *_WITNESSED
     ),
     *(

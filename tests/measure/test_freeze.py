@@ -129,8 +129,9 @@ def test_a_proxy_that_answers_for_a_frozen_pod_clears_nobody(since: float, statu
         ({}, YES),
         ({"is_serving": False}, NOT_MEASURED),
         ({"serving": Serving("web", 8080, "main", proxy="istio-proxy")}, NOT_MEASURED),
+        ({"serving": Serving("web", 8080, "main", blind="chaosd has a sidecar")}, NOT_MEASURED),
     ],
-    ids=["its own", "another container's", "a mesh's"],
+    ids=["its own", "another container's", "a mesh's", "chaosd's own proxy's"],
 )
 def test_a_redirect_counts_if_the_frozen_container_sends_it(
     changes: dict[str, Any], served: Served

@@ -178,7 +178,8 @@ def _pass_if_answered(check: ServiceCheck, serving: Serving, observed: Observed)
 
 def without_redirects(tries: Sequence[Sample], serving: Serving) -> list[Sample]:
     """Drop the redirects that came from the pod's own server, and so can't be a mesh's."""
-    return [tried for tried in tries if serving.proxy or tried.status not in _REDIRECTS]
+    has_proxy = serving.proxy or serving.blind  # in front of the pod, or of chaosd
+    return [tried for tried in tries if has_proxy or tried.status not in _REDIRECTS]
 
 
 def baseline_problem(baseline: Sequence[Sample], method: Method | None) -> Why | None:

@@ -57,6 +57,8 @@ class Destination:
         self.serving = serving(pod, self._list_slices(""), self._list_services(), subject)
         if subject.is_remote:
             self.serving = replace(self.serving, blind=REMOTE.text)
+        elif subject.why_blind and not self.serving.blind:
+            self.serving = replace(self.serving, blind=subject.why_blind)
         self.endpoints: list[Endpoint] = []
         """All endpoints of the Service, also those that are not pods."""
         self.ports: set[tuple[str, int | None]] = set()

@@ -1,0 +1,24 @@
+"""Whether the connections that chaosd opens end at a mesh's proxy on its own side."""
+
+from __future__ import annotations
+
+from chaosd.calls import CallFailed, NotFound
+from chaosd.k8s.mesh import mesh_proxy
+from chaosd.k8s.pods import Pod
+from chaosd.kube.api import Api
+from chaosd.kube.resources import PODS
+from chaosd.measure.service.destination import describe_read_failure
+
+
+def read_why_blind(api: Api, own_pod: str) -> str | None:
+    """Say why connections from ``own_pod`` (``namespace/name``, or "" for none) prove nothing."""
+    if not own_pod:
+        return None
+    namespace, _, name = own_pod.partition("/")
+    try:
+        proxy = mesh_proxy(api.get(PODS, namespace, name, Pod))
+    except NotFound:
+        return f"chaosd could not find its own pod {own_pod}, which may have a mesh proxy"
+    except CallFailed as error:
+        return describe_read_failure("check its own pod for a mesh proxy", error)
+    return f"{proxy} in front of chaosd accepts them all" if proxy else None

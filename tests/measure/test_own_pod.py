@@ -1,0 +1,90 @@
+"""A proxy beside chaosd accepts every connection, whatever has become of the workload."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from chaosd.config.model import Action, Select
+from chaosd.daemon.access import Access
+from chaosd.daemon.explain import explain
+from chaosd.daemon.process import make_process
+from chaosd.daemon.wiring import Connection, add_targets
+from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY
+from chaosd.ledger.shown import Method, Served
+from chaosd.loading.load import FileSettings
+from chaosd.sandbox.cluster import Cluster
+from tests.measure.kills import PATH, PRE_STOP, PROBED, WEB, Kills, web
+from tests.support import scenarios
+from tests.support.sandbox import Denial
+from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.scene import Scene, configured, policy
+from tests.support.tables import named_rows
+
+OWN = "chaosd-0"
+PLAIN: dict[str, Any] = {}
+SIDECAR = {"spec": {"initContainers": [{"name": "istio-proxy", "restartPolicy": "Always"}]}}
+AMBIENT = {"metadata": {"annotations": {"ambient.istio.io/redirection": "enabled"}}}
+FREEZE = {
+    "action": Action.FREEZE,
+    "hold": timedelta(seconds=45),
+    "deadline": timedelta(minutes=5),
+    "service_check": "requests",
+}
+
+
+def in_own_pod(connection: Connection, cluster: Cluster, own: dict[str, Any]) -> Connection:
+    scenarios.pod(cluster, connection.namespace, OWN)
+    with cluster.edit("pods", connection.namespace, OWN) as pod:
+        for key, fields in own.items():
+            pod[key].update(fields)
+    return add_targets(Access(connection.api, connection.server, connection.namespace, OWN))
+
+
+@pytest.mark.slow
+def test_connections_through_its_own_sidecar_pass_nothing(tmp_path: Path) -> None:
+    kills = Kills(tmp_path, web(2, PROBED | PRE_STOP))
+    daemon = kills.daemon
+    connection = in_own_pod(daemon.connection, kills.site.cluster, SIDECAR)
+    settings = FileSettings(kills.site.file, {}, connection.clock.now)
+    daemon.process = make_process(
+        connection, settings, daemon.reporter, daemon.metrics, "one", sandbox=True
+    )
+    shown = kills.first(lambda check: check.served is Served.YES)
+    check = shown.checks[WEB]
+    assert (check.method, check.tries) == (Method.ENDPOINTS, 0)
+    assert "istio-proxy in front of chaosd" in check.why
+    assert shown.blind
+    assert not shown.passed.keys() & {DROPS_CONNECTIONS, READY_TOO_EARLY}
+
+
+@named_rows(
+    ("own", "is_denied", "notes", "fields", "outcome", "advice"),
+    {
+        "no mesh": (PLAIN, False, {}, {}, "survived", ""),
+        "sidecar": (SIDECAR, False, {}, {}, "recovered", "chaosd.io/check-path"),
+        "ambient": (AMBIENT, False, {}, {}, "recovered", "chaosd.io/check-path"),
+        "sidecar, a path": (SIDECAR, False, PATH, {}, "survived", ""),
+        "sidecar, a freeze": (SIDECAR, False, {}, FREEZE, "unmeasured", "in front of chaosd"),
+        "unreadable": (PLAIN, True, {}, {}, "recovered", "chaosd.io/check-path"),
+        "unreadable, a path": (PLAIN, True, PATH, {}, "survived", ""),
+    },
+)
+def test_the_best_result_depends_on_its_own_pod(own, is_denied, notes, fields, outcome, advice):
+    def fill(cluster: Cluster) -> None:
+        web(2, PROBED, notes=notes)(cluster)
+        scenarios.namespace(cluster, HELPERS)
+        scenarios.settle(cluster)
+
+    select = Select(min_age=timedelta(0), names="^web$")
+    scene = Scene(configured(policy(select=select, **fields), helper=HELPER), fill)
+    connection = in_own_pod(scene.leader(without=("plan",)).connection, scene.cluster, own)
+    if is_denied:
+        scene.sandbox.api.access.deny(Denial(resource="pods", namespace=connection.namespace))
+    result = explain(WEB, connection, scene.configuration, scene.ledger(), {"web": ()}, {})
+    best = result.policies[0].workloads[0].at_best
+    assert best.outcome == outcome
+    assert advice in best.advice
