@@ -52,6 +52,8 @@ class Freeze(Struct, frozen=True, rename="camel", omit_defaults=True):
     """How it ended. It is set together with ``thawed_at``."""
     detail: str = ""
     """How it ended, for people. Until then, why it was called off."""
+    was_pending: bool = False
+    """Whether the first helper was still Pending when chaosd began to end it."""
 
     @property
     def until(self) -> datetime:

@@ -333,6 +333,7 @@ def note_freeze(ledger: Ledger, intent_id: str, fault: Freeze) -> Ledger:
         fault,
         frozen_at=fault.frozen_at or before.frozen_at,
         ending_at=before.ending_at or fault.ending_at,
+        was_pending=before.was_pending or fault.was_pending,
     )
     return put_intent(ledger, intent.with_fault(merged))
 

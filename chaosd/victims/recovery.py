@@ -24,7 +24,7 @@ from chaosd.victims.target import Recovery
 from chaosd.victims.timing import changed_after_deadline, ready_since
 from chaosd.victims.workloads import BARE, read_workload
 
-_PULL_ERRORS = frozenset(
+PULL_ERRORS = frozenset(
     {"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"}
 )
 _STARTING_REASONS = frozenset({"", "ContainerCreating", "PodInitializing"})
@@ -317,7 +317,7 @@ def _container_trouble(container: ContainerStatus) -> str | None:
     waiting = container.state.waiting
     name = f"container {container.name}"
     ended = container.state.terminated or container.last_state.terminated
-    if waiting is not None and waiting.reason in _PULL_ERRORS:
+    if waiting is not None and waiting.reason in PULL_ERRORS:
         why = "not found" if "not found" in waiting.message else "can't be pulled"
         return f"image {container.image} {why}"
     if container.ready:

@@ -61,7 +61,7 @@ def end_cut(
     # A deleted pod stays until its kubelet has stopped it. Its request may still be on the way.
     last_start = not_after(intent, intent.steps[0]) + helper.MARGIN_ONCE_DELETED
     is_gone = pod is None and cut.ending_at and (cut.frozen_at or now > last_start)
-    if is_gone and _is_kubelet_in_touch(reads, intent):
+    if is_gone and is_kubelet_in_touch(reads, intent):
         return _ended(intent, cut, Thaw.EARLY, min(now, ends_at))
     # Whoever else removed a helper at work may have done so by force, while its node is away.
     is_out_of_reach = pod is None and cut.frozen_at is not None
@@ -91,7 +91,7 @@ def _is_report_awaited(intent: Intent, now: datetime) -> bool:
     return (now - cut.frozen_at).total_seconds() < intent.hold + cut.tolerance
 
 
-def _is_kubelet_in_touch(reads: ClusterClient, intent: Intent) -> bool:
+def is_kubelet_in_touch(reads: ClusterClient, intent: Intent) -> bool:
     """Otherwise a helper that is gone was removed by force, and still runs."""
     with suppress(Forbidden):  # in namespaced mode, only the pod can tell
         node = reads.node(intent.victim.node or "")

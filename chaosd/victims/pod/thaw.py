@@ -4,6 +4,8 @@ There are three proofs: the first helper's exit code, a thaw helper's exit code,
 container. Until there is one, chaosd deletes the first helper, which resumes the processes on
 SIGTERM, and sends thaw helpers. What to do next is read from the cluster, so that any process can
 go on where another has stopped, even without the ledger.
+
+If the node can't pull the helper's image, there is no such proof, but there was no freeze either.
 """
 
 from __future__ import annotations
@@ -17,12 +19,13 @@ from msgspec.structs import replace
 
 from chaosd.calls import CallFailed, Conflict
 from chaosd.config.model import Helper
-from chaosd.k8s.pods import Pod
+from chaosd.k8s.pods import Phase, Pod
 from chaosd.kube.cluster import ClusterClient
 from chaosd.ledger.action_state import Freeze, Thaw
 from chaosd.ledger.ledger import Intent, StepState
-from chaosd.victims.helper import rejection
+from chaosd.victims.helper import MARGIN_ONCE_DELETED, rejection
 from chaosd.victims.helper_owners import HelperOwners
+from chaosd.victims.pod.cut_end import is_kubelet_in_touch
 from chaosd.victims.pod.freeze_helpers import (
     VICTIM,
     Exit,
@@ -39,6 +42,7 @@ from chaosd.victims.pod.freeze_helpers import (
     time_argument,
     with_start,
 )
+from chaosd.victims.recovery import PULL_ERRORS
 from chaosd.victims.target import Undone
 from chaosd.victims.timing import not_after
 
@@ -95,6 +99,8 @@ def thaw(
     container = _read_container(reads, intent)
     if proven := _find_proof(intent, freeze, helpers, container, now):
         return proven
+    if _has_never_started(reads, intent, freeze, helpers, now):
+        return _thawed(intent, freeze, Thaw.NOT_FROZEN, now)
     step = intent.unsettled
     if step and step.number == 1 and not helpers.pods and now <= step.strike_by + _IN_FLIGHT:
         return Undone(done=False, detail="its helper may still be pending")
@@ -114,7 +120,24 @@ def thaw(
     # A helper that chaosd deleted resumed the processes on SIGTERM. Only the proof is missing.
     was_deleted = helpers.first is None and bool(freeze.detail)
     is_stuck = is_lost and not was_deleted and now > ending_at + _STUCK_AFTER
+    if helpers.first and helpers.first.phase == Phase.PENDING:
+        freeze = replace(freeze, was_pending=True)
     return Undone(False, detail, replace(freeze, ending_at=ending_at), is_stuck)
+
+
+def _has_never_started(
+    reads: ClusterClient, intent: Intent, freeze: Freeze, helpers: Helpers, now: datetime
+) -> bool:
+    """Whether the first helper was deleted while Pending, and its node still lacks the image.
+
+    Pending alone may be a status that lags.
+    """
+    if not freeze.was_pending or freeze.frozen_at or helpers.first or not helpers.thaws:
+        return False
+    states = (status.state.waiting for status in helpers.thaws[-1].statuses)
+    lacks_image = any(waiting and waiting.reason in PULL_ERRORS for waiting in states)
+    is_too_late = now > not_after(intent, intent.steps[0]) + MARGIN_ONCE_DELETED
+    return lacks_image and is_too_late and is_kubelet_in_touch(reads, intent)
 
 
 def _hold_ends_at(intent: Intent, freeze: Freeze) -> datetime:

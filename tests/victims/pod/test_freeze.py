@@ -25,6 +25,7 @@ from chaosd.probes.judge import State
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.freeze_helpers import EXIT_REFUSED
+from chaosd.sandbox.pods import IMAGE_MISSING
 from tests.support import scenarios
 from tests.support.daemon import Died
 from tests.support.sandbox import Denial
@@ -112,6 +113,47 @@ def test_a_halt_is_confirmed_only_after_the_thaw_and_needs_no_daemon() -> None:
     assert (is_frozen(scene), only(scene).owes_thaw) == (False, False)
     scene.run(6)
     assert helpers(scene) == []
+
+
+def lose_the_image(scene: Scene) -> None:
+    """No helper pod that is created from now on can pull its image."""
+
+    def mark(change: Any) -> None:
+        meta = change.new["metadata"] if change.new else {}
+        if change.resource == "pods" and not change.old and meta.get("namespace") == HELPERS:
+            meta.setdefault("annotations", {})[IMAGE_MISSING] = "true"
+
+    scene.cluster.subscribe(mark)
+
+
+@pytest.mark.parametrize("has_daemon", [True, False])
+def test_a_halt_is_confirmed_if_no_helper_could_pull_its_image(has_daemon: bool) -> None:
+    scene, process = scene_of()
+    lose_the_image(scene)
+    process.attempt()
+    scene.run(2)
+    if not has_daemon:
+        process.die()
+    assert poll(scene, halt_command(scene).step) < 60
+    scene.run(6)
+    freeze = only(scene).freeze
+    assert (freeze and freeze.thaw, helpers(scene), lost(scene)) == (Thaw.NOT_FROZEN, [], [])
+    assert not scene.cluster.freezer.log
+
+
+def test_a_missing_image_proves_nothing_of_a_helper_that_was_not_seen_pending() -> None:
+    scene, process = scene_of()
+    process.attempt()
+    process.die()
+    scene.run(8)
+    kill_the_helper(scene)
+    delete(scene, HELPERS, helpers(scene)[0])
+    lose_the_image(scene)
+    halting = halt_command(scene)
+    for _ in range(10):
+        assert halting.step()
+        scene.run(10)
+    assert is_frozen(scene)
 
 
 def test_undo_needs_neither_a_daemon_nor_a_configuration() -> None:
