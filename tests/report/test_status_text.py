@@ -91,7 +91,7 @@ def test_a_policy_whose_last_survey_found_no_victim_is_reported() -> None:
     scene = Scene(configuration(policy(), policy("other")))
     scene.context.surveyed("web", {"rollout": 2})
     first, second, *_ = text_of(scene).splitlines()
-    assert first == "Pods can be killed now, by policy other"
+    assert first == "Pods can be killed now, by policies web, other"
     assert second == "  For policy web, the last survey found no candidate"
     scene.context.surveyed("other", {})
     assert "but the last survey found no candidate" in " ".join(text_of(scene).split())

@@ -186,10 +186,9 @@ def headline(status: Status) -> str:
             return f"Nothing new can be killed now, {several(in_progress, 'action')} under way"
         return "Nothing can be killed now"
     able = [policy for policy in status.policies if policy.able]
-    promising = [policy for policy in able if not policy.no_victim]
-    if not promising and (no_victim := able[0].no_victim):
+    if all(policy.no_victim for policy in able) and (no_victim := able[0].no_victim):
         return f"{_who_can_be_killed(able)}, but {no_victim.summary}"
-    return _who_can_be_killed(promising)
+    return _who_can_be_killed(able)
 
 
 def _who_can_be_killed(policies: Sequence[PolicyNow]) -> str:

@@ -91,11 +91,11 @@ def test_whether_anything_can_be_killed(
 
 
 def test_the_page_says_when_there_is_no_victim() -> None:
-    """The headline promises nobody whom the last survey did not find."""
+    """The headline still names the policy, since its next attempt may find a victim."""
     settings = configuration(policy("a"), policy("b"))
     known = msgspec.structs.replace(HERE, surveys={"b": Survey(LEDGERS_NOW, {"cooldown": 3})})
     assert headline(look(configuration=settings, known=known)) == (
-        "Pods can be killed now, by policy a"
+        "Pods can be killed now, by policies a, b"
     )
     assert (
         "b, the last survey found no candidate" in home(configuration=settings, known=known).words
