@@ -36,7 +36,10 @@ def describe_next_step(
         return f"Not a pass. {step}"
     if assessment.outcome is not Outcome.RECOVERED:
         return step
-    return f"Not a pass with --strict. {step}" if is_strict else f"Passed. {step}"
+    if is_strict:
+        return f"Not a pass with --strict. {step}"
+    # In the words of the report, which doesn't judge nodes or etcd.
+    return f"Can't be judged. {step}" if WorkloadKey.parse(workload).namespace else step
 
 
 def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:

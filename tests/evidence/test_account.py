@@ -213,6 +213,11 @@ def test_the_history_of_a_drained_workload_has_its_own_account():
     assert judge_kill(kill, "shop").account.headline == "NOT SURVIVED  Node/n1, drain"
 
 
+def test_a_recovery_is_told_in_the_words_of_the_report():
+    step = judge_kill(record_of(KILLS["endpoints"]), WEB).account.next_step
+    assert step.startswith("Can't be judged. Not checked: callers")
+
+
 def test_a_strict_pipeline_does_not_say_that_a_recovery_passed():
     answer = answer_of(KILLS["endpoints"])
     state = judge_answer(answer, NOW, has_service_check=True, is_strict=True)
