@@ -13,7 +13,7 @@ from typing import Any, Self
 
 from chaosd.cli.sandbox_etcd import make_members
 from chaosd.daemon.process import make_process
-from chaosd.daemon.web import serve
+from chaosd.daemon.web import listen, serve
 from chaosd.daemon.wiring import connect
 from chaosd.kube.clock import ServerClock
 from chaosd.loading.load import FileSettings
@@ -100,16 +100,19 @@ class Stage:
         with self._cleanup as cleanup:
             cleanup.enter_context(self.server)
             self.connection = connect(str(self.kubeconfig), None, NAMESPACE, clock, observe, {})
-            settings = _Installed(self.file, self.cluster)
+            # The port comes first, because links to kills name it.
+            sockets = [cleanup.enter_context(each) for each in listen("localhost", self._listen)]
+            host, port = sockets[0].getsockname()
+            self.address = f"http://{host}:{port}"
+            settings = _Installed(self.file, self.cluster, {"CHAOSD_PAGE_URL": self.address})
             self.process = make_process(
                 self.connection, settings, self.reporter, self.metrics, "sandbox", sandbox=True
             )
             self.context = self.process.context
             cleanup.callback(self.process.stop)
             self.process.start()
-            pages = serve(self.process.answers(self.metrics), "localhost", self._listen)
+            pages = serve(self.process.answers(self.metrics), host, port, sockets=sockets)
             self.process.http.append(pages)
-            self.address = pages.address
             self._cleanup = cleanup.pop_all()
         return self
 
@@ -135,13 +138,14 @@ class _Installed(FileSettings):
     Commands that get no file find the configuration there.
     """
 
-    def __init__(self, file: Path, cluster: Cluster) -> None:
-        super().__init__(file, {}, cluster.now)
+    def __init__(self, file: Path, cluster: Cluster, environ: dict[str, str]) -> None:
+        super().__init__(file, environ, cluster.now)
         self._file = file
         self._cluster = cluster
         labels = {"app.kubernetes.io/name": "chaosd"}
         volumes = [{"name": "config", "configMap": {"name": _CONFIG}}]
         details: dict[str, Any] = {"labels": labels, "pod": {"volumes": volumes}}
+        details["container"] = {"env": [{"name": key, "value": environ[key]} for key in environ]}
         scenarios.workload(cluster, "deployments.apps", NAMESPACE, "chaosd", replicas=0, **details)
         scenarios.add(cluster, "configmaps", NAMESPACE, _CONFIG, {"data": {}})
 

@@ -262,16 +262,18 @@ def serve(
     seconds: float = 60.0,
     *,
     public: bool = False,
+    sockets: Sequence[socket.socket] = (),
 ) -> HttpServer:
     """Start an HTTP server for untrusted clients. Raises OSError.
 
     Each client has ``silent`` seconds to send a request, and ``seconds`` in total. On a ``public``
-    port, only callers on loopback get the page.
+    port, only callers on loopback get the page. ``sockets`` are from an earlier :func:`listen`.
     """
+    sockets = sockets or listen(host, port)
     app = public_application(answers) if public else application(answers, names)
     protocol = partial(_Connection, silent, seconds)
     # The backlog bounds how many connections are accepted at once, before any can be closed.
-    server = HttpServer(app, listen(host, port), http=protocol, backlog=_MAX_CONNECTIONS)
+    server = HttpServer(app, sockets, http=protocol, backlog=_MAX_CONNECTIONS)
     server.start()
     return server
 
