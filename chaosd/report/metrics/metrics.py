@@ -435,10 +435,10 @@ COUNTED = (
     ),
     Declared(
         "chaosd_conclusions_total{policy,failure,outcome}",
-        "For your own queries: freezes, cuts, and kills of a leader or of several or all pods, by"
-        " their [kind of failure](results.md#kinds-of-failure) and outcome: survived, recovered,"
-        " failed or inconclusive. Kills with an inconclusive verdict are not counted. A result"
-        " that a late loss revises counts again, with its new outcome.",
+        "For your own queries: freezes, cuts, kills with a witness, and kills of a leader or of"
+        " several or all pods, by their [kind of failure](results.md#kinds-of-failure) and outcome:"
+        " survived, recovered, failed or inconclusive. Kills with an inconclusive verdict are not"
+        " counted. A result that a late loss revises counts again, with its new outcome.",
     ),
     Declared(
         "chaosd_freeze_impact_seconds{policy}",
