@@ -6,8 +6,7 @@ decided earlier and apart, in :mod:`chaosd.kill.verdict`, because safety depends
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
-from datetime import datetime
+from collections.abc import Iterator, Mapping
 from enum import StrEnum
 
 from msgspec import Struct
@@ -18,7 +17,7 @@ from chaosd.evidence.checks.table import build_checks
 from chaosd.evidence.codes import LOSES_DATA
 from chaosd.evidence.coverage import BlindSpot
 from chaosd.evidence.measurement import weigh
-from chaosd.evidence.trials import EVIDENCE_SPAN, Outcome, Trial
+from chaosd.evidence.trials import Outcome, Trial
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import Extent
@@ -113,7 +112,7 @@ def assess(kill: Kill) -> Assessment:
     """Judge a kill. An unclear one proves nothing, and an inconclusive one only a loss of data."""
     if kill.unclear:
         return Assessment(_undecided(kill))
-    trials = _trials_by_workload(kill)
+    trials = trials_by_workload(kill)
     worst = _worst_outcome(kill, trials, _undecided(kill))
     return Assessment(worst, trials, frozenset(_caveats_of(kill)))
 
@@ -122,7 +121,8 @@ def _undecided(kill: Kill) -> Outcome:
     return Outcome.INCONCLUSIVE if kill.verdict or kill.ended else Outcome.PENDING
 
 
-def _trials_by_workload(kill: Kill) -> dict[str, Trial]:
+def trials_by_workload(kill: Kill) -> dict[str, Trial]:
+    """Unless a kill is unclear, it has at least the trial of the workload that it was aimed at."""
     trials = () if kill.unclear else _trials_of(kill, _undecided(kill))
     return {trial.workload: trial for trial in trials}
 
@@ -228,13 +228,3 @@ def _caveats_of(kill: Kill) -> Iterator[Caveat]:
     passed = (Served.YES, Served.NO_SERVICE)
     if any(trial.measurement.served not in passed for trial in _doubted_trials(kill)):
         yield Caveat.UNCLEAR_STEP
-
-
-def recent_trials(kills: Iterable[Kill], now: datetime) -> dict[str, list[Trial]]:
-    """The trials of the last 90 days, by workload."""
-    trials: dict[str, list[Trial]] = {}
-    for kill in kills:
-        if kill.at >= now - EVIDENCE_SPAN:
-            for workload, trial in _trials_by_workload(kill).items():
-                trials.setdefault(workload, []).append(trial)
-    return trials

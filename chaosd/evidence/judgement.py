@@ -13,7 +13,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.actions import ACTIONS
-from chaosd.evidence.assessment import recent_trials
 from chaosd.evidence.cascades import Cascades
 from chaosd.evidence.checks.service import follows_pod, has_probed_pods
 from chaosd.evidence.checks.table import what_counts
@@ -22,6 +21,7 @@ from chaosd.evidence.judged_workload import Judgement
 from chaosd.evidence.obstacles import Spared
 from chaosd.evidence.overview import Overview, build_overview
 from chaosd.evidence.progress import Progress, ServiceStatus, StatusChange, ToFix
+from chaosd.evidence.recent_trials import RecentTrials
 from chaosd.evidence.rounds import Round, describe_rounds
 from chaosd.evidence.standing import Standing
 from chaosd.evidence.status_log import StatusLog
@@ -223,14 +223,14 @@ class Running(Struct, frozen=True):
 
 
 class _Past:
-    """What the kills say of each workload. Only trials are kept in memory, not the kills."""
+    """What the kills say of each workload."""
 
     def __init__(self, kills: Iterable[Kill], now: datetime) -> None:
         self.begins = now - EVIDENCE_SPAN
         self.expired: dict[str, datetime] = {}
         """The newest kill that is too old to count, and not yet among the totals."""
         cascades = Cascades()
-        self.trials = recent_trials(self._noted_in(cascades, kills), now)
+        self.trials = RecentTrials(self._noted_in(cascades, kills), now)
         self.fallen = cascades.weaknesses()
         self.coincidences = cascades.coincidences()
 

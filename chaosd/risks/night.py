@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from chaosd.config.model import Configuration
-from chaosd.evidence.assessment import recent_trials
+from chaosd.evidence.recent_trials import RecentTrials
 from chaosd.evidence.status_log import StatusLog
 from chaosd.evidence.trials import EVIDENCE_SPAN
 from chaosd.findings import Finding, Risks, ZoneForecast
@@ -76,7 +76,7 @@ def add_proof(
     known = read_known(history, ledger, now, zone)
     about = {finding.about for finding in findings}
     relevant = (kill for kill in known.all() if not about.isdisjoint(kill.workloads))
-    trials = recent_trials(relevant, now)
+    trials = RecentTrials(relevant, now)
     reader.cluster.unread.extend(known.describe_gaps(now - EVIDENCE_SPAN, now))
     kinds = {WorkloadKey.parse(workload).kind for workload in about & trials.keys()}
     revisions: dict[str, Revision] = {}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tracemalloc
 from datetime import timedelta
 from typing import Any
 
@@ -11,7 +12,7 @@ import pytest
 from chaosd.config.model import Action
 from chaosd.evidence.judgement import Judgement, Running, judge_workloads
 from chaosd.evidence.tally import Tally
-from chaosd.history.records import Kill, Sum
+from chaosd.history.records import Kill, Piece, Sum
 from chaosd.history.revision import FULL_WORKLOAD_TYPES, release_of, releases_since, revision_of
 from chaosd.k8s.workloads import WORKLOADS
 from chaosd.ledger.ledger import Revision
@@ -261,3 +262,16 @@ def test_releases_are_counted_where_they_have_numbers() -> None:
     assert revision_of(WORKLOADS["Deployment"](deployment().metadata)) == Revision("7")
     assert [releases_since("7", now) for now in ("7", "9", "1", "")] == [0, 2, 1, None]
     assert [releases_since("db-5f", now) for now in ("db-5f", "db-6a")] == [0, 1]
+
+
+def test_the_trials_of_all_workloads_are_never_in_memory_at_once() -> None:
+    """Held at once, these 1,000 take over 1.5 MiB."""
+    names = [f"shop/Deployment/web-{number}" for number in range(25)]
+    piece = Piece(0).plus(checked(days, KEPT, name) for days in range(40) for name in names)
+    tracemalloc.start()
+    try:
+        evidence = judge_workloads(Running(dict.fromkeys(names, NEW)), piece.kills(), NOW)
+        assert tracemalloc.get_traced_memory()[1] < 2**20
+    finally:
+        tracemalloc.stop()
+    assert [item.survived for item in evidence.workloads] == [40] * 25

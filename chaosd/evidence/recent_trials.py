@@ -1,0 +1,56 @@
+"""The trials of the last 90 days, kept in little memory."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from datetime import datetime
+
+import msgspec
+
+from chaosd.evidence.assessment import trials_by_workload
+from chaosd.evidence.trials import EVIDENCE_SPAN, Trial
+from chaosd.history.records import Kill
+
+# Created at import: msgspec may crash if two threads decode a type for the first time at once.
+_DECODER = msgspec.json.Decoder(Kill)
+
+
+class RecentTrials(Mapping[str, list[Trial]]):
+    """The trials of each workload, in the order of the kills.
+
+    A trial is several times as large as its kill's JSON. So most kills are kept as that, and
+    assessed at each lookup.
+    """
+
+    def __init__(self, kills: Iterable[Kill], now: datetime) -> None:
+        self._entries: dict[str, list[Trial | bytes]] = {}
+        begins = now - EVIDENCE_SPAN
+        for kill in kills:
+            if kill.at >= begins:
+                self._add(kill)
+
+    def _add(self, kill: Kill) -> None:
+        # An unclear kill has no trial, and a drain would be assessed again for each workload.
+        if kill.unclear or len(kill.workloads) > 1:
+            for workload, trial in trials_by_workload(kill).items():
+                self._entries.setdefault(workload, []).append(trial)
+        else:
+            self._entries.setdefault(kill.workload, []).append(msgspec.json.encode(kill))
+
+    def __getitem__(self, workload: str) -> list[Trial]:
+        trials = []
+        for entry in self._entries[workload]:
+            if isinstance(entry, Trial):
+                trials.append(entry)
+            else:
+                trials += trials_by_workload(_DECODER.decode(entry)).values()
+        return trials
+
+    def __contains__(self, workload: object) -> bool:
+        return workload in self._entries
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._entries)
+
+    def __len__(self) -> int:
+        return len(self._entries)
