@@ -5,7 +5,7 @@ The evidence is counts, such as "survived 10 of 10 evictions, back in 14 s".
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
 
@@ -46,6 +46,8 @@ _MANY_SURVIVALS = 5
 """From so many on, only the age of the last test decides a workload's place in the list."""
 _DECIDED_BY_PODS = (Spared.NOT_OPTED_IN, Spared.NOT_SELECTED)
 """The labels of running pods can overrule these, and the report doesn't read pods."""
+_NOTHING_UNKNOWN: Mapping[str, str] = {}
+"""Shared, because 30,000 empty dicts take 2 MiB."""
 
 
 class KindSummary(Struct, frozen=True, rename="camel"):
@@ -222,6 +224,13 @@ class Running(Struct, frozen=True):
         return bool(key.namespace) and key.kind not in self.kinds and self.place.has(workload)
 
 
+class Owners(Struct, frozen=True):
+    """The owner of each workload that has one. ``is_complete``: all labels could be read."""
+
+    by_workload: Mapping[str, str] = {}
+    is_complete: bool = True
+
+
 class _Past:
     """What the kills say of each workload."""
 
@@ -245,14 +254,21 @@ class _Past:
                 self.expired[workload] = max(kill.at, self.expired.get(workload, kill.at))
 
 
-def judge_workloads(running: Running, kills: Iterable[Kill], now: datetime) -> Evidence:
-    """Judge every workload."""
+def judge_workloads(
+    running: Running,
+    kills: Iterable[Kill],
+    now: datetime,
+    find_owners: Callable[[Collection[str]], Owners] = lambda _: Owners(),
+) -> Evidence:
+    """Judge every workload. ``find_owners`` gets their names, some of which only kills have."""
     past = _Past(kills, now)
     known = (*past.trials, *past.fallen, *past.coincidences, *running.failing_checks)
-    names = {*running.workloads, *filter(running.may_have, known)}
-    judged = sorted((_judge_workload(name, running, past) for name in names), key=_worst_first)
+    names = sorted({*running.workloads, *filter(running.may_have, known)})
+    owners = find_owners(names)
+    judged = [_judge_workload(name, owners.by_workload.get(name), running, past) for name in names]
+    judged.sort(key=_worst_first)
     empty = Evidence(now, services=0, survived=0, weak=0, untested=0, workloads=())
-    return replace(empty, timezone=running.zone).only(judged)
+    return replace(empty, timezone=running.zone, owners_complete=owners.is_complete).only(judged)
 
 
 def _kinds_of_failure(judged: Sequence[Judgement]) -> Iterator[KindSummary]:
@@ -276,7 +292,7 @@ def _kinds_of_failure(judged: Sequence[Judgement]) -> Iterator[KindSummary]:
         )
 
 
-def _judge_workload(workload: str, running: Running, past: _Past) -> Judgement:
+def _judge_workload(workload: str, owner: str | None, running: Running, past: _Past) -> Judgement:
     trials = past.trials.get(workload, ())
     cascades = past.fallen.get(workload, ())
     risks = running.nightly.get(workload, ())
@@ -306,9 +322,10 @@ def _judge_workload(workload: str, running: Running, past: _Past) -> Judgement:
         blind=next((trial.shown.blind for trial in counted if _has_followed_pods(trial)), ""),
         recovered=sum(tally.recovered for tally in by_action),
         by_action=by_action,
-        unknown=progress.unknown,
+        unknown=progress.unknown or _NOTHING_UNKNOWN,
         coincidences=tuple(past.coincidences.get(workload, ())),
         changed=outdated_kinds(trials, by_action),
+        owner=owner,
         is_witness=workload in running.witnesses,
         failing_check=running.failing_checks.get(workload),
         status=status,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 
 from msgspec import structs
 
@@ -61,8 +62,9 @@ def read_evidence(
         profiles=services.profiles,
         statuses=night.statuses,
     )
-    evidence = judge_workloads(running, known.all(), now)
-    evidence = structs.replace(
+    find_owners = partial(services.owners.find, noted_kinds=KINDS)
+    evidence = judge_workloads(running, known.all(), now, find_owners)
+    return structs.replace(
         evidence,
         placebos=describe_placebos(ledger.placebos),
         # Gaps are found while the kills are read.
@@ -71,7 +73,6 @@ def read_evidence(
         rounds=services.rounds(evidence.workloads),
         unchecked=tuple(services.name_unchecked()),
     )
-    return services.owners.add_to(evidence, KINDS)
 
 
 def weaknesses(risks: Risks, among: Iterable[str]) -> Mapping[str, Sequence[Weakness]]:

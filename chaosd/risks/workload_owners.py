@@ -5,9 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from functools import cached_property
 
-from msgspec.structs import replace
-
-from chaosd.evidence.judgement import Evidence
+from chaosd.evidence.judgement import Owners
 from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.kube import resources
 from chaosd.risks.scan import Reader
@@ -31,25 +29,20 @@ class WorkloadOwners:
         if labelled := self._reader.cluster.labelled(workload):
             self._owners[str(key)] = labelled[0]
 
-    def add_to(self, evidence: Evidence, noted_kinds: Collection[str]) -> Evidence:
-        """Give each workload its own owner, or else that of its namespace. Raises CallFailed."""
+    def find(self, workloads: Collection[str], noted_kinds: Collection[str]) -> Owners:
+        """Find each workload's own owner, or else that of its namespace. Raises CallFailed."""
         cluster = self._reader.cluster
-        keys = [WorkloadKey.parse(judgement.workload) for judgement in evidence.workloads]
         unread_before = len(cluster.unread)
-        other_kinds = {key.kind for key in keys}.difference(noted_kinds)
+        other_kinds = {WorkloadKey.parse(name).kind for name in workloads}.difference(noted_kinds)
         for kind in sorted(other_kinds & resources.WORKLOADS.keys()):
             for page in self._reader.pages(resources.WORKLOADS[kind], Object):
                 for workload in page:
                     self.note(WorkloadKey(workload.namespace, kind, workload.name), workload)
-        unlabelled = [key for key in keys if str(key) not in self._owners]
         is_complete = len(cluster.unread) == unread_before
+        unlabelled = (WorkloadKey.parse(name) for name in workloads if name not in self._owners)
         for key in unlabelled:
             if namespace := self.namespaces.get(key.namespace):
                 self.note(key, namespace)
             elif cluster.unread or key.kind in noted_kinds:  # if it runs, its namespace exists
                 is_complete = False
-        workloads = tuple(
-            replace(judgement, owner=self._owners.get(judgement.workload))
-            for judgement in evidence.workloads
-        )
-        return replace(evidence, owners_complete=is_complete).only(workloads)
+        return Owners(self._owners, is_complete)

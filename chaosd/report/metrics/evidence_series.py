@@ -138,8 +138,17 @@ def list_evidence(
     _add_weaknesses(series, evidence)
     for monday, week in sorted(weeks.items()):
         _add_week(series, monday, week)
-    owners = {judged.workload: judged.owner_or_namespace for judged in evidence.workloads}
-    return EvidenceSeries(series, owners)
+    return EvidenceSeries(series, _owners_by_workload(evidence))
+
+
+def _owners_by_workload(evidence: Evidence) -> dict[str, str]:
+    """The daemon keeps these, so all workloads of an owner share one string."""
+    names: dict[str, str] = {}
+    owners = {}
+    for judged in evidence.workloads:
+        owner = judged.owner_or_namespace
+        owners[judged.workload] = names.setdefault(owner, owner)
+    return owners
 
 
 def _add_totals(series: Series, evidence: Evidence) -> None:
