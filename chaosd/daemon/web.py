@@ -28,6 +28,7 @@ from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from chaosd.daemon import aliases
 from chaosd.daemon.api import Api
+from chaosd.daemon.json_response import json_response
 from chaosd.daemon.openapi import PROBLEM_TYPE, Endpoint, Problem, openapi_document
 from chaosd.daemon.pages import Pages, wants_html
 from chaosd.daemon.queries import BadQuery, read_query
@@ -84,18 +85,14 @@ class Web:
                 Route(f"{API}/{endpoint.name}", partial(_respond, endpoint))
                 for endpoint in endpoints
             ),
-            Route(f"{API}/openapi.json", lambda _: _json(document())),
+            Route(f"{API}/openapi.json", lambda _: json_response(document())),
             *self.pages.routes(),
             *(Route(path, partial(_redirect, to)) for path, to in aliases.REDIRECTS.items()),
         ]
 
 
 def _respond(endpoint: Endpoint, request: Request) -> Response:
-    return _json(endpoint.respond(read_query(endpoint.query, request.query_params)))
-
-
-def _json(answer: object) -> Response:
-    return Response(msgspec.json.encode(answer), media_type="application/json")
+    return json_response(endpoint.respond(read_query(endpoint.query, request.query_params)))
 
 
 def _redirect(to: str, _: Request) -> Response:

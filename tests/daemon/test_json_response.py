@@ -1,0 +1,30 @@
+"""A large answer of the API is sent in chunks."""
+
+from __future__ import annotations
+
+from urllib.request import urlopen
+
+import msgspec
+import pytest
+
+from chaosd.daemon.json_response import WORKLOADS_PER_CHUNK, json_response
+from chaosd.daemon.web import SecureHeaders, listen
+from chaosd.evidence.judgement import Running, judge_workloads
+from chaosd.serving import HttpServer
+from tests.evidence.kills import NEW, NOW
+
+
+@pytest.mark.parametrize("more", [0, 1, WORKLOADS_PER_CHUNK])
+def test_the_chunks_add_up_to_the_same_json(more):
+    names = (f"shop/Deployment/web-{number}" for number in range(WORKLOADS_PER_CHUNK + more))
+    evidence = judge_workloads(Running(dict.fromkeys(names, NEW)), (), NOW)
+    evidence = msgspec.structs.replace(evidence, unread=('a tenant wrote "workloads":[\0]',))
+    server = HttpServer(SecureHeaders(json_response(evidence)), listen("127.0.0.1", 0))
+    server.start()
+    try:
+        with urlopen(server.address, timeout=60) as answer:
+            assert answer.read() == msgspec.json.encode(evidence)
+            assert answer.headers["content-type"] == "application/json"
+            assert answer.chunked is bool(more)
+    finally:
+        server.stop()
