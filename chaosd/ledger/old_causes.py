@@ -16,6 +16,8 @@ def with_cause(check: ServiceCheck) -> ServiceCheck:
         return check
     if check.why.startswith("the path in chaosd.io/check-path"):
         return replace(check, cause=CheckCause.OWNERS_PATH)
+    if check.why.startswith("a new pod may answer with errors, because "):
+        return replace(check, cause=CheckCause.UNPROBED)
     if "not all of its pods have opted in" in check.why:
         return replace(check, cause=CheckCause.NOT_OPTED_IN)
     if check.why.startswith(f"Service {check.service} "):

@@ -72,6 +72,8 @@ class CheckCause(OpenEnum):
     """The reason is in the Service: how it routes, or what became of it."""
     OWNERS_PATH = "ownersPath"
     """The path in ``chaosd.io/check-path`` can't be used."""
+    UNPROBED = "unprobed"
+    """Nothing failed, but the readiness probe is missing or only connects."""
     TURNED_OFF = "turnedOff"
     """The policy or the owner has turned off the check of a cut, so no request was sent."""
     UNWATCHED = "unwatched"

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from chaosd.evidence.account import tell
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.overall import describe_serving
@@ -293,3 +294,34 @@ def test_lost_requests_are_a_weakness_although_the_pod_accepted_connections() ->
         {},
         ["dropsConnections"],
     )
+
+
+@named_rows(
+    ("seen", "can_path_help"),
+    {
+        "connections": ({}, True),
+        "the probe's path": ({"method": Method.PROBE_PATH}, True),
+        "endpoints": ({"method": Method.ENDPOINTS}, False),
+        "a path, but Ready after the last request": (
+            {
+                "method": Method.PATH,
+                "tries": tries(end=61),
+                "snapshots": snapshots(end=90),
+                "recovered_at": 90,
+            },
+            False,
+        ),
+    },
+)
+def test_repeating_is_no_advice_for_a_missing_readiness_probe(seen, can_path_help):
+    result = check(served=UNPROBED, **seen)
+    assert result.cause == "unprobed"
+    of_earlier_release = replace(result, cause=None)
+    for stored in (result, of_earlier_release):
+        step = tell(checked(1, stored)).next_step
+        assert step.startswith("Next: add a readiness probe")
+        assert ("chaosd.io/check-path" in step) is can_path_help
+
+
+def test_a_slow_chaosd_names_its_cpu_request():
+    assert "CPU request" in tell(checked(1, check(tries=tries(end=10)))).next_step

@@ -134,6 +134,8 @@ class Check(ABC):
         """What to do if it has no result."""
         if self.result.cause is CheckCause.TURNED_OFF:
             return "turn the check on, and repeat the test"
+        if self.result.was_slow:
+            return "check chaosd's CPU request and the API server's latency, and repeat the test"
         if self.result.why:
             return REPEAT
         if self.kind.action not in ACTIONS:
