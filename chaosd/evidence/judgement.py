@@ -258,16 +258,22 @@ def judge_workloads(
     running: Running,
     kills: Iterable[Kill],
     now: datetime,
+    *,
+    since: datetime | None = None,
     find_owners: Callable[[Collection[str]], Owners] = lambda _: Owners(),
 ) -> Evidence:
-    """Judge every workload. ``find_owners`` gets their names, some of which only kills have."""
+    """Judge every workload.
+
+    ``since`` is as in :class:`Evidence`. ``find_owners`` gets the names of all workloads, including
+    those that are known only from kills.
+    """
     past = _Past(kills, now)
     known = (*past.trials, *past.fallen, *past.coincidences, *running.failing_checks)
     names = sorted({*running.workloads, *filter(running.may_have, known)})
     owners = find_owners(names)
     judged = [_judge_workload(name, owners.by_workload.get(name), running, past) for name in names]
     judged.sort(key=_worst_first)
-    empty = Evidence(now, services=0, survived=0, weak=0, untested=0, workloads=())
+    empty = Evidence(now, services=0, survived=0, weak=0, untested=0, workloads=(), since=since)
     return replace(empty, timezone=running.zone, owners_complete=owners.is_complete).only(judged)
 
 

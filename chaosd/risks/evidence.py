@@ -62,14 +62,18 @@ def read_evidence(
         profiles=services.profiles,
         statuses=night.statuses,
     )
-    find_owners = partial(services.owners.find, noted_kinds=KINDS)
-    evidence = judge_workloads(running, known.all(), now, find_owners)
+    evidence = judge_workloads(
+        running,
+        known.all(),
+        now,
+        since=known.begins if known.begins and known.begins > now - EVIDENCE_SPAN else None,
+        find_owners=partial(services.owners.find, noted_kinds=KINDS),
+    )
     return structs.replace(
         evidence,
         placebos=describe_placebos(ledger.placebos),
         # Gaps are found while the kills are read.
         unread=(*services.unread, *known.describe_gaps(now - EVIDENCE_SPAN, now)),
-        since=known.begins if known.begins and known.begins > now - EVIDENCE_SPAN else None,
         rounds=services.rounds(evidence.workloads),
         unchecked=tuple(services.name_unchecked()),
     )

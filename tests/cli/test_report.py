@@ -77,6 +77,8 @@ def test_it_says_when_the_records_begin_and_that_some_were_lost(shop: Shop) -> N
     answer = shop.say("report", "-f", shop.file)
     assert "The history begins at " in answer.out
     assert "may be missing" not in answer.err
+    weeks = shop.say("report", "-f", shop.file, "-o", "json").json["overview"]["weeks"]
+    assert len(weeks) in (1, 2)  # a week may have just begun
 
     names = [name for _, name in shop.cluster.keys("configmaps")]
     (piece,) = (name for name in names if re.fullmatch(r"chaosd-history-\d", name))
