@@ -8,6 +8,7 @@ from msgspec import Raw
 from msgspec.json import encode
 from msgspec.structs import replace
 from starlette.responses import Response, StreamingResponse
+from starlette.types import Receive, Scope, Send
 
 from chaosd.evidence.judgement import Evidence
 
@@ -17,10 +18,20 @@ _PLACEHOLDER = b"\0"
 """JSON escapes this byte, so no text can imitate it."""
 
 
+class _UninterruptedStream(StreamingResponse):
+    """Runs to its end even if the client leaves.
+
+    A cancelled stream would keep its report in memory until the next full garbage collection.
+    """
+
+    async def __call__(self, _scope: Scope, _receive: Receive, send: Send) -> None:
+        await self.stream_response(send)
+
+
 def json_response(answer: object) -> Response:
     """Many workloads are sent in chunks: the JSON of 30,000 takes 15 MiB."""
     if isinstance(answer, Evidence) and len(answer.workloads) > WORKLOADS_PER_CHUNK:
-        return StreamingResponse(_encode_in_chunks(answer), media_type=_MEDIA_TYPE)
+        return _UninterruptedStream(_encode_in_chunks(answer), media_type=_MEDIA_TYPE)
     return Response(encode(answer), media_type=_MEDIA_TYPE)
 
 
