@@ -10,6 +10,7 @@ import msgspec
 from chaosd.evidence.assessment import trials_by_workload
 from chaosd.evidence.trials import EVIDENCE_SPAN, Trial
 from chaosd.history.records import Kill
+from chaosd.ledger.packing import to_json
 
 # Created at import: msgspec may crash if two threads decode a type for the first time at once.
 _DECODER = msgspec.json.Decoder(Kill)
@@ -35,7 +36,7 @@ class RecentTrials(Mapping[str, list[Trial]]):
             for workload, trial in trials_by_workload(kill).items():
                 self._entries.setdefault(workload, []).append(trial)
         else:
-            self._entries.setdefault(kill.workload, []).append(msgspec.json.encode(kill))
+            self._entries.setdefault(kill.workload, []).append(to_json(kill))
 
     def __getitem__(self, workload: str) -> list[Trial]:
         trials = []

@@ -275,3 +275,8 @@ def test_the_trials_of_all_workloads_are_never_in_memory_at_once() -> None:
     finally:
         tracemalloc.stop()
     assert [item.survived for item in evidence.workloads] == [40] * 25
+
+
+def test_text_that_is_not_unicode_does_not_break_the_report() -> None:
+    item = judged(kill(1, seconds=None, why="can't pull \udc80"))
+    assert b"can't pull" in msgspec.json.encode(item)
