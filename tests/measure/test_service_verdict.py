@@ -321,6 +321,7 @@ def test_repeating_is_no_advice_for_a_missing_readiness_probe(seen, can_path_hel
         step = tell(checked(1, stored)).next_step
         assert step.startswith("Next: add a readiness probe")
         assert ("chaosd.io/check-path" in step) is can_path_help
+    assert "check-path" not in tell(checked(1, replace(result, grpc=True))).next_step
 
 
 def test_a_slow_chaosd_names_its_cpu_request():

@@ -177,7 +177,7 @@ class ServingCheck(Check):
     def step_to_measure(self) -> str:
         if self.result.cause is not CheckCause.UNPROBED:
             return super().step_to_measure
-        if self.result.method in (Method.CONNECTIONS, Method.PROBE_PATH):
+        if self.result.method in (Method.CONNECTIONS, Method.PROBE_PATH) and not self.result.grpc:
             return f"{_ADD_PROBE}, or {ADD_PATH}"
         return _ADD_PROBE  # it has a path, or chaosd may be unable to call one
 
