@@ -55,8 +55,10 @@ tests: $(READY) ## Run the quick tests (WORKERS=2 for two cores)
 test-slow: $(READY) ## Run the tests that need real time or a long simulation
 	$(BIN)/pytest -q -m slow -n $$((2 * $(WORKERS))) --dist worksteal --timeout 900
 
+WALKS_PYTHON ?= $(BIN)/python
+
 walks: $(READY) ## Let every request go wrong in every way, and more random weeks pass (minutes)
-	$(BIN)/pytest -q --walks -n $(WORKERS) --dist worksteal --timeout 5400 tests/years
+	$(WALKS_PYTHON) -m pytest -q --walks -n $(WORKERS) --dist worksteal --timeout 5400 tests/years
 
 planted: $(READY) ## Plant bugs into a copy of the code, and check that the tests catch each one
 	$(BIN)/python -m tests.planted
