@@ -62,6 +62,7 @@ def read_evidence(
         profiles=services.profiles,
         statuses=night.statuses,
     )
+    del night  # it names most workloads once for each rule
     evidence = judge_workloads(
         running,
         known.all(),
@@ -86,7 +87,7 @@ def weaknesses(risks: Risks, among: Iterable[str]) -> Mapping[str, Sequence[Weak
         lines = "\n".join(format_remedy(finding.change, finding.create, finding.run))
         by_workload.get(finding.about, []).append(Weakness(finding.rule, finding.what, lines))
     for rule, names in risks.more.items():
+        weakness = Weakness(rule, RULES[rule].why, f"see chaosd risks --rule {rule}")
         for name in names:
-            weakness = Weakness(rule, RULES[rule].why, f"see chaosd risks --rule {rule}")
             by_workload.get(name, []).append(weakness)
     return {name: entries for name, entries in by_workload.items() if entries}

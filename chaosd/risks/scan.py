@@ -126,12 +126,13 @@ def count_findings(
     counts = Counter(dict.fromkeys(RULES, 0))
     kept = []
     more = dict[str, list[str]]()
+    names: dict[str, str] = {}  # the daemon keeps them all day, so the rules share one copy
     for finding in findings:
         counts[finding.rule] += 1
         if counts[finding.rule] <= most:
             kept.append(finding)
         else:
-            more.setdefault(finding.rule, []).append(finding.about)
+            more.setdefault(finding.rule, []).append(names.setdefault(finding.about, finding.about))
     return dict(counts), worst_first(kept), more
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping
 from datetime import date
+from itertools import islice
 from statistics import median_low
 
 from msgspec import Struct
@@ -196,13 +197,16 @@ def _add_untested(series: Series, evidence: Evidence, has_opted_in: HasOptedIn) 
 
 
 def _add_weaknesses(series: Series, evidence: Evidence) -> None:
-    rows = [(judged, weakness) for judged in evidence.workloads for weakness in judged.weaknesses]
+    weak = [judged for judged in evidence.workloads if judged.weaknesses]
     # The nightly scan can find thousands. Those of workloads that were killed come first.
-    rows.sort(key=lambda row: not row[0].kills)
-    series.count_rows(Table.WEAKNESSES, len(rows))
-    for judged, weakness in rows[: MAX_ROWS[Table.WEAKNESSES]]:
+    weak.sort(key=lambda judged: not judged.kills)
+    by_owner = Counter[str]()
+    for judged in weak:
+        by_owner[as_label(judged.owner_or_namespace)] += len(judged.weaknesses)
+    series.count_rows(Table.WEAKNESSES, by_owner.total())
+    rows = ((judged, weakness) for judged in weak for weakness in judged.weaknesses)
+    for judged, weakness in islice(rows, MAX_ROWS[Table.WEAKNESSES]):
         series.set(_WEAKNESS, 1, owned_labels(judged) | weakness_labels(weakness, judged.workload))
-    by_owner = Counter(as_label(judged.owner_or_namespace) for judged, _ in rows)
     series.count_rows(Table.OWNERS, len(by_owner))
     for owner, count in by_owner.most_common(MAX_ROWS[Table.OWNERS]):
         series.set(_BY_OWNER, count, {"owner": owner})
