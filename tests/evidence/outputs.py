@@ -17,6 +17,7 @@ from chaosd.ledger.ledger import UNKNOWN, Intent, Ledger, Request
 from chaosd.ledger.witnessed import Loss
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.report.metrics.kill_series import list_kills
+from chaosd.report.metrics.owner_index import OwnerIndex
 from chaosd.report.pages.story import story_of_intent
 from chaosd.report.status import KillView
 from tests.report.rendering import home, page
@@ -79,7 +80,7 @@ def ledger_of(intent: Intent) -> Ledger:
 
 
 def gauge_labels(intent: Intent) -> dict[str, str]:
-    families = list_kills(ledger_of(intent), later(intent), {}).families()
+    families = list_kills(ledger_of(intent), later(intent), OwnerIndex()).families()
     rows = (sample.labels for family in families for sample in family.samples)
     return next(row for row in rows if "outcome" in row and row["primary"] == "true")
 

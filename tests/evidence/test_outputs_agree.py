@@ -14,6 +14,7 @@ from chaosd.ledger.ledger import ABRIDGED
 from chaosd.ledger.shown import Served, Shown
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.report.metrics.kill_series import list_kills
+from chaosd.report.metrics.owner_index import OwnerIndex
 from chaosd.report.pages.recent import recently_killed
 from chaosd.report.pages.story import story_of_intent
 from chaosd.report.status import KillView
@@ -148,7 +149,7 @@ def test_every_output_says_that_data_was_lost(name: str) -> None:
     ],
 )
 def test_figures_are_shown_only_if_seen(name: str, outage: int | None, lost: int | None) -> None:
-    families = list_kills(ledger_of(KILLS[name]), NOW, {}).families()
+    families = list_kills(ledger_of(KILLS[name]), NOW, OwnerIndex()).families()
     values = {family.name: family.samples[0].value for family in families}
     assert values.get("chaosd_kill_outage_seconds") == outage
     assert values.get("chaosd_kill_lost_writes") == lost

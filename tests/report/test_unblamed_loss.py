@@ -5,6 +5,7 @@ from __future__ import annotations
 from chaosd.kill.witness_losses import store_counts
 from chaosd.ledger.witnessed import Counters
 from chaosd.report.metrics.kill_series import list_kills
+from chaosd.report.metrics.owner_index import OwnerIndex
 from chaosd.report.pages.page import status_text
 from chaosd.report.status import current_status
 from chaosd.victims.witness.samples import Answer
@@ -25,5 +26,5 @@ def test_it_is_a_warning_and_no_alert() -> None:
         assert "lost 3 witness writes" in text
         assert f"chaosd forgive {DB}" in text
     assert not status.data_lost
-    names = [family.name for family in list_kills(ledger, START, {}).families()]
+    names = [family.name for family in list_kills(ledger, START, OwnerIndex()).families()]
     assert "chaosd_data_lost_writes" not in names

@@ -19,6 +19,7 @@ from chaosd.evidence.trials import Outcome
 from chaosd.evidence.weeks import Week
 from chaosd.report.metrics import overview_series, service_series
 from chaosd.report.metrics.declared import Declared
+from chaosd.report.metrics.owner_index import OwnerIndex
 from chaosd.report.metrics.rows import (
     MAX_ROWS,
     WORKLOAD,
@@ -121,7 +122,7 @@ class EvidenceSeries(Struct, frozen=True):
     """All that scrapes need of the evidence: its gauges, and the owner of each workload."""
 
     series: Series
-    owners: Mapping[str, str]
+    owners: OwnerIndex
 
 
 def list_evidence(
@@ -139,17 +140,7 @@ def list_evidence(
     _add_weaknesses(series, evidence)
     for monday, week in sorted(weeks.items()):
         _add_week(series, monday, week)
-    return EvidenceSeries(series, _owners_by_workload(evidence))
-
-
-def _owners_by_workload(evidence: Evidence) -> dict[str, str]:
-    """The daemon keeps these, so all workloads of an owner share one string."""
-    names: dict[str, str] = {}
-    owners = {}
-    for judged in evidence.workloads:
-        owner = judged.owner_or_namespace
-        owners[judged.workload] = names.setdefault(owner, owner)
-    return owners
+    return EvidenceSeries(series, OwnerIndex(evidence.workloads))
 
 
 def _add_totals(series: Series, evidence: Evidence) -> None:

@@ -5,7 +5,7 @@ They are read from the ledger, so a restart or a new leader gives the same serie
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from datetime import datetime
 from enum import StrEnum
 
@@ -23,6 +23,7 @@ from chaosd.ledger.ledger import Intent, Ledger, Verdict
 from chaosd.ledger.shown import Weakness
 from chaosd.ledger.witness_rules import MAX_LOSSES
 from chaosd.report.metrics.declared import Declared
+from chaosd.report.metrics.owner_index import OwnerIndex
 from chaosd.report.metrics.rows import (
     MAX_ROWS,
     WORKLOAD,
@@ -86,8 +87,8 @@ class Comeback(StrEnum):
     UNKNOWN = "unknown"
 
 
-def list_kills(ledger: Ledger, read_at: datetime, owners: Mapping[str, str]) -> Series:
-    """List the kills of a ledger, up to the cap. ``owners`` are by workload."""
+def list_kills(ledger: Ledger, read_at: datetime, owners: OwnerIndex) -> Series:
+    """List the kills of a ledger, up to the cap."""
     rows = [
         (intent, kill, workload)
         for intent, kill in _real_kills(ledger)
@@ -100,7 +101,7 @@ def list_kills(ledger: Ledger, read_at: datetime, owners: Mapping[str, str]) -> 
             **workload_labels(workload),
             **_kill_labels(intent, kill, workload),
             **_outcome_labels(intent, kill, workload, read_at),
-            "owner": as_label(owners.get(workload, "")),
+            "owner": as_label(owners.get(workload) or ""),
         }
         is_primary = workload == kill.workload
         checks = request_checks(kill, kill.workloads if is_primary else (workload,))

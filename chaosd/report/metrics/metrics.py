@@ -41,6 +41,7 @@ from chaosd.report.metrics import evidence_series, kill_series, rows
 from chaosd.report.metrics.declared import Declared, Values, by_labels, gauge_family
 from chaosd.report.metrics.evidence_series import EvidenceSeries
 from chaosd.report.metrics.exposition import EncodedRows, encode, with_cluster
+from chaosd.report.metrics.owner_index import OwnerIndex
 from chaosd.report.status import PolicyNow, State, Status
 from chaosd.victims.etcd.backups import BackupState, BackupStates, GoodSnapshot
 from chaosd.victims.etcd.drill.status import DrillStatus
@@ -726,7 +727,7 @@ class Metrics(CollectorRegistry):
         if seen is None:
             return None, metrics
         evidence = self._evidence
-        kills = kill_series.list_kills(*seen, evidence.owners if evidence else {})
+        kills = kill_series.list_kills(*seen, evidence.owners if evidence else OwnerIndex())
         if evidence:
             kills.add_caps_of(evidence.series)
         return evidence, [*metrics, *kills.families()]

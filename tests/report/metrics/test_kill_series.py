@@ -11,11 +11,13 @@ from prometheus_client.metrics_core import Metric
 from prometheus_client.openmetrics.parser import text_string_to_metric_families
 
 from chaosd.config.model import Action, TargetKind
+from chaosd.evidence.judged_workload import Judgement
 from chaosd.ledger.ledger import Intent, Ledger, Result, StepState, Undo, Verdict, Victim
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.measure.shutdown.check import container_snippet
 from chaosd.report.metrics.evidence_series import EvidenceSeries
 from chaosd.report.metrics.kill_series import list_kills
+from chaosd.report.metrics.owner_index import OwnerIndex
 from chaosd.report.metrics.rows import MAX_ROWS, Series, Table, weakness_labels
 from chaosd.victims.target import Recovery, Struck
 from tests.history.kills import over
@@ -43,7 +45,7 @@ def listed(name: str, *intents: Intent, now: datetime = NOW + timedelta(hours=1)
         intents={kill.id: kill for kill in intents if not kill.closed_at},
         outcomes={kill.id: kill for kill in intents if kill.closed_at},
     )
-    families = list_kills(ledger, now, {}).families()
+    families = list_kills(ledger, now, OwnerIndex()).families()
     return rows_of(name, families)
 
 
@@ -168,7 +170,9 @@ def test_any_owner_can_be_scraped() -> None:
     scene.attempt()
     scene.watch(1)
     owner = 'Zoë "a\\b"\n\ud800' + "x" * 1000
-    scene.metrics.record_evidence(EvidenceSeries(Series(), {WEB: owner}))
+    scene.metrics.record_evidence(
+        EvidenceSeries(Series(), OwnerIndex([Judgement(WEB, owner=owner)]))
+    )
     [(labels, _)] = scraped(scene, OUTCOME)
     assert labels["owner"].startswith('Zoë "a\\b"  xxx')
     assert len(labels["owner"]) < 260
