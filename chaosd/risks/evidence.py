@@ -42,8 +42,7 @@ def read_evidence(
 
     ``namespace`` is chaosd's own. ``on_service`` is called with each service. Raises CallFailed.
     """
-    document = HistoryDocument(api, namespace, RISKS_NAME).read()
-    night = Night.read(document.text) if document else Night()
+    night = _read_night(api, namespace)
     zone = configuration.windows.zone if configuration else "UTC"
     # Nothing is read twice, and the manifests of thousands of workloads are too much to keep.
     api = api.for_one_question(seconds, most=0)
@@ -78,6 +77,11 @@ def read_evidence(
         rounds=services.rounds(evidence.workloads),
         unchecked=tuple(services.name_unchecked()),
     )
+
+
+def _read_night(api: Api, namespace: str) -> Night:
+    document = HistoryDocument(api, namespace, RISKS_NAME).read()
+    return Night.read(document.text) if document else Night()
 
 
 def weaknesses(risks: Risks, among: Iterable[str]) -> Mapping[str, Sequence[Weakness]]:
