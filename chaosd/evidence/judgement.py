@@ -299,7 +299,8 @@ def _kinds_of_failure(judged: Sequence[Judgement]) -> Iterator[KindSummary]:
 
 
 def _judge_workload(workload: str, owner: str | None, running: Running, past: _Past) -> Judgement:
-    trials = past.trials.get(workload, ())
+    # A lookup assesses kills, and `get` would turn a bug's KeyError into "untested".
+    trials = past.trials[workload] if workload in past.trials else ()  # noqa: SIM401
     cascades = past.fallen.get(workload, ())
     risks = running.nightly.get(workload, ())
     profile = running.profiles.get(workload) or Profile()
