@@ -68,7 +68,7 @@ def _kills(
     yield _kill(name, Action.EVICT, at, _FIRST, shown)
     at += timedelta(days=dice.uniform(2, 48))
     if weakness and revision is _FIXED and dice.random() < 0.85:
-        shown = Shown(passed=(weakness.key,), checks={name: usual})
+        shown = Shown(passed={weakness.key: "it was not seen again"}, checks={name: usual})
         yield _kill(name, Action.EVICT, at, revision, shown)
     for hours, action in enumerate((Action.CRASH, Action.DRAIN, Action.REBOOT), 1):
         check = _FAILED if action is Action.CRASH and dice.random() < 0.04 else usual
