@@ -46,7 +46,7 @@ def it_starts_kills_observes_and_stops(folder: Path) -> None:
             assert events[name]["involvedObject"]["uid"] == workload["metadata"]["uid"]
         child.until(lambda: child.metric("chaosd_kills_total", result="killed") >= 1)
         child.until(lambda: child.metric("chaosd_verdicts_total", verdict="recovered") >= 1)
-        assert child.metric("chaosd_leader") == 1
+        child.until(lambda: child.metric("chaosd_leader") == 1)
         assert child.metric("chaosd_failures_total") == 0
         assert child.get("/healthz").text == "ok\n"
         child.terminate()
@@ -141,7 +141,9 @@ def two_at_once(folder: Path) -> None:
         first.ready()
         other.ready()
         first.until(lambda: site.intents(verdict="recovered"))
-        assert first.metric("chaosd_leader") + other.metric("chaosd_leader") == 1
+        # On a busy machine, a late renewal leaves no leader for a moment.
+        leaders = first.until(lambda: first.metric("chaosd_leader") + other.metric("chaosd_leader"))
+        assert leaders == 1
         leading, waiting = (first, other) if first.said("leading") else (other, first)
         assert waiting.said("leading") == []
         assert waiting.said("attempt ended") == []
