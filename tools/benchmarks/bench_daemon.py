@@ -21,7 +21,7 @@ from chaosd.kube.transport import ApiServer
 from chaosd.ledger import store
 from chaosd.ledger.ledger import LastKill, Ledger, workload_hash
 from tools.benchmarks.cluster import HOMES
-from tools.benchmarks.daemon import Daemon
+from tools.benchmarks.daemon import Daemon, zone_at_noon
 from tools.benchmarks.figures import Figure
 from tools.benchmarks.lab import Lab, Scale
 
@@ -98,7 +98,8 @@ def measure(lab: Lab) -> Iterator[Figure]:
 
 def _daemon(lab: Lab, home: str, case: Case) -> Daemon:
     cluster = lab.cluster
-    return Daemon(cluster.folder, cluster.kubeconfig, home, case.configuration, case.environ)
+    configuration = f"timezone: {zone_at_noon()}\n{case.configuration}"
+    return Daemon(cluster.folder, cluster.kubeconfig, home, configuration, case.environ)
 
 
 def _start_figures(name: str, fastest: Daemon) -> Iterator[Figure]:

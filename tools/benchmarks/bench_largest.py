@@ -14,7 +14,7 @@ from tools.benchmarks.bench_history import night_settings
 from tools.benchmarks.bench_real import IMAGE, PEAK
 from tools.benchmarks.children import until
 from tools.benchmarks.cluster import HOMES, SimulatedCluster
-from tools.benchmarks.daemon import Daemon
+from tools.benchmarks.daemon import Daemon, zone_at_noon
 from tools.benchmarks.figures import Figure
 from tools.benchmarks.lab import Lab
 
@@ -34,10 +34,9 @@ policies:
 def measure(lab: Lab) -> Iterator[Figure]:
     """Measure peak memory by day, and at night with `rbac.risks: true`."""
     deployments = lab.scale.largest
-    now = datetime.now(UTC)
     with SimulatedCluster(deployments, 5, deployments // 6, opted_in=1) as cluster:
         start = partial(Daemon, cluster.folder, cluster.kubeconfig, environ=IMAGE)
-        noon = _FILE.format(seed="x", zone=f"Etc/GMT{now.hour - 12:+}")
+        noon = _FILE.format(seed="x", zone=zone_at_noon())
         with start(HOMES[0], noon) as daemon:
             yield _peak(daemon, f"when it is ready, with {5 * deployments:,} pods", PEAK)
             for policy in ("pods", "nodes"):

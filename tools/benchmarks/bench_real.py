@@ -18,7 +18,7 @@ from rich.console import Console
 from tools.benchmarks import attempts, bench_nodes, chaoskube, official
 from tools.benchmarks.api_server import HOMES, ApiServer, missing
 from tools.benchmarks.children import until
-from tools.benchmarks.daemon import Daemon
+from tools.benchmarks.daemon import Daemon, zone_at_noon
 from tools.benchmarks.figures import Figure
 from tools.benchmarks.lab import Lab
 from tools.benchmarks.stock import BY_NAMESPACE, BY_NODE, BY_POD, BY_WORKLOAD, WAYS, OptIn, Stock
@@ -35,6 +35,7 @@ CONSTANT = 30
 """Goal: requests of a decision beside the pages of its survey."""
 _DAEMON = """
 dryRun: true
+timezone: {zone}
 windows: {{allow: always}}
 limits: {{perHour: 1000, perDay: 1000, concurrent: 1000}}
 optIn: {{label: {label}, value: "true"}}
@@ -209,7 +210,11 @@ def _daemon(
     Unless ``one_policy`` is set, it also has a policy with mean times.
     """
     configuration = (_DAEMON + ("" if one_policy else _AND_MEAN_TIMES)).format(
-        label=way.label, every=lab.scale.real_every, target=target, action=attempts.ACTIONS[target]
+        label=way.label,
+        every=lab.scale.real_every,
+        target=target,
+        action=attempts.ACTIONS[target],
+        zone=zone_at_noon(),
     )
     wanted = lab.scale.real_decisions
     with Daemon(server.folder, server.kubeconfig, home, configuration, IMAGE) as daemon:

@@ -7,7 +7,7 @@ import signal
 import subprocess
 import time
 from collections.abc import Mapping
-from datetime import datetime
+from datetime import UTC, datetime
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
@@ -148,6 +148,11 @@ class Daemon:
         except URLError:
             pass
         return False
+
+
+def zone_at_noon() -> str:
+    """A time zone in which it is about noon now, so that no nightly scan is due."""
+    return f"Etc/GMT{datetime.now(UTC).hour - 12:+}"
 
 
 def _unix_time(line: dict[str, Any]) -> float:
