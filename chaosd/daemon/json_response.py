@@ -29,7 +29,7 @@ class _UninterruptedStream(StreamingResponse):
 
 
 def json_response(answer: object) -> Response:
-    """Many workloads are sent in chunks: the JSON of 30,000 takes 15 MiB."""
+    """Many workloads are sent in chunks: the JSON of 30,000 takes over 12 MiB."""
     if isinstance(answer, Evidence) and len(answer.workloads) > WORKLOADS_PER_CHUNK:
         return _UninterruptedStream(_encode_in_chunks(answer), media_type=_MEDIA_TYPE)
     return Response(encode(answer), media_type=_MEDIA_TYPE)

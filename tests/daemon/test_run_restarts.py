@@ -141,7 +141,7 @@ def two_at_once(folder: Path) -> None:
         first.ready()
         other.ready()
         first.until(lambda: site.intents(verdict="recovered"))
-        # On a busy machine, a late renewal leaves no leader for a moment.
+        # On a busy machine, a late renewal may leave no leader for a moment.
         leaders = first.until(lambda: first.metric("chaosd_leader") + other.metric("chaosd_leader"))
         assert leaders == 1
         leading, waiting = (first, other) if first.said("leading") else (other, first)
