@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Hashable, Mapping
 from enum import Enum, auto
 from functools import cached_property
+from itertools import chain
 from sys import intern
 from typing import TypeVar, cast
 
@@ -203,6 +204,9 @@ class Layout:
                 for rule in selector.requirements
                 if rule.values and not rule.negated
             ]
+            if len(choices) == len(selector.requirements) == 1:  # the index has the whole answer
+                groups += chain.from_iterable(choices[0])
+                continue
             choices = choices or [[self._by_namespace.get(namespace, [])]]
             for candidates in min(choices, key=lambda lists: sum(map(len, lists))):
                 groups += (group for group in candidates if selector.matches(group.labels))

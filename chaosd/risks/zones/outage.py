@@ -173,11 +173,14 @@ class Outage:
         if demands.accepts_unreachable_node:
             # The empty nodes of the failed zone score best, so the replacement goes back there.
             yield _Filter(Obstacle(Cause.TOLERATION), _always(0))
-        yield from self._affinity_filters(group, demands.affinity)
+        if demands.affinity:
+            yield from self._affinity_filters(group, demands.affinity)
         for term in demands.anti_affinity:
             yield self._anti_affinity_filter(group, term, None)
         for term, holders in self._layout.repelling(group):
-            yield self._anti_affinity_filter(group, term, holders)
+            # A term that only keeps a group's own pods apart has its filter above.
+            if holders != [group] or term not in demands.anti_affinity:
+                yield self._anti_affinity_filter(group, term, holders)
         labelled = self._nodes.all
         for key in demands.spread_keys:
             labelled &= self._nodes.with_label(key)
