@@ -91,7 +91,10 @@ def weaknesses(risks: Risks, among: Iterable[str]) -> Mapping[str, Sequence[Weak
         lines = "\n".join(format_remedy(finding.change, finding.create, finding.run))
         by_workload.get(finding.about, []).append(Weakness(finding.rule, finding.what, lines))
     for rule, names in risks.more.items():
-        weakness = Weakness(rule, RULES[rule].why, f"see chaosd risks --rule {rule}")
+        if rule in RULES:
+            weakness = Weakness(rule, RULES[rule].why, f"see chaosd risks --rule {rule}")
+        else:  # after a rollback, or with an older command line
+            weakness = Weakness(rule, "a newer chaosd found this risk", "upgrade chaosd to see it")
         for name in names:
             by_workload.get(name, []).append(weakness)
     return {name: entries for name, entries in by_workload.items() if entries}

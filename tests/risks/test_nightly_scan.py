@@ -10,6 +10,7 @@ import pytest
 
 from chaosd.calls import ServerFault
 from chaosd.findings import Finding, Risks
+from chaosd.risks.evidence import weaknesses
 from chaosd.risks.night import Night, last_scan_due
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.rights import permissions_for_risks
@@ -144,3 +145,10 @@ def test_the_scan_does_not_run_by_day(tmp_path: Path) -> None:
         found.until(lambda: found.daemon.context.leading, "it leads")
         watching(found).step()
         assert found.daemon.context.night.risks.at is None
+
+
+def test_the_report_keeps_findings_of_a_rule_from_a_newer_release():
+    risks = Risks(more={"future-rule": [SHY], "no-budget": [SHY]})
+    unknown, known = weaknesses(risks, [SHY])[SHY]
+    assert (unknown.code, known.code) == ("future-rule", "no-budget")
+    assert "upgrade" in unknown.remedy
