@@ -144,6 +144,10 @@ class FrozenPod(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Whether the freeze ended because the container did, as after a failed liveness probe."""
 
 
+KEPT_ROLE = "the frozen leader kept its role, so nothing failed over"
+"""A ``Failover.why``. Stored kills have no other sign of this case: don't reword it."""
+
+
 class Failover(Struct, frozen=True, rename="camel", omit_defaults=True):
     """How a workload replaced the leader that was killed. Times are seconds since the kill."""
 
@@ -167,6 +171,11 @@ class Failover(Struct, frozen=True, rename="camel", omit_defaults=True):
     when it was Ready again: it may have led much later, or never."""
     why: str | None = None
     """In a few words, why it was not measured."""
+
+    @property
+    def was_freeze_too_short(self) -> bool:
+        """Whether the leader thawed before any other pod had to take over."""
+        return self.why == KEPT_ROLE
 
 
 class Hurt(Struct, frozen=True, omit_defaults=True):

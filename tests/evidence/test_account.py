@@ -275,3 +275,12 @@ def test_a_cut_without_requests_does_not_doubt_the_dependency(checks, step):
     account = tell_intent(with_shown(KILLS["cut, no packets"], checks=checks))
     assert "may not use" not in account.cost
     assert step in account.next_step
+
+
+def test_a_freeze_that_was_too_short_for_an_election_needs_a_longer_hold():
+    as_released = Failover(why="the frozen leader kept its role, so nothing failed over")
+    intent = with_shown(KILLS["frozen leader"], failover=as_released)
+    assert "hold longer" in tell_intent(intent).next_step
+    assert "hold longer" in assess_intent(witnessed(intent, SOUND)).describe_coverage()
+    unread = with_shown(intent, failover=Failover(why="the Lease can't be read"))
+    assert "repeat the test" in tell_intent(unread).next_step

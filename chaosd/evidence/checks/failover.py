@@ -30,6 +30,7 @@ from chaosd.ledger.witnessed import Witnessed
 
 _NO_RECORD = "chaosd has no record of it"
 """Why a failover was not measured, if no reason is stored."""
+_HOLD_LONGER = "make the policy's hold longer than an election takes"
 _STORE_TIME = timedelta(seconds=45)
 """This long after the deadline, the failover is stored."""
 _SLACK = 5.0
@@ -59,6 +60,10 @@ class FailoverCheck(Check):
         if failover is None or self.judge().served is Served.NO:
             return False
         return failover.is_victim or failover.is_label_stale
+
+    @property
+    def _was_freeze_too_short(self) -> bool:
+        return self.shown.failover is not None and self.shown.failover.was_freeze_too_short
 
     @property
     def _basis(self) -> Basis:
@@ -105,7 +110,7 @@ class FailoverCheck(Check):
 
     def blind_spots_beside(self, witnessed: Witnessed) -> Iterable[BlindSpot]:
         """A witness can't tell which pod answered it."""
-        if self._has_same_leader:
+        if self._has_same_leader or self._was_freeze_too_short:
             yield self._no_failover()
         elif self.judge().served is Served.NOT_MEASURED:
             step = f"fix this first: {self.result.why}" if self.result.why else "repeat the test"
@@ -114,7 +119,7 @@ class FailoverCheck(Check):
     def _no_failover(self) -> BlindSpot:
         step = "use action: freeze, which keeps the old leader away"
         if facts_of(self.kind.action).lasts:
-            step = "make the policy's hold longer than an election takes"
+            step = _HOLD_LONGER
         return BlindSpot(self.workload, Blind.FAILOVER, "the failover", step)
 
     @property
@@ -143,7 +148,7 @@ class FailoverCheck(Check):
 
     @property
     def step_to_measure(self) -> str:
-        return REPEAT
+        return _HOLD_LONGER if self._was_freeze_too_short else REPEAT
 
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
         failover = self.shown.failover

@@ -17,7 +17,7 @@ from chaosd.k8s.pods import Pod
 from chaosd.k8s.selector import Selector
 from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import Failover
+from chaosd.ledger.shown import KEPT_ROLE, Failover
 from chaosd.victims.pod.leaders import Holders, describe_stranger
 from chaosd.victims.timing import GRACE
 
@@ -219,7 +219,7 @@ class _Step:
         failover = self._led(pod, at if self._is_watching else None)
         if failover.seconds is None or failover.seconds - failover.kept > failover_limit(failover):
             return failover
-        return unmeasured(self._role, "the frozen leader kept its role, so nothing failed over")
+        return unmeasured(self._role, KEPT_ROLE)
 
     def _leaderless(self) -> Failover | None:
         if not self._is_overdue:
