@@ -51,6 +51,8 @@ def measure(lab: Lab) -> Iterator[Figure]:
             # The forecast for zones is the last part of the scan.
             until(lambda: daemon.ask("risks")["zones"], daemon, _TIMEOUT, 1)
             yield _peak(daemon, "with the nightly scan for risks", PEAK)
+            daemon.ask("workloads")
+            yield _peak(daemon, "after it judged every workload with those risks", PEAK)
 
 
 def _wait_for_gauges(daemon: Daemon) -> None:
