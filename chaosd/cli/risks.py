@@ -18,7 +18,6 @@ from chaosd.cli import scans
 from chaosd.cli.options import not_empty
 from chaosd.cli.output import EXIT_FAILURE, InvalidConfigError, UsageError, print_json, print_page
 from chaosd.cli.session import Session, command
-from chaosd.cli.zones import Zone, forecast_zones
 from chaosd.findings import Coverage, Finding
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import LedgerUnusable
@@ -28,7 +27,6 @@ from chaosd.risks.files.documents import Unreadable
 from chaosd.risks.files.file_scan import CannotScan, scan_sources
 from chaosd.risks.files.files import read_file
 from chaosd.risks.files.folders import InvalidFile, Source, read_sources
-from chaosd.risks.night import add_proof, server_addresses
 from chaosd.risks.rules import RULES
 from chaosd.risks.scan import Reader, count_findings, format_remedy, scan_cluster
 
@@ -37,6 +35,12 @@ _MAX_DETAILED_FINDINGS = 3
 _MAX_DETAILED_NEW_FINDINGS = 20
 """The same with a baseline, where each finding has to be fixed."""
 
+Zone = Annotated[
+    str | None,
+    typer.Option(
+        "--zone", metavar="ZONE", callback=not_empty, help="What if this zone fails? Or: each."
+    ),
+]
 Manifests = Annotated[
     list[str] | None,
     typer.Option(
@@ -112,6 +116,8 @@ def risks(  # noqa: PLR0913, PLR0917 - one for each option
     1 findings, 2 invalid input, or pods, workloads, Services or budgets can't be read.
     """
     if zone is not None:
+        from chaosd.cli.zones import forecast_zones  # noqa: PLC0415 - slow
+
         _reject_with_zone(file, baseline, output)
         forecast_zones(session, zone, rule, namespace, owner_label, strict=strict, output=output)
         return
@@ -153,6 +159,8 @@ def _reject_with_zone(file: list[str] | None, baseline: Path | None, output: str
 def _scan_cluster(
     session: Session, selection: _Selection, namespace: str | None, owner_label: str | None
 ) -> _Scan:
+    from chaosd.risks.night import server_addresses  # noqa: PLC0415 - slow, and not for files
+
     reader, source = scans.make_reader(session, namespace, owner_label)
     servers = {} if namespace else server_addresses(source, session.valid_configuration)
     counts, findings = selection.apply(scan_cluster(reader, servers))
@@ -164,6 +172,8 @@ def _scan_cluster(
 
 def _add_evidence(findings: list[Finding], session: Session, reader: Reader) -> list[Finding]:
     """Add what past kills showed to the findings, if chaosd runs in this cluster."""
+    from chaosd.risks.night import add_proof  # noqa: PLC0415
+
     ledger = Ledger()
     try:
         with suppress(LedgerUnusable):

@@ -39,20 +39,23 @@ from chaosd.cli.output import (
     print_page,
     say,
 )
-from chaosd.config.model import Configuration, Policy
-from chaosd.kill.halt import find_strays
-from chaosd.kill.lead import LEDGER_UID
-from chaosd.kill.state import StrayTaint
 from chaosd.kube.clock import ServerClock
 from chaosd.kube.cluster import ClusterClient
 from chaosd.kube.installation import NotInstalled, read_installed
 from chaosd.ledger.ledger import Ledger
-from chaosd.ledger.store import HALT_ANNOTATION, LedgerNewer, LedgerStore, LedgerUnusable
-from chaosd.victims.rights import may_list_nodes
+from chaosd.ledger.store import (
+    HALT_ANNOTATION,
+    LEDGER_UID,
+    LedgerNewer,
+    LedgerStore,
+    LedgerUnusable,
+)
 
 if TYPE_CHECKING:
+    from chaosd.config.model import Configuration, Policy
     from chaosd.daemon.access import Access
     from chaosd.daemon.wiring import Connection
+    from chaosd.kill.state import StrayTaint
 
 T = TypeVar("T")
 _POLL_SECONDS = 0.5
@@ -157,6 +160,9 @@ class Session:
 
         Returns none if nodes can't be listed, or listing them isn't permitted.
         """
+        from chaosd.kill.halt import find_strays  # noqa: PLC0415
+        from chaosd.victims.rights import may_list_nodes  # noqa: PLC0415
+
         try:
             if may_list_nodes(self.access.api):
                 return tuple(find_strays(self.reads, self.store, self.clock.stamp()))

@@ -22,10 +22,10 @@ from chaosd.cli.output import (
 from chaosd.cli.pending import describe_pending_change
 from chaosd.cli.session import NotStarted, Session, command
 from chaosd.kill.admission import Conditions
-from chaosd.kill.lead import ACTIVITY, LEDGER_UID, Activity, read_spec
+from chaosd.kill.lead import ACTIVITY, Activity, read_spec
 from chaosd.kill.state import StrayTaint
 from chaosd.ledger.ledger import Ledger
-from chaosd.ledger.store import LedgerNewer, LedgerStore, LedgerUnusable, LedgerVersion
+from chaosd.ledger.store import LEDGER_UID, LedgerNewer, LedgerStore, LedgerUnusable, LedgerVersion
 from chaosd.report.pages.page import status_text
 from chaosd.report.status import LEASE_LOST, Status, StatusInputs
 from chaosd.report.status import status as status_of

@@ -2,26 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Annotated
-
 import typer
 from msgspec import structs
 
 from chaosd.cli import scans
-from chaosd.cli.options import not_empty
 from chaosd.cli.output import EXIT_FAILURE, Failed, UsageError, print_json, print_page
 from chaosd.cli.session import Session
 from chaosd.findings import ZoneForecast, ZoneOutage
 from chaosd.risks.scan import MAX_FINDINGS_PER_RULE, format_remedy
 from chaosd.risks.zone_scan import NoForecast, scan_zones
 from chaosd.risks.zones.forecast import ZONE_RULES
-
-Zone = Annotated[
-    str | None,
-    typer.Option(
-        "--zone", metavar="ZONE", callback=not_empty, help="What if this zone fails? Or: each."
-    ),
-]
 
 
 def forecast_zones(

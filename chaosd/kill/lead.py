@@ -31,12 +31,10 @@ from chaosd.kill.context import Context
 from chaosd.kill.state import LastAttempt
 from chaosd.ledger.rules import Refusal
 from chaosd.ledger.rules import lead as begin_term
-from chaosd.ledger.store import Document, LedgerLost, LedgerUnusable
+from chaosd.ledger.store import LEDGER_UID, Document, LedgerLost, LedgerUnusable
 from chaosd.probes.judge import Answer
 from chaosd.reasons import Reason
 
-LEDGER_UID = "chaosd.io/ledger-uid"
-"""An annotation of the Lease: which ledger is trusted."""
 ACTIVITY = "chaosd.io/activity"
 """An annotation of the Lease: what its holder did and will do, for standbys and commands."""
 DURATION = 15.0

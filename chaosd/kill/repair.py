@@ -12,11 +12,12 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.calls import Conflict
-from chaosd.kill.lead import LEDGER_UID, LeaseSpec, write_spec
+from chaosd.kill.lead import LeaseSpec, write_spec
 from chaosd.ledger.ledger import VERSION, Halt, Ledger
 from chaosd.ledger.rules import prune
 from chaosd.ledger.salvage import merge, read_number, salvage, start_orphaned_cooldowns
 from chaosd.ledger.store import (
+    LEDGER_UID,
     MAX_BYTES,
     SET_ASIDE_ANNOTATION,
     Document,

@@ -30,6 +30,8 @@ _CRITICAL_BYTES = 990 * 1024
 """Above this, any detail gives way, so that a halt still fits."""
 _ROOMY_BYTES = 700 * 1024
 """How small abridging makes a full ledger, so that the next writes need not do it again."""
+LEDGER_UID = "chaosd.io/ledger-uid"
+"""An annotation of the Lease: which ledger is trusted."""
 HALT_ANNOTATION = "chaosd.io/halt"
 SET_ASIDE_ANNOTATION = "chaosd.io/set-aside"
 """Names the ConfigMap with the ledger that this one replaced, until a repair or a resume."""

@@ -14,10 +14,11 @@ import msgspec
 from chaosd.config.model import Action, TargetKind
 from chaosd.daemon.wiring import Connection, build_context, connect
 from chaosd.kill.attempt import Attempts
-from chaosd.kill.lead import LEDGER_UID, Lead
+from chaosd.kill.lead import Lead
 from chaosd.ledger import store
 from chaosd.ledger.ledger import Intent, Leader, Ledger, Result, Step, Verdict, Victim
 from chaosd.ledger.rules import pending_requests
+from chaosd.ledger.store import LEDGER_UID
 from chaosd.loading.load import FileSettings
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.controllers import Controllers

@@ -61,6 +61,15 @@ def test_status_imports_only_what_it_uses_and_the_holidays_of_one_country(shop: 
     assert modules & (NEVER | {"holidays.countries.japan", "rich", "chaosd.daemon.wiring"}) == set()
 
 
+def test_checking_a_file_imports_nothing_about_kills(tmp_path):
+    file = tmp_path / "namespace.yaml"
+    file.write_text("{apiVersion: v1, kind: Namespace, metadata: {name: shop}}")
+    modules = imported_by("risks", "--file", str(file))
+    unused = {"chaosd.evidence", "chaosd.kill", "chaosd.victims"}
+    assert "chaosd.risks.rules" in modules
+    assert modules & (DAEMON | UNUSED_CLIENT | unused) == set()
+
+
 @pytest.mark.parametrize("name", COMMANDS)
 def test_the_list_of_commands_agrees_with_their_own_help(name: str) -> None:
     group: Any = get_command(app)

@@ -10,9 +10,9 @@ import pytest
 from chaosd.history.records import PIECES, period_of
 from chaosd.history.store import NAMES
 from chaosd.kill.halt import resume_now
-from chaosd.kill.lead import LEDGER_UID, LeaseSpec, read_spec, write_spec
+from chaosd.kill.lead import LeaseSpec, read_spec, write_spec
 from chaosd.ledger.ledger import Leader
-from chaosd.ledger.store import Document
+from chaosd.ledger.store import LEDGER_UID, Document
 from chaosd.reasons import Code
 from chaosd.schedule.times import Every
 from tests.support.daemon import Died

@@ -3,22 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from functools import cache
 from itertools import groupby
+from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any
 from zoneinfo import ZoneInfo
 
 from chaosd.duration import render
-from chaosd.evidence.account import details_of
-from chaosd.evidence.answer_text import describe_others
-from chaosd.evidence.weaknesses import name_problem
 from chaosd.reasons import Reason
 from chaosd.refusals import describe_refusal
-from chaosd.report.status import Obstacle, PolicyNow, State, Status
 from chaosd.text import one_line, several, table_lines, wrap
-from chaosd.victims.kinds import kind_of
 
 if TYPE_CHECKING:
     from jinja2 import Environment
@@ -26,6 +22,7 @@ if TYPE_CHECKING:
     from chaosd.evidence.judged_workload import Judgement
     from chaosd.evidence.tally import Tally
     from chaosd.ledger.failure_kind import FailureKind
+    from chaosd.report.status import Obstacle, Status
 
 _CAMEL_CASE_BOUNDARY = re.compile(r"(?<=[a-z0-9])(?=[A-Z])")
 _DAY = timedelta(days=1)
@@ -81,7 +78,7 @@ def words(code: object) -> str:
 def heading_and_detail(obstacle: Obstacle | Reason) -> tuple[str, str]:
     """Format a reason as a heading in words, such as ``night: window closed``, and a detail."""
     if isinstance(obstacle, Reason):
-        obstacle = Obstacle(obstacle)
+        return words(obstacle.code), obstacle.detail
     reason = obstacle.reason
     prefix = f"{obstacle.policy}: " if obstacle.policy else ""
     return prefix + words(reason.code), reason.detail
@@ -163,45 +160,13 @@ def tested_by(judgements: Sequence[Judgement], kind: FailureKind) -> list[tuple[
     return sorted(tested, key=lambda row: not row[1].failed)
 
 
-def tone(status: Status) -> str:
-    """Choose the colour of the banner. The headline says the same in words.
+def _imported_on_use(name: str) -> Callable[..., object]:
+    """A filter about kills. Commands such as `risks --file` don't wait for those modules."""
 
-    It is ``trouble`` while something is wrong or unknown, ``live`` while something may be killed,
-    and otherwise ``calm``.
-    """
-    is_unknown = status.can_kill is None or not status.leader
-    is_harmed = status.unrecovered or status.data_lost
-    if is_harmed or status.problems or status.ledger_problem or is_unknown:
-        return "trouble"
-    return "live" if status.can_kill or _count_in_progress(status) else "calm"
+    def apply(*arguments: object) -> object:
+        return resolve_name(name)(*arguments)
 
-
-def headline(status: Status) -> str:
-    """Say in one sentence whether anything can be killed now."""
-    if status.can_kill is None:
-        return "Unknown whether anything can be killed now"
-    if not status.can_kill:
-        in_progress = _count_in_progress(status)
-        if in_progress:
-            return f"Nothing new can be killed now, {several(in_progress, 'action')} under way"
-        return "Nothing can be killed now"
-    able = [policy for policy in status.policies if policy.able]
-    if all(policy.no_victim for policy in able) and (no_victim := able[0].no_victim):
-        return f"{_who_can_be_killed(able)}, but {no_victim.summary}"
-    return _who_can_be_killed(able)
-
-
-def _who_can_be_killed(policies: Sequence[PolicyNow]) -> str:
-    victims = " and ".join(dict.fromkeys(kind_of(policy.target).victims for policy in policies))
-    names = ", ".join(policy.name for policy in policies[:3])
-    more = f" and {len(policies) - 3} more" if len(policies) > 3 else ""
-    noun = "policy" if len(policies) == 1 else "policies"
-    return f"{victims[0].upper()}{victims[1:]} can be killed now, by {noun} {names}{more}"
-
-
-def _count_in_progress(status: Status) -> int:
-    """Count the actions that may still take something down, such as unfinished drains."""
-    return sum(kill.state in (State.STRIKING, State.UNDER_WAY) for kill in status.open_intents)
+    return apply
 
 
 @cache
@@ -224,20 +189,20 @@ def _environment(*, for_browsers: bool) -> Environment:
     environment.filters |= {
         "away": away,
         "clock": clock,
-        "details": details_of,
+        "details": _imported_on_use("chaosd.evidence.account:details_of"),
         "few": few,
         "heading_and_detail": heading_and_detail,
-        "headline": headline,
-        "kind_of": kind_of,
-        "others": describe_others,
-        "problem": name_problem,
+        "headline": _imported_on_use("chaosd.report.pages.banner:headline"),
+        "kind_of": _imported_on_use("chaosd.victims.kinds:kind_of"),
+        "others": _imported_on_use("chaosd.evidence.answer_text:describe_others"),
+        "problem": _imported_on_use("chaosd.evidence.weaknesses:name_problem"),
         "refusal": describe_refusal,
         "seconds": seconds,
         "several": several,
         "span": render,
         "stamp": stamp,
         "tested_by": tested_by,
-        "tone": tone,
+        "tone": _imported_on_use("chaosd.report.pages.banner:tone"),
         "words": words,
     }
     return environment

@@ -15,7 +15,8 @@ from chaosd.daemon.explain import Explanation, PolicyExplained
 from chaosd.kill.state import Survey
 from chaosd.ledger.ledger import Result
 from chaosd.reasons import Code, Reason
-from chaosd.report.pages.page import few, headline, tone
+from chaosd.report.pages.banner import headline, tone
+from chaosd.report.pages.page import few
 from chaosd.report.status import KillView
 from tests.ledger.ledgers import LEADER, STOP, configuration, intent, led, policy, reserved, stuck
 from tests.ledger.ledgers import NOW as LEDGERS_NOW
