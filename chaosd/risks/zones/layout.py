@@ -202,7 +202,7 @@ class Layout:
             choices = [
                 [self._with_label(namespace, rule.key, value) for value in rule.values]
                 for rule in selector.requirements
-                if rule.values and not rule.negated
+                if rule.values and not (rule.negated or rule.order)
             ]
             if len(choices) == len(selector.requirements) == 1:  # the index has the whole answer
                 groups += chain.from_iterable(choices[0])
