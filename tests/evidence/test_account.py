@@ -277,10 +277,13 @@ def test_a_cut_without_requests_does_not_doubt_the_dependency(checks, step):
     assert step in account.next_step
 
 
-def test_a_freeze_that_was_too_short_for_an_election_needs_a_longer_hold():
-    as_released = Failover(why="the frozen leader kept its role, so nothing failed over")
+@pytest.mark.parametrize(("lease", "step"), [(15, "a hold of over 35 s"), (150, "leader instead")])
+def test_the_next_step_after_a_freeze_that_was_too_short_for_an_election(lease, step):
+    as_released = Failover(
+        lease=lease, why="the frozen leader kept its role, so nothing failed over"
+    )
     intent = with_shown(KILLS["frozen leader"], failover=as_released)
-    assert "hold longer" in tell_intent(intent).next_step
-    assert "hold longer" in assess_intent(witnessed(intent, SOUND)).describe_coverage()
+    assert step in tell_intent(intent).next_step
+    assert step in assess_intent(witnessed(intent, SOUND)).describe_coverage()
     unread = with_shown(intent, failover=Failover(why="the Lease can't be read"))
     assert "repeat the test" in tell_intent(unread).next_step

@@ -9,6 +9,7 @@ from datetime import datetime, timedelta
 from msgspec.structs import replace
 
 from chaosd.actions import facts_of
+from chaosd.config.model import MAX_FREEZE
 from chaosd.evidence.checks.base import REPEAT, Check
 from chaosd.evidence.codes import SLOW_FAILOVER
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, unchecked_callers
@@ -30,7 +31,6 @@ from chaosd.ledger.witnessed import Witnessed
 
 _NO_RECORD = "chaosd has no record of it"
 """Why a failover was not measured, if no reason is stored."""
-_HOLD_LONGER = "make the policy's hold longer than an election takes"
 _STORE_TIME = timedelta(seconds=45)
 """This long after the deadline, the failover is stored."""
 _SLACK = 5.0
@@ -62,8 +62,15 @@ class FailoverCheck(Check):
         return failover.is_victim or failover.is_label_stale
 
     @property
-    def _was_freeze_too_short(self) -> bool:
-        return self.shown.failover is not None and self.shown.failover.was_freeze_too_short
+    def _step_after_short_freeze(self) -> str | None:
+        """The hold may be long enough already, if the freeze was ended early."""
+        failover = self.shown.failover
+        if failover is None or not failover.was_freeze_too_short:
+            return None
+        limit = failover_limit(failover)
+        if limit >= MAX_FREEZE.total_seconds():
+            return f"evict the leader instead, because no freeze lasts over {limit:g} s"
+        return f"repeat the test with a hold of over {limit:g} s"
 
     @property
     def _basis(self) -> Basis:
@@ -110,8 +117,10 @@ class FailoverCheck(Check):
 
     def blind_spots_beside(self, witnessed: Witnessed) -> Iterable[BlindSpot]:
         """A witness can't tell which pod answered it."""
-        if self._has_same_leader or self._was_freeze_too_short:
+        if self._has_same_leader:
             yield self._no_failover()
+        elif step := self._step_after_short_freeze:
+            yield BlindSpot(self.workload, Blind.FAILOVER, "the failover", step)
         elif self.judge().served is Served.NOT_MEASURED:
             step = f"fix this first: {self.result.why}" if self.result.why else "repeat the test"
             yield BlindSpot(self.workload, Blind.FAILOVER, "the failover", step)
@@ -119,7 +128,7 @@ class FailoverCheck(Check):
     def _no_failover(self) -> BlindSpot:
         step = "use action: freeze, which keeps the old leader away"
         if facts_of(self.kind.action).lasts:
-            step = _HOLD_LONGER
+            step = "make the policy's hold longer than an election takes"
         return BlindSpot(self.workload, Blind.FAILOVER, "the failover", step)
 
     @property
@@ -148,7 +157,7 @@ class FailoverCheck(Check):
 
     @property
     def step_to_measure(self) -> str:
-        return _HOLD_LONGER if self._was_freeze_too_short else REPEAT
+        return self._step_after_short_freeze or REPEAT
 
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
         failover = self.shown.failover
