@@ -63,13 +63,13 @@ class FailoverCheck(Check):
 
     @property
     def _step_after_short_freeze(self) -> str | None:
-        """The hold may be long enough already, if the freeze was ended early."""
+        """Names the hold that is needed, since "longer" would be wrong after an early thaw."""
         failover = self.shown.failover
         if failover is None or not failover.was_freeze_too_short:
             return None
         limit = failover_limit(failover)
         if limit >= MAX_FREEZE.total_seconds():
-            return f"evict the leader instead, because no freeze lasts over {limit:g} s"
+            return f"evict the leader instead, because no freeze can outlast its {limit:g} s limit"
         return f"repeat the test with a hold of over {limit:g} s"
 
     @property

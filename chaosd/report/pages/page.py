@@ -161,7 +161,7 @@ def tested_by(judgements: Sequence[Judgement], kind: FailureKind) -> list[tuple[
 
 
 def _imported_on_use(name: str) -> Callable[..., object]:
-    """A filter about kills. Commands such as `risks --file` don't wait for those modules."""
+    """Import a filter only when a template calls it, so that `risks --file` starts sooner."""
 
     def apply(*arguments: object) -> object:
         return resolve_name(name)(*arguments)
