@@ -52,7 +52,7 @@ def measure(lab: Lab) -> Iterator[Figure]:
             until(lambda: daemon.ask("risks")["zones"], daemon, _TIMEOUT, 1)
             yield _peak(daemon, "with the nightly scan for risks", PEAK)
             daemon.ask("workloads")
-            yield _peak(daemon, "after it judged every workload with those risks", PEAK)
+            yield _peak(daemon, "with a report after the scan", PEAK)
 
 
 def _wait_for_gauges(daemon: Daemon) -> None:
