@@ -180,3 +180,30 @@ def test_no_try_is_sent_without_permission() -> None:
         with pytest.raises(BlockingIOError):
             listening.accept()
     assert (dialer.tries(), dialer.control_tries()) == ([], [])
+
+
+@pytest.mark.parametrize(("bound", "address"), [(HERE, HERE), ("::1", "::1"), (HERE, "localhost")])
+def test_a_try_reaches_either_address_family_or_a_name(bound, address):
+    family = socket.AF_INET6 if ":" in bound else socket.AF_INET
+    try:
+        listening = socket.create_server((bound, 0), family=family)
+    except OSError:
+        pytest.skip(f"this machine has no address {bound}")
+    with listening:
+        port = listening.getsockname()[1]
+        assert dial(0, address, port, None, PATIENT) == Sample(0)
+    assert dial(0, bound, port, None, PATIENT) == Sample(0, "connection refused", refused=True)
+
+
+def test_the_first_failure_is_the_try_of_the_service_that_began_first():
+    results = iter([Sample(-4), Sample(2e9, "fast"), Sample(1e9, "slow"), Sample(3e9, "last")])
+    with server(answering(b"")) as port:
+        route = Route(Method.PATH, "", HERE, port, STRICT)
+        clock = ServerClock(speed=10)
+        dialer = Dialer(route, port, clock, run_in_background, send=lambda _: next(results, None))
+        dialer.controls = {"1": HERE}  # its tries fail, and begin earlier than those above
+        run_in_background(dialer.run)
+        until(lambda: len(dialer.tries()) == 4 and dialer.control_tries())
+        dialer.stop()
+        dialer.join()
+    assert dialer.first_failure == Sample(1e9, "slow")

@@ -15,7 +15,7 @@ from chaosd.http import Deadline, describe_os_error
 from chaosd.kube.clock import ServerClock
 from chaosd.ledger.shown import Method
 from chaosd.measure.client.channel import GoAway, call_health
-from chaosd.measure.client.wire import unverified_context
+from chaosd.measure.client.wire import connect, unverified_context
 from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.shutdown.check import Sample
 
@@ -53,7 +53,7 @@ def dial(
             channel, status = call_health(address, port, request.host, deadline)
             channel.close()
             return Sample(at, status=status)
-        with socket.create_connection((address, port), timeout) as connection:
+        with connect(address, port, timeout) as connection:
             if request is not None:
                 return _judge_answer(at, _get(connection, request, deadline), request)
             if linger:
@@ -136,6 +136,8 @@ class Dialer:
     ) -> None:
         self.controls: Mapping[str, str] = {}
         """The addresses of untouched pods, by UID. Replace the mapping; never mutate it."""
+        self.first_failure: Sample | None = None
+        """Of the tries of the Service that have failed, the one that began first."""
         self._route = route
         self._pod_port = pod_port
         self._clock = clock
@@ -212,6 +214,9 @@ class Dialer:
             self._in_flight -= 1
             if tried is not None:
                 self._tries.append((control, tried))
+                if tried.error and control is None:
+                    first = self.first_failure
+                    self.first_failure = first if first and first.at <= tried.at else tried
             self._changed.notify_all()
 
     @property

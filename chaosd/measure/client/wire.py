@@ -24,7 +24,7 @@ class Wire:
     """How much it reads in all."""
 
     def __init__(self, address: str, port: int, deadline: Deadline, tls_host: str | None) -> None:
-        self._socket = socket.create_connection((address, port), _seconds_left(deadline))
+        self._socket = connect(address, port, _seconds_left(deadline))
         self.received = 0
         """How many bytes have come."""
         try:
@@ -52,6 +52,26 @@ class Wire:
 
     def close(self) -> None:
         self._socket.close()
+
+
+def connect(address: str, port: int, timeout: float) -> socket.socket:
+    """Open a TCP connection. Raises OSError.
+
+    An IP address doesn't go through the resolver, which would add a third to the CPU of each try.
+    """
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    try:
+        socket.inet_pton(family, address)
+    except OSError:
+        return socket.create_connection((address, port), timeout)
+    connection = socket.socket(family)
+    try:
+        connection.settimeout(timeout)
+        connection.connect((address, port))
+    except BaseException:
+        connection.close()
+        raise
+    return connection
 
 
 def _seconds_left(deadline: Deadline) -> float:

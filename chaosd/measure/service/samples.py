@@ -98,7 +98,8 @@ class ServiceSamples:
     @property
     def first_error(self) -> str | None:
         """The error of the first try that has failed."""
-        return next((tried.error for tried in self._dialer.tries() if tried.error), None)
+        failure = self._dialer.first_failure
+        return failure.error if failure else None
 
     @property
     def emptied(self) -> bool:

@@ -39,6 +39,7 @@ class ShutdownSamples:
         self._known_uids = {endpoint.uid for endpoint in service.endpoints}
         self._successor_pod: ServingPod | None = None
         self._timeline = Timeline(sent=math.inf)
+        self._has_victim_failed = False  # until then, no round has to search the earlier tries
         self._diverted: Why | None = None
         # A first try that came late could meet the kill, and pass for a NetworkPolicy.
         self._tries_victim = self._destination.may_connect(self._pod.uid)
@@ -53,7 +54,13 @@ class ShutdownSamples:
     @property
     def blind(self) -> bool:
         """Whether connections to the pods would prove nothing."""
-        return bool(self._timeline.baseline_error or self._serving.blind)
+        if self._serving.blind:
+            return True
+        return self._has_victim_failed and bool(self._timeline.baseline_error)
+
+    @property
+    def _has_victim_stopped(self) -> bool:
+        return self._has_victim_failed and self._timeline.refused_at is not None
 
     @property
     def _is_successor_serving(self) -> bool:
@@ -68,7 +75,7 @@ class ShutdownSamples:
         timeline = self._timeline
         gone = bool(timeline.snapshots) and not timeline.snapshots[-1].has_victim
         failed = any(tried.error for tried in timeline.victim[-1:])
-        failed_once = not self.blind and timeline.refused_at is None and failed
+        failed_once = failed and not self.blind and not self._has_victim_stopped
         if self._diverted or not self._serving.service:
             return True
         return gone and self._is_successor_serving and not failed_once
@@ -83,6 +90,7 @@ class ShutdownSamples:
         if self._may_try_victim() and (tried := self._try(self._pod)):
             if tried.error:  # the kill may have come while it tried
                 tried = replace(tried, at=self._api.clock.boot())
+                self._has_victim_failed = True
             timeline = replace(timeline, victim=(*timeline.victim, tried))
         waited_for = None if self._serving.blind or timeline.accepted else self._successor_pod
         is_allowed = waited_for is not None and self._destination.may_connect(waited_for.uid)
@@ -93,7 +101,7 @@ class ShutdownSamples:
     def _may_try_victim(self) -> bool:
         """Once it is gone, any pod may get its address. Only a failure is then confirmed."""
         timeline = self._timeline
-        if not self._tries_victim or self.blind or timeline.refused_at is not None:
+        if not self._tries_victim or self.blind or self._has_victim_stopped:
             return False
         if any(tried.error for tried in timeline.victim[-1:]):
             return self._destination.is_permitted
