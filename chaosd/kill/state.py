@@ -195,7 +195,9 @@ class Instruments:
 
 @dataclass(slots=True)
 class NightState:
-    """Written by ``NightWatch``."""
+    """Written by ``NightlyScanner``."""
 
     risks: Risks = field(default_factory=Risks)
     """The findings of the newest nightly scan."""
+    stored_scans: int = 0
+    """How many scans this process has finished and stored. Reports only see stored findings."""
