@@ -51,8 +51,13 @@ def measure(lab: Lab) -> Iterator[Figure]:
             # The forecast for zones is the last part of the scan.
             until(lambda: daemon.ask("risks")["zones"], daemon, _TIMEOUT, 1)
             yield _peak(daemon, "with the nightly scan for risks", PEAK)
-            daemon.ask("workloads")
+            until(partial(_reports_risks, daemon), daemon, _TIMEOUT, 5)
             yield _peak(daemon, "with a report after the scan", PEAK)
+
+
+def _reports_risks(daemon: Daemon) -> bool:
+    """A report has the risks only after the scan has stored them."""
+    return any(workload["risks"] for workload in daemon.ask("workloads")["workloads"])
 
 
 def _wait_for_gauges(daemon: Daemon) -> None:
