@@ -84,7 +84,7 @@ class EvidenceWatch:
         judged = (intent for intent in ledger.all_intents() if intent.verdict)
         return {
             "configuration": self._context.loaded.fingerprint,
-            "nightly scan": self._context.night.stored_scans,
+            "nightly scan": self._context.night.risks.at,
             **{intent.id: (intent.verdict, intent.shown) for intent in judged},
         }
 

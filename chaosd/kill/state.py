@@ -195,9 +195,7 @@ class Instruments:
 
 @dataclass(slots=True)
 class NightState:
-    """Written by ``NightlyScanner``."""
+    """Written by ``NightWatch``."""
 
     risks: Risks = field(default_factory=Risks)
     """The findings of the newest nightly scan."""
-    stored_scans: int = 0
-    """How many scans this process has finished and stored. Reports only see stored findings."""

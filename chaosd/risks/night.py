@@ -260,7 +260,6 @@ class NightlyScanner:
         zones = _bounded_forecast(forecast_zones(api, configuration))
         context.night.risks = replace(context.night.risks, zones=zones)
         self._write(Night(began, context.night.risks, self.blockers))
-        context.night.stored_scans += 1
 
     def _write(self, night: Night) -> None:
         document = self._document.read()

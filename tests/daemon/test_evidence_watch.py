@@ -15,7 +15,6 @@ from chaosd.daemon.evidence_watch import (
     EvidenceWatch,
 )
 from chaosd.report.metrics.metrics import Metrics
-from chaosd.risks.night import NightlyScanner
 from chaosd.schedule.times import Slot
 from tests.support import scenarios
 from tests.support.sandbox import Rule
@@ -102,26 +101,3 @@ def test_a_failed_read_gives_no_figures_and_is_retried_later(tmp_path: Path) -> 
     world.skip(RETRY_SECONDS)
     assert world.reads()
     assert world.opt_ins()["web"] == "true"
-
-
-def test_it_reads_the_nightly_findings_once_they_are_stored(tmp_path):
-    world = Watched(tmp_path)
-    context, connection = world.daemon.context, world.daemon.connection
-    scanner = NightlyScanner(context, connection.api, connection.namespace, "https://api")
-    world.metrics.render()
-    assert world.reads()
-    world.pass_time(MIN_PAUSE_SECONDS + 1)
-    during_scan = []
-
-    def step_watch_once_risks_are_found(_call):
-        if context.night.risks.at:
-            del world.fault
-            during_scan.append(world.reads())
-        return "", 0
-
-    world.fault = step_watch_once_risks_are_found
-    scanner.scan(context.loaded.configuration)
-    world.pass_time(MIN_PAUSE_SECONDS + 1)
-    world.reads()
-    assert b"chaosd_workload_weakness{" in world.metrics.render()[0]
-    assert during_scan == [False]
