@@ -196,7 +196,7 @@ def test_a_try_reaches_either_address_family_or_a_name(bound, address):
 
 
 def test_the_first_failure_is_the_try_of_the_service_that_began_first():
-    results = iter([Sample(-4), Sample(2e9, "fast"), Sample(1e9, "slow"), Sample(3e9, "last")])
+    results = iter([Sample(-4), Sample(2e12, "fast"), Sample(1e12, "slow"), Sample(3e12, "last")])
     with server(answering(b"")) as port:
         route = Route(Method.PATH, "", HERE, port, STRICT)
         clock = ServerClock(speed=10)
@@ -206,4 +206,10 @@ def test_the_first_failure_is_the_try_of_the_service_that_began_first():
         until(lambda: len(dialer.tries()) == 4 and dialer.control_tries())
         dialer.stop()
         dialer.join()
-    assert dialer.first_failure == Sample(1e9, "slow")
+    assert dialer.first_failure == Sample(1e12, "slow")
+
+
+def test_a_port_that_is_out_of_range_does_not_wrap_around():
+    with socket.create_server((HERE, 0)) as listening:
+        port = 2**16 + listening.getsockname()[1]
+        assert dial(0, HERE, port, None, PATIENT) == Sample(0, f"port {port} is out of range")

@@ -211,3 +211,12 @@ def test_a_readiness_gate_shows_a_balancer_even_if_no_service_can_be_read() -> N
     gate = Condition(type="target-health.elbv2.k8s.aws/k8s-shop-web", status="True")
     gated = replace(pod(), status=replace(pod().status, conditions=(gate,)))
     assert serving(gated, [exposed("api", "http")[1]]).has_balancer
+
+
+@pytest.mark.parametrize("owner", [{}, {"service": "web:http"}, {"path": "/"}])
+@pytest.mark.parametrize("number", [-1, 2**16 + 8080])
+def test_a_slices_port_that_is_out_of_range_is_not_tried(number, owner):
+    service, part = exposed("web", "http")
+    served = chosen((service, replace(part, ports=(replace(part.ports[0], port=number),))), **owner)
+    assert served.blind
+    assert not served.port

@@ -59,6 +59,8 @@ def connect(address: str, port: int, timeout: float) -> socket.socket:
 
     An IP address doesn't go through the resolver, which would add a third to the CPU of each try.
     """
+    if not 0 < port <= 65535:
+        raise OSError(f"port {port} is out of range")
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     try:
         socket.inet_pton(family, address)

@@ -117,7 +117,8 @@ class _PodPorts:
         return [self._describe(port, targets[port.name]) for port in listed if port.name in targets]
 
     def _describe(self, port: ServicePort, target: EndpointPort) -> _Port:
-        number = target.port or 0
+        # Others may write EndpointSlices, with any number.
+        number = target.port if target.port and 0 < target.port <= 65535 else 0
         protocol = self._protocols.get(number) or parse_protocol(target.app_protocol or port.name)
         return _Port(
             port,
