@@ -66,7 +66,7 @@ class SelectorIndex(Generic[T]):
         choices = [
             [(namespace, requirement.key, value) for value in requirement.values]
             for requirement in selector.requirements
-            if requirement.values and not requirement.negated
+            if requirement.values and not (requirement.negated or requirement.order)
         ]
         rarest = min(
             choices,
