@@ -195,7 +195,7 @@ class Instruments:
 
 @dataclass(slots=True)
 class NightState:
-    """Written by ``NightWatch``."""
+    """Written by ``NightlyScanner``."""
 
     risks: Risks = field(default_factory=Risks)
     """The findings of the newest nightly scan."""
