@@ -171,7 +171,7 @@ site: $(READY) ## Build the documentation site into build/site/html; a broken li
 			-r tools/site/requirements.txt && touch .tools/site; }
 	PYTHONPATH="$(CURDIR)/.tools/site" $(BIN)/python tools/site/build.py
 
-pictures: $(READY) ## Take the docs' pictures again (needs Chromium, Node.js and Prometheus)
+pictures: $(READY) ## Take the docs' pictures again (needs Chromium, Node.js, Prometheus and the font Inter)
 	$(BIN)/python -m tools.pictures
 
 monitoring: $(READY) ## Generate the dashboards again, and the chart's copies of them and the alerts

@@ -44,8 +44,10 @@ PROGRAMS = {
     "prometheus": "NO PROMETHEUS: install it (Debian, Ubuntu: apt-get install prometheus)",
     "promtool": "NO PROMTOOL: it comes with Prometheus",
 }
+FONTS = Path("/usr/share/fonts/opentype/inter")
+"""Grafana's font. The browser's fallback is wider, and cuts off the last row of a table."""
 FOLDERS_BY_PREFIX = {
-    "/fonts/": Path("/usr/share/fonts/opentype/inter"),
+    "/fonts/": FONTS,
     "/public/": GRAFANA / "node_modules/@grafana/ui/dist/public",
     "/": GRAFANA / "build",
 }
@@ -78,8 +80,10 @@ SCENES = {
 
 
 def missing() -> list[str]:
-    """Return a message for each program that has to be installed first."""
+    """Return a message for each program or font that has to be installed first."""
     problems = [message for program, message in PROGRAMS.items() if shutil.which(program) is None]
+    if not FONTS.is_dir():
+        problems.append("NO FONT: install Inter (Debian, Ubuntu: apt-get install fonts-inter)")
     return problems if chromium() else [*problems, MISSING]
 
 
