@@ -26,6 +26,7 @@ from chaosd.measure.service.check import (
 from chaosd.measure.service.routes import Route
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+from chaosd.measure.why import blame_path
 from tests.evidence.kills import checked
 from tests.support.tables import named_rows
 
@@ -322,6 +323,20 @@ def test_repeating_is_no_advice_for_a_missing_readiness_probe(seen, can_path_hel
         assert step.startswith("Next: add a readiness probe")
         assert ("chaosd.io/check-path" in step) is can_path_help
     assert "check-path" not in tell(checked(1, replace(result, grpc=True))).next_step
+
+
+def test_a_bad_path_is_still_named_if_there_is_no_readiness_probe():
+    why = blame_path("answers 404, not 2xx")
+    route = Route(Method.CONNECTIONS, why.text, cause=why.cause)
+    seen = Observed(
+        kills=[KillTimes(0, 0.1)], snapshots=snapshots(), recovered_at=15, tries=tries()
+    )
+    result = check_service(UNPROBED, route, seen, 3)
+    account = tell(checked(1, result))
+    assert result.served is NOT_MEASURED
+    assert "answers 404" in account.cost
+    assert "no readiness probe" in account.cost
+    assert account.next_step.startswith("Next: name a working path")
 
 
 def test_a_slow_chaosd_names_its_cpu_request():

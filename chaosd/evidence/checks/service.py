@@ -25,6 +25,7 @@ _OUTAGE = ServiceCheck(Served.NO, method=Method.ENDPOINTS)
 _REAL_ERRORS = "real traffic had errors that the check can't see, for an unknown time"
 _IF_NOT_HTTP = "or run a witness if it speaks neither HTTP nor gRPC"
 ADD_PATH = "name a path in the annotation chaosd.io/check-path"
+_FIX_PATH = "name a working path in the annotation chaosd.io/check-path"
 _ADD_PROBE = "add a readiness probe that sends a request"
 _ADD_CALLS = "set serviceCheck: requests in the policy"
 _ADD_SLOW_PATH = "name a slow path in the annotation chaosd.io/slow-path"
@@ -175,6 +176,8 @@ class ServingCheck(Check):
 
     @property
     def step_to_measure(self) -> str:
+        if self.result.cause is CheckCause.OWNERS_PATH:
+            return _FIX_PATH
         if self.result.cause is not CheckCause.UNPROBED:
             return super().step_to_measure
         if self.result.method in (Method.CONNECTIONS, Method.PROBE_PATH) and not self.result.grpc:

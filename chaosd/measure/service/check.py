@@ -357,6 +357,8 @@ def _pass_if_observed(check: ServiceCheck, serving: Serving, observed: Observed)
             return _too_slow(check, "its endpoints could not always be read")
     answers_seen = check.method is Method.PATH and observed.recovered_at <= tried_until
     if serving.unprobed and not answers_seen:
+        if check.cause is CheckCause.OWNERS_PATH:  # a working path can make up for the probe
+            return _not_measured(check, f"{check.why}, and {serving.unprobed}", check.cause)
         why = f"a new pod may answer with errors, because {serving.unprobed}"
         return _not_measured(check, why, CheckCause.UNPROBED)
     return replace(check, served=Served.YES)
