@@ -7,7 +7,14 @@ from datetime import timedelta
 import pytest
 
 from chaosd.reasons import Code, Reason
-from chaosd.report.pages.page import away, clock, heading_and_detail, seconds, words
+from chaosd.report.pages.page import (
+    away,
+    clock,
+    heading_and_detail,
+    seconds,
+    text_environment,
+    words,
+)
 from chaosd.report.status import Obstacle, WhyNot
 from chaosd.text import several
 from tests.report.scene import START
@@ -90,3 +97,12 @@ def test_plurals() -> None:
     assert several(1, "kill") == "1 kill"
     assert several(1200, "policy", "policies") == "1,200 policies"
     assert words("notRecovered") == "not recovered"
+
+
+def test_each_filter_that_is_imported_by_name_exists():
+    filters = text_environment().filters.values()
+    lazy = [apply for apply in filters if apply.__qualname__.startswith("_imported_on_use.")]
+    assert lazy
+    for apply in lazy:
+        with pytest.raises(TypeError, match="required positional argument"):
+            apply()
