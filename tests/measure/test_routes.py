@@ -242,6 +242,13 @@ def test_a_port_that_cannot_take_requests_is_only_connected_to(
     assert why in chosen.why
 
 
+@pytest.mark.parametrize("case", [{"sidecar": "istio-proxy"}, {"freezes": True}])
+def test_an_invalid_path_is_the_cause_where_only_requests_would_do(case):
+    chosen = route(path="cart", **case)
+    assert (chosen.method, chosen.cause) == (Method.ENDPOINTS, CheckCause.OWNERS_PATH)
+    assert "must start with /" in chosen.why
+
+
 @named_rows(
     ("changes", "why"),
     {

@@ -326,7 +326,7 @@ def test_repeating_is_no_advice_for_a_missing_readiness_probe(seen, can_path_hel
 
 
 def test_a_bad_path_is_still_named_if_there_is_no_readiness_probe():
-    why = blame_path("answers 404, not 2xx")
+    why = blame_path("must start with /")
     route = Route(Method.CONNECTIONS, why.text, cause=why.cause)
     seen = Observed(
         kills=[KillTimes(0, 0.1)], snapshots=snapshots(), recovered_at=15, tries=tries()
@@ -334,9 +334,15 @@ def test_a_bad_path_is_still_named_if_there_is_no_readiness_probe():
     result = check_service(UNPROBED, route, seen, 3)
     account = tell(checked(1, result))
     assert result.served is NOT_MEASURED
-    assert "answers 404" in account.cost
+    assert "must start with /" in account.cost
     assert "no readiness probe" in account.cost
     assert account.next_step.startswith("Next: name a working path")
+
+
+def test_an_invalid_path_in_a_mesh_is_not_taken_for_a_missing_one():
+    why = blame_path("must start with /")
+    result = check(Method.ENDPOINTS).with_why(*why)
+    assert "name a working path" in tell(checked(1, result)).next_step.lower()
 
 
 def test_a_slow_chaosd_names_its_cpu_request():

@@ -25,7 +25,7 @@ _OUTAGE = ServiceCheck(Served.NO, method=Method.ENDPOINTS)
 _REAL_ERRORS = "real traffic had errors that the check can't see, for an unknown time"
 _IF_NOT_HTTP = "or run a witness if it speaks neither HTTP nor gRPC"
 ADD_PATH = "name a path in the annotation chaosd.io/check-path"
-_FIX_PATH = "name a working path in the annotation chaosd.io/check-path"
+_FIX_PATH = "name a working path in the annotation chaosd.io/check-path, and let chaosd call it"
 _ADD_PROBE = "add a readiness probe that sends a request"
 _ADD_CALLS = "set serviceCheck: requests in the policy"
 _ADD_SLOW_PATH = "name a slow path in the annotation chaosd.io/slow-path"
@@ -36,6 +36,7 @@ _UNSEEN_BY_TRIES = {
 }
 """The weaknesses that cost callers something, whatever the Service check saw."""
 _BEYOND_ENDPOINTS: dict[CheckCause | None, str] = {
+    CheckCause.OWNERS_PATH: _FIX_PATH,
     CheckCause.NOT_OPTED_IN: "opt in all its pods",
     CheckCause.UNSUITABLE_SERVICE: "name another Service in the annotation chaosd.io/check-service",
 }

@@ -69,9 +69,11 @@ def route_of(
     if request and request.strict:
         return Route(Method.PATH, address=spec.cluster_ip, port=port, request=request)
     if served.blind:  # a sidecar accepts each connection, and answers each request somehow
+        if why and why.cause is CheckCause.OWNERS_PATH:
+            return Route.unused(why)
         return Route(why=f"connections prove nothing, because {served.blind}")
     if subject.freezes and request is None:
-        return Route(why=_why_no_request(subject, why))
+        return Route(why=_why_no_request(subject, why), cause=why.cause if why else None)
     return Route(
         Method.PROBE_PATH if request else Method.CONNECTIONS,
         why=why.text if why else "",
