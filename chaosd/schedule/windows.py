@@ -407,15 +407,17 @@ def strikeable(windows: Windows, deadline: timedelta, now: datetime) -> bool:
     return next(strikeable_intervals(windows, deadline, now, until), None) is not None
 
 
+# Policies mostly share their windows, and each one's check reads up to a year of them.
+@lru_cache(maxsize=32)
 def _open_within(
     windows: Windows, zone: ZoneInfo, after: datetime, until: datetime
-) -> list[Interval]:
+) -> tuple[Interval, ...]:
     intervals: list[Interval] = [(after, until)]
     for layer in windows.allow:
         allowed = (holding(rule, zone, after, until, wide=False) for rule in layer)
         intervals = intersect(intervals, merge(interval for part in allowed for interval in part))
     denied = (holding(rule, zone, after, until, wide=True) for rule in windows.deny)
-    return subtract(intervals, merge(interval for part in denied for interval in part))
+    return tuple(subtract(intervals, merge(interval for part in denied for interval in part)))
 
 
 def _explain_opening(windows: Windows, now: datetime) -> tuple[str, ...]:
