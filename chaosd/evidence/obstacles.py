@@ -6,7 +6,7 @@ from enum import StrEnum
 
 from chaosd.evidence.coverage import Basis, Blind
 from chaosd.evidence.trials import Outcome, Trial
-from chaosd.ledger.shown import Served
+from chaosd.ledger.shown import CheckCause, Served
 
 
 class Unjudged(StrEnum):
@@ -78,7 +78,8 @@ def why_unjudged(trial: Trial) -> Unjudged:
         return Unjudged.NO_WITNESS
     if trial.measurement.served is Served.NO_SERVICE:
         return Unjudged.NO_SERVICE
-    # With a cause, a path wouldn't help. The workload's own report has the step.
-    if coverage.basis is Basis.ENDPOINTS and trial.check.result.cause is None:
+    # For other causes, the workload's own report has the step.
+    can_path_help = trial.check.result.cause in (None, CheckCause.OWNERS_PATH)
+    if coverage.basis is Basis.ENDPOINTS and can_path_help:
         return Unjudged.ONLY_ENDPOINTS
     return Unjudged.ONLY_RECOVERY

@@ -11,7 +11,7 @@ from chaosd.evidence.judgement import Profile, Running, judge_workloads
 from chaosd.evidence.progress import ServiceStatus
 from chaosd.history.records import Sum
 from chaosd.ledger.ledger import UNKNOWN, Revision
-from chaosd.ledger.shown import Method, Served, ServiceCheck, Weakness
+from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck, Weakness
 from tests.evidence.findings import drops, showed
 from tests.evidence.kills import DOWN, KEPT, NEW, NOW, OLD, WEB, kill
 from tests.report.witness_stories import LOST
@@ -185,6 +185,15 @@ def test_a_change_does_not_hide_lost_data():
         "a database": (showed(1, with_data=(WEB,)), "noWitness"),
         "a mesh": (
             showed(1, check=ServiceCheck(Served.YES, "web", Method.ENDPOINTS)),
+            "onlyEndpoints",
+        ),
+        "a mesh and an invalid path": (
+            showed(
+                1,
+                check=ServiceCheck(
+                    Served.YES, "web", Method.ENDPOINTS, cause=CheckCause.OWNERS_PATH
+                ),
+            ),
             "onlyEndpoints",
         ),
         "no check": (kill(1), "notMeasured"),
