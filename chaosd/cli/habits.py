@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 from collections.abc import Collection, Iterator, Mapping
@@ -63,12 +64,7 @@ def refuse_kubectl_options(context: Any, words: list[str], *, only_reads: bool) 
     offered only if it asks first.
     """
     command = context.info_name
-    own = {
-        name: not parameter.is_flag
-        for parameter in context.command.params
-        if parameter.param_type_name == "option"
-        for name in parameter.opts
-    }
+    own = _list_options(context)
     items = list(_split_items(words, dict.fromkeys(_LIST_OPTIONS, True) | own))
     foreign = {item.option for item in items} - own.keys()
     if "--dry-run" in foreign and command == "attempt":
@@ -88,6 +84,39 @@ def refuse_kubectl_options(context: Any, words: list[str], *, only_reads: bool) 
     if dropped:
         kept = [word for item in items if item not in dropped for word in item.words]
         raise UsageError(f"{problem}. Run: {shlex.join(['chaosd', command, *kept])}")
+
+
+def refuse_target(context: Any, words: list[str]) -> None:
+    """Raise UsageError, with the command to run, if an overview is asked about one thing."""
+    command = context.info_name
+    own = _list_options(context)
+    items = list(_split_items(words, own))
+    target = [word for item in items if not item.option for word in item.words if word != "--"]
+    options = [word for item in items if item.option for word in item.words]
+    if command not in ("status", "risks", "blockers") or not target:
+        return
+    if any(item.option and item.option not in own for item in items):
+        return  # --help, or a misspelt option and its value
+    if all(word == "-" or os.path.exists(word) for word in target):
+        problem = f"{command} takes a file with --file"
+        meant = [command, *(word for path in target for word in ("--file", path))]
+    elif command == "status":
+        problem = "status is about chaosd itself"
+        meant = ["explain", *target] if "/" in target[0] or len(target) == 2 else [command]
+    else:
+        problem = f"{command} covers the cluster, or the namespace that -n names"
+        meant = [command]
+    raise UsageError(f"{problem}. Run: {shlex.join(['chaosd', *meant, *options])}")
+
+
+def _list_options(context: Any) -> dict[str, bool]:
+    """The command's options, and whether each takes a value."""
+    return {
+        name: not parameter.is_flag
+        for parameter in context.command.params
+        if parameter.param_type_name == "option"
+        for name in parameter.opts
+    }
 
 
 class _Item(NamedTuple):

@@ -6,7 +6,7 @@ from typing import Any
 
 from typer.core import TyperCommand, TyperGroup, TyperOption
 
-from chaosd.cli.habits import refuse_kubectl_options, retype
+from chaosd.cli.habits import refuse_kubectl_options, refuse_target, retype
 from chaosd.cli.output import OtherCommandMeant, UsageError
 
 INSPECT = "Inspect"
@@ -20,6 +20,7 @@ class Command(TyperCommand):
         """Parse the command's options and arguments. Raises UsageError."""
         if not ctx.resilient_parsing:
             refuse_kubectl_options(ctx, args, only_reads=self.rich_help_panel == INSPECT)
+            refuse_target(ctx, args)
         return super().parse_args(ctx, args)
 
     def invoke(self, ctx: Any) -> Any:

@@ -103,7 +103,7 @@ def report(
         Names(connection, session.valid_configuration, ledger).place(target),
     )
     if target and not evidence.workloads and not evidence.unread:
-        advice = "write one like shop/Deployment/web, or a namespace that has any"
+        advice = "write one like shop/Deployment/web, or a namespace, or run `chaosd report`"
         raise UsageError(f"there is no workload {target}: {advice}")
     unread = evidence.unread
     if owner is not None:

@@ -158,13 +158,18 @@ class Session:
         has_ledger_uid = bool(lease and lease.annotations.get(LEDGER_UID))
         if has_ledger_uid or access.ledger.read() is not None:
             return Failed(f"{error}; nothing new is killed until this is fixed")
-        advice = "if it runs in another one, name it with --namespace"
-        default = access.in_default_namespace()
-        if default.namespace != access.namespace and default.has_started():
-            advice = f"for the chaosd in namespace {default.namespace}, leave out --namespace"
+        advice = self._point_to_default() or "if it runs in another one, name it with --namespace"
         return NotStarted(
             f"chaosd has not started in namespace {access.namespace}, there is no ledger: {advice}"
         )
+
+    def _point_to_default(self) -> str | None:
+        """Advice, if chaosd runs where it is looked for without ``-n``."""
+        default = self.access.in_default_namespace()
+        with suppress(CallFailed):
+            if default.namespace != self.access.namespace and default.has_started():
+                return f"for the chaosd in namespace {default.namespace}, leave out --namespace"
+        return None
 
     def find_stray_taints(self) -> tuple[StrayTaint, ...]:
         """Find nodes with a chaosd taint that isn't in the ledger.
@@ -217,6 +222,8 @@ class Session:
                 installed = read_installed(self.access.api, self.access.namespace)
             except (NotInstalled, CallFailed) as error:
                 advice = f"name its file with --file: {describe_error(error, read_only=True)}"
+                if isinstance(error, NotInstalled) and (other := self._point_to_default()):
+                    advice = f"so {other}, or {advice}"
                 raise UsageError(f"no configuration was found, {advice}") from None
             self.note_once(f"configuration: {installed.where}")
             self.source, loaded = installed.where, load_text(installed.text, installed.environ)

@@ -182,6 +182,38 @@ def test_options_that_only_kubectl_has_are_left_out(run, line, command):
     assert run(command).code == 0
 
 
+@pytest.mark.parametrize(
+    ("line", "command"),
+    [
+        ("status deploy/web", "explain deploy/web"),
+        ("status -n shop deploy web -o json", "explain deploy web -n shop -o json"),
+        ("status pods", "status"),
+        ("risks deploy/web -n chaosd", "risks -n chaosd"),
+        ("blockers node/node-a -n chaosd", "blockers -n chaosd"),
+        (f"risks {ROOT}/deploy/manifests", f"risks --file {ROOT}/deploy/manifests"),
+    ],
+)
+def test_an_overview_with_a_target_prints_the_command_that_works(run, line, command):
+    assert offered(run(line)) == command
+    assert run(command).code == 0
+
+
+def test_the_value_of_a_misspelt_option_is_no_target(run):
+    assert "--namespace" in run("risks --namespce shop").err
+    assert run("status deploy/web --help").code == 0
+
+
+@pytest.mark.parametrize("command", ["plan", "windows"])
+def test_a_missing_configuration_points_to_the_running_chaosd(shop, run, command):
+    answer = shop.say(command, "-n", "shop")
+    assert (answer.code, "leave out --namespace" in answer.err) == (2, True), answer
+
+
+def test_a_kind_alone_is_pointed_to_the_whole_list(run):
+    assert "`chaosd history`" in " ".join(run("history pods").out.split())
+    assert "`chaosd report`" in run("report deployments").err
+
+
 @pytest.mark.parametrize("confirm", ["--confirm prod", "--confirm=prod"])
 def test_a_dry_run_of_try_is_offered_a_command_that_asks(run, confirm):
     assert offered(run(f"try deploy/web --dry-run=client {confirm}")) == "try deploy/web"
