@@ -113,7 +113,10 @@ def wrap(line: str, width: int) -> list[str]:
         return [line]
     indent = line[: len(line) - len(line.lstrip())]
     text, *command = _LAST_COMMAND.split(line.strip(), maxsplit=1)
-    return [*_fold(text, width, indent, "  "), *(f"{indent}  {part}" for part in command)]
+    lines = _fold(text, width, indent, "  ")
+    if command and len(lines[-1].split()) == 1 and len(f"{lines[-1]} {command[0]}") <= width:
+        lines[-1] += f" {command.pop()}"  # its label would be alone on a line
+    return [*lines, *(f"{indent}  {part}" for part in command)]
 
 
 def _fold(text: str, width: int, indent: str = "", hanging: str = "") -> list[str]:

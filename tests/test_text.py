@@ -38,6 +38,11 @@ def test_a_sentence_is_wrapped_and_a_command_is_not() -> None:
     assert wrap("chaosd touched nothing in shop", 20) == ["chaosd touched", "  nothing in shop"]
 
 
+def test_a_label_is_not_left_alone_above_its_command():
+    line = "Fix: set keepalive and deadlines. Details: chaosd report shop/web"
+    assert wrap(line, 35)[1:] == ["  Details: chaosd report shop/web"]
+
+
 def test_user_input_cannot_control_the_terminal() -> None:
     """Control characters of reasons are no part of a table."""
     assert table_lines(("a", "b"), [("x\x1b[2J", "y\x07z")])[1] == "x [2J  y z"
