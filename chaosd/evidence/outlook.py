@@ -1,4 +1,4 @@
-"""How many workloads can get a verdict, and the steps that would add the most. Pure."""
+"""How many workloads can be judged, and the steps that would add the most. Pure."""
 
 from __future__ import annotations
 
