@@ -155,6 +155,7 @@ ETCD = Row(
             _BACKUPS,
             _by_cluster("max", "etcd_backup_age_seconds"),
             _by_cluster("max", "etcd_backup_max_age_seconds", "{{etcd}}: at most"),
+            colours={"at most$": GREY},
             unit="s",
         ),
         line_chart(
@@ -169,6 +170,7 @@ ETCD = Row(
             _DRILL_AGES,
             _age("restore_drill_timestamp_seconds", "last result"),
             _age("restore_drill_data_timestamp_seconds", "its data"),
+            colours={"its data": GREY},
             unit="s",
         ),
         table_panel(

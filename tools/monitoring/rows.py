@@ -409,6 +409,13 @@ WHY_NOT = Row(
 _FAILED_REQUESTS = counter_increase(
     "verb, resource, code", selector("api_requests_total", CLUSTER, 'code!~"2.."')
 )
+_STATUS_COLOURS = {
+    "404$": GREY,
+    "409$": PURPLE,
+    "429$": YELLOW,
+    "40[13]$": ORANGE,
+    "(5..|notSent|unanswered)$": RED,
+}
 _MAX_LEDGER_BYTES = 900 * 1024
 
 _REQUESTS = PanelInfo(
@@ -490,9 +497,17 @@ def _by_pod(name: str) -> str:
 INSIDE = Row(
     "Inside chaosd",
     (
-        line_chart(_REQUESTS, Query(_REQUEST_RATE, "{{code}}"), unit="reqps"),
-        bar_chart(_ERRORS, Query(f"{_FAILED_REQUESTS} > 0", "{{verb}} {{resource}}: {{code}}")),
-        line_chart(_LATENCY, _latency(0.9, "p90"), _latency(0.99, "p99"), unit="s"),
+        line_chart(
+            _REQUESTS, Query(_REQUEST_RATE, "{{code}}"), unit="reqps", colours=_STATUS_COLOURS
+        ),
+        bar_chart(
+            _ERRORS,
+            Query(f"{_FAILED_REQUESTS} > 0", "{{verb}} {{resource}}: {{code}}"),
+            colours=_STATUS_COLOURS,
+        ),
+        line_chart(
+            _LATENCY, _latency(0.9, "p90"), _latency(0.99, "p99"), unit="s", colours={"p99": PURPLE}
+        ),
         line_chart(
             _LEDGER,
             Query(f"max({selector('ledger_bytes')}) / {_MAX_LEDGER_BYTES}", "ledger"),

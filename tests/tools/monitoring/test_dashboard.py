@@ -78,6 +78,11 @@ def test_only_survivals_are_green() -> None:
     assert set(texts) == {"SURVIVED"}
 
 
+def test_no_plot_has_the_palette_that_begins_with_green():
+    plots = [panel for panel in panels(DASHBOARD) if panel["type"] == "timeseries"]
+    assert {plot["fieldConfig"]["defaults"]["color"]["mode"] for plot in plots} == {"shades"}
+
+
 def test_recent_kills_are_on_the_first_screen() -> None:
     """Nobody has to scroll to see who was killed."""
     [place] = (panel["gridPos"] for panel in panels() if panel["title"] == "Recent kills")
