@@ -1,4 +1,4 @@
-"""Spellings of an earlier release that still work. docs/upgrading.md lists them for users."""
+"""Spellings of an earlier release that still work. docs/compatibility.md lists them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-{{/* Old value names from release 8e440519. docs/upgrading.md lists them for users. */}}
+{{/* Old value names from release 8e440519. docs/compatibility.md lists them. */}}
 
 {{/* `replicas` applies unless replicaCount was changed from its default. */}}
 {{- define "chaosd.replicas" -}}
