@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shlex
 from collections.abc import Collection, Iterator, Mapping
@@ -32,6 +31,7 @@ _INSTEAD = {
 _LIST_FLAGS = ("-A", "--all-namespaces", "--all", "-w", "--watch", "--no-headers", "--show-labels")
 _LIST_OPTIONS = ("-l", "--selector", "--field-selector", "--sort-by")
 _LIST_FORMAT = re.compile("wide|name|(jsonpath|go-template|custom-columns).*")
+_TIMEOUT = "--request-timeout"
 _OUTPUT = ("-o", "--output")
 
 
@@ -64,12 +64,20 @@ def refuse_kubectl_options(context: Any, words: list[str], *, only_reads: bool) 
     offered only if it asks first.
     """
     command = context.info_name
-    own = _list_options(context)
-    items = list(_split_items(words, dict.fromkeys(_LIST_OPTIONS, True) | own))
+    own = {
+        name: not parameter.is_flag
+        for parameter in context.command.params
+        if parameter.param_type_name == "option"
+        for name in parameter.opts
+    }
+    items = list(_split_items(words, dict.fromkeys((*_LIST_OPTIONS, _TIMEOUT), True) | own))
     foreign = {item.option for item in items} - own.keys()
     if "--dry-run" in foreign and command == "attempt":
         raise UsageError("attempt has no --dry-run. Run: chaosd explain")
-    if "--dry-run" in foreign and command == "try":
+    if _TIMEOUT in foreign:
+        problem = f"{command} doesn't take {_TIMEOUT}, and did nothing"
+        dropped = [item for item in items if item.option == _TIMEOUT]
+    elif "--dry-run" in foreign and command == "try":
         problem = "try has no --dry-run: it shows the pod, and asks before it evicts"
         dropped = [item for item in items if item.option in ("--dry-run", "--confirm")]
     elif only_reads:
@@ -84,39 +92,6 @@ def refuse_kubectl_options(context: Any, words: list[str], *, only_reads: bool) 
     if dropped:
         kept = [word for item in items if item not in dropped for word in item.words]
         raise UsageError(f"{problem}. Run: {shlex.join(['chaosd', command, *kept])}")
-
-
-def refuse_target(context: Any, words: list[str]) -> None:
-    """Raise UsageError, with the command to run, if an overview is asked about one thing."""
-    command = context.info_name
-    own = _list_options(context)
-    items = list(_split_items(words, own))
-    target = [word for item in items if not item.option for word in item.words if word != "--"]
-    options = [word for item in items if item.option for word in item.words]
-    if command not in ("status", "risks", "blockers") or not target:
-        return
-    if any(item.option and item.option not in own for item in items):
-        return  # --help, or a misspelt option and its value
-    if all(word == "-" or os.path.exists(word) for word in target):
-        problem = f"{command} takes a file with --file"
-        meant = [command, *(word for path in target for word in ("--file", path))]
-    elif command == "status":
-        problem = "status is about chaosd itself"
-        meant = ["explain", *target] if "/" in target[0] or len(target) == 2 else [command]
-    else:
-        problem = f"{command} covers the cluster, or the namespace that -n names"
-        meant = [command]
-    raise UsageError(f"{problem}. Run: {shlex.join(['chaosd', *meant, *options])}")
-
-
-def _list_options(context: Any) -> dict[str, bool]:
-    """The command's options, and whether each takes a value."""
-    return {
-        name: not parameter.is_flag
-        for parameter in context.command.params
-        if parameter.param_type_name == "option"
-        for name in parameter.opts
-    }
 
 
 class _Item(NamedTuple):
@@ -151,7 +126,7 @@ def retype(context: Any, changes: Mapping[str, str]) -> str:
     words = ["chaosd", context.info_name]
     for parameter in context.command.params:
         source = context.get_parameter_source(parameter.name)
-        value = changes.get(parameter.name, context.params.get(parameter.name))
+        value: Any = changes.get(parameter.name, context.params.get(parameter.name))
         if source is None or source.name != "COMMANDLINE" or value == "":
             continue
         if parameter.param_type_name == "argument":
@@ -159,5 +134,6 @@ def retype(context: Any, changes: Mapping[str, str]) -> str:
         elif parameter.is_flag:
             words.append((parameter.opts if value else parameter.secondary_opts)[0])
         else:
-            words += parameter.opts[0], str(value)
+            for each in value if parameter.multiple else (value,):
+                words += parameter.opts[0], str(each)
     return shlex.join(words)

@@ -6,7 +6,7 @@ from typing import Any
 
 from typer.core import TyperCommand, TyperGroup, TyperOption
 
-from chaosd.cli.habits import refuse_kubectl_options, refuse_target, retype
+from chaosd.cli.habits import refuse_kubectl_options, retype
 from chaosd.cli.output import OtherCommandMeant, UsageError
 
 INSPECT = "Inspect"
@@ -18,10 +18,16 @@ class Command(TyperCommand):
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Parse the command's options and arguments. Raises UsageError."""
-        if not ctx.resilient_parsing:
-            refuse_kubectl_options(ctx, args, only_reads=self.rich_help_panel == INSPECT)
-            refuse_target(ctx, args)
-        return super().parse_args(ctx, args)
+        if ctx.resilient_parsing:
+            return super().parse_args(ctx, args)
+        refuse_kubectl_options(ctx, args, only_reads=self.rich_help_panel == INSPECT)
+        ctx.allow_extra_args = True
+        if extra := super().parse_args(ctx, args):
+            # Too slow to import for --help.
+            from chaosd.cli.extra_arguments import describe_extra_arguments  # noqa: PLC0415
+
+            raise UsageError(describe_extra_arguments(ctx, extra))
+        return []
 
     def invoke(self, ctx: Any) -> Any:
         """Run the command."""

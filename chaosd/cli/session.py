@@ -223,7 +223,7 @@ class Session:
             except (NotInstalled, CallFailed) as error:
                 advice = f"name its file with --file: {describe_error(error, read_only=True)}"
                 if isinstance(error, NotInstalled) and (other := self._point_to_default()):
-                    advice = f"so {other}, or {advice}"
+                    advice += f". Or, {other}"
                 raise UsageError(f"no configuration was found, {advice}") from None
             self.note_once(f"configuration: {installed.where}")
             self.source, loaded = installed.where, load_text(installed.text, installed.environ)

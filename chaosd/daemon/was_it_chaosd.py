@@ -59,9 +59,9 @@ def _is_printed_as(meant: Place, typed: Place, names: Names) -> bool:
 
 def _describe_doubts(place: Place, names: Names) -> Iterator[str]:
     if place.namespace and names.read_existence(place.namespace) is False:
-        yield f"there is no namespace {place.namespace} now: is the name right?"
-        if not place.name and names.find_kind(place.namespace):
-            yield "a kind needs a name: `chaosd history` lists all kills"
+        is_kind = not place.name and names.find_kind(place.namespace)
+        advice = "`chaosd history` lists all kills" if is_kind else "is the name right?"
+        yield f"there is no namespace {place.namespace} now: {advice}"
     if place.kind and names.find_kind(place.kind) is None:
         yield describe_unknown_kind(place.kind)
 

@@ -186,16 +186,46 @@ def test_options_that_only_kubectl_has_are_left_out(run, line, command):
     ("line", "command"),
     [
         ("status deploy/web", "explain deploy/web"),
-        ("status -n shop deploy web -o json", "explain deploy web -n shop -o json"),
-        ("status pods", "status"),
-        ("risks deploy/web -n chaosd", "risks -n chaosd"),
-        ("blockers node/node-a -n chaosd", "blockers -n chaosd"),
+        ("status -wn shop deploy web", "explain deploy/web --namespace shop"),
+        ("status policy mean", "status"),
+        ("risks deploy/web -n chaosd", "risks --namespace chaosd"),
+        ("risks chaosd/deploy/web", "risks --namespace chaosd"),
+        ("blockers node/node-a -n chaosd", "blockers --namespace chaosd"),
         (f"risks {ROOT}/deploy/manifests", f"risks --file {ROOT}/deploy/manifests"),
+        ("halt incident 4711", "halt --reason 'incident 4711'"),
+        ("halt --request-timeout 5s", "halt"),
     ],
 )
-def test_an_overview_with_a_target_prints_the_command_that_works(run, line, command):
-    assert offered(run(line)) == command
+def test_extra_words_get_the_command_that_works(shop, run, line, command):
+    before = shop.ledger()
+    assert (offered(run(line)), shop.ledger()) == (command, before)
     assert run(command).code == 0
+
+
+@pytest.mark.parametrize(
+    ("line", "command"),
+    [
+        ("risks missing.yaml", "risks --file missing.yaml"),
+        ("risks -f a -f b c", "risks --file a --file b --file c"),
+        ("blockers a.yaml", ""),
+        ("attempt mean sts cart", "attempt mean --target sts/cart"),
+        ("attempt mean sts/cart sts/db", ""),
+        ("attempt mean sts/cart --target sts/db", ""),
+        ("resume mean", ""),
+    ],
+)
+def test_extra_words_that_narrow_a_command_are_not_dropped(run, line, command):
+    assert offered(run(line)) == command
+
+
+def test_an_extra_url_is_not_repeated():
+    answer = chaosd("witness", "postgresql", "postgresql://me:secret@127.0.0.1")
+    assert (answer.code, "secret" in answer.err) == (2, False)
+    assert "chaosd witness postgresql --help" in answer.err
+
+
+def test_short_options_can_be_bundled(run):
+    assert run("status -Ao json").json.keys() == run("status -o json").json.keys()
 
 
 def test_the_value_of_a_misspelt_option_is_no_target(run):
