@@ -12,7 +12,7 @@ import pytest
 
 from chaosd.evidence.wording.account import WORDS
 from chaosd.outputs.metrics.metrics import DECLARED, Declared
-from tests.tools.monitoring.day import END, Day, simulate
+from tests.tools.monitoring.day import OPENS, Day, simulate
 from tests.tools.monitoring.expressions import (
     Expression,
     of_panel,
@@ -26,7 +26,9 @@ from tests.tools.monitoring.rules import alerts
 from tools.monitoring.files import DASHBOARD
 from tools.monitoring.promql import range_total
 
-START = END - timedelta(days=1)
+START, END = OPENS - timedelta(minutes=5), OPENS + timedelta(hours=3)
+PACE = 0.38
+"""The story of nine hours in three. All 24 hours would take three minutes of CPU."""
 EMPTY = set(alerts())
 """Alerts are shown to fire in test_alerts.py."""
 FOR_YOUR_OWN_QUERIES = "For your own queries"
@@ -45,7 +47,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="module")
 def day(folder: Path) -> Day:
     """The cluster at the end of the day."""
-    return simulate(folder / "samples", START, END)
+    return simulate(folder / "samples", START, END, PACE)
 
 
 @pytest.fixture(scope="module")
