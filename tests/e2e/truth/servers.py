@@ -111,7 +111,8 @@ SERVERS = (
     *_grpc_pair("grpc-go", (*_GO_GRPC, "-drain"), _GO_GRPC),
     Case(_TWO_PORTS, "evict", "yes"),
     Case(replace(_TWO_PORTS, name="second-port", check_port="grpc"), "evict", "yes"),
-    Case(_FROZEN, "freeze", "yes", slow_callers=_CALLERS),
+    # The slow callers keep their channels to the frozen pod, so it must not pass.
+    Case(_FROZEN, "freeze", "yes", slow_callers=_CALLERS, best="recovered"),
     Case(
         replace(_FROZEN, name="freeze-grpc-tcp", probe="tcp", port_names=("grpc",)),
         "freeze",
