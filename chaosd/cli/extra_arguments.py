@@ -18,6 +18,8 @@ def describe_extra_arguments(context: Any, extra: list[str]) -> str:
     problem = f"too many arguments for {command}"  # not listed: a URL can have a password
     if command == "halt":
         problem += ", so nothing was halted"
+        if not context.params["policy"]:
+            problem += ". Without --policy NAME or --for 2h, it halts everything until a resume"
     meant = _find_meant_command(context, extra)
     return f"{problem}. Run: {meant}" if meant else f"{problem}. See: {context.command_path} --help"
 
@@ -29,7 +31,9 @@ def _find_meant_command(context: Any, extra: list[str]) -> str | None:
 
     name = _as_name(extra)
     match context.info_name:
-        case "halt" if not context.params["reason"]:
+        case "halt" if reason := context.params["reason"]:
+            return retype(context, {"reason": " ".join([reason, *extra])})
+        case "halt":
             return with_option("--reason", " ".join(extra))
         case "attempt" if name and not context.params["target"]:
             return with_option("--target", name)
@@ -42,7 +46,8 @@ def _find_meant_command(context: Any, extra: list[str]) -> str | None:
             return with_option("--file", *extra)
         case "risks" | "blockers" if name and not name.endswith(_MANIFEST_SUFFIXES):
             first = name.partition("/")[0]
-            is_namespace = not (context.params["namespace"] or find_kind(first) or first == "all")
+            has_scope = context.params["namespace"] or context.params["all_namespaces"]
+            is_namespace = not (has_scope or find_kind(first) or first == "all")
             return with_option("--namespace", first) if is_namespace else retype(context, {})
     return None
 

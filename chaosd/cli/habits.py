@@ -31,7 +31,6 @@ _INSTEAD = {
 _LIST_FLAGS = ("-A", "--all-namespaces", "--all", "-w", "--watch", "--no-headers", "--show-labels")
 _LIST_OPTIONS = ("-l", "--selector", "--field-selector", "--sort-by")
 _LIST_FORMAT = re.compile("wide|name|(jsonpath|go-template|custom-columns).*")
-_TIMEOUT = "--request-timeout"
 _OUTPUT = ("-o", "--output")
 
 
@@ -70,14 +69,13 @@ def refuse_kubectl_options(context: Any, words: list[str], *, only_reads: bool) 
         if parameter.param_type_name == "option"
         for name in parameter.opts
     }
-    items = list(_split_items(words, dict.fromkeys((*_LIST_OPTIONS, _TIMEOUT), True) | own))
+    items = list(_split_items(words, dict.fromkeys(_LIST_OPTIONS, True) | own))
     foreign = {item.option for item in items} - own.keys()
     if "--dry-run" in foreign and command == "attempt":
         raise UsageError("attempt has no --dry-run. Run: chaosd explain")
-    if _TIMEOUT in foreign:
-        problem = f"{command} doesn't take {_TIMEOUT}, and did nothing"
-        dropped = [item for item in items if item.option == _TIMEOUT]
-    elif "--dry-run" in foreign and command == "try":
+    if "--request-timeout" in foreign:
+        raise UsageError("nothing was done: run the same command without --request-timeout")
+    if "--dry-run" in foreign and command == "try":
         problem = "try has no --dry-run: it shows the pod, and asks before it evicts"
         dropped = [item for item in items if item.option in ("--dry-run", "--confirm")]
     elif only_reads:

@@ -193,7 +193,7 @@ def test_options_that_only_kubectl_has_are_left_out(run, line, command):
         ("blockers node/node-a -n chaosd", "blockers --namespace chaosd"),
         (f"risks {ROOT}/deploy/manifests", f"risks --file {ROOT}/deploy/manifests"),
         ("halt incident 4711", "halt --reason 'incident 4711'"),
-        ("halt --request-timeout 5s", "halt"),
+        ("halt --reason incident 4711", "halt --reason 'incident 4711'"),
     ],
 )
 def test_extra_words_get_the_command_that_works(shop, run, line, command):
@@ -212,10 +212,15 @@ def test_extra_words_get_the_command_that_works(shop, run, line, command):
         ("attempt mean sts/cart sts/db", ""),
         ("attempt mean sts/cart --target sts/db", ""),
         ("resume mean", ""),
+        ("try deploy/web --request-timeout --dry-run --confirm prod", ""),
     ],
 )
 def test_extra_words_that_narrow_a_command_are_not_dropped(run, line, command):
     assert offered(run(line)) == command
+
+
+def test_halt_with_a_word_says_what_the_offer_would_halt(run):
+    assert "Without --policy NAME or --for 2h, it halts everything" in run("halt mean").err
 
 
 def test_an_extra_url_is_not_repeated():
