@@ -16,7 +16,7 @@ from grafana_foundation_sdk.builders import (
     table,
     timeseries,
 )
-from grafana_foundation_sdk.builders.dashboard import DashboardLink, FieldColor, ThresholdsConfig
+from grafana_foundation_sdk.builders.dashboard import DashboardLink, ThresholdsConfig
 from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models import common as shapes
 from grafana_foundation_sdk.models.dashboard import (
@@ -24,7 +24,6 @@ from grafana_foundation_sdk.models.dashboard import (
     DataSourceRef,
     DataTransformerConfig,
     DynamicConfigValue,
-    FieldColorModeId,
     Panel,
     SpecialValueMap,
     SpecialValueMatch,
@@ -217,8 +216,6 @@ def time_series(unit: str, colours: Colours | None) -> timeseries.Panel:
     legend = legend.placement(shapes.LegendPlacement.BOTTOM)
     tooltip = common.VizTooltipOptions().mode(shapes.TooltipDisplayMode.MULTI)
     panel = timeseries.Panel().unit(unit).legend(legend).tooltip(tooltip)
-    # Grafana's own palette begins with green, which means "survived" here.
-    panel = panel.color_scheme(FieldColor().mode(FieldColorModeId.SHADES).fixed_color(BLUE))
     for name, colour in (colours or {}).items():
         fixed = {"mode": "fixed", "fixedColor": colour}
         panel = panel.override_by_regexp(f"/{name}/", [DynamicConfigValue("color", fixed)])

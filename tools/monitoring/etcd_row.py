@@ -164,13 +164,14 @@ ETCD = Row(
         line_chart(
             _DRILL,
             Query(f"max({selector('restore_drill_passing', CLUSTER)})", "passing"),
+            colours={"passing": BLUE},
             stepped=True,
         ),
         line_chart(
             _DRILL_AGES,
             _age("restore_drill_timestamp_seconds", "last result"),
             _age("restore_drill_data_timestamp_seconds", "its data"),
-            colours={"its data": GREY},
+            colours={"last result": BLUE, "its data": GREY},
             unit="s",
         ),
         table_panel(

@@ -410,6 +410,7 @@ _FAILED_REQUESTS = counter_increase(
     "verb, resource, code", selector("api_requests_total", CLUSTER, 'code!~"2.."')
 )
 _STATUS_COLOURS = {
+    ".*": BLUE,  # the later ones override it
     "404$": GREY,
     "409$": PURPLE,
     "429$": YELLOW,
@@ -506,11 +507,16 @@ INSIDE = Row(
             colours=_STATUS_COLOURS,
         ),
         line_chart(
-            _LATENCY, _latency(0.9, "p90"), _latency(0.99, "p99"), unit="s", colours={"p99": PURPLE}
+            _LATENCY,
+            _latency(0.9, "p90"),
+            _latency(0.99, "p99"),
+            unit="s",
+            colours={"p90": BLUE, "p99": PURPLE},
         ),
         line_chart(
             _LEDGER,
             Query(f"max({selector('ledger_bytes')}) / {_MAX_LEDGER_BYTES}", "ledger"),
+            colours={"ledger": BLUE},
             unit="percentunit",
             maximum=1,
         ),

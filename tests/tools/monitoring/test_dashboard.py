@@ -78,9 +78,12 @@ def test_only_survivals_are_green() -> None:
     assert set(texts) == {"SURVIVED"}
 
 
-def test_no_plot_has_the_palette_that_begins_with_green():
+def test_only_lines_that_users_name_have_grafanas_palette():
+    """It begins with green, but no other colour scheme tells such lines apart."""
     plots = [panel for panel in panels(DASHBOARD) if panel["type"] == "timeseries"]
-    assert {plot["fieldConfig"]["defaults"]["color"]["mode"] for plot in plots} == {"shades"}
+    uncoloured = [plot for plot in plots if not plot["fieldConfig"]["overrides"]]
+    legends = {target["legendFormat"] for plot in uncoloured for target in plot["targets"]}
+    assert legends == {"{{policy}}", "{{etcd}}", "{{etcd}} {{member}}"}
 
 
 def test_recent_kills_are_on_the_first_screen() -> None:
