@@ -18,8 +18,10 @@ def describe_extra_arguments(context: Any, extra: list[str]) -> str:
     problem = f"too many arguments for {command}"  # not listed: a URL can have a password
     if command == "halt":
         problem += ", so nothing was halted"
-        if not context.params["policy"]:
-            problem += ". Without --policy NAME or --for 2h, it halts everything until a resume"
+        has_policy = context.params["policy"]
+        problem += (
+            ". It takes one --policy" if has_policy else ". Without --policy, it halts everything"
+        )
     meant = _find_meant_command(context, extra)
     return f"{problem}. Run: {meant}" if meant else f"{problem}. See: {context.command_path} --help"
 

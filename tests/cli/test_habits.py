@@ -220,7 +220,8 @@ def test_extra_words_that_narrow_a_command_are_not_dropped(run, line, command):
 
 
 def test_halt_with_a_word_says_what_the_offer_would_halt(run):
-    assert "Without --policy NAME or --for 2h, it halts everything" in run("halt mean").err
+    assert "Without --policy, it halts everything" in run("halt mean --for 2h").err
+    assert "It takes one --policy" in run("halt --policy a b").err
 
 
 def test_an_extra_url_is_not_repeated():
