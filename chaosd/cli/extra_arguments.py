@@ -1,4 +1,4 @@
-"""The command that somebody meant who gave it more arguments than it takes."""
+"""Suggest the right command line when a command gets too many arguments."""
 
 from __future__ import annotations
 
