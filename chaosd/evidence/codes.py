@@ -1,29 +1,353 @@
-"""The codes of the weaknesses that measurements find. They are stored, and released."""
+"""The table of weaknesses, with one row for each. ``make docs`` writes docs/weaknesses.md from it.
+
+Their codes are stored and released, so none may be renamed or removed.
+"""
 
 from __future__ import annotations
 
-IGNORES_SIGTERM = "ignoresSigterm"
-DROPS_WORK = "dropsWork"
-"""Only ever a hint, in ``Shown.unknown``."""
-PRE_STOP_USES_GRACE_PERIOD = "preStopUsesGracePeriod"
-STAYS_IN_SERVICE = "frozenPodStaysInService"
-CALLER_STAYS = "callerStaysOnFrozenPod"
-DROPS_CONNECTIONS = "dropsConnections"
-STOPS_BEFORE_PROXY = "stopsBeforeProxy"
-BALANCER_LAGS = "balancerLags"
-BALANCER_OUTLASTS_SLEEP = "balancerOutlastsSleep"
-CUTS_REQUESTS = "cutsRequests"
-CLOSES_WITHOUT_GOAWAY = "closesWithoutGoaway"
-READY_TOO_EARLY = "readyTooEarly"
-NO_READY_ENDPOINT = "noReadyEndpoint"
-FAILS = "failsRequests"
-KEEPS_FAILING = "keepsFailingRequests"
-LOSES_DATA = "losesData"
-LONG_OUTAGE = "longOutage"
-PROBE_FAILED = "probeFailed"
-LIVENESS_NEEDS_DEPENDENCY = "livenessNeedsDependency"
-HANGS_WHILE_READY = "hangsWhileReady"
-STAYS_BROKEN = "staysBroken"
-FALLS_WITH_OTHERS = "fallsWithOthers"
-NOT_SERVED = "notServed"
-SLOW_FAILOVER = "slowFailover"
+from enum import Enum, auto
+
+from msgspec import Struct
+
+
+class Retest(Enum):
+    """What a later kill must do to clear a weakness."""
+
+    RULES_IT_OUT = auto()
+    """It looks for the weakness, and its sampler stores the code in ``Shown.passed``."""
+    PASSES = auto()
+    """It is of the same kind, and passes without showing the weakness."""
+    FOLLOWS_OWN_RULE = auto()
+    """Kills of other workloads decide, by a rule on the weakness's page."""
+
+
+class Explains(Enum):
+    """Which failed test connections or requests of the same kill a weakness accounts for.
+
+    The report counts such a failure under the weakness, and not as a second cause.
+    """
+
+    NOTHING = auto()
+    FAILURES = auto()
+    FAILURES_AT_STOP = auto()
+    """Those while an evicted pod stops. The fix is a ``preStop`` sleep."""
+
+
+class WeaknessFacts(Struct, frozen=True, kw_only=True):
+    """What chaosd knows about one kind of weakness."""
+
+    code: str
+    problem: str
+    """What is wrong, as a heading in the report."""
+    fix: str
+    """What to do, short enough for a table cell."""
+    meaning: str
+    """What chaosd saw, as a sentence for the reference page."""
+    page: str
+    """The page in docs/ that says more."""
+    retest: Retest
+    explains: Explains = Explains.NOTHING
+    ruled_out_with: str | None = None
+    """Another weakness whose code in ``Shown.passed`` rules out this one too."""
+    hidden_cost: str | None = None
+    """A clause for harm that the figures of the Service check don't show."""
+    is_at_front_door: bool = False
+    """Such weaknesses are readings of one failure with opposite advice, so the newest one wins."""
+    fits_whole_chart: bool = True
+    """False if the patch would harm the services of a shared chart that lack the weakness."""
+
+
+WEAKNESSES: dict[str, WeaknessFacts] = {}
+"""All rows below, by code."""
+
+
+def facts_of_weakness(code: str) -> WeaknessFacts:
+    """Look up a weakness. One that only a newer chaosd knows gets a plain row."""
+    return WEAKNESSES.get(code) or WeaknessFacts(
+        code=code,
+        problem=f"Has the weakness {code}",
+        fix=f"Fix the weakness {code}",
+        meaning="A newer release found it.",
+        page="weaknesses.md",
+        retest=Retest.RULES_IT_OUT,
+    )
+
+
+def _add(row: WeaknessFacts) -> str:
+    WEAKNESSES[row.code] = row
+    return row.code
+
+
+DROPS_CONNECTIONS = _add(
+    WeaknessFacts(
+        code="dropsConnections",
+        problem="Drops requests at each deploy",
+        fix="Add a preStop sleep",
+        meaning="The pod refused connections within 2 seconds of leaving its Service, before"
+        " routing could catch up.",
+        page="shutdown.md#add-a-prestop-sleep",
+        retest=Retest.RULES_IT_OUT,
+        explains=Explains.FAILURES_AT_STOP,
+    )
+)
+STOPS_BEFORE_PROXY = _add(
+    WeaknessFacts(
+        code="stopsBeforeProxy",
+        problem="Stops before its proxy",
+        fix="Stop the application and its proxy together",
+        meaning="The application stopped, and the proxy in its pod went on answering with errors.",
+        page="shutdown.md#behind-a-proxy",
+        retest=Retest.RULES_IT_OUT,
+        explains=Explains.FAILURES_AT_STOP,
+        hidden_cost="requests on open connections can fail",
+    )
+)
+CUTS_REQUESTS = _add(
+    WeaknessFacts(
+        code="cutsRequests",
+        problem="Cuts requests in flight",
+        fix="Finish requests in flight on SIGTERM",
+        meaning="A request in flight lost its connection or got a 5xx.",
+        page="shutdown.md#how-to-stop-gracefully",
+        retest=Retest.RULES_IT_OUT,
+        hidden_cost="slow requests were cut off",
+    )
+)
+CLOSES_WITHOUT_GOAWAY = _add(
+    WeaknessFacts(
+        code="closesWithoutGoaway",
+        problem="Closes gRPC connections abruptly",
+        fix="Stop the gRPC server gracefully",
+        meaning="The pod closed a gRPC connection without GOAWAY.",
+        page="shutdown.md#grpc",
+        retest=Retest.RULES_IT_OUT,
+        hidden_cost="gRPC connections were closed without warning",
+    )
+)
+READY_TOO_EARLY = _add(
+    WeaknessFacts(
+        code="readyTooEarly",
+        problem="Ready before it serves",
+        fix="Make the readiness probe wait until it serves",
+        meaning="The new pod was Ready, but refused connections, failed `chaosd.io/check-path` or"
+        " returned its proxy's errors for a second or more.",
+        page="shutdown.md#other-fixes",
+        retest=Retest.RULES_IT_OUT,
+        explains=Explains.FAILURES,
+    )
+)
+IGNORES_SIGTERM = _add(
+    WeaknessFacts(
+        code="ignoresSigterm",
+        problem="Doesn't exit on SIGTERM",
+        fix="Drain and exit on SIGTERM",
+        meaning="A container was killed when its grace period ended (exit code 137).",
+        page="shutdown.md#other-fixes",
+        retest=Retest.RULES_IT_OUT,
+    )
+)
+PRE_STOP_USES_GRACE_PERIOD = _add(
+    WeaknessFacts(
+        code="preStopUsesGracePeriod",
+        problem="Sleeps through its grace period",
+        fix="Raise the grace period",
+        meaning="The `preStop` hook left the program no time to stop.",
+        page="shutdown.md#other-fixes",
+        retest=Retest.RULES_IT_OUT,
+        ruled_out_with=IGNORES_SIGTERM,
+    )
+)
+NO_READY_ENDPOINT = _add(
+    WeaknessFacts(
+        code="noReadyEndpoint",
+        problem="Has no Ready pod for a while",
+        fix="Keep a second pod Ready",
+        meaning="The Service had no Ready pod for a second or more, and wasn't seen serving.",
+        page="shutdown.md#other-fixes",
+        retest=Retest.RULES_IT_OUT,
+        explains=Explains.FAILURES,
+    )
+)
+DROPS_WORK = _add(
+    WeaknessFacts(
+        code="dropsWork",
+        problem="May drop work when it stops",
+        fix="Finish or hand back work on SIGTERM",
+        meaning="A worker didn't exit cleanly. This is only a hint, which the report lists as not"
+        " ruled out.",
+        page="shutdown.md#workers",
+        retest=Retest.RULES_IT_OUT,
+    )
+)
+BALANCER_LAGS = _add(
+    WeaknessFacts(
+        code="balancerLags",
+        problem="Its load balancer uses stopped pods",
+        fix="Sleep in preStop until the load balancer lets go",
+        meaning="The load balancer still sent requests to a pod that had stopped.",
+        page="front-door.md#the-result",
+        retest=Retest.RULES_IT_OUT,
+        explains=Explains.FAILURES,
+        is_at_front_door=True,
+        fits_whole_chart=False,
+    )
+)
+BALANCER_OUTLASTS_SLEEP = _add(
+    WeaknessFacts(
+        code="balancerOutlastsSleep",
+        problem="Its load balancer outlasts any sleep",
+        fix="Tell the load balancer before a pod stops",
+        meaning="After a longer sleep, the load balancer's failures lasted at least half as long"
+        " as before.",
+        page="front-door.md#the-result",
+        retest=Retest.RULES_IT_OUT,
+        explains=Explains.FAILURES,
+        ruled_out_with=BALANCER_LAGS,
+        is_at_front_door=True,
+    )
+)
+STAYS_IN_SERVICE = _add(
+    WeaknessFacts(
+        code="frozenPodStaysInService",
+        problem="Gets requests while frozen",
+        fix="Make the readiness probe notice a hang",
+        meaning="The Service kept sending requests to a frozen pod beyond the policy's"
+        " `tolerance`.",
+        page="service-check.md#freezes",
+        retest=Retest.RULES_IT_OUT,
+        explains=Explains.FAILURES,
+    )
+)
+CALLER_STAYS = _add(
+    WeaknessFacts(
+        code="callerStaysOnFrozenPod",
+        problem="A caller stays on hung pods",
+        fix="Set gRPC keepalive and deadlines",
+        meaning="A real client kept sending to a frozen pod on its open connection.",
+        page="report.md#a-callers-fix",
+        retest=Retest.FOLLOWS_OWN_RULE,
+    )
+)
+LIVENESS_NEEDS_DEPENDENCY = _add(
+    WeaknessFacts(
+        code="livenessNeedsDependency",
+        problem="Restarts without a dependency",
+        fix="Keep the liveness probe free of dependencies",
+        meaning="The liveness probe restarted a pod that was cut off from a dependency.",
+        page="cut.md#the-result",
+        retest=Retest.RULES_IT_OUT,
+    )
+)
+HANGS_WHILE_READY = _add(
+    WeaknessFacts(
+        code="hangsWhileReady",
+        problem="Hangs without a dependency",
+        fix="Give calls to the dependency a timeout",
+        meaning="During a cut, a request took 5 seconds or more while the pod was Ready.",
+        page="cut.md#the-result",
+        retest=Retest.RULES_IT_OUT,
+    )
+)
+STAYS_BROKEN = _add(
+    WeaknessFacts(
+        code="staysBroken",
+        problem="Doesn't reconnect to a dependency",
+        fix="Reconnect when the dependency is back",
+        meaning="The pod didn't recover in time after a cut had ended.",
+        page="cut.md#the-result",
+        retest=Retest.PASSES,
+    )
+)
+FAILS = _add(
+    WeaknessFacts(
+        code="failsRequests",
+        problem="Fails real requests",
+        fix="Finish requests before stopping",
+        meaning="After an eviction, your gateway or mesh counted clearly more errors than before.",
+        page="traffic.md",
+        retest=Retest.RULES_IT_OUT,
+        hidden_cost="real traffic had errors",
+    )
+)
+KEEPS_FAILING = _add(
+    WeaknessFacts(
+        code="keepsFailingRequests",
+        problem="Keeps failing real requests",
+        fix="Find out why requests kept failing",
+        meaning="Your gateway or mesh counted more errors than this kind of kill has to cost.",
+        page="traffic.md#what-each-kind-of-kill-may-cost",
+        retest=Retest.RULES_IT_OUT,
+    )
+)
+LOSES_DATA = _add(
+    WeaknessFacts(
+        code="losesData",
+        problem="Loses acknowledged writes",
+        fix="Persist and replicate each write",
+        meaning="Your own test client (a witness) could not read back a write that had been"
+        " acknowledged.",
+        page="runbooks/ChaosdDataLost.md",
+        retest=Retest.PASSES,
+    )
+)
+LONG_OUTAGE = _add(
+    WeaknessFacts(
+        code="longOutage",
+        problem="Is down for too long",
+        fix="Shorten the outage",
+        meaning="The witness saw an outage beyond its tolerance.",
+        page="witness.md",
+        retest=Retest.PASSES,
+    )
+)
+SLOW_FAILOVER = _add(
+    WeaknessFacts(
+        code="slowFailover",
+        problem="Fails over slowly",
+        fix="Find out why the failover was slow",
+        meaning="The workload had no leader for too long.",
+        page="leaders.md#the-failover",
+        retest=Retest.PASSES,
+    )
+)
+NOT_RECOVERED = _add(
+    WeaknessFacts(
+        code="notRecovered",
+        problem="Doesn't recover",
+        fix="Find out why it didn't recover",
+        meaning="The pods weren't Ready again by the policy's `deadline`.",
+        page="runbooks/ChaosdNotRecovered.md",
+        retest=Retest.PASSES,
+    )
+)
+NOT_SERVED = _add(
+    WeaknessFacts(
+        code="notServed",
+        problem="Fails its callers",
+        fix="Find out why its callers failed",
+        meaning="Test connections or requests failed beyond the limit, and no other weakness"
+        " explains that.",
+        page="results.md#kinds-of-failure",
+        retest=Retest.PASSES,
+    )
+)
+PROBE_FAILED = _add(
+    WeaknessFacts(
+        code="probeFailed",
+        problem="Makes a probe fail",
+        fix="Find out why a probe failed",
+        meaning="One of your queries or URLs failed during the kill.",
+        page="probes.md#which-kill-is-blamed",
+        retest=Retest.PASSES,
+    )
+)
+FALLS_WITH_OTHERS = _add(
+    WeaknessFacts(
+        code="fallsWithOthers",
+        problem="Fails with another workload",
+        fix="Tolerate the loss of a dependency's pod",
+        meaning="The workload failed during several kills of another one.",
+        page="cascades.md#coincidence-or-weakness",
+        retest=Retest.FOLLOWS_OWN_RULE,
+    )
+)

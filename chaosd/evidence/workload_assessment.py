@@ -9,7 +9,14 @@ from zoneinfo import ZoneInfo
 from msgspec import Struct
 
 from chaosd.evidence.checks.combined import CombinedChecks
-from chaosd.evidence.codes import CALLER_STAYS, LOSES_DATA, NO_READY_ENDPOINT
+from chaosd.evidence.codes import (
+    CALLER_STAYS,
+    LOSES_DATA,
+    NO_READY_ENDPOINT,
+    NOT_RECOVERED,
+    Retest,
+    facts_of_weakness,
+)
 from chaosd.evidence.coverage import Coverage
 from chaosd.evidence.fixes.stored import with_safe_fix
 from chaosd.evidence.measurement import Measurement
@@ -17,7 +24,7 @@ from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.witness import describe_outage, describe_writes, witness_weaknesses
 from chaosd.history.kinds import nouns
 from chaosd.ledger.failure_kind import FailureKind
-from chaosd.ledger.ledger import UNKNOWN, Revision, Verdict
+from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import Served, Shown, Weakness
 from chaosd.ledger.verbs import from_dependency
 from chaosd.ledger.witnessed import Witnessed
@@ -96,6 +103,15 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
         """All weaknesses that the kill showed, lost data first."""
         return (*self.failures, *self.stored_weaknesses)
 
+    def rules_out(self, weakness: Weakness, earlier: WorkloadAssessment) -> bool:
+        """Whether this kill is the retest that clears a weakness which an ``earlier`` one found."""
+        facts = facts_of_weakness(weakness.code)
+        if facts.retest is not Retest.PASSES:
+            return (facts.ruled_out_with or weakness.key) in self.shown.passed
+        is_repeat = (self.kind, self.subject) == (earlier.kind, earlier.subject)
+        suspected = {*self.shown.unknown, *(shown.key for shown in self.weaknesses)}
+        return is_repeat and self.outcome is Outcome.SURVIVED and weakness.key not in suspected
+
     @property
     def coverage(self) -> Coverage:
         """How it was measured, and what that can't see."""
@@ -130,7 +146,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
         if self.has_lost_data:
             return LOSES_DATA
         if self.stayed_down:
-            return str(Verdict.NOT_RECOVERED)
+            return NOT_RECOVERED
         if self.failures:
             return self.failures[0].code
         return self.checks.main.failure_code

@@ -8,14 +8,13 @@ from chaosd.evidence.codes import (
     DROPS_CONNECTIONS,
     NO_READY_ENDPOINT,
     READY_TOO_EARLY,
-    STOPS_BEFORE_PROXY,
+    Explains,
+    facts_of_weakness,
 )
 from chaosd.ledger.shown import Served, ServiceCheck, Shown
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import drops_connections
 from chaosd.text import several
-
-_STOPS_TOO_SOON = (DROPS_CONNECTIONS, STOPS_BEFORE_PROXY)
 
 
 def merge(first: Shown, second: Shown) -> Shown:
@@ -68,6 +67,10 @@ def with_check(
     return replace(shown, weaknesses=weaknesses, checks=shown.checks | {workload: check})
 
 
+def _stops_too_soon(code: str) -> bool:
+    return facts_of_weakness(code).explains is Explains.FAILURES_AT_STOP
+
+
 def with_lost_tries(shown: Shown, serving: Serving, lost: int) -> Shown:
     """Account for ``lost`` tries of the Service that failed while a pod was leaving it.
 
@@ -75,8 +78,8 @@ def with_lost_tries(shown: Shown, serving: Serving, lost: int) -> Shown:
     """
     if not lost:
         return shown
-    passed = {code: seen for code, seen in shown.passed.items() if code not in _STOPS_TOO_SOON}
-    known = any(weakness.code in _STOPS_TOO_SOON for weakness in shown.weaknesses)
+    passed = {code: seen for code, seen in shown.passed.items() if not _stops_too_soon(code)}
+    known = any(_stops_too_soon(weakness.code) for weakness in shown.weaknesses)
     if known or serving.has_pre_stop:
         return replace(shown, passed=passed)
     seen = f"{several(lost, 'try', 'tries')} of Service {serving.service} failed as a pod stopped"

@@ -11,7 +11,7 @@ import msgspec
 from chaosd.cli.schema import PAGE_FILES
 from chaosd.loading.schema import json_schema
 from chaosd.victims.rights import TABLE
-from tools.reference import configuration, metrics, owner_keys, platforms, surface
+from tools.reference import configuration, metrics, owner_keys, platforms, surface, weaknesses
 from tools.reference.chart import values_schema
 
 ROOT = Path(__file__).parents[2]
@@ -29,6 +29,7 @@ def wanted() -> dict[Path, str]:
         DOCS / "configuration.md": configuration.markdown(),
         DOCS / "metrics.md": metrics.markdown(),
         DOCS / "platforms.md": platforms.with_table((DOCS / "platforms.md").read_text("utf-8")),
+        DOCS / "weaknesses.md": weaknesses.markdown(),
         CHART / "values.schema.json": _json(values_schema()),
     }
     # An installed chaosd has neither docs/ nor deploy/, and `chaosd schema` prints these.

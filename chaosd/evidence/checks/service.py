@@ -17,6 +17,7 @@ from chaosd.evidence.codes import (
     FAILS,
     NO_READY_ENDPOINT,
     STOPS_BEFORE_PROXY,
+    facts_of_weakness,
 )
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, unchecked_callers
 from chaosd.evidence.figures import describe_tries, figures, in_seconds
@@ -34,13 +35,6 @@ from chaosd.text import listed
 _OUTAGE = ServiceCheck(Served.NO, method=Method.ENDPOINTS)
 _REAL_ERRORS = "real traffic had errors that the check can't see, for an unknown time"
 _ADD_PROBE = "add a readiness probe that sends a request"
-_UNSEEN_BY_TRIES = {
-    CUTS_REQUESTS: "slow requests were cut off",
-    CLOSES_WITHOUT_GOAWAY: "gRPC connections were closed without warning",
-    STOPS_BEFORE_PROXY: "requests on open connections can fail",
-    FAILS: "real traffic had errors",
-}
-"""The weaknesses that cost callers something, whatever the Service check saw."""
 _BEYOND_ENDPOINTS: dict[CheckCause | None, Step] = {
     CheckCause.OWNERS_PATH: Step.FIX_PATH,
     CheckCause.NOT_OPTED_IN: Step.OPT_IN,
@@ -148,30 +142,35 @@ class ServingCheck(Check):
     def _figures(self) -> str:
         return figures(self.result)
 
+    @property
+    def _hidden_costs(self) -> list[str]:
+        """Clauses for the weaknesses that cost callers something, whatever this check saw."""
+        rows = (facts_of_weakness(weakness.code) for weakness in self.shown.weaknesses)
+        return [row.hidden_cost for row in rows if row.hidden_cost]
+
     def cost(self) -> str:
         result = self.result
         if result.served is Served.NO_SERVICE:
             return "callers not checked: it has no Service"
         if result.is_failover:
             return f"it failed over: {result.why}"
-        unseen = [text for code, text in _UNSEEN_BY_TRIES.items() if self.has_weakness(code)]
         cost = self._cost_of_tries()
         if self.has_weakness(STOPS_BEFORE_PROXY) and result.tries:
             cost = f"on new connections, {cost}"
         is_hollow = result.served is Served.YES and result.stops_at_proxy
         if is_hollow and (reach := describe_reach(result)):
             cost = f"{cost}, but {reach}"
-        return "; ".join((*unseen, with_view(cost, result)))
+        return "; ".join((*self._hidden_costs, with_view(cost, result)))
 
     def cost_after_others(self) -> str | None:
         has_failed = self.result.failed or self.result.served is Served.NO
-        has_cost = has_failed or any(map(self.has_weakness, _UNSEEN_BY_TRIES))
+        has_cost = has_failed or bool(self._hidden_costs)
         return f"At its Service, {self.cost()}" if self.is_measured and has_cost else None
 
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
         # The witness of a workload without data may have called other pods.
         saw_more = not self.keeps_data or self.result.seconds >= witnessed.outage
-        has_cost = any(map(self.has_weakness, _UNSEEN_BY_TRIES))
+        has_cost = bool(self._hidden_costs)
         return self.cost() if has_cost or (self.result.failed and saw_more) else None
 
     def _cost_of_tries(self) -> str:

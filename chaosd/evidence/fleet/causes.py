@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import BALANCER_LAGS, LOSES_DATA
+from chaosd.evidence.codes import LOSES_DATA, facts_of_weakness
 from chaosd.evidence.fixes.patches import (
     common_remedy,
     fold_setting,
@@ -17,7 +17,7 @@ from chaosd.evidence.fixes.patches import (
     patch_settings,
     without_path,
 )
-from chaosd.evidence.fixes.weaknesses import name_problem, title_of
+from chaosd.evidence.fixes.weaknesses import name_problem
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.progress import ToFix
 from chaosd.k8s.meta import WorkloadKey
@@ -197,8 +197,8 @@ def _build_cause(code: str, action: FailureKind | None, members: Sequence[_Membe
     from_chart = [(service, each) for service, each in members if chart and service.chart == chart]
     of_chart = None if of_all else common_remedy(to_fix.remedy for _, to_fix in from_chart)
     usual = None if of_all or of_chart else _find_usual_patch(members, from_chart or members)
-    if code == BALANCER_LAGS and len(services) > 1:
-        # In a chart, that long sleep would also slow the services that have no balancer.
+    facts = facts_of_weakness(code)
+    if not facts.fits_whole_chart and len(services) > 1:
         of_all = of_chart = usual = None
     return Cause(
         code=code,
@@ -208,7 +208,7 @@ def _build_cause(code: str, action: FailureKind | None, members: Sequence[_Membe
         failed=len({service.workload for service, to_fix in members if to_fix.has_failed}),
         charts=charts,
         owners=_largest(service.owner_or_namespace for service in services.values()),
-        fix=title_of(code),
+        fix=facts.fix,
         remedy=of_all or of_chart,
         remedy_chart=chart if of_chart else None,
         workloads=_typical_first(members, chart),

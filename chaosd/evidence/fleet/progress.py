@@ -10,15 +10,11 @@ from msgspec import Struct
 
 from chaosd.evidence.codes import (
     BALANCER_LAGS,
-    BALANCER_OUTLASTS_SLEEP,
-    DROPS_CONNECTIONS,
-    IGNORES_SIGTERM,
-    NO_READY_ENDPOINT,
     NOT_SERVED,
-    PRE_STOP_USES_GRACE_PERIOD,
     READY_TOO_EARLY,
-    STAYS_IN_SERVICE,
-    STOPS_BEFORE_PROXY,
+    Explains,
+    WeaknessFacts,
+    facts_of_weakness,
 )
 from chaosd.evidence.coverage import Blind
 from chaosd.evidence.fleet.obstacles import Unjudged, why_unjudged
@@ -29,22 +25,6 @@ from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import MAX_UNCHECKED, Method, Served, Weakness
 
-_RULED_OUT_WITH = {
-    PRE_STOP_USES_GRACE_PERIOD: IGNORES_SIGTERM,
-    BALANCER_OUTLASTS_SLEEP: BALANCER_LAGS,
-}
-"""A kill that rules out both records only the second code as passed."""
-_OF_BALANCER = (BALANCER_LAGS, BALANCER_OUTLASTS_SLEEP)
-"""Two readings of one failure, with opposite advice. The newer replaces the older."""
-_FAIL_NEW_CONNECTIONS = (
-    DROPS_CONNECTIONS,
-    NO_READY_ENDPOINT,
-    READY_TOO_EARLY,
-    STAYS_IN_SERVICE,
-    STOPS_BEFORE_PROXY,
-    *_OF_BALANCER,
-)
-"""Only these weaknesses can explain a failed Service check."""
 _CAN_HIDE_A_FAILURE = frozenset({Blind.DATA, Blind.CALLERS, Blind.REQUESTS, Blind.RECONNECTING})
 
 
@@ -110,6 +90,10 @@ class _Finding(Struct, frozen=True):
         return self.weakness.code if self.weakness else self.assessment.failure_code
 
     @property
+    def facts(self) -> WeaknessFacts:
+        return facts_of_weakness(self.code)
+
+    @property
     def key(self) -> object:
         """The finding's identity. A newer finding with the same key replaces it."""
         return self.weakness.key if self.weakness else (self.sort, self.explained_by)
@@ -128,8 +112,8 @@ class _Finding(Struct, frozen=True):
         """The weaknesses of the same kill that can explain why callers failed."""
         if self.weakness or self.code != NOT_SERVED:
             return frozenset()
-        codes = (weakness.code for weakness in self.assessment.stored_weaknesses)
-        return frozenset(code for code in codes if code in _FAIL_NEW_CONNECTIONS)
+        rows = (facts_of_weakness(weakness.code) for weakness in self.assessment.stored_weaknesses)
+        return frozenset(row.code for row in rows if row.explains is not Explains.NOTHING)
 
     def is_absent_from(self, later: WorkloadAssessment) -> bool:
         """Whether a later kill looked for it, and didn't find it."""
@@ -138,18 +122,24 @@ class _Finding(Struct, frozen=True):
         )
         if needs_path and later.checks.result.method is not Method.PATH:
             return False
-        is_seen_at_port = self.code == NOT_SERVED or self.code in _FAIL_NEW_CONNECTIONS
+        is_seen_at_port = self.code == NOT_SERVED or self.facts.explains is not Explains.NOTHING
         if is_seen_at_port and not _is_at_same_port(self.assessment, later):
             return False
-        if self.code in _OF_BALANCER and _route_of(self.assessment) != _route_of(later):
+        if self.facts.is_at_front_door and _route_of(self.assessment) != _route_of(later):
             door = later.shown.front_door
             if door is None or door.other:  # the balancer that failed may still be there
                 return False
         if self.weakness:
-            return _RULED_OUT_WITH.get(self.code, self.weakness.key) in later.shown.passed
+            return later.rules_out(self.weakness, self.assessment)
         is_repeat = (later.kind, later.subject) == (self.assessment.kind, self.assessment.subject)
         has_served = later.is_callers_fault and later.checks.main.result.served is Served.YES
         return is_repeat and (later.outcome.has_passed or has_served) and not later.has_failed_probe
+
+    def has_lost_its_causes(self, later: WorkloadAssessment) -> bool:
+        """Whether weaknesses explain this failure, and a later kill has ruled out all of them."""
+        codes = self.explained_by
+        causes = (cause for cause in self.assessment.stored_weaknesses if cause.code in codes)
+        return bool(codes) and all(later.rules_out(cause, self.assessment) for cause in causes)
 
     def is_ruled_out_by(self, later: WorkloadAssessment) -> bool:
         """Whether a later kill confirms that the finding is fixed.
@@ -241,12 +231,16 @@ class Progress:
         findings = [_Finding(assessment, weakness) for weakness in assessment.stored_weaknesses]
         if assessment.has_own_failure:
             findings.append(_Finding(assessment))
-        if any(finding.code in _OF_BALANCER for finding in findings):
+        if any(finding.facts.is_at_front_door for finding in findings):
             self._forget_balancer()
         elif BALANCER_LAGS in self._open:
             # This kill's usual sleep would undo the longer one that the balancer needs.
-            known = self._open.keys() & {DROPS_CONNECTIONS, STOPS_BEFORE_PROXY}
-            findings = [finding for finding in findings if finding.code not in known]
+            findings = [
+                finding
+                for finding in findings
+                if finding.code not in self._open
+                or finding.facts.explains is not Explains.FAILURES_AT_STOP
+            ]
         for finding in findings:
             self._open[finding.key] = finding
             self._unconfirmed.pop(finding.key, None)
@@ -268,7 +262,8 @@ class Progress:
     def _forget_balancer(self) -> None:
         for findings in (self._open, self._unconfirmed):
             for key, finding in [*findings.items()]:
-                if (finding.explained_by or {finding.code}) <= set(_OF_BALANCER):
+                codes = finding.explained_by or {finding.code}
+                if all(facts_of_weakness(code).is_at_front_door for code in codes):
                     del findings[key]
 
     def _retest_old_setups(self, assessment: WorkloadAssessment) -> None:
@@ -289,8 +284,7 @@ class Progress:
             if finding.weakness:
                 is_gone = finding.is_absent_from(assessment)
             else:
-                causes = {_RULED_OUT_WITH.get(code, code) for code in finding.explained_by}
-                is_gone = is_fixed and bool(causes) and causes <= assessment.shown.passed.keys()
+                is_gone = is_fixed and finding.has_lost_its_causes(assessment)
             if is_gone:
                 del self._open[key]
             if is_gone and is_fixed:

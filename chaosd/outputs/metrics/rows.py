@@ -7,8 +7,8 @@ from enum import StrEnum
 
 from prometheus_client.metrics_core import Metric
 
+from chaosd.evidence.codes import WEAKNESSES
 from chaosd.evidence.fixes.patches import join_settings, patch_settings
-from chaosd.evidence.fixes.weaknesses import TITLES
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.shown import Weakness
@@ -117,9 +117,9 @@ def weakness_labels(weakness: Weakness | None, workload: str) -> dict[str, str]:
 
 def _describe_fix(weakness: Weakness, workload: str) -> str:
     """The title that the page gives a fix, and then its details."""
-    title = TITLES.get(weakness.code)
-    if title is None:
+    if weakness.code not in WEAKNESSES:
         return _fix_in_one_line(weakness.remedy, workload, MAX_TEXT_LENGTH)
+    title = WEAKNESSES[weakness.code].fix
     details = _fix_in_one_line(weakness.remedy, workload, MAX_TEXT_LENGTH - len(f"{title} ()"))
     return f"{title} ({details})" if details else title
 

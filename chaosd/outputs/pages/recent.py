@@ -9,14 +9,14 @@ from msgspec import Struct
 
 from chaosd.evidence.assessment import Assessment, assess
 from chaosd.evidence.checks.failover import describe_leaderless
-from chaosd.evidence.codes import LOSES_DATA
+from chaosd.evidence.codes import LOSES_DATA, WEAKNESSES
 from chaosd.evidence.coverage import name_blind_spots
-from chaosd.evidence.fixes.weaknesses import TITLES, fixes_of
+from chaosd.evidence.fixes.weaknesses import fixes_of
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.stuck_callers import StayState, StuckCallers, summarize_freeze
 from chaosd.evidence.timeline.rows import Tone, whole_seconds
 from chaosd.evidence.wording.account import Account, tell
-from chaosd.evidence.workload_assessment import since_last_change
+from chaosd.evidence.workload_assessment import WorkloadAssessment, since_last_change
 from chaosd.history.kinds import nouns
 from chaosd.history.records import TAINT, Kill
 from chaosd.ledger.ledger import Verdict
@@ -78,7 +78,7 @@ def recently_killed(
     return sorted(
         rows,
         key=lambda row: (
-            TITLES[LOSES_DATA] not in row.fixes,
+            WEAKNESSES[LOSES_DATA].fix not in row.fixes,
             row.tone is not Tone.BAD,
             not row.has_failed,
             not row.fixes,
@@ -130,22 +130,24 @@ def _summarize(
     counted = {assessed.kill_id for assessed in since_last_change(assessments, setup="")}
     stuck_callers = _find_stuck_callers(workload, (kill for kill, _ in hits))
     fixes: dict[str, str] = {}
-    passed: set[str] = set()
+    later: list[WorkloadAssessment] = []
     is_measured = False
     failed: Kill | None = None
     for kill, assessment in hits:
         assessed = assessment.workloads.get(workload)
         if assessed is None:
             continue
-        keys = {weakness.code: weakness.key for weakness in assessed.shown.weaknesses}
+        stored = {weakness.code: weakness for weakness in assessed.stored_weaknesses}
         for fix in fixes_of(workload, assessed):
-            is_cleared = keys[fix.code] in passed if fix.code in keys else kill.id not in counted
+            is_cleared = kill.id not in counted
+            if weakness := stored.get(fix.code):
+                is_cleared = any(retest.rules_out(weakness, assessed) for retest in later)
             if fix.caller:
                 is_cleared = fix.caller not in stuck_callers
             if not is_cleared:
                 whose = f" in its caller {fix.caller}" if fix.caller else ""
                 fixes.setdefault(fix.title + whose, kill.id)
-        passed.update(assessed.shown.passed)
+        later.append(assessed)
         is_measured |= assessed.is_decided
         if failed is None and assessed.failed and kill.id in counted:
             failed = kill
@@ -160,7 +162,7 @@ def _summarize(
         last=last,
         tone=tone,
         back=back,
-        fixes=dict(sorted(fixes.items(), key=lambda fix: fix[0] != TITLES[LOSES_DATA])),
+        fixes=dict(sorted(fixes.items(), key=lambda fix: fix[0] != WEAKNESSES[LOSES_DATA].fix)),
         is_measured=is_measured,
         is_old=last.at < now - SPAN,
         outcome=outcome,

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
 from chaosd.evidence.checks.table import ADDITIONAL_CHECKS
+from chaosd.evidence.codes import WEAKNESSES, facts_of_weakness
 from chaosd.evidence.coverage import Blind, BlindSpot
-from chaosd.evidence.fixes.weaknesses import TITLES
 from chaosd.evidence.timeline.rows import seen_row
 from chaosd.ledger.shown import Weakness
 from chaosd.outputs.pages.story import story_of_intent
@@ -65,8 +65,8 @@ def add_check():
         rows.callback(ADDITIONAL_CHECKS.pop)
 
     with ExitStack() as rows:
-        TITLES[STALLS] = "Keep the queue moving"
-        rows.callback(TITLES.pop, STALLS)
+        WEAKNESSES[STALLS] = replace(facts_of_weakness(STALLS), fix="Keep the queue moving")
+        rows.callback(WEAKNESSES.pop, STALLS)
         yield add
 
 

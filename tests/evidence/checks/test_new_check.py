@@ -18,8 +18,8 @@ from chaosd.actions import ACTIONS, CheckName
 from chaosd.config.model import Action, Select, TargetKind
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.table import CHECKS
+from chaosd.evidence.codes import WEAKNESSES, facts_of_weakness
 from chaosd.evidence.coverage import CHECKED_BY, Basis, Coverage
-from chaosd.evidence.fixes.weaknesses import TITLES
 from chaosd.evidence.timeline.rows import seen_row
 from chaosd.ledger.ledger import StepAction
 from chaosd.ledger.shown import Served, ServiceCheck, Shown, Weakness
@@ -136,7 +136,11 @@ def flushed(rows, seconds):
         (SAMPLERS, WARMTH, lambda _api, _plan: sampler),
         (CHECKS, WARMTH, WarmthCheck),
         (CHECKED_BY, HITS, "the hits of its cache"),
-        (TITLES, STAYS_COLD, "Warm the cache sooner"),
+        (
+            WEAKNESSES,
+            STAYS_COLD,
+            replace(facts_of_weakness(STAYS_COLD), fix="Warm the cache sooner"),
+        ),
     ):
         table[key] = value
         rows.callback(table.pop, key)

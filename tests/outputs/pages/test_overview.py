@@ -7,8 +7,8 @@ import yaml
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
+from chaosd.evidence.codes import WEAKNESSES
 from chaosd.evidence.fixes.patches import patch_settings
-from chaosd.evidence.fixes.weaknesses import PROBLEMS, TITLES
 from chaosd.evidence.fleet.obstacles import PHRASES, Spared, Unjudged
 from chaosd.ledger.shown import Method, Weakness
 from chaosd.measure.freeze.readiness import suggest_probe
@@ -97,16 +97,15 @@ def test_a_nested_patch_means_the_same_in_one_line():
 
 
 def test_every_code_has_its_words():
-    assert PROBLEMS.keys() == TITLES.keys()
     assert len(PHRASES) == len(Spared) + len(Unjudged)
 
 
 def test_many_causes_fit_a_screen_and_the_rest_can_be_listed():
-    weaknesses = [replace(drops(), code=code) for code in TITLES]
+    weaknesses = [replace(drops(), code=code) for code in WEAKNESSES]
     evidence = fleet_of(*(each for chart in "abcd" for each in of_chart(chart, 75, *weaknesses)))
     assert len(report(evidence).splitlines()) <= 30  # the other lines need room too
-    assert f"And {len(TITLES) - 5} more causes: chaosd report --verbose" in report(evidence)
-    assert report(evidence, with_names=True).count("Example:") == len(TITLES)
+    assert f"And {len(WEAKNESSES) - 5} more causes: chaosd report --verbose" in report(evidence)
+    assert report(evidence, with_names=True).count("Example:") == len(WEAKNESSES)
 
 
 def test_a_cause_links_to_its_workloads_within_the_selection():
