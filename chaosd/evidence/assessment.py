@@ -18,6 +18,7 @@ from chaosd.evidence.codes import LOSES_DATA
 from chaosd.evidence.coverage import BlindSpot
 from chaosd.evidence.measurement import weigh
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.survival import judge_survival
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey
@@ -160,7 +161,9 @@ def _worst_outcome(
         for assessed in workloads.values()
         if assessed.outcome is not Outcome.RECOVERED or has_callers(kill, assessed.workload)
     } or {Outcome.RECOVERED}
-    lacks_proof = any(not assessed.measurement.has_proof for assessed in _assess_doubted(kill))
+    lacks_proof = any(
+        assessed.outcome is not Outcome.SURVIVED for assessed in _assess_doubted(kill)
+    )
     if lacks_proof and Outcome.SURVIVED in outcomes:
         outcomes.add(Outcome.RECOVERED)
     return next((outcome for outcome in _WORST_FIRST if outcome in outcomes), undecided)
@@ -172,17 +175,11 @@ def _assess_if_recovered(kill: Kill, workload: str, shown: Shown) -> WorkloadAss
     keeps_data = kill.keeps_data(workload)
     checks = build_checks(workload, kill.kind, shown, is_own=is_own, keeps_data=keeps_data)
     measurement = weigh(checks)
-    has_passed = measurement.has_proof and measurement.served is not Served.NOT_MEASURED
-    outcome = Outcome.SURVIVED if has_passed else Outcome.RECOVERED
-    if measurement.served is Served.NO:
-        outcome = Outcome.FAILED
-    elif measurement.is_invalid and has_callers(kill, workload):
-        outcome = Outcome.UNMEASURED
     return WorkloadAssessment(
         workload=workload,
         at=kill.at,
         kind=kill.kind,
-        outcome=outcome,
+        outcome=judge_survival(measurement, has_callers=has_callers(kill, workload)),
         recovered=kill.verdict == Verdict.RECOVERED,
         stayed_down=is_own and kill.verdict == Verdict.NOT_RECOVERED,
         measurement=measurement,

@@ -102,6 +102,17 @@ STOPS_BEFORE_PROXY = _add(
         hidden_cost="requests on open connections can fail",
     )
 )
+PROXY_KEEPS_CONNECTIONS = _add(
+    WeaknessFacts(
+        code="proxyKeepsConnections",
+        problem="Its proxy keeps clients on a crashed application",
+        fix="Make the proxy close connections when the application is down",
+        meaning="After a crash, the proxy in the pod kept a connection open, and answered it"
+        " with errors for 3 seconds or more.",
+        page="shutdown.md#after-a-crash",
+        retest=Retest.RULES_IT_OUT,
+    )
+)
 CUTS_REQUESTS = _add(
     WeaknessFacts(
         code="cutsRequests",

@@ -27,7 +27,7 @@ WORST_SERVED_FIRST = (Served.NO, Served.NOT_MEASURED, Served.YES, Served.NO_SERV
 class Measurement(Struct, frozen=True, gc=False):
     """What the ``checks`` of a workload and its witness showed.
 
-    ``worst`` is the worse result of the two. ``has_proof``: passing is enough to have survived.
+    ``worst`` is the worse result of the two. :mod:`chaosd.evidence.survival` judges it.
     ``is_check_judged`` is false if the checks are only reported beside the witness. ``reported``
     has the action's own check, if the failure must cost an outage.
     """
@@ -35,7 +35,6 @@ class Measurement(Struct, frozen=True, gc=False):
     checks: CombinedChecks
     reported: tuple[Check, ...]
     worst: ServiceCheck
-    has_proof: bool
     witnessed: Witnessed | None = None
     is_check_judged: bool = True
 
@@ -84,12 +83,12 @@ class Measurement(Struct, frozen=True, gc=False):
             coverage = other.add_blind_spots(replace(coverage, blind_spots=left))
         return coverage
 
-    def describe(self) -> str:
+    def describe(self, *, is_proof: bool) -> str:
         """Describe the result with its figures, in a phrase that follows the workload's name."""
         checks = self.checks
         kind = checks.main.kind
         if self.witnessed is None:
-            parts = [checks.describe(is_proof=self.has_proof)]
+            parts = [checks.describe(is_proof=is_proof)]
         elif self.is_check_judged and checks.result.served is not Served.YES:
             parts = [describe_witness(self.witnessed, kind), checks.describe_beside_witness()]
         else:
@@ -103,16 +102,14 @@ def weigh(checks: tuple[Check, ...]) -> Measurement:
     main, reported = checks[0], checks[1:]
     additional = additional_checks(main)
     combined = _combine(CombinedChecks(main, main.result, additional), additional)
-    may_pass = not combined.with_effect(Effect.WITHHOLDS_PASS)
     witnessed = main.shown.witnesses.get(main.workload)
     if witnessed is None:
-        return Measurement(combined, reported, combined.result, may_pass and main.is_proof)
+        return Measurement(combined, reported, combined.result)
     judged = _judge_beside(witnessed, combined)
     worst = check_witness(witnessed, main.kind)
     if judged:
         worst = min(worst, judged.result, key=lambda each: WORST_SERVED_FIRST.index(each.served))
-    has_proof = (may_pass or main.keeps_data) and (main.is_proof or main.is_proven_by(witnessed))
-    return Measurement(judged or combined, reported, worst, has_proof, witnessed, bool(judged))
+    return Measurement(judged or combined, reported, worst, witnessed, bool(judged))
 
 
 def _combine(checks: CombinedChecks, counted: Iterable[AdditionalCheck]) -> CombinedChecks:
@@ -151,7 +148,7 @@ def _judge_beside(witnessed: Witnessed, checks: CombinedChecks) -> CombinedCheck
     # Without data, the witness may never have reached the victim. So it replaces nothing.
     if not main.keeps_data:
         return checks
-    counted = [check for check in additional if check.result.seconds > witnessed.tolerance]
+    counted = [check for check in additional if not check.is_excused_by(witnessed)]
     if main.has_unexplained_errors or not main.is_replaced_by(witnessed):
         return _combine(CombinedChecks(main, main.result, additional), counted)
     excused = replace(main.result, served=Served.YES)

@@ -21,6 +21,7 @@ from chaosd.evidence.coverage import Coverage
 from chaosd.evidence.fixes.stored import with_safe_fix
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.survival import allows_harsher_kill, has_survived
 from chaosd.evidence.witness import describe_outage, describe_writes, witness_weaknesses
 from chaosd.history.kinds import nouns
 from chaosd.ledger.failure_kind import FailureKind
@@ -130,6 +131,11 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
         return self.outcome is Outcome.FAILED
 
     @property
+    def allows_harsher(self) -> bool:
+        """Whether this kill, judged alone, meets a policy's ``after``."""
+        return self.outcome.has_passed and allows_harsher_kill(self.measurement)
+
+    @property
     def is_callers_fault(self) -> bool:
         """Whether it failed only because a caller stayed on its frozen pod."""
         codes = {weakness.code for weakness in self.failures}
@@ -154,7 +160,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
     @property
     def result(self) -> str:
         """All that was measured, in a phrase that follows the workload's name."""
-        return self.measurement.describe()
+        return self.measurement.describe(is_proof=has_survived(self.measurement))
 
     def failure(self, zone: str) -> str:
         """Describe its failure in a phrase that follows "it", with the date in ``zone``."""

@@ -152,6 +152,7 @@ def bound_shown(shown: Shown, own: str, most: int = MAX_TEXT_BYTES) -> Shown:
         checks=_by_valid_key(shown.checks, own),
         moments=_by_valid_key(shown.moments, own),
         witnesses=_by_valid_key(shown.witnesses, own),
+        real_errors=_by_valid_key(shown.real_errors, own),
         bystanders=None,
         callers=None,
     )

@@ -156,6 +156,10 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
 
     is_port_chosen: bool = False
     """Whether the owner chose ``port`` over the ``unchecked`` ones."""
+    excused: int = 0
+    """How many tries got a 503 from a stopping application's readiness path. That is no failure."""
+    unexplained: int = 0
+    """How many more tries than ``failed`` went wrong, for a reason that may not be the kill."""
 
     def with_why(self, why: str, cause: CheckCause | None = None) -> ServiceCheck:
         """Replace the reason. The cause of the old one goes with it."""
@@ -288,6 +292,36 @@ class Moments(Struct, frozen=True, omit_defaults=True):
     """The requests that the victim's proxy failed after its application had stopped."""
 
 
+class KeptConnection(Struct, frozen=True, rename="camel", omit_defaults=True):
+    """What requests on one open connection to the victim met, as a client with a pool sends them.
+
+    Times are seconds since the kill began.
+    """
+
+    tries: int = 0
+    failed: int = 0
+    """How many got no 2xx, whatever the reason, except for the ``excused`` ones."""
+    excused: int = 0
+    """How many got a 503 from a stopping application's readiness path."""
+    failures: Burst | None = None
+    """The longest run of failed requests."""
+    error: str = ""
+    """What the first request of that run got."""
+    proxy_errors: Burst | None = None
+    """The longest run of errors that a proxy is known to have sent in the application's place."""
+    has_hung: bool = False
+    """Whether chaosd gave up on a request, so that the end of the failures is unknown."""
+    may_be_unready: bool = False
+    """Whether all failures were 503s of the readiness path, from an unknown sender."""
+
+
+class RealErrors(Struct, frozen=True, omit_defaults=True):
+    """A gateway or mesh counted more errors than a kill and its witness's outage explain."""
+
+    why: str = ""
+    """What was counted, in a few words."""
+
+
 class DoorCause(OpenEnum):
     """Why a front door was not checked. It has the reasons that change the next step."""
 
@@ -385,6 +419,10 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     """None unless a pod was frozen, and for a kill of an earlier release."""
     container: HitContainer | None = None
     """None unless one of several containers was crashed or frozen, and the kill was measured."""
+    kept: KeptConnection | None = None
+    """None unless a pod of several containers got such requests, and for an earlier release."""
+    real_errors: dict[str, RealErrors] = field(default_factory=dict, name="realErrors")
+    """By ``namespace/Kind/name``. An earlier release stored only the weakness."""
 
     @property
     def has_service_check(self) -> bool:

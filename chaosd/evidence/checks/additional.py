@@ -15,19 +15,22 @@ from chaosd.evidence.coverage import Blind, Coverage
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry
 from chaosd.ledger.shown import Method, Weakness
+from chaosd.ledger.witnessed import Witnessed
 
 
 class Effect(Enum):
     """What an additional check does to a kill's outcome. It never undoes a failure.
 
-    The witness of a workload with data overrides it, unless it fails or doubts the kill, and its
-    ``seconds`` exceed the witness's tolerance.
+    The witness of a workload with data overrides it, unless it saw harm for more ``seconds`` than
+    the witness tolerates.
     """
 
     FAILS = auto()
     """NOT SURVIVED."""
     DOUBTS = auto()
     """At best NOT MEASURED: callers failed, and the kill may be the cause."""
+    SUSPECTS = auto()
+    """At best RECOVERED: it saw harm beyond the limit, which may not be the workload's failure."""
     WITHHOLDS_PASS = auto()
     """At best RECOVERED: it could not show a survival."""
     PASSES = auto()
@@ -54,6 +57,8 @@ class AdditionalResult(Struct, frozen=True, gc=False):
     """What to do about ``why``."""
     is_required: bool = False
     """Whether the kill is measured exactly if this check is, as with the URL of ``chaosd try``."""
+    allows_harsher_kill: bool = False
+    """Whether a policy's ``after`` goes on although the check suspects harm."""
 
 
 @dataclass(frozen=True)
@@ -87,6 +92,12 @@ class AdditionalCheck(ABC):
     @abstractmethod
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         """Yield what it saw when, and what it could not see."""
+
+    def is_excused_by(self, witnessed: Witnessed | None) -> bool:
+        """Whether the workload keeps data, and its witness tolerates what this check saw."""
+        if witnessed is None or not self.main.keeps_data:
+            return False
+        return self.result.seconds <= witnessed.tolerance
 
     @property
     def has_whole_cost(self) -> bool:

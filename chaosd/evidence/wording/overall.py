@@ -5,6 +5,7 @@ from __future__ import annotations
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.table import checks_of, checks_of_intent
 from chaosd.evidence.measurement import WORST_SERVED_FIRST, Measurement, weigh
+from chaosd.evidence.survival import has_survived
 from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey
@@ -44,19 +45,19 @@ def _overall(kind: FailureKind, checks: dict[str, tuple[Check, ...]]) -> tuple[S
     name = min(measured, key=lambda workload: _rank(measured[workload]))
     worst = measured[name]
     served = worst.served
-    if served is Served.YES and not all(other.has_proof for other in measured.values()):
+    figures = worst.describe(is_proof=has_survived(worst))
+    if served is Served.YES and not all(map(has_survived, measured.values())):
         served = Served.NOT_MEASURED
     if len(measured) == 1:
-        return served, worst.describe()
+        return served, figures
     if worst.served in (Served.YES, Served.NO_SERVICE):
         text = f"none of {len(measured)} workloads failed its Service check"
         if worst.witnessed:
-            text = f"none of {len(measured)} workloads failed its checks; {name} "
-            text += worst.describe()
+            text = f"none of {len(measured)} workloads failed its checks; {name} {figures}"
         return served, text
     others = sum(other.served is served for other in measured.values()) - 1
     more = f" (and {several(others, 'more workload')})" if others else ""
-    return served, f"{name}{more}: {worst.describe()}"
+    return served, f"{name}{more}: {figures}"
 
 
 def _rank(measurement: Measurement) -> tuple[int, bool, bool]:
