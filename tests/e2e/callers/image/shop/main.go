@@ -72,8 +72,14 @@ func serveFrontend(checkout, settings string) error {
 }
 
 func main() {
-	if os.Args[1] == "shipping" {
+	switch os.Args[1] {
+	case "shipping":
 		log.Fatal(serveShipping())
+	case "frontend":
+		log.Fatal(serveFrontend(os.Args[2], os.Args[3]))
+	case "catalog":
+		log.Fatal(serveCatalog())
+	case "storefront":
+		log.Fatal(serveStorefront(os.Args[2], os.Args[3]))
 	}
-	log.Fatal(serveFrontend(os.Args[2], os.Args[3]))
 }
