@@ -89,8 +89,12 @@ def _edited(line: str, change: Callable[[_Record], None]) -> str:
 
 
 def _drop_timeline(record: _Record) -> None:
+    """A workload that somebody changed is judged by what came first, so its moments stay."""
     record.pop("times", None)
-    record.get("shown", {}).pop("moments", None)
+    shown = record.get("shown", {})
+    moments = shown.pop("moments", {})
+    if needed := {name: moments[name] for name in shown.get("changes", ()) if name in moments}:
+        shown["moments"] = needed
 
 
 def _drop_sentences(record: _Record) -> None:
