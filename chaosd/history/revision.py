@@ -8,7 +8,7 @@ from typing import Any, cast
 
 import msgspec
 from msgspec import defstruct
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from chaosd.k8s.mesh import mesh_sidecars
 from chaosd.k8s.meta import Record
@@ -42,6 +42,17 @@ class ContainerSetup(Record, frozen=True, omit_defaults=True):
     lifecycle: _Part = None
 
 
+class _Rule(Record, frozen=True):
+    key: str = ""
+    operator: str = ""
+    values: tuple[str, ...] | None = None
+
+
+class _Selector(Record, frozen=True):
+    match_labels: dict[str, str] | None = None
+    match_expressions: tuple[_Rule, ...] | None = None
+
+
 class FullTemplateSpec(TemplateSpec, frozen=True):
     containers: tuple[ContainerSetup, ...] | None = None
     init_containers: tuple[ContainerSetup, ...] | None = None
@@ -49,6 +60,7 @@ class FullTemplateSpec(TemplateSpec, frozen=True):
     topology_spread_constraints: tuple[dict[str, Any], ...] | None = None
     affinity: _Part = None
     termination_grace_period_seconds: int | None = None
+    resources: _Part = None
 
 
 class FullTemplate(PodTemplate, frozen=True):
@@ -75,6 +87,9 @@ def revision_of(workload: Workload) -> Revision:
     The hash covers probes, lifecycle, resources, spread, volumes and sidecars. Of the replicas it
     only covers whether there is more than one, because autoscalers change the number all day. Of
     volumes it only covers names and kinds, because each release may bring new ConfigMaps.
+
+    Stored kills have the first hash, so it can't be corrected. The stable one also covers the pod's
+    own resources, and ignores the values by which the pod's spread selects its siblings.
     """
     release = release_of(workload)
     spec = workload.template.spec
@@ -90,12 +105,47 @@ def revision_of(workload: Workload) -> Revision:
             if container.restart_policy == "Always"
         ],
         [(volume.get("name"), sorted(volume)) for volume in spec.volumes or ()],
-        spec.topology_spread_constraints,
-        spec.affinity,
-        spec.termination_grace_period_seconds,
     )
-    text = msgspec.json.encode(facts, order="deterministic")
-    return Revision(release, hashlib.sha256(text).hexdigest()[:8])
+    spread = (spec.topology_spread_constraints, spec.affinity)
+    grace = spec.termination_grace_period_seconds
+    stable_spread = _without_own_values(spread, workload.template.metadata.labels or {})
+    return Revision(
+        release,
+        setup=_hash(*facts, *spread, grace),
+        stable_setup=_hash(*facts, stable_spread, grace, spec.resources or None),
+    )
+
+
+def _hash(*facts: object) -> str:
+    return hashlib.sha256(msgspec.json.encode(facts, order="deterministic")).hexdigest()[:8]
+
+
+def _without_own_values(part: object, labels: Mapping[str, str]) -> object:
+    """Rewrite each ``labelSelector`` within a part of a manifest, for a pod with ``labels``."""
+    if isinstance(part, list | tuple):
+        return [_without_own_values(item, labels) for item in part]
+    if not isinstance(part, dict):
+        return part
+    return {
+        key: (_mask_selector if key == "labelSelector" else _without_own_values)(value, labels)
+        for key, value in part.items()
+    }
+
+
+def _mask_selector(selector: object, labels: Mapping[str, str]) -> object:
+    """Replace each value that is the pod's own by True, since a chart changes both at once.
+
+    Other values stay, so that it is a new setup if a selector begins or ceases to match the pod.
+    """
+    try:
+        parsed = msgspec.convert(selector, _Selector)
+    except msgspec.ValidationError:  # absent, or from a file that no API server has checked
+        return selector
+    rules = [(key, "In", (value,)) for key, value in sorted((parsed.match_labels or {}).items())]
+    return [
+        (key, operator, [value == labels.get(key) or value for value in values or ()])
+        for key, operator, values in (*rules, *map(astuple, parsed.match_expressions or ()))
+    ]
 
 
 def possible_proxy(workload: Workload) -> str | None:
@@ -152,7 +202,19 @@ def _selects_release(term: Mapping[str, Any]) -> bool:
 
 def has_new_setup(then: Revision, now: Revision) -> bool:
     """Whether the setup has changed. An unknown one counts as unchanged."""
+    if then.stable_setup and now.stable_setup:
+        return then.stable_setup != now.stable_setup
     return bool(then.setup and now.setup) and then.setup != now.setup
+
+
+def has_same_setup(then: Revision, now: Revision) -> bool:
+    """Whether two setups are the same, or both unknown."""
+    return bool(then.setup) == bool(now.setup) and not has_new_setup(then, now)
+
+
+def has_new_release(then: Revision, now: Revision) -> bool:
+    """Whether the release has changed. An unknown one counts as unchanged."""
+    return bool(releases_since(then.release, now.release))
 
 
 def releases_since(then: str, now: str) -> int | None:

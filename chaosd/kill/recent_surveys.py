@@ -82,6 +82,7 @@ def _remember(candidate: Candidate) -> _Remembered:
         annotations=_NO_ANNOTATIONS if actions is None else {ACTIONS: actions},
         release=candidate.release,
         setup=candidate.setup,
+        stable_setup=candidate.stable_setup,
         chart=candidate.chart,
         created=candidate.created,
     )

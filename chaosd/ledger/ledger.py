@@ -252,6 +252,9 @@ class Revision(Struct, frozen=True, array_like=True):
     """Identifies the workload's release."""
     setup: str = ""
     """A hash of the settings that decide how it recovers, such as its probes."""
+    stable_setup: str = ""
+    """A better hash of the same, which a version label doesn't change. It decides if both of two
+    revisions have it."""
 
 
 UNKNOWN = Revision()
@@ -637,6 +640,9 @@ class Ledger(Struct, frozen=True, rename="camel"):
     """Placebo runs. They are kept apart from ``intents``, and count in no limit."""
     forgiven: dict[str, _Seconds] = field(default_factory=dict)
     """When a person last forgave a workload, in Unix seconds, by :func:`workload_hash`."""
+    withdrawn: dict[str, tuple[_Seconds, ...]] = field(default_factory=dict)
+    """When a person withdrew a workload's failures from the report, oldest first, by the same key.
+    Whoever forgave it with an older chaosd didn't ask for that."""
     days: dict[date, Tally] = field(default_factory=dict)
     """The kills per day that format 3 counted. Later kills are in the history."""
     began: _Time | None = None

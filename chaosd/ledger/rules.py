@@ -102,6 +102,8 @@ from chaosd.schedule.times import EVERY_WORKLOAD, Slot, intent_id
 
 REQUEST_LIFETIME = timedelta(seconds=60)
 """How long a person's request waits for the leader."""
+_MAX_WITHDRAWALS = 5
+"""Of one workload. The failures of a dropped one count as withdrawn by the next."""
 _FORGIVEN_KEPT = timedelta(days=90)
 _DAYS_KEPT = timedelta(days=400)
 _STEPS_KEPT = 10
@@ -538,7 +540,15 @@ def forgive(ledger: Ledger, workload: str, who: str, now: datetime) -> Ledger | 
         ledger = record_verdict(
             note_seen(ledger, intent.id, note), intent.id, Verdict.FORGIVEN, now
         )
-    return note_forgiven(ledger, workload, now)
+    return withdraw_failures(ledger, workload, now)
+
+
+def withdraw_failures(ledger: Ledger, workload: str, now: datetime) -> Ledger:
+    """Forgive a workload, and withdraw its failures until ``now`` from the report."""
+    key = workload_hash(workload)
+    times = sorted({*ledger.withdrawn.get(key, ()), _unix_seconds(now)})
+    withdrawn = ledger.withdrawn | {key: tuple(times[-_MAX_WITHDRAWALS:])}
+    return note_forgiven(replace(ledger, withdrawn=withdrawn), workload, now)
 
 
 def note_forgiven(ledger: Ledger, workload: str, now: datetime) -> Ledger:
@@ -622,6 +632,11 @@ def prune(ledger: Ledger, now: datetime, keep: timedelta, needs: Needs | None = 
         outcomes=outcomes,
         resumed=resumed if resumed and resumed.at > horizon else None,
         forgiven={key: at for key, at in ledger.forgiven.items() if at > forgiven_since},
+        withdrawn={
+            key: times
+            for key, times in ledger.withdrawn.items()
+            if max(times, default=0) > forgiven_since
+        },
         days={day: tally for day, tally in ledger.days.items() if day >= first_day},
         requests={
             key: request

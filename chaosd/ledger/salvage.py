@@ -90,6 +90,9 @@ def salvage(text: str) -> Salvage:
     forgiven = reader.read_section("forgiven", dict[str, int]) or {}
     with suppress(ValueError):
         ledger = replace(ledger, forgiven=msgspec.convert({"forgiven": forgiven}, Ledger).forgiven)
+    withdrawn = {"withdrawn": reader.read_section("withdrawn", dict[str, list[int]]) or {}}
+    with suppress(ValueError):
+        ledger = replace(ledger, withdrawn=msgspec.convert(withdrawn, Ledger).withdrawn)
     reader.lost += [f"the start of {name}" for name in _SECTIONS if reader.find(name) is None]
     return Salvage(bound_ledger(ledger), tuple(dict.fromkeys(reader.lost)))
 
@@ -116,6 +119,7 @@ def merge(ledger: Ledger, earlier: Ledger) -> Ledger:
         last_dry_kills=earlier.last_dry_kills | ledger.last_dry_kills,
         gap_days=earlier.gap_days | ledger.gap_days,
         forgiven=earlier.forgiven | ledger.forgiven,
+        withdrawn=earlier.withdrawn | ledger.withdrawn,
         days=earlier.days | ledger.days,
         losses=earlier.losses | ledger.losses,
         unblamed_losses=earlier.unblamed_losses | ledger.unblamed_losses,

@@ -11,6 +11,7 @@ from typing import Any, ClassVar, Protocol
 
 from msgspec import Struct, field
 from msgspec.structs import replace
+from msgspec.structs import replace
 
 from chaosd.actions import facts_of_step
 from chaosd.config.model import Configuration, Policy
@@ -63,6 +64,19 @@ class Candidate(Struct, frozen=True):
     """When the workload was created; None if that is unknown."""
     possible_proxy: str | None = None
     """A container that may be in front of its application. Only set along with ``setup``."""
+    stable_setup: str = ""
+    """``Revision.stable_setup`` of the workload. Only set along with ``setup``."""
+
+    @property
+    def revision(self) -> Revision:
+        """Its release and its setup, as far as the survey has read them."""
+        return Revision(self.release, self.setup, self.stable_setup)
+
+    def with_revision(self, revision: Revision) -> Candidate:
+        """Return the candidate with the release and the setup of ``revision``."""
+        return replace(
+            self, release=revision.release, setup=revision.setup, stable_setup=revision.stable_setup
+        )
 
 
 class Impact(Struct, frozen=True, rename="camel"):

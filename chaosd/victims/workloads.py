@@ -384,8 +384,7 @@ class Survey:
         """Add the revision of a custom object, if the policy's draw depends on it."""
         if custom.reasons or not self._rules.policy.goes_by_results:
             return custom
-        revision = self._custom_revisions.read(custom.workload)
-        return replace(custom, release=revision.release, setup=revision.setup)
+        return custom.with_revision(self._custom_revisions.read(custom.workload))
 
     def _judge_unseen(
         self, workloads: Iterable[Workload], *, pods_opted_in: bool = False
@@ -528,6 +527,7 @@ def candidate_of(
         tuple(parse_own_windows(text, zone) for text in windows if text is not None),
         revision.release,
         setup=revision.setup,
+        stable_setup=revision.stable_setup,
         namespace_rate=namespace.rate if namespace else {},
         chart=chart_of(workload) if rules.policy.goes_by_results else None,
         created=None if workload.created == LONG_AGO else workload.created,
