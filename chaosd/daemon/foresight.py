@@ -58,7 +58,7 @@ def read_best_result(
     else:
         subject = _subject_of(target, scope, workload, pods, examined.victim.name)
         subject = replace(subject, why_blind=own_side.why_blind, origin=own_side.origin)
-        subject = own_side.with_refuted(replace(subject, setup=examined.revision.setup))
+        subject = own_side.with_refuted(replace(subject, revision=examined.revision))
         door = listed_doors(scope.configuration, lambda: hosts_to_leave_alone(refusals, scope.now))
         try:
             case = read_best_case(api, policy, subject, door)

@@ -175,6 +175,7 @@ def _assess_if_recovered(kill: Kill, workload: str, shown: Shown) -> WorkloadAss
     keeps_data = kill.keeps_data(workload)
     checks = build_checks(workload, kill.kind, shown, is_own=is_own, keeps_data=keeps_data)
     measurement = weigh(checks)
+    check = measurement.checks.result
     return WorkloadAssessment(
         workload=workload,
         at=kill.at,
@@ -183,7 +184,7 @@ def _assess_if_recovered(kill: Kill, workload: str, shown: Shown) -> WorkloadAss
         recovered=kill.verdict == Verdict.RECOVERED,
         stayed_down=is_own and kill.verdict == Verdict.NOT_RECOVERED,
         measurement=measurement,
-        revision=kill.revision if is_own else Revision(setup=measurement.checks.result.setup),
+        revision=kill.revision if is_own else Revision("", check.setup, check.stable_setup),
         seconds=kill.seconds if is_own else None,
         why=kill.why if is_own else "",
         shown=shown if is_own else Shown(),

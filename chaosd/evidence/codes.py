@@ -33,6 +33,17 @@ class Explains(Enum):
     """Those while an evicted pod stops. The fix is a ``preStop`` sleep."""
 
 
+class FixPlace(Enum):
+    """Where the fix of a failure lies, and so what must change before a pass ends it."""
+
+    SETUP = auto()
+    """In the manifest, or nobody knows where."""
+    RELEASE = auto()
+    """It may lie in an image or a configuration file, so a new release earns one retest."""
+    CLUSTER = auto()
+    """Outside the workload, which needn't change."""
+
+
 class WeaknessFacts(Struct, frozen=True, kw_only=True):
     """What chaosd knows about one kind of weakness."""
 
@@ -47,6 +58,7 @@ class WeaknessFacts(Struct, frozen=True, kw_only=True):
     """The page in docs/ that says more."""
     retest: Retest
     explains: Explains = Explains.NOTHING
+    fix_place: FixPlace = FixPlace.SETUP
     ruled_out_with: str | None = None
     """Another weakness whose code in ``Shown.passed`` rules out this one too."""
     hidden_cost: str | None = None
@@ -121,6 +133,7 @@ CUTS_REQUESTS = _add(
         meaning="A request in flight lost its connection or got a 5xx.",
         page="shutdown.md#how-to-stop-gracefully",
         retest=Retest.RULES_IT_OUT,
+        fix_place=FixPlace.RELEASE,
         hidden_cost="slow requests were cut off",
     )
 )
@@ -132,6 +145,7 @@ CLOSES_WITHOUT_GOAWAY = _add(
         meaning="The pod closed a gRPC connection without GOAWAY.",
         page="shutdown.md#grpc",
         retest=Retest.RULES_IT_OUT,
+        fix_place=FixPlace.RELEASE,
         hidden_cost="gRPC connections were closed without warning",
     )
 )
@@ -144,6 +158,7 @@ READY_TOO_EARLY = _add(
         " returned its proxy's errors for a second or more.",
         page="shutdown.md#other-fixes",
         retest=Retest.RULES_IT_OUT,
+        fix_place=FixPlace.RELEASE,
         explains=Explains.FAILURES,
     )
 )
@@ -155,6 +170,7 @@ IGNORES_SIGTERM = _add(
         meaning="A container was killed when its grace period ended (exit code 137).",
         page="shutdown.md#other-fixes",
         retest=Retest.RULES_IT_OUT,
+        fix_place=FixPlace.RELEASE,
     )
 )
 PRE_STOP_USES_GRACE_PERIOD = _add(
@@ -188,6 +204,7 @@ DROPS_WORK = _add(
         " ruled out.",
         page="shutdown.md#workers",
         retest=Retest.RULES_IT_OUT,
+        fix_place=FixPlace.RELEASE,
     )
 )
 BALANCER_LAGS = _add(
@@ -237,6 +254,7 @@ CALLER_STAYS = _add(
         meaning="A real client kept sending to a frozen pod on its open connection.",
         page="report.md#a-callers-fix",
         retest=Retest.FOLLOWS_OWN_RULE,
+        fix_place=FixPlace.RELEASE,
     )
 )
 LIVENESS_NEEDS_DEPENDENCY = _add(
@@ -247,6 +265,7 @@ LIVENESS_NEEDS_DEPENDENCY = _add(
         meaning="The liveness probe restarted a pod that was cut off from a dependency.",
         page="cut.md#the-result",
         retest=Retest.RULES_IT_OUT,
+        fix_place=FixPlace.RELEASE,
     )
 )
 HANGS_WHILE_READY = _add(
@@ -257,6 +276,7 @@ HANGS_WHILE_READY = _add(
         meaning="During a cut, a request took 5 seconds or more while the pod was Ready.",
         page="cut.md#the-result",
         retest=Retest.RULES_IT_OUT,
+        fix_place=FixPlace.RELEASE,
     )
 )
 STAYS_BROKEN = _add(
@@ -267,6 +287,7 @@ STAYS_BROKEN = _add(
         meaning="The pod didn't recover in time after a cut had ended.",
         page="cut.md#the-result",
         retest=Retest.PASSES,
+        fix_place=FixPlace.RELEASE,
     )
 )
 FAILS = _add(
@@ -277,6 +298,7 @@ FAILS = _add(
         meaning="After an eviction, your gateway or mesh counted clearly more errors than before.",
         page="traffic.md",
         retest=Retest.RULES_IT_OUT,
+        fix_place=FixPlace.RELEASE,
         hidden_cost="real traffic had errors",
     )
 )
@@ -299,6 +321,7 @@ LOSES_DATA = _add(
         " acknowledged.",
         page="runbooks/ChaosdDataLost.md",
         retest=Retest.PASSES,
+        fix_place=FixPlace.RELEASE,
     )
 )
 LONG_OUTAGE = _add(
@@ -309,6 +332,7 @@ LONG_OUTAGE = _add(
         meaning="The witness saw an outage beyond its tolerance.",
         page="witness.md",
         retest=Retest.PASSES,
+        fix_place=FixPlace.RELEASE,
     )
 )
 SLOW_FAILOVER = _add(
@@ -319,6 +343,7 @@ SLOW_FAILOVER = _add(
         meaning="The workload had no leader for too long.",
         page="leaders.md#the-failover",
         retest=Retest.PASSES,
+        fix_place=FixPlace.RELEASE,
     )
 )
 NOT_RECOVERED = _add(
@@ -329,6 +354,17 @@ NOT_RECOVERED = _add(
         meaning="The pods weren't Ready again by the policy's `deadline`.",
         page="runbooks/ChaosdNotRecovered.md",
         retest=Retest.PASSES,
+    )
+)
+NO_CAPACITY = _add(
+    WeaknessFacts(
+        code="noCapacity",
+        problem="The cluster lacks capacity for its new pod",
+        fix="Add capacity on nodes that the pod may use",
+        meaning="The scheduler had found no node for the new pod by the policy's `deadline`.",
+        page="runbooks/ChaosdNotRecovered.md",
+        retest=Retest.PASSES,
+        fix_place=FixPlace.CLUSTER,
     )
 )
 NOT_SERVED = _add(

@@ -14,7 +14,7 @@ from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.measurement import weigh
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.workload_assessment import WorkloadAssessment
-from chaosd.history.revision import has_new_setup
+from chaosd.history.revision import has_new_setup, has_same_setup
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.proxied import Proxied, Reach
 from chaosd.ledger.shown import Method
@@ -23,24 +23,31 @@ from chaosd.ledger.shown import Method
 class ProxyDoubts:
     """What the kills of one workload, oldest first and each with its setup, saw of its proxy."""
 
-    def __init__(self, seen: Iterable[tuple[str, Proxied | None]]) -> None:
-        self._fronts: dict[str, str] = {}
-        self._refuted: dict[str, set[str]] = {}
-        for setup, proxied in seen:
+    def __init__(self, seen: Iterable[tuple[Revision, Proxied | None]]) -> None:
+        self._fronts: dict[Revision, str] = {}
+        self._reaches: dict[tuple[Revision, str], Reach] = {}  # by request, the newest last
+        for revision, proxied in seen:
             if proxied is None:
                 continue
+            setup = replace(revision, release="")
             if proxied.container:
                 self._fronts[setup] = proxied.container
-            if proxied.request and proxied.reach is Reach.REFUTED:
-                self._refuted.setdefault(setup, set()).add(proxied.request)
-            elif proxied.request and proxied.reach is Reach.SHOWN:
-                self._refuted.get(setup, set()).discard(proxied.request)
+            if proxied.request and proxied.reach in (Reach.REFUTED, Reach.SHOWN):
+                self._reaches.pop((setup, proxied.request), None)
+                self._reaches[setup, proxied.request] = proxied.reach
 
-    def refuted_requests(self, setup: str) -> frozenset[str]:
+    def refuted_requests(self, setup: Revision) -> frozenset[str]:
         """The hashes of the requests that the proxy answers by itself."""
-        return frozenset(self._refuted.get(setup, ()))
+        newest = {
+            request: reach
+            for (then, request), reach in self._reaches.items()
+            if has_same_setup(then, setup)
+        }
+        return frozenset(request for request, reach in newest.items() if reach is Reach.REFUTED)
 
-    def correct(self, setup: str, method: Method | None, proxied: Proxied | None) -> Proxied | None:
+    def correct(
+        self, setup: Revision, method: Method | None, proxied: Proxied | None
+    ) -> Proxied | None:
         """What a pass by ``method`` really reached; None if it stands."""
         if method is None:
             return None
@@ -48,7 +55,8 @@ class ProxyDoubts:
         if proxied:
             return replace(proxied, reach=Reach.DISCREDITED) if proxied.request in refuted else None
         # Earlier releases saw no proxy, took its probe for the application's, and stored no path.
-        front = self._fronts.get(setup)
+        fronts = (name for then, name in self._fronts.items() if has_same_setup(then, setup))
+        front = next(fronts, None)
         if method is Method.PATH:
             return Proxied(Reach.DISCREDITED, front) if refuted else None
         return Proxied(Reach.NO_REQUEST, front) if front else None
@@ -73,9 +81,9 @@ def without_false_passes(assessments: list[WorkloadAssessment]) -> list[Workload
     if not any(map(proxy_of, assessments)):
         return assessments
     in_order = sorted(assessments, key=lambda assessed: assessed.at)
-    doubts = ProxyDoubts((assessed.revision.setup, proxy_of(assessed)) for assessed in in_order)
+    doubts = ProxyDoubts((assessed.revision, proxy_of(assessed)) for assessed in in_order)
     return [
-        _corrected(each, doubts.correct(each.revision.setup, method_of_pass(each), proxy_of(each)))
+        _corrected(each, doubts.correct(each.revision, method_of_pass(each), proxy_of(each)))
         for each in assessments
     ]
 

@@ -12,8 +12,12 @@ from chaosd.evidence.checks.combined import CombinedChecks
 from chaosd.evidence.codes import (
     CALLER_STAYS,
     LOSES_DATA,
+    NO_CAPACITY,
     NO_READY_ENDPOINT,
     NOT_RECOVERED,
+    NOT_SERVED,
+    Explains,
+    FixPlace,
     Retest,
     facts_of_weakness,
 )
@@ -24,8 +28,10 @@ from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.survival import allows_harsher_kill, has_survived
 from chaosd.evidence.witness import describe_outage, describe_writes, witness_weaknesses
 from chaosd.history.kinds import nouns
+from chaosd.history.revision import has_new_setup
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
+from chaosd.ledger.no_node import has_found_no_node
 from chaosd.ledger.shown import Served, Shown, Weakness
 from chaosd.ledger.verbs import from_dependency
 from chaosd.ledger.witnessed import Witnessed
@@ -152,10 +158,33 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
         if self.has_lost_data:
             return LOSES_DATA
         if self.stayed_down:
-            return NOT_RECOVERED
+            return self.recovery_code
         if self.failures:
             return self.failures[0].code
         return self.checks.main.failure_code
+
+    @property
+    def recovery_code(self) -> str:
+        """The weakness code under which it is reported if it stayed down."""
+        return NO_CAPACITY if has_found_no_node(self.why) else NOT_RECOVERED
+
+    @property
+    def causes(self) -> tuple[Weakness, ...]:
+        """The weaknesses of this kill that can explain why test requests failed."""
+        if not self.failed or self.failure_code != NOT_SERVED:
+            return ()
+        return tuple(
+            weakness
+            for weakness in self.stored_weaknesses
+            if facts_of_weakness(weakness.code).explains is not Explains.NOTHING
+        )
+
+    @property
+    def fix_place(self) -> FixPlace:
+        """Where the fix of its failure lies. If its causes differ, the setup has to change."""
+        codes = [cause.code for cause in self.causes] or [self.failure_code]
+        places = {facts_of_weakness(code).fix_place for code in codes}
+        return places.pop() if len(places) == 1 else FixPlace.SETUP
 
     @property
     def result(self) -> str:
@@ -177,7 +206,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
 
 
 def since_last_change(
-    assessments: Iterable[WorkloadAssessment], setup: str
+    assessments: Iterable[WorkloadAssessment], setup: Revision = UNKNOWN
 ) -> list[WorkloadAssessment]:
     """The assessments that still count for a workload with this setup, newest first.
 
@@ -187,17 +216,17 @@ def since_last_change(
 
 
 def by_setup(
-    assessments: Iterable[WorkloadAssessment], setup: str
-) -> Iterator[tuple[str, list[WorkloadAssessment]]]:
+    assessments: Iterable[WorkloadAssessment], setup: Revision = UNKNOWN
+) -> Iterator[tuple[Revision, list[WorkloadAssessment]]]:
     """Split assessments at each change of setup, newest first.
 
     The present ``setup`` may have none.
     """
     same: list[WorkloadAssessment] = []
     for assessment in sorted(assessments, key=lambda assessment: assessment.at, reverse=True):
-        if setup and assessment.revision.setup not in ("", setup):
+        if has_new_setup(assessment.revision, setup):
             yield setup, same
             same = []
-        setup = assessment.revision.setup or setup
+        setup = assessment.revision if assessment.revision.setup else setup
         same.append(assessment)
     yield setup, same

@@ -55,7 +55,7 @@ from chaosd.kill.track_record import TrackRecord, TrackRecords
 from chaosd.kill.witness_check import WitnessCheck
 from chaosd.kill.witness_losses import store_losses
 from chaosd.ledger.bounds import long_name_reasons
-from chaosd.ledger.ledger import Intent, Ledger, Request, Step, Undo
+from chaosd.ledger.ledger import Intent, Ledger, Request, Revision, Step, Undo
 from chaosd.ledger.rules import Refusal, action_id, answer_request, not_leading, reserve
 from chaosd.ledger.store import LedgerUnusable, LedgerVersion, full_reasons
 from chaosd.reasons import Code, Reason, Reasons
@@ -309,17 +309,17 @@ class Attempt:
                 name = str(candidate.workload)
                 reasons = reasons or self._record.reasons(candidate)
                 reasons = reasons or self._pretest.reasons(ledger, name, now)
-                reasons = reasons or self._spare_reasons((name,), candidate.setup)
+                reasons = reasons or self._spare_reasons((name,), candidate.revision)
             exclusions.note(reasons)
             if not reasons:
                 yield candidate
 
-    def _spare_reasons(self, workloads: Sequence[str], setup: str = "") -> Reasons:
+    def _spare_reasons(self, workloads: Sequence[str], revision: Revision | None = None) -> Reasons:
         """Return a reason for each workload that is known not to survive the policy's action."""
         if self._sparing.is_empty:
             return ()
         return self._sparing.reasons(
-            self._context.targets[TargetKind.POD], self._scope(), workloads, setup
+            self._context.targets[TargetKind.POD], self._scope(), workloads, revision or Revision()
         )
 
     def _kill_one(self, drawn: Sequence[Candidate], seed: str) -> AttemptResult:
@@ -409,7 +409,9 @@ class Attempt:
         if examined.reasons:
             return examined
         # These may have changed since the survey.
-        current = replace(workload, setup=examined.revision.setup, annotations=examined.annotations)
+        current = replace(
+            workload.with_revision(examined.revision), annotations=examined.annotations
+        )
         reasons = self._record.reasons(current) or self._spare_reasons(examined.impact.workloads)
         examined = replace(examined, reasons=reasons)
         ledger = self._context.store.newest().ledger
@@ -433,7 +435,7 @@ class Attempt:
             subjects = drained_subjects(pod_target, self._scope(), examined.impact)
         elif allows_measuring(workload.annotations):
             subject = measured_subject(self._target, self._scope(), workload, pods, victim.name)
-            subjects = (replace(subject, setup=examined.revision.setup),)
+            subjects = (replace(subject, revision=examined.revision),)
         else:
             subjects = ()
         if not subjects:

@@ -17,7 +17,7 @@ from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SHUTDOWN_PROBE, SLOW_PATH, read_keys
 from chaosd.k8s.owner_values import parse_switch
 from chaosd.k8s.pods import Pod
-from chaosd.ledger.ledger import Intent, Victim
+from chaosd.ledger.ledger import UNKNOWN, Intent, Revision, Victim
 from chaosd.ledger.shown import CheckCause, DoorResult, ServiceCheck, Shown
 from chaosd.reasons import Code, Reasons
 from chaosd.victims.opt_in import ErrorVeto, ignored_keys
@@ -63,7 +63,7 @@ class Subject(Struct, frozen=True):
     silent: bool = False
     path: str | None = None
     requests: bool = False
-    setup: str = ""
+    revision: Revision = UNKNOWN
     freezes: bool = False
     read_consent: Callable[[], Consent] = Consent
     slow_path: str | None = None
@@ -85,6 +85,10 @@ class Subject(Struct, frozen=True):
     has_sidecars: bool = False
     refuted: frozenset[str] = frozenset()
     """The hashes of the requests that its proxy was seen to answer by itself."""
+
+    @property
+    def setup(self) -> str:
+        return self.revision.setup
 
 
 class DoorPlan(Struct, frozen=True):
@@ -216,7 +220,7 @@ def measured_subject(
         path=settings.get(CHECK_PATH),
         service=settings.get(CHECK_SERVICE),
         requests=policy.service_check == "requests",
-        setup=workload.setup,
+        revision=workload.revision,
         freezes=facts_of(policy.action).hangs,
         read_consent=partial(_read_consent, pod_target, scope, workload.workload),
         read_sibling=partial(_read_consent, pod_target, scope),

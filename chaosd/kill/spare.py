@@ -9,6 +9,7 @@ from msgspec import Struct, field
 from chaosd.actions import facts_of
 from chaosd.calls import CallFailed
 from chaosd.config.model import BudgetMode, Policy, TargetKind
+from chaosd.evidence.codes import FixPlace
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.selection.caller_retests import CallerRetests, Retest
 from chaosd.evidence.selection.known_failures import (
@@ -16,18 +17,18 @@ from chaosd.evidence.selection.known_failures import (
     LastResult,
     failures_among,
     last_results,
-    open_failures,
 )
 from chaosd.evidence.stuck_callers import PastFreeze, StuckCallers, summarize_freeze
 from chaosd.history.kinds import intended_kind
 from chaosd.history.records import Kill
+from chaosd.history.revision import has_new_setup
 from chaosd.history.store import HistoryStore
 from chaosd.interfaces import Clock
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.history_cache import HistoryCache, PieceCache
 from chaosd.kill.measurement_plan import read_named_workload
 from chaosd.ledger.failure_kind import Extent, FailureKind
-from chaosd.ledger.ledger import Ledger, workload_hash
+from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision, workload_hash
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.target import Scope, Target
 
@@ -53,13 +54,18 @@ class Sparing(Struct, frozen=True):
         return not (self.failures or self.callers.stuck.callers)
 
     def reasons(
-        self, pod_target: Target, scope: Scope, workloads: Sequence[str], setup: str = ""
+        self,
+        pod_target: Target,
+        scope: Scope,
+        workloads: Sequence[str],
+        revision: Revision = UNKNOWN,
     ) -> Reasons:
         """Return why these workloads are spared. See :func:`spare_reasons`. Raises CallFailed."""
         stays = [stay for name in dict.fromkeys(workloads) for stay in self.callers.sparing(name)]
-        reasons = spare_reasons(self.failures, pod_target, scope, workloads, setup)
+        reasons = spare_reasons(self.failures, pod_target, scope, workloads, revision)
         for stay in stays:
-            if _has_changed(pod_target, scope, stay.backend, stay.freeze.revision.setup, setup):
+            then = stay.freeze.revision
+            if has_new_setup(then, _read_revision(pod_target, scope, stay.backend, then, revision)):
                 continue
             if advice := self._advise_on_caller(pod_target, scope, stay.caller):
                 seen = stay.describe(scope.configuration.windows.zone)
@@ -92,7 +98,7 @@ def _read_release(pod_target: Target, scope: Scope, caller: str) -> str | None:
 
 
 class _Stored(Struct, frozen=True):
-    failures: Failures
+    results: Sequence[LastResult]
     freezes: Sequence[PastFreeze]
 
 
@@ -120,15 +126,15 @@ class KnownFailures:
 
     def open(self, ledger: Ledger, zone: str) -> Failures:
         """Return the failures of the last 90 days that nobody has forgiven. Raises CallFailed."""
-        stored = self._stored.get(ledger, lambda: self._read(zone)).failures
-        recent = open_failures(filter(None, map(Kill.of, ledger.all_intents())), zone)
+        stored = self._stored.get(ledger, lambda: self._read(zone)).results
+        recent = last_results(filter(None, map(Kill.of, ledger.all_intents())), zone)
         oldest = self._clock.now() - EVIDENCE_SPAN
-        return {
-            (workload, kind): failure
-            for (workload, kind), failure in {**stored, **recent}.items()
-            if failure.at > oldest
-            and failure.at.timestamp() >= ledger.forgiven.get(workload_hash(workload), 0)
-        }
+        return failures_among(
+            result
+            for result in (*stored, *recent)
+            if result.at > oldest
+            and result.at.timestamp() >= ledger.forgiven.get(workload_hash(result.workload), 0)
+        )
 
     def stuck_callers(self, ledger: Ledger, zone: str) -> CallerRetests:
         """Return the callers that stayed on frozen pods in the last 90 days. Raises CallFailed."""
@@ -142,8 +148,10 @@ class KnownFailures:
         pieces = self._pieces.get(zone) or PieceCache(lambda kills: _summarize(kills, zone))
         self._pieces = {zone: pieces}
         summaries = pieces.read(self._history)
+        results = [each for each in summaries if isinstance(each, LastResult)]
+        failed = failures_among(results)
         return _Stored(
-            failures_among(each for each in summaries if isinstance(each, LastResult)),
+            [result for result in results if (result.workload, result.kind) in failed],
             [each for each in summaries if isinstance(each, PastFreeze)],
         )
 
@@ -156,23 +164,34 @@ class KnownFailures:
 
 
 def spare_reasons(
-    failures: Failures, pod_target: Target, scope: Scope, workloads: Iterable[str], setup: str = ""
+    failures: Failures,
+    pod_target: Target,
+    scope: Scope,
+    workloads: Iterable[str],
+    revision: Revision = UNKNOWN,
 ) -> Reasons:
     """Return a reason for each workload that didn't survive this failure and hasn't changed.
 
-    A workload is read unless its ``setup`` is given. Raises CallFailed.
+    A workload is read unless its ``revision`` is given. Raises CallFailed.
     """
     return tuple(
         Reason(Code.NOT_SURVIVED, f"{name} {failure.summary}. {_advise(name, failure)}")
         for name in dict.fromkeys(workloads)
         for failure in _repeated_by(scope.policy, failures, name)
-        if not _has_changed(pod_target, scope, name, failure.setup, setup)
+        if not failure.may_be_fixed_in(
+            _read_revision(pod_target, scope, name, failure.revision, revision)
+        )
     )
 
 
 def _advise(workload: str, failure: Failure) -> str:
-    """Without the setup that failed, chaosd can't see a fix."""
-    return f"Fix it, {'or' if failure.setup else 'then'} run chaosd forgive {workload}"
+    """Say how a spared workload gets a retest. Without its old setup, chaosd sees no fix."""
+    command = f"chaosd forgive {workload}"
+    if failure.fix_place is FixPlace.CLUSTER:
+        return f"Once a node has room for it, run {command}"
+    if failure.fix_place is FixPlace.RELEASE and failure.is_retested:
+        return f"The retest of a new release has confirmed no fix. For another, run {command}"
+    return f"Fix it, {'or' if failure.revision.setup else 'then'} run {command}"
 
 
 def _repeated_by(policy: Policy, failures: Failures, workload: str) -> Iterator[Failure]:
@@ -194,13 +213,11 @@ def _repeated_by(policy: Policy, failures: Failures, workload: str) -> Iterator[
             yield failure
 
 
-def _has_changed(
-    pod_target: Target, scope: Scope, workload: str, failed_setup: str, setup: str
-) -> bool:
-    """Whether the workload's setup changed since the failure. False if unknown, as for a node."""
-    if not failed_setup or not WorkloadKey.parse(workload).namespace:
-        return False
-    if setup:
-        return setup != failed_setup
-    setups = {candidate.setup for candidate in read_named_workload(pod_target, scope, workload)}
-    return bool(setups - {"", failed_setup})
+def _read_revision(
+    pod_target: Target, scope: Scope, workload: str, failed: Revision, known: Revision
+) -> Revision:
+    """Read a workload's revision, unless it is ``known`` or can't be compared, as for a node."""
+    if known.setup or not failed.setup or not WorkloadKey.parse(workload).namespace:
+        return known
+    candidates = read_named_workload(pod_target, scope, workload)
+    return next((candidate.revision for candidate in candidates if candidate.setup), UNKNOWN)

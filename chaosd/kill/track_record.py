@@ -24,7 +24,7 @@ from chaosd.k8s.owner_values import parse_list
 from chaosd.kill.history_cache import HistoryCache, PieceCache
 from chaosd.kill.measurement_plan import Subject
 from chaosd.kill.survey import ReadCandidates, read_candidates
-from chaosd.ledger.ledger import Ledger, Revision
+from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.draw import lowest
@@ -55,11 +55,10 @@ class TrackRecord:
             return ()
         kills = self._past.of_workload(str(candidate.workload))
         is_asked = self._policy.action in parse_list(candidate.annotations.get(ACTIONS, ""))
-        revision = _revision(candidate)
         return unearned_reasons(
             self._policy,
             kills,
-            revision,
+            candidate.revision,
             self._now,
             is_asked=is_asked,
             possible_proxy=candidate.possible_proxy,
@@ -82,13 +81,13 @@ class TrackRecord:
 
         def noting_retests() -> Iterator[Candidate]:
             for candidate in eligible:
-                change = turns.possible_fix(str(candidate.workload), _revision(candidate))
+                change = turns.possible_fix(str(candidate.workload), candidate.revision)
                 if may_retest and change is not None:
                     retests[candidate.key] = candidate, change
                 yield candidate
 
         def place(candidate: Candidate) -> Sequence[float]:
-            return turns.place(str(candidate.workload), _revision(candidate), candidate.created)
+            return turns.place(str(candidate.workload), candidate.revision, candidate.created)
 
         def retest_place(candidate: Candidate) -> Sequence[float]:
             _, change = retests[candidate.key]
@@ -99,10 +98,6 @@ class TrackRecord:
         due = (candidate for candidate, _ in retests.values())
         first = lowest(due, seed, action_id, depth // 2, retest_place)
         return [*{candidate.key: candidate for candidate in (*first, *queue)}.values()][:depth]
-
-
-def _revision(candidate: Candidate) -> Revision:
-    return Revision(candidate.release, candidate.setup)
 
 
 class _Stored(Struct, frozen=True):
@@ -162,7 +157,7 @@ class TrackRecords:
             since = self._clock.now() - EVIDENCE_SPAN
             kills = read_past().of_workload(str(subject.workload))
             doubts = doubts_from(kill for kill in kills if kill.at >= since)
-            return replace(subject, refuted=doubts.refuted_requests(subject.setup))
+            return replace(subject, refuted=doubts.refuted_requests(subject.revision))
 
         return with_refuted
 

@@ -148,6 +148,8 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     """None without a proxy, and for a kill of an earlier release."""
     is_unproxied: bool = False
     """Whether the pod has several containers, and none is in front of the application."""
+    stable_setup: str = ""
+    """The ``stable_setup`` that goes with ``setup``."""
 
     @property
     def stops_at_proxy(self) -> bool:

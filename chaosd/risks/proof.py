@@ -36,7 +36,7 @@ def with_proof(
 
 
 def _proof(assessments: Sequence[WorkloadAssessment], revision: Revision, zone: str) -> str | None:
-    counted = since_last_change(assessments, revision.setup)
+    counted = since_last_change(assessments, revision)
     counts = [tally.summary for tally in tallies(counted, revision.release)]
     if not counts:
         was_tested = any(assessment.outcome.is_conclusive for assessment in assessments)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import sys
 from dataclasses import replace
@@ -38,6 +39,11 @@ from tests.support.scenes.troubles import STOP
 from tests.support.scenes.witnesses import DB, scene_of
 
 NODE = "general-1"
+
+
+def with_unknown_stable_setup(lines):
+    """A revision is an array, which can't leave out the hash that these releases lacked."""
+    return [re.sub(r'("revision":\["[^"]*","[^"]*")\]', r'\1,""]', line) for line in lines]
 
 
 def pool(cluster: Cluster) -> None:
@@ -145,7 +151,9 @@ def test_a_halt_ends_a_freeze_that_a_release_began() -> None:
 def test_the_history_of_a_release_opens_without_loss_and_is_added_to() -> None:
     kills, sums = (stored(f"history-1-657edd85-{name}.txt") for name in ("kills", "sums"))
     piece = read_piece(kills)
-    assert [msgspec.json.encode(kill).decode() for kill in piece.kills()] == list(piece.lines)
+    assert [
+        msgspec.json.encode(kill).decode() for kill in piece.kills()
+    ] == with_unknown_stable_setup(piece.lines)
 
     def fill(cluster: Cluster) -> None:
         scenarios.deployment(cluster, "shop", "web", 3, opt_in=True)
@@ -178,7 +186,7 @@ def test_the_history_of_a_release_opens_without_loss_and_is_added_to() -> None:
 def test_the_history_of_witnesses_and_cuts_opens_without_loss(name: str) -> None:
     piece = read_piece(stored(f"history-1-{name}.txt"))
     (kill,) = piece.kills()
-    assert [msgspec.json.encode(kill).decode()] == list(piece.lines)
+    assert [msgspec.json.encode(kill).decode()] == with_unknown_stable_setup(piece.lines)
 
 
 @pytest.mark.parametrize("release", [FOURTH, LATEST])

@@ -193,7 +193,7 @@ def test_a_weakness_is_found_patched_and_confirmed(tmp_path, code, fill):
         until(lambda: all(intent.closed_at for intent in kills.site.intents()))
         intents = sorted(kills.site.intents(), key=lambda intent: intent.reserved_at, reverse=True)
     assessed = [assess_intent(intent).workloads[WEB] for intent in intents]
-    assert [fixed.code for fixed in Progress(assessed, assessed[0].revision.setup).fixed] == [code]
+    assert [fixed.code for fixed in Progress(assessed, assessed[0].revision).fixed] == [code]
     if code == ORDER:
         texts = texts_of(next(intent for intent in intents if code in codes(intent.shown)))
         assert "Errors from its proxy" in texts["page"]

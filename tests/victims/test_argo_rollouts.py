@@ -9,6 +9,7 @@ from chaosd.evidence.selection.known_failures import Failure
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.spare import spare_reasons
 from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.ledger import UNKNOWN
 from chaosd.victims.pod.eviction import recheck_pod
 from chaosd.victims.pod.target import PodTarget
 from tests.support.intents import reserved
@@ -85,7 +86,7 @@ def test_the_deployment_can_refuse_measurements_but_consents_to_nothing(lab):
 
 
 def test_a_fix_ends_the_sparing_and_a_release_does_not(lab):
-    failure = Failure(lab.clock.now(), examine(lab).revision.setup, "failed", "web")
+    failure = Failure(lab.clock.now(), examine(lab).revision, "failed", "web")
     failures = {(PAY, FailureKind.EVICT): failure}
     question = failures, PodTarget(lab.reads), scope(lab, select=ROLLOUTS), [PAY]
     stable = {"key": "rollouts-pod-template-hash", "operator": "In", "values": ["6c9d"]}
@@ -103,7 +104,7 @@ def test_a_fix_ends_the_sparing_and_a_release_does_not(lab):
 
 
 def test_without_a_known_setup_a_fix_alone_is_not_said_to_help(lab):
-    failures = {(PAY, FailureKind.EVICT): Failure(lab.clock.now(), "", "failed", "web")}
+    failures = {(PAY, FailureKind.EVICT): Failure(lab.clock.now(), UNKNOWN, "failed", "web")}
     [reason] = spare_reasons(failures, PodTarget(lab.reads), scope(lab), [PAY])
     assert reason.detail.endswith(f"Fix it, then run chaosd forgive {PAY}")
 

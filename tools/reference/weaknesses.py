@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from chaosd.evidence.codes import WEAKNESSES, Explains, Retest, WeaknessFacts
+from chaosd.evidence.codes import WEAKNESSES, Explains, FixPlace, Retest, WeaknessFacts
 
 _RETESTS = {
     Retest.RULES_IT_OUT: "a kill that rules it out",
@@ -18,6 +18,7 @@ def markdown() -> str:
     rows = WEAKNESSES.values()
     return (Path(__file__).with_suffix(".md").read_text("utf-8")).format(
         rows="\n".join(map(_line, rows)),
+        in_release=", ".join(f"`{row.code}`" for row in rows if row.fix_place is FixPlace.RELEASE),
         causes=", ".join(f"`{row.code}`" for row in rows if row.explains is not Explains.NOTHING),
     )
 

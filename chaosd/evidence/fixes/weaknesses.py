@@ -7,13 +7,7 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from chaosd.evidence.assessment import Assessment
-from chaosd.evidence.codes import (
-    LOSES_DATA,
-    NOT_RECOVERED,
-    NOT_SERVED,
-    PROBE_FAILED,
-    facts_of_weakness,
-)
+from chaosd.evidence.codes import LOSES_DATA, NOT_SERVED, PROBE_FAILED, facts_of_weakness
 from chaosd.evidence.fixes.patches import is_patch
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import nouns
@@ -50,7 +44,7 @@ def fixes_of(workload: str, assessed: WorkloadAssessment) -> Iterator[Fix]:
     """Yield a fix for each weakness, and name a failure that no weakness explains."""
     weaknesses = list(assessed.weaknesses)
     if assessed.stayed_down:
-        down = Weakness(NOT_RECOVERED, assessed.why or CAUSE_UNKNOWN)
+        down = Weakness(assessed.recovery_code, assessed.why or CAUSE_UNKNOWN)
         weaknesses.insert(1 if assessed.has_lost_data else 0, down)
     elif assessed.failed and not weaknesses:
         weaknesses.append(Weakness(assessed.failure_code, f"it {assessed.result}"))

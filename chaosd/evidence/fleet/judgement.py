@@ -332,13 +332,13 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _P
     revision = running.workloads.get(workload, UNKNOWN)
     assessments = without_unsure_passes(past.of(workload), revision, profile.possible_proxy)
     older_kills = running.sums.get(workload)
-    counted = since_last_change(assessments, revision.setup)
+    counted = since_last_change(assessments, revision)
     by_action = tallies(counted, revision.release)
     conclusive = (assessment for assessment in assessments if assessment.outcome.is_conclusive)
     newest = max(conclusive, key=lambda assessment: assessment.at, default=None)
     typical, slowest = recovery_times(counted)
     last = datetime.fromtimestamp(older_kills.last, UTC) if older_kills else None
-    progress = Progress(assessments, revision.setup)
+    progress = Progress(assessments, revision)
     status = ServiceStatus.NEEDS_FIX if cascades else progress.status
     of_cascades = (ToFix(weakness.code, remedy=weakness.remedy) for weakness in cascades)
     expired = past.expired.get(workload, last)

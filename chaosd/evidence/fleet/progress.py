@@ -20,7 +20,7 @@ from chaosd.evidence.coverage import Blind
 from chaosd.evidence.fleet.obstacles import Unjudged, why_unjudged
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.workload_assessment import WorkloadAssessment, by_setup
-from chaosd.history.revision import has_new_setup, releases_since
+from chaosd.history.revision import has_new_setup, has_same_setup, releases_since
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import MAX_UNCHECKED, Method, Served, Weakness
@@ -186,7 +186,9 @@ def _blind_spots(assessment: WorkloadAssessment) -> frozenset[Blind]:
 class Progress:
     """Tracks a workload's findings and fixes, from its assessments and its present setup."""
 
-    def __init__(self, assessments: Iterable[WorkloadAssessment], setup: str) -> None:
+    def __init__(
+        self, assessments: Iterable[WorkloadAssessment], setup: Revision = UNKNOWN
+    ) -> None:
         self._open: dict[object, _Finding] = {}
         self._unconfirmed: dict[object, _Finding] = {}
         self._confirmed: dict[object, tuple[_Finding, WorkloadAssessment]] = {}
@@ -212,17 +214,18 @@ class Progress:
         is_unjudged = self.status is ServiceStatus.UNJUDGED
         return why_unjudged(self._newest) if is_unjudged and self._newest else None
 
-    def _begin(self, setup: str) -> None:
+    def _begin(self, setup: Revision) -> None:
         self._unconfirmed |= self._open
         self._open = {}
         self._unknown = {}
         self._best = ServiceStatus.UNTESTED
         # A rollback brings back what that setup showed.
         for key, (finding, retest) in [*self._confirmed.items()]:
-            if setup == finding.assessment.revision.setup != retest.revision.setup:
+            then = finding.assessment.revision
+            if has_same_setup(then, setup) and not has_same_setup(then, retest.revision):
                 self._open[key] = self._confirmed.pop(key)[0]
         for key, finding in [*self._unconfirmed.items()]:
-            if setup == finding.assessment.revision.setup:
+            if has_same_setup(finding.assessment.revision, setup):
                 self._open[key] = self._unconfirmed.pop(key)
 
     def _add(self, assessment: WorkloadAssessment) -> None:

@@ -2,40 +2,59 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from datetime import datetime
 from zoneinfo import ZoneInfo
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess
+from chaosd.evidence.codes import FixPlace
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import nouns
 from chaosd.history.records import Kill
+from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.ledger import Revision
 
 
 class Failure(Struct, frozen=True):
     """A kill that a workload didn't survive, or that hurt its callers until a probe ended it.
 
-    ``setup`` is the hash of its setup at that time, or "" if unknown. ``summary`` follows its name,
-    like "did not recover from the crash on 3 December". ``policy`` is the one that caused it.
+    ``summary`` follows its name, like "did not recover from the crash on 3 December". ``policy`` is
+    the one that caused it. ``is_retested``: another release of that setup has had its retest.
     """
 
     at: datetime
-    setup: str
+    revision: Revision
     summary: str
     policy: str
+    fix_place: FixPlace = FixPlace.SETUP
+    is_retested: bool = False
+
+    @property
+    def awaits_release(self) -> bool:
+        """Whether a new release would earn a retest."""
+        is_in_release = self.fix_place is FixPlace.RELEASE
+        return is_in_release and bool(self.revision.release) and not self.is_retested
+
+    def may_be_fixed_in(self, revision: Revision) -> bool:
+        """Whether the workload has changed enough to meet this failure again."""
+        is_released = self.awaits_release and has_new_release(self.revision, revision)
+        return is_released or has_new_setup(self.revision, revision)
 
 
 class LastResult(Struct, frozen=True, gc=False):
-    """A workload's newest clear result of one kind. ``subject`` is the dependency of a cut."""
+    """One of a workload's last results of one kind. ``subject`` is the dependency of a cut."""
 
     workload: str
     kind: FailureKind
     subject: str | None
     at: datetime
+    revision: Revision
     failure: Failure | None
+    is_decided: bool
 
 
 def open_failures(
@@ -50,16 +69,19 @@ def open_failures(
 
 
 def last_results(kills: Iterable[Kill], zone: str) -> Iterable[LastResult]:
-    """Return the newest clear result for each workload, kind and dependency.
+    """Return the results from the newest pass on, for each workload, kind and dependency.
 
     That is all that :func:`failures_among` needs of these kills.
     """
-    return _newest(
-        LastResult(workload, kill.kind, assessment.subject, assessment.at, failure)
+    results = (
+        LastResult(
+            workload, kill.kind, each.subject, each.at, each.revision, failure, each.is_decided
+        )
         for kill in kills
-        for workload, assessment in assess(kill).workloads.items()
-        if (failure := _failure_of(kill, assessment, zone)) or assessment.is_decided
+        for workload, each in assess(kill).workloads.items()
+        if (failure := _failure_of(kill, each, zone)) or each.outcome.is_conclusive
     )
+    return [result for series in _since_last_pass(results) for result in series]
 
 
 def failures_among(results: Iterable[LastResult]) -> dict[tuple[str, FailureKind], Failure]:
@@ -67,11 +89,23 @@ def failures_among(results: Iterable[LastResult]) -> dict[tuple[str, FailureKind
 
     The rules are those of :func:`open_failures`.
     """
-    return {
-        (result.workload, result.kind): result.failure
-        for result in sorted(_newest(results), key=lambda result: result.at)
-        if result.failure
-    }
+    failures = [
+        ((series[0].workload, series[0].kind), failure)
+        for series in _since_last_pass(results)
+        if (failure := _newest_failure(series))
+    ]
+    return dict(sorted(failures, key=lambda pair: pair[1].at))
+
+
+def _newest_failure(series: Sequence[LastResult]) -> Failure | None:
+    """Find the newest failure. A retest that wasn't measured is used up too: it did the harm."""
+    failures = [result.failure for result in series if result.failure]
+    if not failures:
+        return None
+    newest = failures[-1]
+    first = next(each for each in failures if not has_new_setup(each.revision, newest.revision))
+    later = (result.revision for result in series if result.at > first.at)
+    return replace(newest, is_retested=any(has_new_release(first.revision, each) for each in later))
 
 
 def _failure_of(kill: Kill, assessment: WorkloadAssessment, zone: str) -> Failure | None:
@@ -83,7 +117,8 @@ def _failure_of(kill: Kill, assessment: WorkloadAssessment, zone: str) -> Failur
         summary = f'failed its callers in {fault}, which the probe "{kill.ended_by_probe}" ended'
     else:
         return None
-    return Failure(assessment.at, assessment.revision.setup, summary, assessment.policy)
+    place = assessment.fix_place if assessment.has_own_failure else FixPlace.SETUP
+    return Failure(assessment.at, assessment.revision, summary, assessment.policy, place)
 
 
 def _has_hurt_callers(assessment: WorkloadAssessment) -> bool:
@@ -96,13 +131,12 @@ def _has_hurt_callers(assessment: WorkloadAssessment) -> bool:
     return bool(failed or (pod and pod.hung) or has_outage)
 
 
-def _newest(results: Iterable[LastResult]) -> Iterable[LastResult]:
-    newest: dict[tuple[str, FailureKind, str | None], LastResult] = {}
-    for result in results:
-        key = (result.workload, result.kind, result.subject)
-        previous = newest.setdefault(key, result)
-        # Times are in whole seconds. Within one second, the failure wins.
-        wins_tie = result.at == previous.at and result.failure and not previous.failure
-        if result.at > previous.at or wins_tie:
-            newest[key] = result
-    return newest.values()
+def _since_last_pass(results: Iterable[LastResult]) -> Iterable[Sequence[LastResult]]:
+    by_test: dict[tuple[str, FailureKind, str | None], list[LastResult]] = {}
+    # Times are in whole seconds. Within one second, the failure wins.
+    for result in sorted(results, key=lambda result: (result.at, result.failure is not None)):
+        series = by_test.setdefault((result.workload, result.kind, result.subject), [])
+        if result.is_decided and not result.failure:
+            series.clear()
+        series.append(result)
+    return by_test.values()

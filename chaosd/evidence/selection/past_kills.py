@@ -43,7 +43,7 @@ class PastKill(Struct, frozen=True, gc=False):
 
 def doubts_from(kills: Iterable[PastKill]) -> ProxyDoubts:
     """What the kills of one workload, oldest first, saw of its proxy."""
-    return ProxyDoubts((kill.revision.setup, kill.proxied) for kill in kills)
+    return ProxyDoubts((kill.revision, kill.proxied) for kill in kills)
 
 
 def summarize_kill(kill: Kill) -> Iterator[PastKill]:

@@ -64,7 +64,7 @@ def _doubt_pass(
 ) -> str | None:
     """Say why the ``last`` pass may be that of a proxy; None if it stands."""
     noun, _ = nouns(last.kind)
-    if doubts_from(kills).correct(last.revision.setup, last.passed_by, last.proxied):
+    if doubts_from(kills).correct(last.revision, last.passed_by, last.proxied):
         return f"another kill has shown that its last {noun} checked only its proxy"
     if not (possible_proxy and has_overlooked_proxies(last.passed_by, last.proxied)):
         return None

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from chaosd.actions import facts_of
 from chaosd.evidence.assessment import Assessment, has_callers
+from chaosd.evidence.codes import NO_CAPACITY, NOT_RECOVERED
 from chaosd.evidence.coverage import OPEN_CONNECTIONS, Blind, BlindSpot
 from chaosd.evidence.fixes.weaknesses import Fix, fixes_after
 from chaosd.evidence.outcome import Outcome
@@ -13,7 +14,6 @@ from chaosd.evidence.witness import why_incomplete
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import TAINT, Kill
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.ledger.ledger import Verdict
 from chaosd.ledger.witnessed import WitnessFault
 from chaosd.text import as_sentence
 
@@ -92,7 +92,7 @@ def _describe_fix(kill: Kill, fixes: Sequence[Fix], workload: str) -> str:
     if fix.caller:
         label += f" in {fix.caller}"
     step = f"{label}: {fix.title[0].lower()}{fix.title[1:]}{_and_more(len(fixes))}."
-    if fix.code == Verdict.NOT_RECOVERED and kill.ended is None:
+    if fix.code in (NOT_RECOVERED, NO_CAPACITY) and kill.ended is None:
         return f"{step} Details: chaosd status"
     if not WorkloadKey.parse(fix.workload).namespace:
         return f"{step} Details: chaosd history {workload} --verbose"

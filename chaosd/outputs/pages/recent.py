@@ -127,7 +127,7 @@ def _summarize(
     A caller clears its own by letting go.
     """
     assessments = filter(None, (assessment.workloads.get(workload) for _, assessment in hits))
-    counted = {assessed.kill_id for assessed in since_last_change(assessments, setup="")}
+    counted = {assessed.kill_id for assessed in since_last_change(assessments)}
     stuck_callers = _find_stuck_callers(workload, (kill for kill, _ in hits))
     fixes: dict[str, str] = {}
     later: list[WorkloadAssessment] = []

@@ -22,7 +22,7 @@ def test_the_newest_failure_is_open_in_whatever_order_the_kills_come() -> None:
     )
     for order in permutations(kills):
         assert open_failures(order) == {
-            (WEB, Action.EVICT): Failure(kills[2].at, OLD.setup, summary, "web")
+            (WEB, Action.EVICT): Failure(kills[2].at, OLD, summary, "web")
         }
 
 
@@ -60,5 +60,5 @@ def test_a_drain_blames_only_the_workloads_whose_own_check_failed(seconds: int |
         shown=Shown(checks={WEB: DOWN, API: KEPT}),
     )
     failures = open_failures([drain])
-    assert failures[WEB, Action.DRAIN].setup == DOWN.setup
+    assert failures[WEB, Action.DRAIN].revision.setup == DOWN.setup
     assert (API, Action.DRAIN) not in failures

@@ -300,7 +300,7 @@ def progress(*results):
         kill(9 - day, shown=shown, revision=Revision(f"{day}", f"{day}"))
         for day, shown in enumerate(results)
     )
-    return Progress((assess(each).workloads[WEB] for each in kills), "")
+    return Progress(assess(each).workloads[WEB] for each in kills)
 
 
 def test_only_a_pass_at_the_same_door_confirms_the_fix():
@@ -321,7 +321,7 @@ def test_only_a_pass_at_the_same_door_confirms_the_fix():
 def test_an_unchecked_door_does_not_bring_the_short_sleep_back():
     dropping = replace(SOUND, weaknesses=(drops(),))
     kills = kill(2, shown=showed(lagging(25, sleep=0), shown=dropping)), kill(1, shown=dropping)
-    to_fix = Progress((assess(each).workloads[WEB] for each in kills), "").to_fix
+    to_fix = Progress(assess(each).workloads[WEB] for each in kills).to_fix
     assert [each.code for each in to_fix if "seconds:" in each.remedy] == ["balancerLags"]
 
 
