@@ -12,6 +12,8 @@ _CONSUL = "consul-dataplane"
 _ISTIO = "istio-proxy"
 _PROXIES = frozenset({_ISTIO, LINKERD, "kuma-sidecar", _CONSUL})
 """The names that the injectors give them, as containers and as native sidecars."""
+_ZTUNNEL = "ztunnel"
+_CILIUM_ZTUNNEL = "Cilium's ztunnel"
 _ISTIO_GATEWAY = ("proxy", "router")
 _AMBIENT = "ambient.istio.io/redirection"
 _ISTIO_TEMPLATES = "inject.istio.io/templates"
@@ -53,7 +55,7 @@ def _is_proxy(container: Container) -> bool:
 
 def mesh_proxy(pod: Pod) -> str | None:
     """Name the proxy that accepts a pod's connections: a sidecar, or Istio's on the node."""
-    ambient = "ztunnel" if pod.annotations.get(_AMBIENT) == "enabled" else None
+    ambient = _ZTUNNEL if pod.annotations.get(_AMBIENT) == "enabled" else None
     sidecars = mesh_sidecars(pod.containers)
     if pod.annotations.get(_ISTIO_TEMPLATES) == "grpc-agent":
         sidecars -= {_ISTIO}  # for proxyless gRPC, it only fetches routes and certificates
@@ -62,7 +64,12 @@ def mesh_proxy(pod: Pod) -> str | None:
 
 def namespace_proxy(labels: Mapping[str, str]) -> str | None:
     """Name the proxy that Cilium puts before each pod of a namespace. The pods show no sign."""
-    return "Cilium's ztunnel" if labels.get(_CILIUM_MTLS) == "true" else None
+    return _CILIUM_ZTUNNEL if labels.get(_CILIUM_MTLS) == "true" else None
+
+
+def only_relays_tcp(proxy: str) -> bool:
+    """Whether a mesh's proxy passes whole connections on, and so can't move calls between pods."""
+    return proxy in (_ZTUNNEL, _CILIUM_ZTUNNEL)
 
 
 def service_proxy(service: Object | None) -> str | None:
