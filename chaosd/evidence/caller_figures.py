@@ -18,19 +18,27 @@ def name_caller(caller: Caller, victim: str) -> str:
 
 
 def describe_caller(caller: Caller, victim: str, *, in_full: bool = False) -> str:
-    """Say in a clause what a caller did. ``in_full`` adds the port, and why it isn't judged."""
-    name = name_caller(caller, victim)
-    # A sentence must not begin with the name, which would get a capital.
-    text = f"{'caller ' if caller.workload else ''}{name} {_describe_conduct(caller)}"
+    """Say in a clause what a caller did. ``in_full`` adds the port, and any new connection."""
+    text = f"{_introduce(caller, victim)} {_describe_conduct(caller)}"
     notes = [f"port {caller.port}"] if in_full else []
-    is_stranger = caller.workload and not caller.has_opted_in
-    if not caller.is_judged:
-        notes.append("not judged")
-    elif is_stranger and (caller.has_let_go or (in_full and caller.is_stuck)):
+    is_stranger = caller.is_judged and caller.workload and not caller.has_opted_in
+    if is_stranger and (caller.has_let_go or (in_full and caller.is_stuck)):
         notes.append("it has not opted in")
-    if in_full and caller.closed and (queued := caller.queued_until or 0) > caller.closed:
+    if (
+        in_full
+        and caller.closed is not None
+        and (queued := caller.queued_until or 0) > caller.closed
+    ):
         text += f", but a new connection waited there until {in_seconds(queued)}"
     return f"{text} ({', '.join(notes)})" if notes else text
+
+
+def _introduce(caller: Caller, victim: str) -> str:
+    """A sentence must not begin with the caller's name, which would get a capital."""
+    name = name_caller(caller, victim)
+    if caller.workload == victim:
+        return f"another pod or container of {name}"
+    return f"caller {name}" if caller.workload else name
 
 
 def describe_sending(caller: Caller) -> str:

@@ -44,7 +44,8 @@ class Step(Enum):
     ADD_SAFE = "give its witness the metric safe, as --replicas does (docs/witness.md)"
     SEE_REPLICAS = "run `chaosd explain {workload}` to see if they still lag"
     ADD_GRPC_WITNESS = "give gRPC clients keepalive, and run one as a witness"
-    FIX_CALLER = "set gRPC keepalive and deadlines in {caller}"
+    FIX_CALLER = "set keepalive pings and deadlines in {caller}"
+    FIX_REDIAL = "give {caller} a timeout for connecting, or use round_robin and run a witness"
     REPEAT_WITH_CALLERS = "repeat the test with callers that have opted in, or run a witness"
     REPEAT_FOR_WITNESS = "repeat the test: its witness may have used another pod"
 

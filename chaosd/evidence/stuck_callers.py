@@ -29,7 +29,9 @@ class PastFreeze(Struct, frozen=True, gc=False):
 
     ``stuck`` are those that stayed, and have opted in. ``is_clear``: it was a clean test, with a
     complete summary. ``has_unnamed``: a caller without a name may have stayed. ``were_freed``: it
-    survived behind a proxy, or because the container ended in time.
+    survived behind a proxy, or because the container ended in time. ``redialed`` let go, but had a
+    new connection waiting at the limit, and no witness showed that to be harmless.
+    ``has_ended_in_time``: the container ended by the limit, so nobody can have stayed.
     """
 
     id: str
@@ -42,19 +44,24 @@ class PastFreeze(Struct, frozen=True, gc=False):
     is_clear: bool = False
     has_unnamed: bool = False
     were_freed: bool = False
+    redialed: tuple[Caller, ...] = ()
+    has_ended_in_time: bool = False
+    is_witnessed: bool = False
+    """Whether the backend survived beside a witness."""
 
     def find(self, caller: str) -> Caller | None:
         """Return what a workload did, if it was among the judged callers."""
         return next((each for each in self.seen if each.workload == caller), None)
 
     def confirms(self, caller: str) -> bool:
-        """Whether this caller sent, and then let go."""
+        """Whether this caller sent, and then let go for good."""
         seen = self.find(caller)
-        return self.is_clear and seen is not None and seen.has_let_go
+        return self.is_clear and seen is not None and seen.has_let_go and seen not in self.redialed
 
     def has_missed(self, caller: str) -> bool:
         """Whether it is certain that this caller was neither tested nor hurt."""
-        return self.is_clear and not self.has_unnamed and self.find(caller) is None
+        is_absent = self.is_clear and not self.has_unnamed and self.find(caller) is None
+        return is_absent or self.has_ended_in_time
 
 
 def summarize_freeze(kill: Kill) -> PastFreeze | None:
@@ -68,9 +75,9 @@ def summarize_freeze(kill: Kill) -> PastFreeze | None:
     assessed = assess_workloads(kill).get(kill.workload)
     if assessed is None or not assessed.outcome.is_conclusive:
         return freeze
-    seen = tuple(caller for caller in callers.seen if caller.is_judged)
+    seen = tuple(caller for caller in callers.seen if _could_stay(caller))
     has_survived = assessed.outcome is Outcome.SURVIVED
-    counted = () if has_survived else seen  # a store's witness can overrule its callers
+    counted = () if has_survived else seen  # a witness can overrule the sockets
     check = assessed.checks.main.result
     has_proxy = callers.is_judged is False and bool(check.in_mesh or check.proxied)
     return replace(
@@ -80,7 +87,19 @@ def summarize_freeze(kill: Kill) -> PastFreeze | None:
         is_clear=assessed.recovered and not (callers.why or assessed.has_failed_probe),
         has_unnamed=bool(callers.more) or any(caller.workload is None for caller in seen),
         were_freed=(callers.were_freed or has_proxy) and has_survived,
+        is_witnessed=has_survived and assessed.witnessed is not None,
+        redialed=tuple(
+            each for each in counted if each.has_let_go and each.has_redialed(callers.limit)
+        ),
+        has_ended_in_time=callers.were_freed
+        and assessed.outcome.has_passed
+        and not assessed.has_failed_probe,
     )
+
+
+def _could_stay(caller: Caller) -> bool:
+    """Whether a judged caller did more than send lone requests, as a scraper does."""
+    return caller.is_judged and (caller.has_channel or caller.is_multiplexed or caller.is_stuck)
 
 
 class StayState(Enum):
@@ -96,7 +115,8 @@ class Stay(Struct, frozen=True):
     """The last ``freeze`` of one backend in which a ``caller`` stayed on the frozen pod.
 
     ``retested`` is the time of the last freeze that used up the caller's retest. ``tries`` counts
-    the freezes since that decided nothing.
+    the freezes since that decided nothing. ``redial`` is the last of them in which the caller let
+    go, but then waited for the frozen pod again.
     """
 
     caller: str
@@ -106,10 +126,44 @@ class Stay(Struct, frozen=True):
     retested: datetime | None = None
     tries: int = 0
     confirmed_by: PastFreeze | None = None
+    redial: PastFreeze | None = None
+    redialing_releases: frozenset[str] = frozenset()
+
+    def is_fixed_by(self, freeze: PastFreeze) -> bool:
+        """Whether a later freeze of the backend confirms the caller's fix."""
+        seen = freeze.find(self.caller)
+        if seen is None or not freeze.confirms(self.caller):
+            return False
+        is_same_client = seen.port == self.seen.port or seen.has_channel == self.seen.has_channel
+        # A release that has redialed the frozen pod before may have reached another by luck.
+        may_be_luck = seen.release in self.redialing_releases and not freeze.is_witnessed
+        return is_same_client and not may_be_luck
+
+    def after_redial(self, freeze: PastFreeze) -> Stay | None:
+        """Return this stay after a freeze in which its caller redialed; None after any other.
+
+        That may have been an outage, so the retest is left to the caller's next release.
+        """
+        seen = freeze.find(self.caller)
+        if seen is None or seen not in freeze.redialed:
+            return None
+        releases = self.redialing_releases | {seen.release}
+        return replace(
+            self,
+            state=StayState.OPEN,
+            confirmed_by=None,
+            redial=freeze,
+            redialing_releases=releases,
+        )
 
     @property
     def backend(self) -> str:
         return self.freeze.backend
+
+    @property
+    def last_seen(self) -> datetime:
+        """When the caller was last on a frozen pod of this backend beyond the limit."""
+        return (self.redial or self.freeze).at
 
     @property
     def has_kept_sending(self) -> bool:
@@ -120,9 +174,15 @@ class Stay(Struct, frozen=True):
         """Say what was seen, in a phrase that follows the caller's name."""
         day = self.freeze.at.astimezone(ZoneInfo(zone))
         pod = f"a frozen pod of {self.backend} on {day.day} {day:%B}"
+        text = f"kept waiting for {pod}, and may have been stuck"
         if self.has_kept_sending:
-            return f"kept sending to {pod}, {describe_sending(self.seen)}"
-        return f"kept waiting for {pod}, and may have been stuck"
+            text = f"kept sending to {pod}, {describe_sending(self.seen)}"
+        if self.redial:
+            text += (
+                ". In a retest it let go, but connected to the frozen pod again and waited there."
+                " Only a witness can show whether that is harmless"
+            )
+        return text
 
 
 def find_stays(freeze: PastFreeze) -> Iterator[Stay]:
@@ -161,14 +221,21 @@ class StuckCallers:
             retested = freeze.at if _uses_up_retest(stay, freeze) else stay.retested
             if stay.caller in new:
                 new[stay.caller] = replace(new[stay.caller], retested=retested)
-            elif freeze.confirms(stay.caller):
+            elif stay.is_fixed_by(freeze):
                 self._confirm(stay, freeze)
+            elif redialing := stay.after_redial(freeze):
+                self._put(redialing)
             elif freeze.were_freed and has_new_setup(stay.freeze.revision, freeze.revision):
                 # The backend now ends a hang, or has a proxy. That isn't the caller's fix.
                 del self._by_backend[stay.backend][stay.caller]
                 del self._by_caller[stay.caller][stay.backend]
             else:
                 self._put(replace(stay, retested=retested, tries=stay.tries + 1))
+        for stay in self.at_backend(freeze.backend, StayState.FIXED):
+            # Without a witness, the fix may have been confirmed by a lucky redial.
+            is_proven = stay.confirmed_by is not None and stay.confirmed_by.is_witnessed
+            if not is_proven and (redialing := stay.after_redial(freeze)):
+                self._put(replace(redialing, retested=None))
         for stay in new.values():
             self._put(stay)
 

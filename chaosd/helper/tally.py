@@ -120,11 +120,13 @@ class Tally:
         sends = 0
         for backlog in backlogs:
             sends |= backlog.sends
+        most = max(backlog.sends.bit_count() for backlog in backlogs)
         return _without_none(
             address=peer.address,
             port=peer.port,
             unread=sum(backlog.unread for backlog in backlogs),
             sends=sends.bit_count(),
+            sendsOnOne=most if most < sends.bit_count() else None,
             firstSent=self._times[min(backlog.first_read for backlog in backlogs)],
             lastSent=self._times[sends.bit_length() - 1],
             closed=self._closed_at(backlogs),

@@ -23,6 +23,15 @@ class Conduct(OpenEnum):
     """It sent, and closed its connection in time."""
 
 
+class Protocol(OpenEnum):
+    """What the manifests say that a frozen pod's port speaks."""
+
+    GRPC = "grpc"
+    HTTP2 = "http2"
+    HTTP = "http"
+    """Any version, with or without TLS, or a WebSocket."""
+
+
 class Caller(Struct, frozen=True, rename="camel", omit_defaults=True):
     """One workload that sent to a frozen pod. Times are seconds since the pod froze."""
 
@@ -36,7 +45,7 @@ class Caller(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Its release at the time; empty if that is unknown."""
     has_opted_in: bool = False
     is_judged: bool = False
-    """Whether it called a gRPC port that no proxy fronts. Other callers are only reported."""
+    """Whether it is another workload, at an HTTP or gRPC port. Others can only prevent a pass."""
     port: int = 0
     """The frozen pod's port."""
     first: float = 0.0
@@ -46,12 +55,45 @@ class Caller(Struct, frozen=True, rename="camel", omit_defaults=True):
     closed: float | None = None
     """When its connections were seen closed; None if one stayed open."""
     queued_until: float | None = None
-    """Until when a new connection from it waited to be accepted. That is only reported."""
+    """Until when a new connection from it waited to be accepted."""
+    protocol: Protocol | None = None
+    """None for any other port, and in the records of 0.2.0, which judged only gRPC."""
+    is_multiplexed: bool = False
+    """Whether it sent again on a connection that had no answer yet, as HTTP/1.1 never does."""
+
+    @property
+    def has_channel(self) -> bool:
+        """Whether the port speaks only HTTP/2, so that one connection carries all calls."""
+        return self.is_judged if self.protocol is None else self.protocol is not Protocol.HTTP
+
+    @property
+    def is_grpc(self) -> bool:
+        """Whether the port is known to speak gRPC."""
+        return self.is_judged if self.protocol is None else self.protocol is Protocol.GRPC
+
+    def has_redialed(self, limit: float) -> bool:
+        """Whether the caller closed its connection, but had a new one waiting beyond the limit."""
+        return self.closed is not None and (self.queued_until or 0) > limit
+
+    def shows_harm(self, limit: float) -> bool:
+        """Whether the caller may still have been hurt beyond the limit.
+
+        The one excuse is a lone request on a connection, such as a scrape or a probe. It may wait
+        for long, but holds up no other request.
+        """
+        if self.conduct is Conduct.KEPT_SENDING:
+            return True
+        if self.conduct is Conduct.WAITED:
+            return self.is_multiplexed or self.has_channel
+        # gRPC probes connect again and again, from an address that belongs to no workload.
+        is_shared = self.is_multiplexed or (self.has_channel and self.workload is not None)
+        return is_shared and self.has_redialed(limit)
 
     @property
     def is_stuck(self) -> bool:
-        """Whether it is judged, and stayed on the frozen pod beyond the limit."""
-        return self.is_judged and self.conduct in (Conduct.KEPT_SENDING, Conduct.WAITED)
+        """Whether the caller is judged, and stayed on the frozen pod beyond the limit."""
+        has_waited = self.conduct is Conduct.WAITED and self.has_channel
+        return self.is_judged and (self.conduct is Conduct.KEPT_SENDING or has_waited)
 
     @property
     def is_at_fault(self) -> bool:
@@ -60,7 +102,7 @@ class Caller(Struct, frozen=True, rename="camel", omit_defaults=True):
 
     @property
     def has_let_go(self) -> bool:
-        """Whether it is judged, sent, and left in time. Only that confirms a fix."""
+        """Whether the caller is judged, sent, and closed in time. It may have redialed."""
         return self.is_judged and self.conduct is Conduct.LET_GO
 
 
@@ -79,3 +121,7 @@ class RealCallers(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Whether the container ended by the limit, which frees all callers. None is then judged."""
     why: str | None = None
     """In a few words, why a stuck caller may be missing."""
+    has_channels: bool = False
+    """Whether the Service check's port speaks only HTTP/2, and no mesh balances the calls."""
+    is_behind_proxy: bool = False
+    """Whether those channels end at the pod's own proxy, whose sockets show nothing of a freeze."""

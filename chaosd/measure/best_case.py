@@ -20,6 +20,7 @@ from chaosd.ledger.callers import RealCallers
 from chaosd.ledger.cut_shown import CutOff, CutPod
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from chaosd.measure.callers.conduct import Identity, Terms, judge_callers
+from chaosd.measure.callers.ports import Ports, describe_ports
 from chaosd.measure.callers.summary import HOST_NETWORK, Peer, Summary
 from chaosd.measure.cut.requests import choose_request, lacks_http
 from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze
@@ -103,13 +104,13 @@ def _of_freeze(
     hold = Hold(BASELINE, end, end, policy.tolerance.total_seconds())
     frozen = Frozen(Container(serving.container), serving, destination.route, subject.replicas)
     check, shown = evaluate_freeze(frozen, hold, _flawless(destination, seconds))
-    shown = replace(shown, callers=_best_callers(pod, serving.direct_grpc_ports, hold))
+    shown = replace(shown, callers=_best_callers(pod, describe_ports(pod, serving), hold))
     return replace(shown, checks={str(subject.workload): with_ports(check, serving)})
 
 
-def _best_callers(pod: ServingPod, ports: tuple[int, ...], hold: Hold) -> RealCallers:
+def _best_callers(pod: ServingPod, ports: Ports, hold: Hold) -> RealCallers:
     """One caller sends to each port, and lets go at once."""
-    peers = tuple(Peer(_ANY_ADDRESS, port, first_sent=0, closed=0) for port in ports)
+    peers = tuple(Peer(_ANY_ADDRESS, port, first_sent=0, closed=0) for port in ports.judged)
     summary = Summary(until=hold.thawed - hold.began, peers=peers)
     if pod.spec.host_network:
         summary = Summary(problem=HOST_NETWORK)

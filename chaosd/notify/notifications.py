@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.assessment import Assessment, assess, assess_intent
 from chaosd.evidence.checks.base import Check
-from chaosd.evidence.checks.callers import CALLER_REMEDY
+from chaosd.evidence.checks.callers import suggest_caller_fix
 from chaosd.evidence.checks.service import has_probed_pods
 from chaosd.evidence.checks.table import check_types, checks_of_intent
 from chaosd.evidence.codes import CALLER_STAYS, NOT_SERVED
@@ -474,7 +474,7 @@ def _notify_callers(situation: Situation, sent: SentLog) -> Iterator[Notificatio
         if stay:
             text = (
                 f"{caller} {stay.describe(situation.zone)}.\n\n{kill_text}\n\n"
-                f"Suggested fix: {CALLER_REMEDY}\n\nDetails: chaosd report {caller}"
+                f"Suggested fix: {suggest_caller_fix(stay.seen)}\n\nDetails: chaosd report {caller}"
             )
             title = f"{name} stayed on {pod}"
             yield Notification(stuck_key, title, text, caller, ends=fixed_key, kill=intent.id)

@@ -8,7 +8,9 @@ from pathlib import Path
 import pytest
 
 from chaosd.helper.sockets import parse_connections, read_tables
+from chaosd.ledger.callers import Protocol
 from chaosd.measure.callers.conduct import Identity, Terms, judge_callers
+from chaosd.measure.callers.ports import Ports
 from chaosd.measure.callers.summary import parse_summary
 from tests.helper.frozen_server import GET, GRPC, HTTP, MAX_STREAMS, Server
 from tests.helper.networks import NODE, NODE_V6, VICTIM, Node, inside, listen, on_a_node
@@ -136,7 +138,9 @@ CALLERS = {
 
 def judge(report: str, address: str) -> list[tuple[str, str]]:
     identity = Identity("shop/Deployment/checkout", has_opted_in=True)
-    callers = judge_callers(parse_summary(report), Terms(LIMIT, {GRPC}), {address: identity})
+    callers = judge_callers(
+        parse_summary(report), Terms(LIMIT, Ports({GRPC: Protocol.GRPC})), {address: identity}
+    )
     assert callers.why is None, callers
     assert all(caller.workload == identity.workload for caller in callers.seen), report
     return [

@@ -23,10 +23,10 @@ CHECKOUT = "front/Deployment/checkout"
 class Shop:
     """A pod of shop/web is frozen, and the pods of the namespace front call it."""
 
-    def __init__(self, callers=("checkout",), replicas=1, sidecar=None, **settings):
+    def __init__(self, callers=("checkout",), replicas=1, sidecar=None, app=None, **settings):
         def fill(cluster):
             scenarios.namespace(cluster, HELPERS)
-            container = {"ports": [{"name": "grpc", "containerPort": 9000}]}
+            container = {"ports": [{"name": "grpc", "containerPort": 9000}], **(app or {})}
             scenarios.deployment(cluster, "shop", "web", 3, opt_in=True, container=container)
             if sidecar:
                 with cluster.edit("deployments.apps", "shop", "web") as item:
@@ -166,6 +166,31 @@ def test_no_replica_of_chaosd_is_a_caller():
 def test_callers_through_a_mesh_are_not_judged():
     callers = Shop(sidecar="linkerd-proxy").callers()
     assert (callers.is_judged, [caller.is_judged for caller in callers.seen]) == (False, [False])
+
+
+def test_a_grpc_port_with_an_http_probe_is_still_grpc():
+    callers = Shop(app={"readinessProbe": {"httpGet": {"port": 9000}}}).callers()
+    assert callers.has_channels
+    assert [(caller.is_grpc, caller.is_at_fault) for caller in callers.seen] == [(True, True)]
+
+
+def test_an_ambient_mesh_leaves_channels_on_the_frozen_pod():
+    shop = Shop()
+    with shop.scene.cluster.edit("pods", "shop", only(shop.scene).victim.name) as pod:
+        pod["metadata"]["annotations"] = {"ambient.istio.io/redirection": "enabled"}
+    assert [caller.is_at_fault for caller in shop.callers().seen] == [True]
+
+
+def test_channels_can_end_at_the_pods_own_proxy():
+    shop = Shop(sidecar="envoy", app={"ports": [{"name": "grpc", "containerPort": 9001}]})
+    assert shop.callers().is_behind_proxy
+
+
+def test_a_restart_that_shows_before_the_helpers_exit_loses_no_caller():
+    shop = Shop()
+    with shop.scene.cluster.edit("pods", "shop", only(shop.scene).victim.name) as pod:
+        pod["status"]["containerStatuses"][0]["containerID"] = "sandbox://restarted"
+    assert [caller.workload for caller in shop.callers().seen] == [CHECKOUT]
 
 
 def test_many_callers_take_few_requests():

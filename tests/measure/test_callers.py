@@ -15,10 +15,11 @@ from chaosd.history.records import Kill
 from chaosd.k8s.meta import LONG_AGO, ObjectMeta
 from chaosd.k8s.pods import Pod, PodStatus
 from chaosd.ledger.bounds import bound_shown
-from chaosd.ledger.callers import Caller, Conduct, RealCallers
+from chaosd.ledger.callers import Caller, Conduct, Protocol, RealCallers
 from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck, Shown
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.measure.callers.conduct import Identity, Terms, judge_callers, without_insiders
+from chaosd.measure.callers.ports import Ports
 from chaosd.measure.callers.summary import parse_summary
 from tests.support.tables import named_rows
 
@@ -29,6 +30,7 @@ NAMES = {
     "10.0.0.2": CHECKOUT,
     "10.0.0.3": Identity("lab/Deployment/bot"),
     "10.0.0.4": replace(CHECKOUT, has_stopped=True),
+    "10.0.0.5": replace(CHECKOUT, workload=SHIPPING),
     **{f"10.0.1.{number}": Identity(f"lab/Job/{number}") for number in range(9)},
 }
 VICTIM = Pod(
@@ -39,6 +41,12 @@ HTTP = replace(PASSED, grpc=False)
 SENDS = {"address": "10.0.0.1", "port": 9000, "firstSent": 2, "sends": 22, "lastSent": 44}
 STALLS = SENDS | {"sends": 5, "lastSent": 10}
 LETS_GO = STALLS | {"closed": 12}
+REDIALS = LETS_GO | {"queuedUntil": 44}
+POOL = STALLS | {"sendsOnOne": 1}
+SCRAPE = SENDS | {"firstSent": 40, "sends": 1, "lastSent": 40}
+DIRECT = Ports({9000: Protocol.GRPC}, has_channels=True)
+PROXIED = Ports({9000: Protocol.HTTP}, has_channels=True, is_behind_proxy=True)
+AT_HTTP = {"check": HTTP, "ports": Ports({9000: Protocol.HTTP})}
 WITNESS = Witnessed(ok=100, outage=1, tolerance=30, is_final=True)
 
 
@@ -46,14 +54,14 @@ def at(address, peer):
     return peer | {"address": address}
 
 
-def freeze(*peers, check=PASSED, ports=(9000,), ended=None, witness=None, report=None, **fields):
+def freeze(*peers, check=PASSED, ports=DIRECT, ended=None, witness=None, report=None, **fields):
     sockets = {"until": 44, "longestGap": 2.1, "peers": peers, **fields}
     summary = parse_summary(report or json.dumps({"sockets": sockets}))
     summary = summary and without_insiders(summary, VICTIM, 35)
     shown = Shown(
         checks={SHIPPING: check},
         freeze=FrozenPod(45, 30, callers_failed=12, left_service=12),
-        callers=judge_callers(summary, Terms(35, ports, ended), NAMES),
+        callers=judge_callers(summary, Terms(35, ports, ended, SHIPPING), NAMES),
         witnesses={SHIPPING: witness} if witness else {},
     )
     return Kill(
@@ -92,8 +100,19 @@ TABLE = {
     "beside a probe": (freeze(LETS_GO, at("10.0.0.254", LETS_GO)), "survived"),
     "only strangers let go": (freeze(*SCRAPERS), "recovered"),
     "lets go among strangers": (freeze(*SCRAPERS, LETS_GO), "survived"),
-    "insiders": (freeze(LETS_GO, at("::1", SENDS), at("10.0.0.9", SENDS)), "survived"),
-    "a scrape": (freeze(LETS_GO, SENDS | {"port": 9100}), "survived"),
+    "sidecars wait": (freeze(LETS_GO, at("::1", STALLS), at("10.0.0.9", STALLS)), "survived"),
+    "a sidecar keeps sending": (freeze(LETS_GO, at("127.0.0.6", SENDS)), "recovered"),
+    "a sibling": (freeze(LETS_GO, at("10.0.0.5", SENDS)), "recovered"),
+    "a scrape": (freeze(LETS_GO, SCRAPE | {"port": 9100}), "survived"),
+    "another port": (freeze(LETS_GO, SENDS | {"port": 9100}), "recovered"),
+    "another port, in a crowd": (
+        freeze(*SCRAPERS, LETS_GO, at("10.0.0.3", SENDS | {"port": 9100})),
+        "recovered",
+    ),
+    "redials": (freeze(REDIALS), "recovered"),
+    "redials in time": (freeze(LETS_GO | {"queuedUntil": 32}), "survived"),
+    "redials from the node": (freeze(LETS_GO, at("10.9.9.9", REDIALS)), "recovered"),
+    "a probe redials": (freeze(LETS_GO, at("10.0.0.254", REDIALS | POOL)), "survived"),
     "nobody": (freeze(), "recovered"),
     "an older helper": (freeze(report="{}"), "recovered"),
     "a damaged report": (freeze(report='{"sockets": {"peers": [{"add'), "recovered"),
@@ -103,8 +122,23 @@ TABLE = {
     "a gap at the limit": (freeze(SENDS, longestGap=15), "recovered"),
     "waiting ones left out": (freeze(LETS_GO, leftOut=3), "recovered"),
     "closed ones left out": (freeze(LETS_GO, leftOut=3, leftOutClosed=8), "survived"),
-    "HTTP": (freeze(SENDS, check=HTTP, ports=()), "survived"),
-    "behind a proxy": (freeze(SENDS, ports=()), "survived"),
+    "HTTP/2 keeps sending": (freeze(SENDS, **AT_HTTP), "not survived"),
+    "HTTP/2 stalls": (freeze(STALLS, **AT_HTTP), "recovered"),
+    "HTTP/2 redials": (freeze(REDIALS, **AT_HTTP), "recovered"),
+    "HTTP/2 lets go": (freeze(LETS_GO, **AT_HTTP), "survived"),
+    "HTTP/1.1 waits": (freeze(POOL, **AT_HTTP), "survived"),
+    "a scraper comes back": (freeze(REDIALS | POOL, **AT_HTTP), "survived"),
+    "HTTP, and nobody": (freeze(**AT_HTTP), "survived"),
+    "gRPC with an HTTP probe, and nobody": (freeze(check=HTTP), "recovered"),
+    "in a mesh": (freeze(ports=Ports()), "survived"),
+    "past a mesh": (freeze(SENDS, ports=Ports()), "recovered"),
+    "behind its own proxy": (freeze(LETS_GO, ports=PROXIED), "recovered"),
+    "restarted behind its proxy": (freeze(ports=PROXIED, ended=20), "recovered"),
+    "a witness behind its proxy": (freeze(ports=PROXIED, witness=WITNESS), "survived"),
+    "a witness and a stranger": (freeze(at("10.0.0.3", SENDS), witness=WITNESS), "survived"),
+    "a witness and a sibling": (freeze(at("10.0.0.5", SENDS), witness=WITNESS), "survived"),
+    "a witness and a redial": (freeze(REDIALS, witness=WITNESS), "survived"),
+    "a witness and a wait": (freeze(STALLS, witness=WITNESS), "recovered"),
     "unknown ports": (freeze(SENDS, ports=None), "recovered"),
     "only a witness": (freeze(witness=WITNESS), "survived"),
     "a witness on another pod": (freeze(SENDS, witness=WITNESS), "not survived"),
@@ -146,12 +180,12 @@ def test_a_stranger_that_lets_go_is_asked_to_opt_in():
     assert "callers that have opted in" in next_step
 
 
-def test_a_wait_in_the_accept_queue_is_a_blind_spot():
+def test_a_wait_in_the_accept_queue_is_named_and_is_no_pass():
     assert not assess(freeze(LETS_GO | {"queuedUntil": 32})).blind_spots
     kill = freeze(LETS_GO | {"queuedUntil": 40}, at("10.0.0.2", STALLS | {"closed": 14}))
-    assert tell(kill).word == "survived"
+    assert tell(kill).word == "recovered"
     assert [spot.code for spot in assess(kill).blind_spots] == ["openChannels"]
-    assert "a new connection waited there until 40 s" in " ".join(details_of(kill))
+    assert "a new connection waited there until 40 s" in tell(kill).body[0]
 
 
 def test_an_old_pass_of_grpc_is_only_a_recovery():
@@ -164,10 +198,31 @@ def test_only_a_caller_that_let_go_clears_the_blind_spot():
     assert [spot.code for spot in assess(freeze()).blind_spots] == ["openChannels"]
 
 
-def test_a_caller_of_another_port_is_only_in_the_details():
-    kill = freeze(STALLS, check=HTTP, ports=())
+def test_an_old_pass_beside_a_caller_that_kept_sending_is_judged_again():
+    def judge(conduct):
+        caller = Caller(conduct, CHECKOUT.workload, has_opted_in=True, port=8443, last=44)
+        callers = RealCallers((caller,), is_judged=False, limit=35)
+        kill = freeze(**AT_HTTP)
+        return tell(replace(kill, shown=replace(kill.shown, callers=callers)))
+
+    assert judge(Conduct.WAITED).word == "survived"
+    account = judge(Conduct.KEPT_SENDING)
+    assert account.word == "recovered"
+    assert "kept sending to the frozen pod for 44 s (port 8443)" in account.body[0]
+
+
+def test_the_fix_at_an_http_port_assumes_no_grpc_and_admits_doubt():
+    kill = freeze(SENDS, **AT_HTTP)
+    (weakness,) = assess_workloads(kill)[SHIPPING].weaknesses
+    assert "may be HTTP/2 or a WebSocket" in tell(kill).body[0]
+    assert "gRPC" not in weakness.remedy
+    assert "only polls" in weakness.remedy
+
+
+def test_a_lone_request_is_only_in_the_details():
+    kill = freeze(POOL, **AT_HTTP)
     assert "checkout" not in " ".join(tell(kill).body)
-    assert "kept its connection open (port 9000, not judged)" in " ".join(details_of(kill))
+    assert "kept its connection open (port 9000)" in " ".join(details_of(kill))
 
 
 def test_a_freeze_that_ends_before_the_limit_finds_nobody_stuck():
@@ -176,7 +231,7 @@ def test_a_freeze_that_ends_before_the_limit_finds_nobody_stuck():
 
 
 def test_the_kubelets_probe_is_no_caller():
-    assert freeze(at("10.9.9.9", LETS_GO)).shown.callers.seen == ()
+    assert freeze(at("10.9.9.9", LETS_GO | POOL)).shown.callers.seen == ()
 
 
 def test_the_record_is_bounded_and_clips_no_name():

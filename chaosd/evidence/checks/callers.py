@@ -20,20 +20,39 @@ from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry, Unmeasured
 from chaosd.ledger.callers import Caller, Conduct, RealCallers
 from chaosd.ledger.shown import Served, Weakness
+from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import several
 
-CALLER_REMEDY = (
-    "Turn on keepalive for the caller's gRPC channels, and give each call a deadline. The server"
-    " must permit the pings. See docs/freeze.md#fix-the-caller for the settings."
+_GRPC_REMEDY = (
+    "First let the server permit keepalive pings, or it will drop the connections that send them."
+    " Then turn on keepalive for the caller's gRPC channels, and give each call a deadline. grpc-js"
+    " also needs round_robin and a headless Service."
+)
+_HTTP_REMEDY = (
+    "The connection may be HTTP/2 or a WebSocket. Make the caller send pings on it, and close it"
+    " when one gets no answer. Give each request, and each attempt to connect, a deadline."
+)
+_DOUBT = (
+    "chaosd saw the caller send, but can't see whether its calls failed. A caller that only polls"
+    " this pod's health, or that also sends each call to another pod, may need no fix."
 )
 _NOT_RECORDED = "the pod's connections were not recorded"
+_BEHIND_PROXY = "gRPC channels end at the pod's own proxy, where chaosd can't see whether they stay"
 _NOBODY = "no known caller sent to the frozen pod"
 
 
-class CallersCheck(AdditionalCheck):
-    """Judges the callers of gRPC ports that no proxy fronts, and reports all others.
+def suggest_caller_fix(caller: Caller) -> str:
+    """Say how to make a stuck caller let go, and when that may be needless."""
+    remedy = _GRPC_REMEDY if caller.is_grpc else _HTTP_REMEDY
+    return f"{remedy} See docs/freeze.md#fix-the-caller for the settings. {_DOUBT}"
 
-    The Service check makes new connections, but a gRPC channel stays on the pod that it has.
+
+class CallersCheck(AdditionalCheck):
+    """Judges what the sockets of a frozen pod showed of its real callers.
+
+    The Service check makes new connections, but gRPC, HTTP/2 and WebSockets stay on the pod that
+    they have. A caller that has opted in, and keeps sending to an HTTP or gRPC port, fails the
+    freeze. Any other harm beyond the limit prevents a pass, until a witness overrules it.
     """
 
     sees_failures = False  # a retry may have succeeded elsewhere
@@ -56,57 +75,80 @@ class CallersCheck(AdditionalCheck):
     @property
     def _is_needed(self) -> bool:
         """Whether the Service check called a port at which its own pass is not enough."""
-        result = self.main.result
-        is_judged = self._record.is_judged
-        is_direct = not (result.in_mesh or result.proxied) if is_judged is None else is_judged
-        return result.grpc and is_direct and not self.main.kind.costs_an_outage
+        result, record = self.main.result, self._record
+        is_unbalanced = not result.in_mesh if record.is_judged is None else record.is_judged
+        has_channels = record.has_channels or (result.grpc and is_unbalanced)
+        return has_channels and not self.main.kind.costs_an_outage
 
     @cached_property
-    def _worst(self) -> Caller | None:
-        """The caller that decides. An unknown one that left may have been a probe."""
-        judged = (caller for caller in self._record.seen if caller.is_judged)
-        return next((caller for caller in judged if caller.is_stuck or caller.workload), None)
+    def _harmed(self) -> list[Caller]:
+        """The callers that may have been hurt beyond the limit, worst first."""
+        record = self._record
+        seen = () if record.were_freed else record.seen
+        return [caller for caller in seen if caller.shows_harm(record.limit)]
+
+    @cached_property
+    def _tested(self) -> Caller | None:
+        """The worst caller that could have stayed. An unknown one may have been a probe."""
+        for caller in self._record.seen:
+            could_stay = caller.has_channel or (caller.is_multiplexed and not self._is_needed)
+            if caller.is_judged and caller.workload and could_stay:
+                return caller
+        return None
 
     @cached_property
     def result(self) -> AdditionalResult:
-        record, worst = self._record, self._worst
-        if record.were_freed:
-            return AdditionalResult(Effect.PASSES)
-        if worst and worst.is_stuck:
+        if self._harmed:
+            worst = self._harmed[0]
             # If new connections fail too, the workload's own fix comes first.
             if worst.is_at_fault and self.main.result.served is not Served.NO:
                 return AdditionalResult(Effect.FAILS, worst.last, fix=self._weakness(worst))
-            return AdditionalResult(Effect.WITHHOLDS_PASS)
-        # Any pod can connect, send and close, and a scraper does.
-        if worst and worst.has_let_go and worst.has_opted_in and not record.why:
+            return AdditionalResult(Effect.SUSPECTS)
+        if self._have_callers_left and not self._record.is_behind_proxy:
             return AdditionalResult(Effect.PASSES)
         is_missed = self._is_needed and not self._has_witness
         return AdditionalResult(Effect.WITHHOLDS_PASS if is_missed else Effect.UNCHECKED)
 
-    def _weakness(self, caller: Caller) -> Weakness:
-        return Weakness(
-            CALLER_STAYS, self._describe_stuck(caller), CALLER_REMEDY, caller=caller.workload
-        )
+    @property
+    def _have_callers_left(self) -> bool:
+        record, tested = self._record, self._tested
+        # Any pod can connect, send and close, and a scraper does.
+        has_let_go = tested is not None and tested.has_let_go and tested.has_opted_in
+        return record.were_freed or (has_let_go and not record.why)
 
-    def _describe_stuck(self, caller: Caller) -> str:
-        text = describe_caller(caller, self.main.workload)
+    def is_excused_by(self, witnessed: Witnessed | None) -> bool:
+        """A witness overrules the sockets. Only a store's overrules a stuck, opted-in caller."""
+        is_blamed = any(caller.is_stuck and caller.has_opted_in for caller in self._harmed)
+        return witnessed is not None and (self.main.keeps_data or not is_blamed)
+
+    def _weakness(self, caller: Caller) -> Weakness:
+        seen = self._describe_harm(caller)
+        return Weakness(CALLER_STAYS, seen, suggest_caller_fix(caller), caller=caller.workload)
+
+    def _describe_harm(self, caller: Caller) -> str:
+        text = describe_caller(caller, self.main.workload, in_full=not caller.is_stuck)
         left = self.main.shown.freeze.left_service if self.main.shown.freeze else None
         if caller.conduct is Conduct.KEPT_SENDING and left is not None and left < caller.last:
             text += f", though it left its Service after {in_seconds(left)}"
+        if caller.is_stuck and not caller.is_grpc:
+            text += " (the connection may be HTTP/2 or a WebSocket)"
         return text
 
     def cost(self) -> str | None:
-        worst = self._worst
-        if worst and worst.is_stuck:
-            others = sum(caller.is_stuck for caller in self._record.seen) - 1
+        if self._harmed:
+            others = len(self._harmed) - 1
             more = f"; {several(others, 'other caller')} also stayed on it" if others else ""
-            return self._describe_stuck(worst) + more
-        is_moot = self._record.were_freed or self.main.result.served is not Served.YES
+            return self._describe_harm(self._harmed[0]) + more
+        is_moot = self.main.result.served is not Served.YES
         if is_moot or self.result.effect is Effect.UNCHECKED:
+            return None
+        if self._record.is_behind_proxy:
+            return _BEHIND_PROXY
+        if self._record.were_freed:
             return None
         if why := self._record.why:
             return f"real callers not checked: {why}"
-        return describe_caller(worst, self.main.workload) if worst else _NOBODY
+        return describe_caller(self._tested, self.main.workload) if self._tested else _NOBODY
 
     @property
     def has_whole_cost(self) -> bool:
@@ -117,7 +159,9 @@ class CallersCheck(AdditionalCheck):
         parts = [describe_caller(each, self.main.workload, in_full=True) for each in record.seen]
         if record.more:
             parts.append(f"{several(record.more, 'more caller')} sent to it")
-        if record.were_freed:
+        if record.is_behind_proxy:
+            parts.append(_BEHIND_PROXY)
+        elif record.were_freed:
             parts.append("the end of the container freed all callers")
         elif record.why:
             parts.append(record.why)
@@ -125,40 +169,36 @@ class CallersCheck(AdditionalCheck):
 
     def add_blind_spots(self, coverage: Coverage) -> Coverage:
         effect = self.result.effect
-        if effect is Effect.UNCHECKED:
+        witnessed = self.main.shown.witnesses.get(self.main.workload)
+        is_overruled = effect is Effect.SUSPECTS and self.is_excused_by(witnessed)
+        if effect is Effect.UNCHECKED or is_overruled:
             return coverage
         spots = [spot for spot in coverage.blind_spots if spot.code is not Blind.OPEN_CHANNELS]
         if effect is Effect.FAILS:
             left = tuple(spot for spot in spots if spot.code is not Blind.CALLERS)
             return Coverage(Basis.SOCKETS, blind_spots=left)
-        if effect is Effect.WITHHOLDS_PASS and (spot := self._blind_spot()):
+        if effect is not Effect.PASSES and (spot := self._blind_spot()):
             spots.insert(0, spot)
-        elif self._has_queued_caller:
-            what, step = "reconnecting gRPC channels", Step.ADD_GRPC_WITNESS.text()
-            spots.insert(0, BlindSpot(self.main.workload, Blind.OPEN_CHANNELS, what, step))
         return replace(coverage, blind_spots=tuple(spots))
-
-    @property
-    def _has_queued_caller(self) -> bool:
-        """Whether one that let go dialled the frozen pod again, and waited beyond the limit."""
-        queued = (caller.queued_until or 0 for caller in self._record.seen if caller.has_let_go)
-        return max(queued, default=0) > self._record.limit and not self._has_witness
 
     @property
     def _has_witness(self) -> bool:
         return self.main.workload in self.main.shown.witnesses
 
     def _blind_spot(self) -> BlindSpot | None:
-        workload, worst = self.main.workload, self._worst
-        if worst and worst.is_stuck:
-            step = Step.FIX_CALLER.text(caller=worst.workload or "all its callers")
+        workload = self.main.workload
+        if self._harmed:
+            worst = self._harmed[0]
+            step = _choose_step(worst).text(caller=worst.workload or "all its callers")
             what = f"errors in {name_caller(worst, workload)}"
             return BlindSpot(workload, Blind.OPEN_CHANNELS, what, step)
         if not self.main.is_measured:
             return None
         record, pod = self._record, self.main.shown.freeze
         step = Step.REPEAT_WITH_CALLERS.text()
-        if record.why and pod and pod.held < record.limit:
+        if record.is_behind_proxy:
+            step = Step.ADD_WITNESS.text()
+        elif record.why and pod and pod.held < record.limit:
             step = Step.HOLD_LONGER.text(limit=record.limit)
         elif record.why and record.limit:  # the next summary may be no better
             step = Step.ADD_GRPC_WITNESS.text()
@@ -171,4 +211,11 @@ class CallersCheck(AdditionalCheck):
             why = record.why if self.main.shown.callers else context.no_result
             yield Unmeasured("other real callers" if record.seen else "real callers", why)
         elif not (record.seen or record.were_freed):
-            yield Unmeasured("real callers", _NOBODY)
+            yield Unmeasured("real callers", _BEHIND_PROXY if record.is_behind_proxy else _NOBODY)
+
+
+def _choose_step(harmed: Caller) -> Step:
+    """Choose what would settle whether a caller was hurt."""
+    if harmed.is_stuck:
+        return Step.FIX_CALLER
+    return Step.FIX_REDIAL if harmed.has_let_go else Step.ADD_WITNESS

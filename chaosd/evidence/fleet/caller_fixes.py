@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from chaosd.evidence.checks.callers import CALLER_REMEDY
+from chaosd.evidence.checks.callers import suggest_caller_fix
 from chaosd.evidence.codes import CALLER_STAYS
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.obstacles import Unjudged
@@ -29,10 +29,13 @@ def _as_caller(service: Judgement, stuck: StuckCallers, zone: str) -> Judgement:
         fix = Fixed(CALLER_STAYS, last.kind, last.at, last.id)
         return replace(service, fixed=(*service.fixed, fix))
     weaknesses = (
-        Weakness(CALLER_STAYS, f"it {stay.describe(zone)}", CALLER_REMEDY) for stay in stays
+        Weakness(CALLER_STAYS, f"it {stay.describe(zone)}", suggest_caller_fix(stay.seen))
+        for stay in stays
     )
     to_fix = (
-        ToFix(CALLER_STAYS, None, stay.has_kept_sending, CALLER_REMEDY, stay.backend)
+        ToFix(
+            CALLER_STAYS, None, stay.has_kept_sending, suggest_caller_fix(stay.seen), stay.backend
+        )
         for stay in stays
     )
     return replace(
@@ -59,7 +62,10 @@ def _as_backend(service: Judgement, stuck: StuckCallers, zone: str) -> Judgement
         else:
             seen = f"{stay.caller} {stay.describe(zone)}"
             weakness = Weakness(
-                CALLER_STAYS, seen, f"Fix in {stay.caller}. {CALLER_REMEDY}", caller=stay.caller
+                CALLER_STAYS,
+                seen,
+                f"Fix in {stay.caller}. {suggest_caller_fix(stay.seen)}",
+                caller=stay.caller,
             )
             service = replace(
                 service,

@@ -37,22 +37,24 @@ class CallerRetests(Struct, frozen=True):
     def sparing(self, backend: str) -> Sequence[Stay]:
         """Return the stays that spare a backend, unless its setup is new or a retest is due."""
         stays = self.stuck.at_backend(backend, StayState.OPEN)
-        return [stay for stay in stays if not self._is_forgiven(backend, stay.freeze.at)]
+        return [stay for stay in stays if not self._is_forgiven(backend, stay.last_seen)]
 
     def retest(self, caller: str) -> Retest:
         """Say what the retest depends on, for a caller with an open stay."""
         stays = self.stuck.of_caller(caller, StayState.OPEN)
         newest = max(stays, key=lambda stay: stay.freeze.at)
         retests = [stay.retested for stay in stays if stay.retested]
-        if self._is_forgiven(caller, max([newest.freeze.at, *retests])):
+        if self._is_forgiven(caller, max([*(stay.last_seen for stay in stays), *retests])):
             return Retest.GRANTED
         if retests:
             return Retest.USED_UP
         return Retest.NEEDS_RELEASE if newest.seen.release else Retest.RELEASE_UNKNOWN
 
     def is_new_release(self, caller: str, release: str | None) -> bool:
-        """Whether this release is known, and was not seen to stay on any backend."""
+        """Whether this release is known, and was not seen to stay on any backend, or to redial."""
         stays = self.stuck.of_caller(caller, StayState.OPEN)
+        if any(release in stay.redialing_releases for stay in stays):
+            return False
         return bool(release) and all(stay.seen.release != release for stay in stays)
 
     def may_skip_queue(self, backend: str) -> bool:

@@ -25,12 +25,12 @@ def caller_rows(context: TimelineContext, workload: str, record: RealCallers) ->
             f"Caller {name_caller(caller, workload)}" if caller.workload else "Unknown caller",
             f"{whole_seconds(start)} to {whole_seconds(end)}",
             (Mark(Shape.WAITING, start, end),),
-            _tone_of(caller, context.failure_tone(workload)),
+            _tone_of(caller, record, context.failure_tone(workload)),
             as_sentence(describe_caller(caller, workload, in_full=True)),
         )
 
 
-def _tone_of(caller: Caller, of_failure: Tone) -> Tone:
-    if not caller.is_stuck:
+def _tone_of(caller: Caller, record: RealCallers, of_failure: Tone) -> Tone:
+    if record.were_freed or not caller.shows_harm(record.limit):
         return Tone.GOOD if caller.has_let_go else Tone.NEUTRAL
     return of_failure if caller.is_at_fault else Tone.OPEN

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
+from functools import partial
 from ipaddress import ip_address
 
 from msgspec import Struct
@@ -10,7 +11,8 @@ from msgspec.structs import replace
 
 from chaosd.evidence.figures import in_seconds
 from chaosd.k8s.pods import Pod
-from chaosd.ledger.callers import MAX_CALLERS, Caller, Conduct, RealCallers
+from chaosd.ledger.callers import MAX_CALLERS, Caller, Conduct, Protocol, RealCallers
+from chaosd.measure.callers.ports import Ports
 from chaosd.measure.callers.summary import HOST_NETWORK, Peer, Summary
 
 _MIN_SENDS = 3
@@ -33,40 +35,47 @@ class Identity(Struct, frozen=True):
 
 
 class Terms(Struct, frozen=True):
-    """Callers of ``ports`` must let go within ``limit`` seconds. The ports are None if unknown."""
+    """Callers must let go within ``limit`` seconds. The ``ports`` are None if unknown."""
 
     limit: float
-    ports: Collection[int] | None = None
+    ports: Ports | None = None
     ended: float | None = None
     """When the frozen container ended, if it did."""
+    workload: str = ""
+    """The frozen pod's workload."""
 
     @property
     def were_freed(self) -> bool:
         return self.ended is not None and self.ended <= self.limit
 
 
-def without_insiders(summary: Summary, victim: Pod, limit: float) -> Summary:
-    """Drop the connections from inside the pod, and the kubelet's probes.
-
-    A probe times out. What stays open from the node's address is a caller on the host's network.
-    """
+def is_inside(address: str, victim: Pod) -> bool:
+    """Whether a connection comes from one of the frozen pod's own containers."""
     has_loopback_ip = victim.status.pod_ip.startswith("127.")  # as all pods in the sandbox
+    return address in victim.ips or (ip_address(address).is_loopback and not has_loopback_ip)
+
+
+def without_insiders(summary: Summary, victim: Pod, limit: float) -> Summary:
+    """Drop the kubelet's probes, and the pod's own containers unless they kept sending.
+
+    A probe asks once and times out. Anything else from the node's address is a caller on the host's
+    network. A sidecar has no other pod to turn to, so its open connection says nothing.
+    """
 
     def is_insider(peer: Peer) -> bool:
         if peer.address == victim.status.host_ip:
-            return peer.closed is not None and peer.closed <= limit
-        is_local = ip_address(peer.address).is_loopback and not has_loopback_ip
-        return is_local or peer.address in victim.ips
+            return peer.closed is not None and peer.closed <= limit and not peer.is_multiplexed
+        return is_inside(peer.address, victim) and not _has_kept_sending(peer, limit)
 
     return replace(summary, peers=tuple(peer for peer in summary.peers if not is_insider(peer)))
 
 
 def rank_addresses(summary: Summary, terms: Terms) -> dict[str, bool]:
-    """Say of each address whether it was stuck. Those that matter most come first."""
+    """Say of each address whether it may be stuck. Those that matter most come first."""
     callers = ((_judge_peer(peer, Identity(), summary, terms), peer) for peer in summary.peers)
     addresses: dict[str, bool] = {}
-    for caller, peer in sorted(callers, key=lambda pair: _rank(pair[0])):
-        addresses.setdefault(peer.address, caller.is_stuck)
+    for caller, peer in sorted(callers, key=lambda pair: _rank(pair[0], terms.limit)):
+        addresses.setdefault(peer.address, caller.shows_harm(terms.limit))
     return addresses
 
 
@@ -74,15 +83,23 @@ def judge_callers(
     summary: Summary | None, terms: Terms, identities: Mapping[str, Identity]
 ) -> RealCallers:
     """Build the record of a freeze's callers. ``identities`` has the known ones, by address."""
-    is_judged = None if terms.ports is None else bool(terms.ports)
-    record = RealCallers(is_judged=is_judged, limit=terms.limit, were_freed=terms.were_freed)
+    ports = terms.ports or Ports()
+    serves_channels = any(protocol is not Protocol.HTTP for protocol in ports.judged.values())
+    record = RealCallers(
+        is_judged=None if terms.ports is None else serves_channels,
+        limit=terms.limit,
+        were_freed=terms.were_freed,
+        has_channels=ports.has_channels,
+        is_behind_proxy=ports.is_behind_proxy,
+    )
     if summary is None:
         return replace(record, why="the helper did not report the pod's connections")
     by_workload: dict[str | None, list[Caller]] = {}
     for peer in summary.peers:
         caller = _judge_peer(peer, identities.get(peer.address, Identity()), summary, terms)
         by_workload.setdefault(caller.workload, []).append(caller)
-    callers = sorted(map(_merge, by_workload.values()), key=_rank)
+    merged = (_merge(pods, terms.limit) for pods in by_workload.values())
+    callers = sorted(merged, key=partial(_rank, limit=terms.limit))
     return replace(
         record,
         seen=tuple(callers[:MAX_CALLERS]),
@@ -92,25 +109,29 @@ def judge_callers(
 
 
 def _judge_peer(peer: Peer, identity: Identity, summary: Summary, terms: Terms) -> Caller:
+    protocol = terms.ports.judged.get(peer.port) if terms.ports else None
+    is_sibling = identity.workload == terms.workload
     return Caller(
         _conduct_of(peer, identity, summary, terms.limit),
         identity.workload,
         identity.owner,
         identity.release,
         identity.has_opted_in,
-        is_judged=peer.port in (terms.ports or ()) and not terms.were_freed,
+        is_judged=protocol is not None and not (is_sibling or terms.were_freed),
         port=peer.port,
         first=peer.first_sent,
         last=max(peer.first_sent, peer.last_sent or 0.0),
         closed=peer.closed,
         queued_until=peer.queued_until,
+        protocol=protocol,
+        is_multiplexed=peer.is_multiplexed,
     )
 
 
 def _conduct_of(peer: Peer, identity: Identity, summary: Summary, limit: float) -> Conduct:
     # A read shows what happened at any time since the one before.
     lag = summary.longest_gap if summary.longest_gap > _MAX_GAP else 0.0
-    if peer.sends >= _MIN_SENDS and (peer.last_sent or 0.0) - lag > limit:
+    if _has_kept_sending(peer, limit + lag):
         return Conduct.KEPT_SENDING
     if peer.closed is None:
         return Conduct.WAITED if _reaches(summary, limit) else Conduct.UNCLEAR
@@ -120,24 +141,32 @@ def _conduct_of(peer: Peer, identity: Identity, summary: Summary, limit: float) 
     return Conduct.LET_GO if identity.workload and not identity.has_stopped else Conduct.UNCLEAR
 
 
+def _has_kept_sending(peer: Peer, limit: float) -> bool:
+    return peer.sends >= _MIN_SENDS and (peer.last_sent or 0.0) > limit
+
+
 def _reaches(summary: Summary, limit: float) -> bool:
     return summary.until >= limit - _READ_INTERVAL
 
 
-def _merge(callers: Sequence[Caller]) -> Caller:
-    """Let the worst pod of a workload stand for it."""
-    worst = min(callers, key=_rank)
-    queued = (caller.queued_until for caller in callers if caller.is_judged == worst.is_judged)
+def _merge(callers: Sequence[Caller], limit: float) -> Caller:
+    """Merge the pods of one calling workload. The pod that behaved worst decides."""
+    worst = min(callers, key=partial(_rank, limit=limit))
+    queued = (caller.queued_until for caller in callers if caller.port == worst.port)
     worst = replace(worst, queued_until=max(filter(None, queued), default=None))
     return worst if len({caller.release for caller in callers}) == 1 else replace(worst, release="")
 
 
-def _rank(caller: Caller) -> tuple[object, ...]:
-    """Callers that haven't opted in must not push one that has out of the record."""
+def _rank(caller: Caller, limit: float) -> tuple[object, ...]:
+    """Order callers so that a full record loses neither harm, nor a caller that has opted in."""
     return (
-        not caller.is_judged,
         not (caller.is_stuck and caller.has_opted_in),
+        not caller.is_at_fault,
+        not caller.shows_harm(limit),
+        not caller.is_judged,
         not (caller.is_stuck or caller.workload),
+        not caller.has_channel,
+        not (caller.has_channel or caller.is_multiplexed),
         _WORST_FIRST.index(caller.conduct),
         not caller.has_opted_in,
         caller.closed is not None,

@@ -26,6 +26,13 @@ class Peer(Struct, frozen=True, rename="camel"):
     last_sent: _Seconds | None = None
     closed: _Seconds | None = None
     queued_until: _Seconds | None = None
+    sends_on_one: int | None = None
+    """The most ``sends`` on a single connection, if that is fewer."""
+
+    @property
+    def is_multiplexed(self) -> bool:
+        """Whether the peer sent again on a connection that had no answer yet. HTTP/1.1 doesn't."""
+        return (self.sends if self.sends_on_one is None else self.sends_on_one) > 1
 
     def __post_init__(self) -> None:
         # It goes into a field selector. An IPv6 zone could have any text.

@@ -24,8 +24,16 @@ from chaosd.ledger.action_state import Freeze, Thaw
 from chaosd.ledger.callers import RealCallers
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown
-from chaosd.measure.callers.conduct import Terms, judge_callers, rank_addresses, without_insiders
+from chaosd.measure.callers.conduct import (
+    Identity,
+    Terms,
+    is_inside,
+    judge_callers,
+    rank_addresses,
+    without_insiders,
+)
 from chaosd.measure.callers.naming import find_pods, name_pods
+from chaosd.measure.callers.ports import Ports, describe_ports
 from chaosd.measure.callers.summary import parse_summary
 from chaosd.measure.client.dial import Start
 from chaosd.measure.freeze.check import SLACK
@@ -89,7 +97,7 @@ class CallerWatch:
         if not allows_measuring(read_keys(workload)):
             return None
         ended = freeze.seconds if freeze.thaw is Thaw.GONE else None
-        terms = Terms(freeze.tolerance + SLACK, _read_judged_ports(api, intent), ended)
+        terms = Terms(freeze.tolerance + SLACK, _read_ports(api, intent), ended, intent.workload)
         if (summary := parse_summary(report)) is None:
             return judge_callers(None, terms, {})
         summary = without_insiders(summary, victim, terms.limit)
@@ -102,6 +110,8 @@ class CallerWatch:
         peers = tuple(peer for peer in summary.peers if peer.address not in own)
         owner_of = partial(self._owner_of, configuration.owner_label)
         identities = name_pods(reads, scope, pods, intent.reserved_at, owner_of)
+        inside = (address for address in addresses if is_inside(address, victim))
+        identities |= dict.fromkeys(inside, Identity(intent.workload))
         return judge_callers(replace(summary, peers=peers), terms, identities)
 
     def _read_own_addresses(self, reads: ClusterClient, pods: Mapping[str, Pod]) -> set[str]:
@@ -116,11 +126,11 @@ class CallerWatch:
         return {*own.ips, *replicas}
 
 
-def _read_judged_ports(api: Api, intent: Intent) -> tuple[int, ...] | None:
+def _read_ports(api: Api, intent: Intent) -> Ports | None:
     """The ports whose callers decide; None if no Service lists the pod."""
     if kind_of_failure(intent).costs_an_outage:
-        return ()
+        return Ports()
     pod = read_pod_as_written(api, intent.victim.namespace, intent.victim.name)
     subject = Subject(WorkloadKey.parse(intent.workload), pod.name, silent=True)
     serving = Destination(api, subject, pod, connects=False).serving
-    return serving.direct_grpc_ports if serving.service else None
+    return describe_ports(pod, serving) if serving.service else None

@@ -28,7 +28,7 @@ from chaosd.measure.service.shape import Shape, shape_of
 
 _HEADLESS = "service.kubernetes.io/headless"
 _POD_INDEX = "apps.kubernetes.io/pod-index"
-_MAX_GRPC_PORTS = 10
+_MAX_HTTP_PORTS = 10
 _MAX_SERVICES = 100
 """Of those that list one pod, only so many are compared. Anybody in its namespace can add more."""
 
@@ -79,13 +79,8 @@ class Serving(Struct, frozen=True):
     has_sidecars: bool = False
     unprobed_application: str | None = None
     """Like ``unprobed``, which is about the port's container, for the application."""
-    grpc_ports: tuple[int, ...] = ()
-    """The pod's first few ports for gRPC or HTTP/2 in any Service, except those of a proxy."""
-
-    @property
-    def direct_grpc_ports(self) -> tuple[int, ...]:
-        """The ports at which callers' channels end at the application itself."""
-        return () if self.shape.mesh else self.grpc_ports
+    http_ports: tuple[tuple[int, str], ...] = ()
+    """The pod's first few ports for HTTP or gRPC in any Service, with what callers speak there."""
 
     def is_cut_short(self, grace: float | None) -> bool:
         """Whether ``grace`` is shorter than the grace period that the pod gets in a deploy."""
@@ -110,6 +105,8 @@ class _Port(Struct, frozen=True):
     is_for_callers: bool
     is_by_last_word: bool = False
     """Whether only the end of a name gives its protocol. Any other port for HTTP or gRPC wins."""
+    is_said_grpc: bool = False
+    """Whether a name or a probe says gRPC. An HTTP probe at the same port sets ``protocol``."""
 
     @property
     def takes_path(self) -> bool:
@@ -138,6 +135,8 @@ class _PodPorts:
         self._names = {
             port.container_port: port.name for own in containers for port in own.ports or ()
         }
+        probes = (probe for own in containers for probe in own.probes)
+        self._probed_by_grpc = {probe.grpc.port for probe in probes if probe.grpc}
         helpers = {own.name for own in containers if role_of(own) is Role.HELPER}
         self._of_helpers = {number for number, own in declaring.items() if own.name in helpers}
         sidecars = mesh_sidecars(pod.containers)
@@ -161,6 +160,7 @@ class _PodPorts:
         last_word = None
         if not (protocol or target.app_protocol or number in self._of_helpers):
             protocol = last_word = parse_last_word(port.name, self._names.get(number, ""))
+        names = (target.app_protocol or port.name, self._names.get(number, ""))
         return _Port(
             port,
             number,
@@ -168,7 +168,14 @@ class _PodPorts:
             protocol if number and target.protocol == "TCP" else None,
             is_for_callers="metrics" not in port.name and number not in self._of_mesh,
             is_by_last_word=last_word is not None,
+            is_said_grpc=number in self._probed_by_grpc or any(map(_is_grpc_name, names)),
         )
+
+
+def _is_grpc_name(name: str) -> bool:
+    """gRPC-Web doesn't count, because it also runs over HTTP/1.1."""
+    is_grpc = "grpc" in (parse_protocol(name), parse_last_word(name))
+    return is_grpc and not name.lower().startswith("grpc-web")
 
 
 class _Listing(Struct, frozen=True):
@@ -233,7 +240,7 @@ def serving(
         shape=replace(shape, mesh=options[best].serving.proxy),
         has_sidecars=len(pod.containers) > 1,
         unprobed_application=_why_application_unprobed(pod, shape),
-        grpc_ports=chooser.find_grpc_ports(listings.values()),
+        http_ports=chooser.find_http_ports(listings.values()),
         has_balancer=has_balancer,
         bypasses_balancer=has_balancer and not is_reachable,
     )
@@ -292,11 +299,18 @@ class _Chooser:
         )
         return _Option(rank, served)
 
-    def find_grpc_ports(self, listings: Iterable[_Listing]) -> tuple[int, ...]:
-        ports = (port for listing in listings for port in self._ports.behind(listing.ports, None))
-        numbers = {port.number for port in ports if port.protocol in HTTP2_ONLY}
-        first = sorted(numbers)[:_MAX_GRPC_PORTS]
-        return tuple(number for number in first if shape_of(self._pod, number).front is None)
+    def find_http_ports(self, listings: Iterable[_Listing]) -> tuple[tuple[int, str], ...]:
+        """List the ports for callers, those that speak only HTTP/2 first."""
+        spoken = {
+            (port.number, "grpc" if port.is_said_grpc else port.protocol)
+            for listing in listings
+            for port in self._ports.behind(listing.ports, None)
+            if port.protocol and (port.is_for_callers or port.protocol in HTTP2_ONLY)
+        }
+        protocols: dict[int, str] = {}
+        for number, protocol in sorted(spoken, key=lambda pair: (pair[1] not in HTTP2_ONLY, pair)):
+            protocols.setdefault(number, protocol)
+        return tuple(protocols.items())[:_MAX_HTTP_PORTS]
 
     def _may_select_others(self, service: Service | None) -> bool:
         """Whether another pod can take this one's place. Patroni's Service has no selector."""

@@ -72,8 +72,13 @@ class _Container(Enum):
 
     RUNNING = auto()
     DELETING = auto()
-    ENDED = auto()
+    RESTARTED = auto()
+    GONE = auto()
     UNKNOWN = auto()
+
+    @property
+    def has_ended(self) -> bool:
+        return self in (_Container.RESTARTED, _Container.GONE)
 
 
 def thaw(
@@ -89,7 +94,7 @@ def thaw(
         helpers = read_helpers(reads, intent.helper.namespace, intent.id)
     except CallFailed:
         # The permission may have gone with the policy. Replacing the pod must still end this.
-        if intent.owes_thaw and _read_container(reads, intent) is _Container.ENDED:
+        if intent.owes_thaw and _read_container(reads, intent).has_ended:
             return _ended_with_container(intent, freeze, now)
         raise
     if not intent.owes_thaw:
@@ -97,6 +102,12 @@ def thaw(
         return Undone(done=True, detail=freeze.detail)
     freeze = with_start(intent, freeze, helpers.first, now)
     container = _read_container(reads, intent)
+    ends_at = _hold_ends_at(intent, freeze)
+    is_held = helpers.is_first_alive and now <= ends_at + _REPORT_WITHIN
+    if is_held and not (early or freeze.ending_at) and container is _Container.RESTARTED:
+        # The helper exits with the container, but its kubelet may say so later. Only its report
+        # has the callers, and the time at which the container ended.
+        return Undone(done=False, detail="the container restarted; waiting for the helper's report")
     if proven := _find_proof(intent, freeze, helpers, container, now):
         ended = termination(helpers.first)
         return replace(proven, report=ended.message if ended else "")
@@ -105,8 +116,6 @@ def thaw(
     step = intent.unsettled
     if step and step.number == 1 and not helpers.pods and now <= step.strike_by + _IN_FLIGHT:
         return Undone(done=False, detail="its helper may still be pending")
-    ends_at = _hold_ends_at(intent, freeze)
-    is_held = helpers.is_first_alive and now <= ends_at + _REPORT_WITHIN
     # A pod that is being deleted must get the chance to shut down.
     if is_held and not (early or freeze.ending_at or container is _Container.DELETING):
         return Undone(done=False, detail=f"frozen until {ends_at:%Y-%m-%dT%H:%M:%SZ}")
@@ -157,7 +166,7 @@ def _find_proof(
     # After a freeze was seen, a refusal is that of a second run. It says nothing about the first.
     if helpers.has_first_ended_well and freeze.frozen_at is None:
         return _thawed(intent, freeze, Thaw.NOT_FROZEN, now)
-    if container is _Container.ENDED:
+    if container.has_ended:
         return _ended_with_container(intent, freeze, now)
     if helpers.proof is None:
         return None
@@ -176,10 +185,10 @@ def _read_container(reads: ClusterClient, intent: Intent) -> _Container:
     except CallFailed:
         return _Container.UNKNOWN
     if pod is None or pod.uid != victim.uid or pod.finished:
-        return _Container.ENDED
+        return _Container.GONE
     # No running container may also be a status that a restarted kubelet has not filled in yet.
     if pod.running_id(victim.container) not in ("", victim.identity):
-        return _Container.ENDED
+        return _Container.RESTARTED
     return _Container.DELETING if pod.deleting else _Container.RUNNING
 
 

@@ -9,10 +9,11 @@ from chaosd.evidence.selection.caller_retests import CallerRetests, Retest
 from chaosd.evidence.selection.known_failures import open_failures
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.stuck_callers import StuckCallers, summarize_freeze
-from chaosd.ledger.callers import Conduct, RealCallers
+from chaosd.ledger.callers import Conduct, Protocol, RealCallers
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision, workload_hash
 from chaosd.ledger.shown import Served, Shown
+from chaosd.ledger.witnessed import Witnessed
 from chaosd.outputs.pages.matrix import Selection, lay_out
 from chaosd.outputs.pages.page import text
 from chaosd.outputs.pages.recent import describe_recent, recently_killed
@@ -23,6 +24,7 @@ from tests.outputs.rendering import shown
 from tests.support.tables import named_rows
 
 STUCK = froze(9, SENDS), froze(8, WAITS, workload=API)
+REDIALS = replace(LETS_GO, queued_until=44)
 OTHER = "shop/Deployment/other"
 
 
@@ -85,6 +87,9 @@ def test_others_are_not_blamed_and_spare_nothing(kill):
         "nobody called": (froze(1), False),
         "another caller let go": (froze(1, replace(LETS_GO, workload=OTHER)), False),
         "a backend that it never stayed on": (froze(1, LETS_GO, workload=OTHER), False),
+        "it redialed": (froze(1, REDIALS), False),
+        "it only scraped": (froze(1, replace(LETS_GO, protocol=Protocol.HTTP)), False),
+        "a restart, and no summary": (froze(1, were_freed=True, why="no report"), False),
         "the same release stayed": (froze(1, SENDS), False),
         "a new release waited": (froze(1, replace(WAITS, release="2")), True),
         "it opted out": (froze(1, replace(SENDS, release="2", has_opted_in=False)), True),
@@ -106,6 +111,7 @@ def test_what_confirms_nothing(later, is_used_up):
     "retest",
     {
         "it stayed": froze(1, SENDS),
+        "it redialed": froze(1, REDIALS),
         "it restarted": froze(1, replace(SENDS, conduct=Conduct.UNCLEAR)),
         "it opted out": froze(1, replace(SENDS, has_opted_in=False)),
     },
@@ -114,6 +120,26 @@ def test_forgiving_an_unchanged_caller_allows_only_one_retest(retest):
     forgiven = {workload_hash(FRONTEND): int(retest.at.timestamp()) - 60}
     assert not replace(retests(*STUCK), forgiven=forgiven).is_held_up(FRONTEND)
     assert replace(retests(*STUCK, retest), forgiven=forgiven).is_held_up(FRONTEND)
+
+
+def test_a_redial_leaves_the_retest_to_the_next_release():
+    after = retests(*STUCK, froze(1, REDIALS))
+    assert not after.is_new_release(FRONTEND, REDIALS.release)
+    assert after.is_new_release(FRONTEND, "3")
+
+
+def test_a_release_that_has_redialed_is_not_fixed_by_luck():
+    kills = (STUCK[0], froze(2, REDIALS))
+    assert not fleet(*kills, froze(1, LETS_GO)).overview.fixed
+    assert not fleet(*kills, froze(3, LETS_GO)).overview.fixed
+    assert fleet(*kills, froze(1, replace(LETS_GO, release="3"))).overview.fixed
+
+
+def test_a_witness_confirms_the_fix_of_a_caller_that_redials():
+    retest = froze(1, REDIALS)
+    witnesses = {WEB: Witnessed(ok=100, outage=1, tolerance=30, is_final=True)}
+    retest = replace(retest, shown=replace(retest.shown, witnesses=witnesses))
+    assert fleet(STUCK[0], froze(2, REDIALS), retest).overview.fixed
 
 
 def test_only_a_new_release_frees_the_other_backends():
