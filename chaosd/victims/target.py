@@ -11,7 +11,6 @@ from typing import Any, ClassVar, Protocol
 
 from msgspec import Struct, field
 from msgspec.structs import replace
-from msgspec.structs import replace
 
 from chaosd.actions import facts_of_step
 from chaosd.config.model import Configuration, Policy

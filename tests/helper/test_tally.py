@@ -63,6 +63,13 @@ def test_a_callers_times(sizes: str, sends: int, last_sent: int, closed: int | N
     assert (peer["sends"], peer["lastSent"], peer.get("closed")) == (sends, last_sent, closed)
 
 
+def test_a_pool_differs_from_a_connection_that_carries_many_calls() -> None:
+    first = connection(1, 100)
+    (pool,) = summarize([first], [first, connection(2, 100)])["peers"]
+    assert (pool["sends"], pool["sendsOnOne"]) == (2, 1)
+    assert "sendsOnOne" not in peers_of("100 200")[0]
+
+
 def test_a_row_that_the_kernel_repeats_counts_once() -> None:
     (peer,) = summarize([connection(1, 100), connection(1, 200)])["peers"]
     assert (peer["sends"], peer["unread"]) == (1, 200)
