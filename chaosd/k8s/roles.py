@@ -1,47 +1,23 @@
-"""Recognize well-known programs that run beside an application, by container name and image."""
+"""Recognize the programs of :mod:`chaosd.k8s.programs` in a pod, by container name and image."""
 
 from __future__ import annotations
 
 import re
-from enum import Enum, auto
 
 from chaosd.k8s.pods import Container
+from chaosd.k8s.programs import PROGRAMS, Role
+
+__all__ = ["Role", "role_of"]
 
 
-class Role(Enum):
-    PROXY = auto()
-    """It only passes requests on."""
-    WEB_SERVER = auto()
-    """It may pass requests on, or be the application."""
-    HELPER = auto()
-    """Callers' requests don't come through it: an exporter, a log shipper, a cache."""
-    BACKEND = auto()
-    """It runs an application behind a web server, often at a Unix socket."""
-    UNKNOWN = auto()
+def _compile_names(role: Role) -> re.Pattern[str]:
+    rows = [row for row in PROGRAMS if row.role is role]
+    words = [re.escape(name) for row in rows for name in row.names.split()]
+    whole = [f"^{re.escape(name)}$" for row in rows for name in row.whole_names.split()]
+    return re.compile(rf"(?<![a-z0-9])({'|'.join(words + whole)})(?![a-z0-9])")
 
 
-def _words(*patterns: str) -> re.Pattern[str]:
-    return re.compile(rf"(?<![a-z0-9])({'|'.join(patterns)})(?![a-z0-9])")
-
-
-# The first match wins: nginx-exporter is no web server.
-_NAMES = {
-    Role.HELPER: _words(
-        "exporter|statsd|telegraf|otelcol|(otel|opentelemetry)-collector",
-        "(datadog|jaeger|vault|grafana)-agent",
-        "fluent-?bit|fluentd|filebeat|promtail|rsyslogd?|logrotate|log-?shipper",
-        "mcrouter|nutcracker|twemproxy|pgbouncer|cloud-?sql-proxy",
-        "reloader|configmap-reload|git-sync",
-        "^(metrics|vector|alloy|redis|valkey|memcached)$",
-    ),
-    Role.PROXY: _words(
-        "envoy|haproxy|traefik|varnish|stunnel|ghostunnel|oathkeeper|pomerium|apisix|krakend",
-        "(oauth2?|auth|oidc|sso|louketo|kube-rbac|tls|ssl|reverse|front|grpc-?web)-?proxy",
-        "keycloak-gatekeeper|endpoints-runtime|workhorse|^(proxy|kong|esp)$",
-    ),
-    Role.WEB_SERVER: _words("nginx|openresty|httpd|^apache2?$|caddy|lighttpd"),
-    Role.BACKEND: _words("fpm|^php$|uwsgi|gunicorn|unicorn|puma"),
-}
+_NAMES = {role: _compile_names(role) for role in Role if role is not Role.UNKNOWN}
 _MAX_IMAGE_LENGTH = 512
 
 

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from itertools import pairwise
 
+from chaosd.k8s.programs import PROGRAMS, Trait, names_with
 from chaosd.risks.objects import is_metrics_name
 from chaosd.risks.pod_template import Container, Mount, TemplateSpec
 
@@ -23,8 +24,11 @@ _OWN_NAMESPACE = "pod-namespace"
 _LOCAL_UPSTREAM = re.compile(r"https?://(?:127\.0\.0\.1|localhost):([0-9]{1,5})/?")
 _EXPORTER_PORTS = range(9100, 10_000)
 """Where Prometheus's exporters have their default ports."""
-_MONITORING_WORDS = frozenset({"exporter", "metrics", "reloader", "telegraf"})
-_STOCK_WEB_SERVER = re.compile(r"(?:docker\.io/)?(?:library/)?(?:nginx|httpd|caddy)(?:[:@]|\Z)")
+_MONITORING_WORDS = names_with(Trait.ONLY_METRICS)
+_AT_PORT_80 = "|".join(
+    name for row in PROGRAMS if Trait.PORT_80 in row.traits for name in row.names.split()
+)
+_STOCK_WEB_SERVER = re.compile(rf"(?:docker\.io/)?(?:library/)?(?:{_AT_PORT_80})(?:[:@]|\Z)")
 _PAGE_FOLDERS = ("/usr/share/", "/usr/local/apache2/htdocs", "/var/www")
 _MAX_NAME_LENGTH = 100
 

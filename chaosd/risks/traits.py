@@ -14,6 +14,7 @@ from chaosd.k8s.meta import Object
 from chaosd.k8s.owner_keys import IGNORE_RISKS, read_written
 from chaosd.k8s.owner_values import parse_list
 from chaosd.k8s.pods import NodeTerm
+from chaosd.k8s.programs import PROGRAMS, Trait, names_with
 from chaosd.risks.cluster import HOSTNAME
 from chaosd.risks.objects import Service, Workload, is_metrics_name
 from chaosd.risks.pod_template import Container, Mount, TemplateSpec, Variable
@@ -30,39 +31,20 @@ _KUBEBUILDER_LABEL = "control-plane"
 TELLING_KEYS = (IGNORE_RISKS, _KUBEBUILDER_LABEL, *_CLOUD_MANAGED_LABELS)
 """The labels and annotations of an object that anything here reads."""
 
-_STORES = frozenset(
-    """activemq cassandra clickhouse cockroach couchbase couchdb dragonfly elasticsearch etcd
-    influxdb kafka keydb mariadb memcached minio mongo mongodb mssql mysql nats neo4j opensearch
-    percona pgvector postgis postgres postgresql qdrant rabbitmq redis redpanda scylla solr
-    timescaledb valkey zookeeper""".split()
-)
-"""The images of data stores. A second pod would be a separate store, not a replica."""
+_STORES = names_with(Trait.STORE)
 _EDITIONS = frozenset({"server", "stack", "community", "ce", "oss", "ha", "native", "cluster"})
-_OTHER_STATEFUL = frozenset(
-    """alertmanager all-in-one chroma consul db database emqx ghost gitea gitlab grafana jaeger
-    jenkins keycloak localstack loki mailhog mailpit meilisearch milvus mosquitto nextcloud nexus3
-    prometheus pushgateway registry sonarqube tempo typesense vault victoria-metrics weaviate
-    wordpress zipkin azurite elasticmq s3mock wiremock jupyterhub zeppelin""".split()
-)
-"""Images that keep state in their pod, unless they are configured not to."""
+_OTHER_STATEFUL = names_with(Trait.KEEPS_STATE)
 _STORE_PORTS = frozenset(
     {1433, 1521, 1883, 2181, 2379, 3306, 4222, 5432, 5672, 5984, 6333, 6379, 6650, 7687, 8983}
     | {9042, 9092, 9200, 11211, 19530, 26257, 27017, 61616}
 )
-_STORE_COMMANDS = frozenset(
-    """etcd mariadbd memcached mongod mysqld postgres rabbitmq-server redis-server
-    valkey-server""".split()
-)
+_STORE_COMMANDS = frozenset(row.command for row in PROGRAMS if Trait.STORE in row.traits)
 _STORE_VARIABLES = frozenset(
     """KAFKA_BROKER_ID KAFKA_CFG_NODE_ID KAFKA_NODE_ID MSSQL_PID PGDATA ZOO_MY_ID
     discovery.type""".split()
 )
 """Settings of a store's server, which its clients have no use for."""
-_STORE_PROXIES = frozenset(
-    """alloydb-auth-proxy cloud-sql-proxy envoy gce-proxy haproxy pgbouncer pgcat
-    twemproxy""".split()
-)
-"""Images that listen on the port of a store, and keep none of its data."""
+_STORE_PROXIES = names_with(Trait.KEEPS_NO_DATA)
 _EMBEDDED_DATABASE = re.compile(r"\A(?:sqlite|jdbc:(?:h2:(?!tcp|ssl)|sqlite:))|\.sqlite3?\Z", re.I)
 _NODE_SERVICES = re.compile(
     r"/(?:etc/(?:localtime|timezone|ssl|pki|ca-certificates)|usr/share/(?:zoneinfo|ca-certificates)"
@@ -83,7 +65,10 @@ _ELECTION_VARIABLE = re.compile(
 )
 _OPERATOR_VARIABLES = frozenset({"WATCH_NAMESPACE", "OPERATOR_NAME", "OPERATOR_NAMESPACE"})
 _CONTROLLER_WORDS = frozenset({"operator", "controller", "scheduler"})
-_PROXY_WORDS = frozenset({"proxy", "envoy", "haproxy", "nginx"})
+_PROXY_WORDS = frozenset({"proxy"}).union(
+    *(row.names.split() for row in PROGRAMS if row.role.may_forward)
+)
+"""The last words of the images that may only pass requests on."""
 _STAND_INS = frozenset({"emulator", "emulators", "fake", "inmemory"})
 _SINGLE_ROLES = frozenset(
     {"master", "leader", "coordinator", "jobmanager", "singleton", "notebook"}
@@ -115,10 +100,9 @@ _LOOPBACK_URL = re.compile(
     r"[^/]*//(?:[^/@]*@)?(?:localhost|127\.0\.0\.1|\[::1\])(?::[^/@?;]*)?(?:[/?;]|\Z)",
     re.IGNORECASE,
 )
-_SCRAPERS = ("opentelemetry-collector", "otel-collector", "otelcol", "telegraf", "alloy", "vmagent")
-"""Whether these poll or only receive is in a configuration file, which is not read."""
+_SCRAPERS = names_with(Trait.MAY_POLL)
 _SCRAPER_FLAGS = ("promscrape-config",)
-_LOAD_GENERATORS = frozenset({"loadgen", "loadgenerator", "locust", "k6", "jmeter"})
+_LOAD_GENERATORS = names_with(Trait.GENERATES_LOAD)
 _FALSE = frozenset({"false", "f", "0", "no", "off"})
 _MAX_NAME_LENGTH = 100
 

@@ -15,11 +15,10 @@ from msgspec.structs import replace
 from chaosd.api_client.api import Api
 from chaosd.api_client.resources import PODS, WORKLOADS
 from chaosd.calls import CallFailed
-from chaosd.k8s.mesh import LINKERD, mesh_sidecars
+from chaosd.k8s.mesh import is_rewritten_path, may_have_rewritten_probes
 from chaosd.k8s.meta import Object, Record
 from chaosd.measure.service.containers import Container, HealthCheck, Patchable, ServingPod
 
-_ISTIO_PATH = "/app-health/"
 _WITHOUT_SLEEP_ACTION = re.compile(r"v1\.[12]?[0-9]\b")
 """Hooks can sleep from Kubernetes 1.30 on."""
 
@@ -45,7 +44,7 @@ class Controller(Object, frozen=True):
 def read_pod_as_written(api: Api, namespace: str, name: str) -> ServingPod:
     """Read a pod. In a mesh, its probes are those of its template. Raises CallFailed."""
     pod = api.get(PODS, namespace, name, ServingPod)
-    if mesh_sidecars(pod.containers) <= {LINKERD}:  # Linkerd leaves probes alone
+    if not may_have_rewritten_probes(pod):
         return pod
     written = {container.name: container for container in _read_template(api, pod)}
     containers = tuple(
@@ -87,7 +86,7 @@ def _with_probes_of(container: Container, written: Container | None) -> Containe
         if probe is None or probe.http_get is None:
             return probe
         # istioctl kube-inject rewrites the template itself.
-        is_in_doubt = written is None or probe.http_get.path.startswith(_ISTIO_PATH)
+        is_in_doubt = written is None or is_rewritten_path(probe.http_get.path)
         return replace(probe, http_get=None) if is_in_doubt else probe
 
     return replace(

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from chaosd.evidence.fixes.patches import with_note, write_patch
+from chaosd.k8s.mesh import find_mesh
 from chaosd.k8s.patches import Settings, change_containers, change_pod
 from chaosd.measure.service.containers import Container, Patchable, ServingPod
 from chaosd.measure.service.serving import Serving
@@ -22,15 +23,6 @@ _GRACE = "terminationGracePeriodSeconds"
 _MAX_PATCHED_CONTAINERS = 5
 """A longer patch could be too long to store."""
 _NEEDS_COMMAND = "Before Kubernetes 1.30, the image needs a sleep command."
-_MESH_DELAYS = {
-    "linkerd-proxy": 'config.alpha.linkerd.io/proxy-wait-before-exit-seconds: "{}"',
-    "istio-proxy": 'proxy.istio.io/config: "terminationDrainDuration: {}s"',
-    "kuma-sidecar": "kuma.io/sidecar-drain-time: {}s",
-    "consul-dataplane": (
-        'consul.hashicorp.com/sidecar-proxy-lifecycle-shutdown-grace-period-seconds: "{}"'
-    ),
-}
-"""The pod annotation that keeps a mesh's classic sidecar running after SIGTERM, by its name."""
 
 
 def suggest_sleep(serving: Serving) -> str:
@@ -113,13 +105,13 @@ def suggest_sleeps(
 
 def suggest_mesh_delay(sidecar: str, seconds: int | None) -> str | None:
     """Name the setting that keeps a mesh's classic sidecar running; None for other containers."""
-    for name, setting in _MESH_DELAYS.items():
-        if sidecar.startswith(name):
-            return (
-                f"If {sidecar} stops sooner, make it a native sidecar, or set the pod annotation"
-                f" {setting.format(seconds or 'SECONDS')}."
-            )
-    return None
+    mesh = find_mesh(sidecar)
+    if mesh is None or mesh.exit_delay is None:
+        return None
+    return (
+        f"If {sidecar} stops sooner, make it a native sidecar, or set the pod annotation"
+        f" {mesh.exit_delay.format(seconds or 'SECONDS')}."
+    )
 
 
 def write_shutdown_patch(

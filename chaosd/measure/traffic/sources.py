@@ -5,32 +5,16 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from msgspec import Struct
 from msgspec.structs import replace
 
+from chaosd.k8s.mesh import MESHES
+from chaosd.k8s.request_counters import GRPC_ERRORS, Source
 
-class Source(Struct, frozen=True):
-    """Something that counts requests in ``metric``.
-
-    A request went to the Service if it meets one of ``selectors``, and failed if it also meets any
-    of ``errors``. Some leave out the requests for which there was no ready pod. ``unrouted`` is the
-    counter in which those are, together with the ones for all other Services. If ``metric``
-    leaves out the requests that their callers gave up on, ``started`` counts all that began.
-    """
-
-    name: str
-    metric: str
-    selectors: tuple[str, ...]
-    errors: tuple[str, ...]
-    who: str = "users"
-    unrouted: str | None = None
-    started: str | None = None
+__all__ = ["SOURCES", "Source", "selectors_for"]
 
 
 _DNS_LABEL = re.compile("[a-z0-9-]{1,63}")
 """The names of namespaces and Services. None of these characters has a meaning in a selector."""
-_GRPC_ERRORS = "2|4|12|13|14|15"
-"""Unknown, DeadlineExceeded, Unimplemented, Internal, Unavailable and DataLoss: gRPC's 5xx."""
 _HTTP_ERRORS = "5..|499"
 """With 499, the client gave up waiting."""
 
@@ -48,31 +32,7 @@ _AS_EXPOSED = (
         ),
         (f'status=~"{_HTTP_ERRORS}"',),
     ),
-    # The side of the caller also counts what reached no pod. A gRPC error has the code 200, and so
-    # has a response that broke off. In ambient mode, only a waypoint counts requests.
-    # https://istio.io/latest/docs/reference/config/metrics/
-    Source(
-        "Istio",
-        "istio_requests_total",
-        ('reporter!="destination",destination_service=~"{service}[.]{namespace}[.]svc.*"',),
-        (
-            'response_code=~"5..|0"',
-            f'grpc_response_status=~"{_GRPC_ERRORS}"',
-            'response_flags=~"(.*,)?(UC|UR|UPE)(,.*)?"',
-        ),
-        who="callers",
-    ),
-    # It counts responses by the pod that was asked.
-    # https://linkerd.io/2/reference/proxy-metrics/
-    Source(
-        "Linkerd",
-        "response_total",
-        ('direction="outbound",dst_namespace="{namespace}",dst_service="{service}"',),
-        ('classification="failure"',),
-        who="callers",
-        unrouted="outbound_http_errors_total{{cluster}}",
-        started="request_total",
-    ),
+    *(mesh.requests for mesh in MESHES if mesh.requests),
     # For gRPC, `code` is the gRPC status, and Unknown where Traefik answered itself. Without a
     # ready pod it answers 503, or drops the route and answers 404.
     # pkg/middlewares/metrics/metrics.go and pkg/server/service/service.go of Traefik
@@ -80,7 +40,7 @@ _AS_EXPOSED = (
         "Traefik",
         "traefik_service_requests_total",
         ('exported_service=~"{traefik}"', 'exported_service="",service=~"{traefik}"'),
-        (f'code=~"{_HTTP_ERRORS}|{_GRPC_ERRORS}"',),
+        (f'code=~"{_HTTP_ERRORS}|{GRPC_ERRORS}"',),
         unrouted='traefik_entrypoint_requests_total{code=~"503|404|2",{cluster}}',
     ),
     # It counts by HTTPRoute, which often has the name of its Service. Without a ready pod, the

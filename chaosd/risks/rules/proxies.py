@@ -5,29 +5,27 @@ from __future__ import annotations
 import msgspec
 from msgspec.structs import replace
 
-from chaosd.k8s.mesh import mesh_that_passes_tcp_probes
-from chaosd.k8s.roles import Role, role_of
+from chaosd.k8s.mesh import Mesh, mesh_that_passes_tcp_probes
+from chaosd.k8s.roles import role_of
 from chaosd.measure.service.containers import ServingPod
 from chaosd.measure.service.shape import shape_of
 from chaosd.risks.rules.subject import Subject
 
-_WORKING_PROBES = {"Linkerd": "httpGet, grpc or exec", "Consul": "httpGet or exec", "Istio": "exec"}
-"""Under mTLS, Envoy resets a probe that its mesh hasn't rewritten, so no pod would become Ready."""
-
 
 def doubt_about_proxy(subject: Subject, port: int) -> str | None:
     """Say what to add instead, if a TCP probe of ``port`` would check only a proxy."""
-    if mesh := _find_mesh(subject):
+    mesh = _find_mesh(subject)
+    if mesh and mesh.blind_tcp_probes:
         return (
-            f"Add an {_WORKING_PROBES[mesh]} probe. {mesh}'s proxy passes a tcpSocket probe even"
-            " if the application is dead."
+            f"Add an {mesh.blind_tcp_probes.working_probes} probe. {mesh.name}'s proxy passes a"
+            " tcpSocket probe even if the application is dead."
         )
     containers = {container.name: container for _, container in subject.spec.serving_containers()}
     if len(containers) < 2 or (pod := _as_pod(subject)) is None:
         return None
     shape = shape_of(pod, port)
     front = next((each for each in pod.containers if each.name == shape.front), None)
-    if front is None or role_of(front) not in (Role.PROXY, Role.WEB_SERVER):
+    if front is None or not role_of(front).may_forward:
         return None
     if containers[shape.application].readiness_probe:
         return None  # the pod is Ready only if both are
@@ -37,7 +35,7 @@ def doubt_about_proxy(subject: Subject, port: int) -> str | None:
     )
 
 
-def _find_mesh(subject: Subject) -> str | None:
+def _find_mesh(subject: Subject) -> Mesh | None:
     namespace = subject.cluster.namespaces.get(subject.workload.namespace)
     return mesh_that_passes_tcp_probes(
         {container.name for _, container in subject.spec.serving_containers()},

@@ -1,0 +1,152 @@
+"""The table of well-known programs: their names, their role in a pod, and whether they keep data.
+
+The checks read it to tell an application from its sidecars. ``chaosd risks`` reads it to decide
+whether a second pod would be a replica. A name is only a hint, so it must never outweigh what a
+kill has shown. The proxies of service meshes are in :mod:`chaosd.k8s.mesh`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from enum import Enum, Flag, auto
+
+from msgspec import Struct
+
+
+class Role(Enum):
+    """What a program does in a pod. If several fit, the first wins: nginx-exporter is a helper."""
+
+    HELPER = auto()
+    """Callers' requests don't come through the program: an exporter, a log shipper, a cache."""
+    PROXY = auto()
+    """The program only passes callers' requests on."""
+    WEB_SERVER = auto()
+    """The program may pass requests on, or be the application."""
+    BACKEND = auto()
+    """The program runs an application behind a web server, often at a Unix socket."""
+    UNKNOWN = auto()
+
+    @property
+    def may_forward(self) -> bool:
+        """Whether a program with this role can be in front of the application."""
+        return self in (Role.PROXY, Role.WEB_SERVER)
+
+
+class Trait(Flag):
+    """A fact about a program that decides whether a suggested fix is safe."""
+
+    NONE = 0
+    KEEPS_NO_DATA = auto()
+    """The program may listen on the port of a data store, but only forwards to that store."""
+    STORE = auto()
+    """The program is a data store. A second pod would be a separate store, not a replica."""
+    KEEPS_STATE = auto()
+    """The program keeps state in its pod, unless it is configured not to."""
+    MAY_POLL = auto()
+    """Depending on its configuration file, a second pod would report every metric twice."""
+    GENERATES_LOAD = auto()
+    ONLY_METRICS = auto()
+    """As a sidecar, the program serves nothing but metrics."""
+    PORT_80 = auto()
+    """The program's official image listens on port 80, unless it is given a configuration."""
+
+
+class Program(Struct, frozen=True):
+    """One row of :data:`PROGRAMS`. Several names are separated by spaces."""
+
+    names: str
+    """Names that also give the role to a longer name, as ``envoy`` does to ``front-envoy``."""
+    role: Role = Role.UNKNOWN
+    traits: Trait = Trait.NONE
+    whole_names: str = ""
+    """Names that give the role only if they stand alone: ``vector-search`` is no log shipper."""
+    command: str | None = None
+    """The executable of a store's server, which shows the store in an image of any name."""
+
+    @property
+    def all_names(self) -> list[str]:
+        return [*self.names.split(), *self.whole_names.split()]
+
+
+def _each(names: str, role: Role = Role.UNKNOWN, traits: Trait = Trait.NONE) -> Iterator[Program]:
+    """Make a row for each of several programs that differ only in their name."""
+    return (Program(name, role, traits) for name in names.split())
+
+
+PROGRAMS = (
+    # Proxies in front of an application
+    Program("envoy", Role.PROXY, Trait.KEEPS_NO_DATA),
+    Program("ghostunnel", Role.PROXY, Trait.KEEPS_NO_DATA),
+    Program("haproxy", Role.PROXY, Trait.KEEPS_NO_DATA),
+    Program("stunnel", Role.PROXY, Trait.KEEPS_NO_DATA),
+    Program("traefik", Role.PROXY, Trait.KEEPS_NO_DATA),
+    Program("endpoints-runtime", Role.PROXY, whole_names="esp"),
+    Program("grpc-web-proxy grpc-webproxy grpcweb-proxy grpcwebproxy", Role.PROXY),
+    Program("keycloak-gatekeeper louketo-proxy louketoproxy", Role.PROXY),
+    Program("", Role.PROXY, whole_names="kong"),
+    Program("kube-rbac-proxy kube-rbacproxy", Role.PROXY),
+    Program("oauth2-proxy oauth2proxy oauth-proxy oauthproxy", Role.PROXY),
+    *_each("apisix krakend oathkeeper pomerium varnish workhorse", Role.PROXY),
+    # Proxies that are named after their job
+    Program("auth-proxy authproxy oidc-proxy oidcproxy sso-proxy ssoproxy", Role.PROXY),
+    Program("reverse-proxy reverseproxy front-proxy frontproxy", Role.PROXY, whole_names="proxy"),
+    Program("tls-proxy tlsproxy ssl-proxy sslproxy", Role.PROXY),
+    # Web servers, and what runs behind them
+    Program("caddy", Role.WEB_SERVER, Trait.PORT_80),
+    Program("httpd", Role.WEB_SERVER, Trait.PORT_80, whole_names="apache apache2"),
+    Program("nginx", Role.WEB_SERVER, Trait.PORT_80),
+    *_each("lighttpd openresty", Role.WEB_SERVER),
+    Program("fpm", Role.BACKEND, whole_names="php"),
+    *_each("gunicorn puma unicorn uwsgi", Role.BACKEND),
+    # Proxies between an application and its store
+    Program("cloud-sql-proxy cloudsql-proxy gce-proxy", Role.HELPER, Trait.KEEPS_NO_DATA),
+    Program("twemproxy nutcracker", Role.HELPER, Trait.KEEPS_NO_DATA),
+    *_each("alloydb-auth-proxy mcrouter pgbouncer pgcat", Role.HELPER, Trait.KEEPS_NO_DATA),
+    # Metrics and traces
+    Program("", Role.HELPER, Trait.MAY_POLL, whole_names="alloy"),
+    Program("exporter", Role.HELPER, Trait.ONLY_METRICS, whole_names="metrics"),
+    Program("opentelemetry-collector otel-collector otelcol", Role.HELPER, Trait.MAY_POLL),
+    Program("telegraf", Role.HELPER, Trait.MAY_POLL | Trait.ONLY_METRICS),
+    Program("vmagent", Role.HELPER, Trait.MAY_POLL),
+    *_each("datadog-agent grafana-agent jaeger-agent statsd", Role.HELPER),
+    # Logs
+    Program("fluent-bit fluentbit", Role.HELPER),
+    Program("log-shipper logshipper", Role.HELPER),
+    Program("rsyslog rsyslogd", Role.HELPER),
+    Program("", Role.HELPER, whole_names="vector"),
+    *_each("filebeat fluentd logrotate promtail", Role.HELPER),
+    # Configuration and secrets
+    Program("reloader", Role.HELPER, Trait.ONLY_METRICS),
+    *_each("configmap-reload git-sync vault-agent", Role.HELPER),
+    # Data stores. Those that are helpers often run beside an application, as its cache.
+    Program("etcd", traits=Trait.STORE, command="etcd"),
+    Program("mariadb", traits=Trait.STORE, command="mariadbd"),
+    Program("", Role.HELPER, Trait.STORE, whole_names="memcached", command="memcached"),
+    Program("mongo mongodb", traits=Trait.STORE, command="mongod"),
+    Program("mysql", traits=Trait.STORE, command="mysqld"),
+    Program("postgres postgresql", traits=Trait.STORE, command="postgres"),
+    Program("rabbitmq", traits=Trait.STORE, command="rabbitmq-server"),
+    Program("", Role.HELPER, Trait.STORE, whole_names="redis", command="redis-server"),
+    Program("", Role.HELPER, Trait.STORE, whole_names="valkey", command="valkey-server"),
+    *_each(
+        """activemq cassandra clickhouse cockroach couchbase couchdb dragonfly elasticsearch
+        influxdb kafka keydb minio mssql nats neo4j opensearch percona pgvector postgis qdrant
+        redpanda scylla solr timescaledb zookeeper""",
+        traits=Trait.STORE,
+    ),
+    # Other programs of which a second pod may be no replica
+    *_each(
+        """alertmanager all-in-one azurite chroma consul database db elasticmq emqx ghost gitea
+        gitlab grafana jaeger jenkins jupyterhub keycloak localstack loki mailhog mailpit
+        meilisearch milvus mosquitto nextcloud nexus3 prometheus pushgateway registry s3mock
+        sonarqube tempo typesense vault victoria-metrics weaviate wiremock wordpress zeppelin
+        zipkin""",
+        traits=Trait.KEEPS_STATE,
+    ),
+    *_each("jmeter k6 loadgen loadgenerator locust", traits=Trait.GENERATES_LOAD),
+)
+
+
+def names_with(trait: Trait) -> frozenset[str]:
+    """Collect all names of the programs that have a trait."""
+    return frozenset(name for row in PROGRAMS if trait in row.traits for name in row.all_names)
