@@ -111,7 +111,6 @@ STOPS_BEFORE_PROXY = _add(
         page="shutdown.md#behind-a-proxy",
         retest=Retest.RULES_IT_OUT,
         explains=Explains.FAILURES_AT_STOP,
-        hidden_cost="requests on open connections can fail",
     )
 )
 PROXY_KEEPS_CONNECTIONS = _add(
@@ -299,7 +298,6 @@ FAILS = _add(
         page="traffic.md",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
-        hidden_cost="real traffic had errors",
     )
 )
 KEEPS_FAILING = _add(

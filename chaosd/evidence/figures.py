@@ -25,8 +25,16 @@ def figures(check: ServiceCheck) -> str:
             return f"{service} was never without a serving pod for long; nothing was sent to it"
         return f"{service} had no serving pod{lasting}"
     path = " for the probe's path" if check.method is Method.PROBE_PATH else ""
-    text = f"{check.failed:,} of {describe_tries(check)}{path} to {service} failed"
-    return f"{text},{lasting}" if lasting and check.served is Served.NO else text
+    text = f"{check.went_wrong:,} of {describe_tries(check)}{path} to {service} failed"
+    if lasting and check.served is Served.NO:
+        text += f",{lasting}"
+    return f"{text}; {describe_excused(check.excused)}" if check.excused else text
+
+
+def describe_excused(count: int) -> str:
+    """Name the errors of a readiness path that count as no failure."""
+    requests = several(count, "test request")
+    return f"the stopping pod answered {requests} with 503, which is excused on a readiness path"
 
 
 def freeze_figures(pod: FrozenPod) -> str:

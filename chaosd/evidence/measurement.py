@@ -18,7 +18,7 @@ from chaosd.evidence.coverage import (
     with_witness,
 )
 from chaosd.evidence.witness import check_witness, describe_witness
-from chaosd.ledger.shown import CheckCause, Served, ServiceCheck
+from chaosd.ledger.shown import Served, ServiceCheck
 from chaosd.ledger.witnessed import Witnessed
 
 WORST_SERVED_FIRST = (Served.NO, Served.NOT_MEASURED, Served.YES, Served.NO_SERVICE)
@@ -134,7 +134,7 @@ def _overrule(result: ServiceCheck, other: AdditionalResult) -> ServiceCheck | N
         return not_measured(cleared, other.why)
     if other.is_required and other.effect is Effect.UNCHECKED:
         return not_measured(result, other.why)
-    is_missing = result.served is Served.NOT_MEASURED and result.cause is not CheckCause.REAL_ERRORS
+    is_missing = result.served is Served.NOT_MEASURED
     if other.is_required and other.effect is Effect.PASSES and is_missing:
         return replace(cleared, served=Served.YES)
     return None
@@ -149,7 +149,7 @@ def _judge_beside(witnessed: Witnessed, checks: CombinedChecks) -> CombinedCheck
     if not main.keeps_data:
         return checks
     counted = [check for check in additional if not check.is_excused_by(witnessed)]
-    if main.has_unexplained_errors or not main.is_replaced_by(witnessed):
+    if not main.is_replaced_by(witnessed):
         return _combine(CombinedChecks(main, main.result, additional), counted)
     excused = replace(main.result, served=Served.YES)
     judged = _combine(CombinedChecks(main, excused, additional), counted)

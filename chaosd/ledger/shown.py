@@ -101,7 +101,7 @@ class CheckCause(OpenEnum):
     NO_PACKETS = "noPackets"
     """A cut dropped nothing."""
     REAL_ERRORS = "realErrors"
-    """It passed, but real traffic speaks against that. This is never stored."""
+    """A drained workload passed, but real traffic speaks against that."""
 
 
 class ServiceCheck(Struct, frozen=True, omit_defaults=True):
@@ -162,6 +162,11 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     """How many tries got a 503 from a stopping application's readiness path. That is no failure."""
     unexplained: int = 0
     """How many more tries than ``failed`` went wrong, for a reason that may not be the kill."""
+
+    @property
+    def went_wrong(self) -> int:
+        """How many tries failed for any reason, except for the excused ones."""
+        return self.failed + self.unexplained
 
     def with_why(self, why: str, cause: CheckCause | None = None) -> ServiceCheck:
         """Replace the reason. The cause of the old one goes with it."""
@@ -260,6 +265,11 @@ class Burst(Struct, frozen=True, array_like=True):
     first: float
     last: float
     count: int
+
+    @property
+    def seconds(self) -> float:
+        """From the first failure to the last."""
+        return round(self.last - self.first, 1)
 
 
 class Moments(Struct, frozen=True, omit_defaults=True):

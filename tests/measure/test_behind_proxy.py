@@ -18,6 +18,7 @@ from chaosd.measure.client.dial import dial
 from chaosd.measure.client.first_request import settle_route
 from chaosd.measure.service.check import KillTimes, Observed, check_service
 from chaosd.measure.service.reach import with_reach_in_crash, with_reach_in_freeze
+from chaosd.measure.service.readiness_path import Senders
 from chaosd.measure.service.routes import HEALTH_CALL, Request, route_of
 from chaosd.measure.service.services import Service, ServiceSlice
 from chaosd.measure.service.serving import serving
@@ -67,7 +68,7 @@ def tries(start=0.0, end=0.0, **answer):
 def checked(served, route, samples=None):
     snapshots = [EndpointSnapshot(at) for at in TIMES]
     observed = Observed([KILL], samples or tries(), snapshots=snapshots, recovered_at=19)
-    return check_service(served, route, observed, 2)
+    return check_service(served, route, observed.with_senders(Senders(), [(KILL, 15)]), 2)
 
 
 @named_rows(
@@ -123,7 +124,7 @@ def test_a_refuted_request_is_not_trusted_again():
 @named_rows(
     ("samples", "served"),
     {
-        "a stopping pod's 503": (tries(5, 8, status=503), Served.YES),
+        "a 503 from either": (tries(5, 8, status=503), Served.NOT_MEASURED),
         "one that Envoy passed on": (tries(5, 12, status=503, has_mark=True), Served.YES),
         "later, maybe an error page": (tries(10, 14, status=503), Served.NOT_MEASURED),
     },

@@ -179,7 +179,8 @@ DOWN = 0
         (Method.PATH, 302, 302, (Served.NOT_MEASURED, Method.PATH), "answers 302, not 2xx"),
         (Method.PATH, 302, DOWN, (Served.NO, Method.PATH), ""),
         (Method.PROBE_PATH, 401, 401, (Served.YES, Method.CONNECTIONS), "answers 401, not 2xx"),
-        (Method.PROBE_PATH, None, 503, (Served.YES, Method.PROBE_PATH), ""),
+        (Method.PROBE_PATH, None, 503, (Served.NOT_MEASURED, Method.PROBE_PATH), "the first 503"),
+        (Method.PROBE_PATH, 401, 502, (Served.NOT_MEASURED, Method.PROBE_PATH), "the first 502"),
         (Method.PROBE_PATH, None, 502, (Served.NOT_MEASURED, Method.PROBE_PATH), "the first 502"),
     ],
 )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from contextlib import closing, contextmanager
+from datetime import timedelta
 
 import pytest
 import yaml
@@ -11,10 +12,10 @@ import yaml
 from chaosd.api_client.clock import ServerClock
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.codes import DROPS_CONNECTIONS as DROPS
+from chaosd.evidence.codes import PROXY_KEEPS_CONNECTIONS
 from chaosd.evidence.codes import READY_TOO_EARLY as EARLY
 from chaosd.evidence.codes import STOPS_BEFORE_PROXY as ORDER
 from chaosd.evidence.fleet.progress import Progress
-from chaosd.ledger.shown import Served
 from chaosd.measure.service.routes import Request
 from chaosd.measure.shutdown.holder import Peer
 from chaosd.measure.shutdown.in_flight import Stop
@@ -25,7 +26,7 @@ from chaosd.sandbox.pods import LISTEN_AFTER
 from chaosd.sandbox.scenarios import HTTP
 from chaosd.sandbox.writes import STRATEGIC_PATCH, apply_patch
 from tests.evidence.outputs import texts_of
-from tests.measure.kills import EVICT, PRE_STOP, PROBED, WEB, Kills, codes, web
+from tests.measure.kills import CRASH, EVICT, PRE_STOP, PROBED, WEB, Kills, codes, web
 from tests.measure.proxies import ENVOY, LINKERD, NGINX, Proxy, proxied_pods
 from tests.measure.servers import HOST, OK, SlowServer, free_port, threads
 from tests.support import scenarios
@@ -181,7 +182,7 @@ FLAWED = {
 @pytest.mark.parametrize(("code", "fill"), FLAWED.values(), ids=FLAWED)
 def test_a_weakness_is_found_patched_and_confirmed(tmp_path, code, fill):
     def is_found(shown):
-        has_cost = shown.checks[WEB].served is not Served.NOT_MEASURED  # for the texts below
+        has_cost = shown.kept and shown.kept.proxy_errors  # for the texts below
         return code in codes(shown) and (has_cost or code != ORDER)
 
     kills = Kills(tmp_path, fill, REQUESTS, SeparateStops)
@@ -196,10 +197,11 @@ def test_a_weakness_is_found_patched_and_confirmed(tmp_path, code, fill):
     assert [fixed.code for fixed in Progress(assessed, assessed[0].revision).fixed] == [code]
     if code == ORDER:
         texts = texts_of(next(intent for intent in intents if code in codes(intent.shown)))
+        assert "NOT SURVIVED" in texts["pipeline"]
         assert "Errors from its proxy" in texts["page"]
         assert "Stop the application and its proxy together" in texts["page"]
         for output in ("pipeline", "event", "table", "message", "history"):
-            assert "requests on open connections can fail" in texts[output].lower(), output
+            assert "a connection that chaosd kept open" in texts[output].lower(), output
 
 
 @pytest.mark.slow
@@ -213,3 +215,26 @@ def test_the_hooks_show_a_sleep_on_the_proxy_alone_if_no_request_does(tmp_path, 
     patch = yaml.safe_load(shown.weaknesses[0].remedy)["spec"]["template"]["spec"]
     assert patch["containers"] == [{"name": "kitchen", "lifecycle": sleeping["lifecycle"]}]
     assert shown.passed.keys().isdisjoint({DROPS, EARLY})
+
+
+class SlowRestart(proxied_pods(NGINX)):
+    """A crashed application needs 6 s to listen again."""
+
+    def kill(self, pod):
+        super().kill(pod)
+        self._listens_at[pod["metadata"]["uid"]] = self._cluster.now() + timedelta(seconds=6)
+
+    def ready(self, pod):
+        return (
+            super().ready(pod) and self._listens_at[pod["metadata"]["uid"]] <= self._cluster.now()
+        )
+
+
+@pytest.mark.slow
+def test_a_proxy_that_keeps_its_client_through_a_crash_is_found(tmp_path):
+    fill = filled([KITCHEN | {"readinessProbe": GET}, PROXY])
+    kills = Kills(tmp_path, fill, f"{CRASH}, serviceCheck: requests", SlowRestart)
+    with kills.site, kills.daemon:
+        shown = kill_until(kills, lambda shown: shown.weaknesses)
+    assert codes(shown) == {PROXY_KEEPS_CONNECTIONS}
+    assert shown.kept.error == "status 502"

@@ -9,15 +9,9 @@ from msgspec.structs import replace
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.wording.account import tell
 from chaosd.ledger.shown import CheckCause, Method, Served
-from chaosd.measure.service.check import (
-    KillTimes,
-    Observed,
-    allow_for_unready,
-    check_service,
-    count_lost_at_stop,
-)
+from chaosd.measure.service.check import KillTimes, Observed, check_service, count_lost_at_stop
 from chaosd.measure.service.containers import ServingPod
-from chaosd.measure.service.readiness_path import is_readiness_path
+from chaosd.measure.service.readiness_path import Senders, is_readiness_path
 from chaosd.measure.service.routes import Route
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
@@ -65,12 +59,12 @@ def observe(until, failure=UNREADY, controls=()):
         for step in range(-50, 200)
     ]
     snapshots = [EndpointSnapshot(step / 2) for step in range(-10, 41)]
-    return Observed([KILL], tries, controls, snapshots, 15).with_stops_excused([(KILL, 8)])
+    return Observed([KILL], tries, controls, snapshots, 15)
 
 
-def judge(observed, *, is_direct=True):
-    check = check_service(SERVING, Route(Method.PATH), observed, 2)
-    return showed(1, check=allow_for_unready(check, observed, is_direct=is_direct))
+def judge(observed, method=Method.PATH, **senders):
+    observed = observed.with_senders(Senders(**{"is_direct": True} | senders), [(KILL, 8)])
+    return showed(1, check=check_service(SERVING, Route(method), observed, 2))
 
 
 @named_rows(
@@ -89,8 +83,39 @@ def test_only_a_stopping_pods_own_503_is_excused(observed, is_direct, outcome):
     assert assess(judge(observed, is_direct=is_direct)).outcome == outcome
 
 
+def own_port(answer):
+    return {"own_answers": [replace(answer, at=step / 5) for step in range(20)]}
+
+
+@named_rows(
+    ("has_mark", "senders", "outcome"),
+    {
+        "nothing shows the sender": (False, {}, "unmeasured"),
+        "Envoy passed it on": (True, {}, "survived"),
+        "Envoy passed on another proxy's": (True, {"trusts_mark": False}, "unmeasured"),
+        "its own port says the same": (False, own_port(Sample(0, "", 503)), "survived"),
+        "its own port is closed": (False, own_port(Sample(0, "refused", refused=True)), "failed"),
+        "its own port serves": (False, own_port(Sample(0, "", 200)), "failed"),
+        "its own port is silent": (False, own_port(Sample(0, "no answer")), "unmeasured"),
+    },
+)
+def test_a_503_through_a_proxy_is_excused_only_if_it_is_the_applications(
+    has_mark, senders, outcome
+):
+    observed = observe(1.5, Sample(0, "", 503, has_mark=has_mark))
+    kill = judge(observed, Method.PROBE_PATH, is_direct=False, **senders)
+    assert assess(kill).outcome == outcome
+    assert ("7 test requests with 503, which is excused" in tell(kill).cost) == (
+        outcome == "survived"
+    )
+
+
+def test_a_few_503s_of_an_unknown_sender_are_named_as_failed():
+    assert "2 of 202 requests failed" in tell(judge(observe(0.4), is_direct=False)).cost
+
+
 def test_the_step_is_another_path_and_no_sleep():
-    assert count_lost_at_stop(observe(4)) == 0
+    assert count_lost_at_stop(observe(4).with_senders(Senders(), [(KILL, 8)])) == 0
     steps = {spot.what: spot.step for spot in assess(judge(observe(4))).blind_spots}
     assert "other than the readiness probe's" in steps["error responses"]
     assert steps["error responses"] in tell(judge(observe(4), is_direct=False)).next_step

@@ -14,13 +14,14 @@ from msgspec.structs import replace
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.config.model import Action, Select
 from chaosd.config.model import Prometheus as Server
+from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.cascades import describe_bystanders, find_falls
 from chaosd.evidence.codes import FAILS, KEEPS_FAILING
 from chaosd.http import Client
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import Bystanders, Hurt, Served, ServiceCheck, Shown
+from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, Shown
 from chaosd.measure.aftermath.watch import Aftermath
 from chaosd.measure.traffic.compare import AFTER, ask
 from chaosd.measure.traffic.cost import is_mixed_with_another_kill, unavoidable_seconds
@@ -28,6 +29,7 @@ from chaosd.measure.traffic.watch import MAX_SERVICES, HitService, RealTraffic
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
 from tests.measure.aftermath import SELDOM
+from tests.outputs.witness_stories import SOUND
 from tests.support import scenarios
 from tests.support.scenes.helper_side import HELPER, HELPERS
 from tests.support.scenes.scene import Scene, configured, only, policy
@@ -275,3 +277,23 @@ def test_errors_must_repeat_more_often_than_restarts(kills: int, is_weakness: bo
     bystanders = Bystanders(1, (Hurt("shop/Deployment/api", calm=600, errors=50),), seconds=35)
     (falls,) = find_falls([bystanders] * kills)
     assert falls.is_weakness is is_weakness
+
+
+@pytest.mark.parametrize(
+    ("service", "outage", "outcome"),
+    [("minute", 55, "survived"), ("minute", 4, "unmeasured"), ("retried", 4, "unmeasured")],
+)
+def test_a_stores_witness_excuses_errors_only_for_the_outage_that_it_saw(
+    server, killed, service, outage, outcome
+):
+    shop = Shop(server, killed, service)
+    intent = only(shop.scene)
+    name = intent.workload
+    own_calls = ServiceCheck(Served.NO, method=Method.CONNECTIONS, tries=99, failed=40, seconds=4)
+    witnessed = replace(SOUND, outage=outage, tolerance=60)
+    shown = Shown(checks={name: own_calls}, witnesses={name: witnessed})
+    store = replace(intent, with_data=(name,), shown=shown)
+    shop.process.context.change(lambda old: replace(old, intents={}, outcomes={store.id: store}))
+    shop.hit(service)
+    shop.count_all()
+    assert assess_intent(only(shop.scene)).outcome == outcome

@@ -72,6 +72,8 @@ class AdditionalCheck(ABC):
 
     covers: ClassVar[Blind | None] = None
     """The blind spot of the main check for which this one answers."""
+    covers_main: ClassVar[bool] = True
+    """Whether its cost says enough if the main check saw nothing wrong."""
     sees_failures: ClassVar[bool] = True
     """Whether it can see that a request failed. If not, no output may say so on its account."""
 

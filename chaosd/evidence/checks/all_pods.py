@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import datetime
-from functools import cached_property
 
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.coverage import Basis, Coverage, unchecked_callers
@@ -23,11 +22,6 @@ class AllPodsCheck(Check):
 
     def judge(self) -> ServiceCheck:
         return ServiceCheck(Served.YES)
-
-    @cached_property
-    def result(self) -> ServiceCheck:
-        """Always a pass: errors of real traffic are expected too."""
-        return self.judge()
 
     @property
     def is_proof(self) -> bool:

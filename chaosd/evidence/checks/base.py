@@ -12,7 +12,7 @@ from typing import ClassVar
 from msgspec.structs import replace
 
 from chaosd.actions import ACTIONS, facts_of
-from chaosd.evidence.codes import KEEPS_FAILING, NOT_SERVED
+from chaosd.evidence.codes import NOT_SERVED
 from chaosd.evidence.coverage import Blind, BlindSpot, Coverage
 from chaosd.evidence.steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
@@ -26,7 +26,6 @@ STORE_TIME = timedelta(seconds=90)
 """This long after a sampler could have ended, its result is stored, if there is one."""
 REPEAT = "repeat the test, and fix that cause if it comes back"
 CHECK_CPU = "check chaosd's CPU request and the API server's latency, and repeat the test"
-_KEPT_FAILING = "real traffic had more errors than this kill explains"
 
 
 @dataclass(frozen=True)
@@ -74,20 +73,8 @@ class Check(ABC):
 
     @cached_property
     def result(self) -> ServiceCheck:
-        """What :meth:`judge` says, unless real traffic speaks against a pass."""
-        result = self.judge()
-        if result.served is Served.YES and self.has_weakness(KEEPS_FAILING):
-            return not_measured(result, _KEPT_FAILING, CheckCause.REAL_ERRORS)
-        return result
-
-    @property
-    def has_unexplained_errors(self) -> bool:
-        """Whether real traffic had errors, and this check saw no outage that explains them."""
-        result = self.result
-        if result.cause is CheckCause.REAL_ERRORS:
-            return True
-        is_missing = result.served is Served.NOT_MEASURED and not result.is_failover
-        return is_missing and self.has_weakness(KEEPS_FAILING)
+        """What :meth:`judge` says."""
+        return self.judge()
 
     @property
     def is_measured(self) -> bool:
@@ -131,8 +118,11 @@ class Check(ABC):
         """Say in one short clause what callers saw. It is called only if there is a result."""
         return f"it {self.describe(is_proof=self.is_proof)}"
 
-    def cost_after_others(self) -> str | None:
-        """Its :meth:`cost` as a sentence after that of additional checks, if it adds anything."""
+    def cost_after_others(self, *, is_covered: bool) -> str | None:
+        """Its :meth:`cost` as a sentence after that of additional checks, if it adds anything.
+
+        ``is_covered``: they say enough, unless this check saw something wrong.
+        """
         return f"Besides, {self.cost()}" if self.is_measured else None
 
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:

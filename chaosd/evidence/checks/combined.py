@@ -63,7 +63,8 @@ class CombinedChecks(Struct, frozen=True, gc=False):
             return self.main.cost()
         if self.overruling and self.overruling.has_whole_cost:
             return costs
-        return ". ".join(filter(None, (costs, self.main.cost_after_others())))
+        is_covered = any(check.covers_main and check.cost() for check in self.additional)
+        return ". ".join(filter(None, (costs, self.main.cost_after_others(is_covered=is_covered))))
 
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
         """Return the cost, unless the witness's figures say as much."""
@@ -99,7 +100,7 @@ class CombinedChecks(Struct, frozen=True, gc=False):
 
         ``kill`` is like "the crash on 3 May".
         """
-        if self.additional:
+        if self.with_effect(Effect.FAILS) or any(check.covers_main for check in self.additional):
             return f"{self._failure} during {kill}: {'; '.join(self.remarks())}"
         return self.main.describe_failure(kill)
 

@@ -27,7 +27,7 @@ from chaosd.evidence.timeline.rows import (
     whole_seconds,
 )
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import CheckCause, Failover, Served, ServiceCheck, Shown
+from chaosd.ledger.shown import Failover, Served, ServiceCheck, Shown
 from chaosd.ledger.witnessed import Witnessed
 
 _NO_RECORD = "chaosd has no record of it"
@@ -148,10 +148,7 @@ class FailoverCheck(Check):
         return self.is_stored(self.shown)
 
     def describe(self, *, is_proof: bool) -> str:
-        text = describe_failover(self.shown.failover)
-        if self.result.cause is CheckCause.REAL_ERRORS:
-            text += f"; but {self.result.why}"
-        return text
+        return describe_failover(self.shown.failover)
 
     def cost(self) -> str:
         failover = self.shown.failover

@@ -4,23 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from datetime import datetime
-from functools import cached_property
 
 from msgspec.structs import replace
 
 from chaosd.actions import facts_of
-from chaosd.evidence.checks.base import STORE_TIME, Check, not_measured
+from chaosd.evidence.checks.base import STORE_TIME, Check
 from chaosd.evidence.checks.proxied import describe_reach, step_past_proxy, with_view
 from chaosd.evidence.codes import (
     CLOSES_WITHOUT_GOAWAY,
     CUTS_REQUESTS,
-    FAILS,
     NO_READY_ENDPOINT,
-    STOPS_BEFORE_PROXY,
     facts_of_weakness,
 )
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, unchecked_callers
-from chaosd.evidence.figures import describe_tries, figures, in_seconds
+from chaosd.evidence.figures import describe_excused, describe_tries, figures, in_seconds
 from chaosd.evidence.steps import Step, StepText
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry
@@ -33,7 +30,6 @@ from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import listed
 
 _OUTAGE = ServiceCheck(Served.NO, method=Method.ENDPOINTS)
-_REAL_ERRORS = "real traffic had errors that the check can't see, for an unknown time"
 _ADD_PROBE = "add a readiness probe that sends a request"
 _BEYOND_ENDPOINTS: dict[CheckCause | None, Step] = {
     CheckCause.OWNERS_PATH: Step.FIX_PATH,
@@ -56,24 +52,11 @@ class ServingCheck(Check):
         if stored is None:
             # Only for kills without a check: terminating pods can serve while none is ready.
             return _OUTAGE if self.has_weakness(NO_READY_ENDPOINT) else ServiceCheck()
-        # Only the owner's path sees a 5xx. The metrics count errors but don't time them, so they
-        # prevent a "yes" without proving a "no": single lost requests are survivable.
-        could_miss_errors = stored.served is Served.YES and stored.method is not Method.PATH
-        if could_miss_errors and self.has_weakness(FAILS) and self._is_graceful:
-            return not_measured(stored, _REAL_ERRORS, CheckCause.REAL_ERRORS)
         return with_cause(stored)
 
     @property
     def _is_graceful(self) -> bool:
         return facts_of(self.kind.action).is_graceful
-
-    @cached_property
-    def result(self) -> ServiceCheck:
-        """The result of the Service check.
-
-        Real traffic casts doubt on the check that decides, and not on figures beside it.
-        """
-        return self.judge() if self.kind.costs_an_outage else super().result
 
     @property
     def _basis(self) -> Basis:
@@ -133,7 +116,7 @@ class ServingCheck(Check):
             return "did not keep serving"
         if self.has_weakness(CUTS_REQUESTS):
             return "cut off slow requests, but took new ones"
-        if is_proof and self.result.failed:
+        if is_proof and self.result.went_wrong:
             return "stayed within tolerance"
         if is_proof:
             return "kept serving"
@@ -155,16 +138,16 @@ class ServingCheck(Check):
         if result.is_failover:
             return f"it failed over: {result.why}"
         cost = self._cost_of_tries()
-        if self.has_weakness(STOPS_BEFORE_PROXY) and result.tries:
-            cost = f"on new connections, {cost}"
+        if result.excused:
+            cost = f"{cost}; {describe_excused(result.excused)}"
         is_hollow = result.served is Served.YES and result.stops_at_proxy
         if is_hollow and (reach := describe_reach(result)):
             cost = f"{cost}, but {reach}"
         return "; ".join((*self._hidden_costs, with_view(cost, result)))
 
-    def cost_after_others(self) -> str | None:
-        has_failed = self.result.failed or self.result.served is Served.NO
-        has_cost = has_failed or bool(self._hidden_costs)
+    def cost_after_others(self, *, is_covered: bool) -> str | None:
+        has_failed = self.result.went_wrong or self.result.served is Served.NO
+        has_cost = has_failed or self.result.excused or self._hidden_costs or not is_covered
         return f"At its Service, {self.cost()}" if self.is_measured and has_cost else None
 
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
@@ -179,9 +162,9 @@ class ServingCheck(Check):
             if result.served is Served.NO:
                 return figures(result)
             return f"callers not checked: {result.why or 'only its endpoints were read'}"
-        if not result.failed:
+        if not result.went_wrong:
             return f"none of {describe_tries(result)} failed"
-        count = f"{result.failed:,} of {describe_tries(result)}"
+        count = f"{result.went_wrong:,} of {describe_tries(result)}"
         cost = f"{count} failed"
         if result.seconds:
             cost = f"callers failed for {in_seconds(result.seconds)} ({count})"

@@ -11,7 +11,9 @@ from chaosd.evidence.checks.cut import CutCheck
 from chaosd.evidence.checks.failover import FailoverCheck
 from chaosd.evidence.checks.freeze import FreezeCheck
 from chaosd.evidence.checks.front_door import FrontDoorCheck
+from chaosd.evidence.checks.kept import KeptConnectionCheck
 from chaosd.evidence.checks.service import ServingCheck
+from chaosd.evidence.checks.traffic import RealTrafficCheck
 from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import Extent, FailureKind
@@ -24,7 +26,12 @@ CHECKS: dict[CheckName, type[Check]] = {
     CheckName.FREEZE: FreezeCheck,
     CheckName.CUT: CutCheck,
 }
-ADDITIONAL_CHECKS: list[type[AdditionalCheck]] = [FrontDoorCheck, CallersCheck]
+ADDITIONAL_CHECKS: list[type[AdditionalCheck]] = [
+    FrontDoorCheck,
+    CallersCheck,
+    KeptConnectionCheck,
+    RealTrafficCheck,
+]
 _BY_EXTENT: dict[Extent, type[Check]] = {Extent.LEADER: FailoverCheck, Extent.ALL: AllPodsCheck}
 """These failures must cost an outage, so the action's own check is only reported."""
 
@@ -40,7 +47,12 @@ def build_checks(
 ) -> tuple[Check, ...]:
     """Build the checks of one workload. ``is_own``: the kill was aimed at it."""
     if not is_own:
-        shown = Shown(checks=shown.checks, failover=shown.failover, witnesses=shown.witnesses)
+        shown = Shown(
+            checks=shown.checks,
+            failover=shown.failover,
+            witnesses=shown.witnesses,
+            real_errors=shown.real_errors,
+        )
     return tuple(check(workload, kind, shown, keeps_data) for check in check_types(kind))
 
 

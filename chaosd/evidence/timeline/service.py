@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from chaosd.actions import facts_of
-from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY, STOPS_BEFORE_PROXY
+from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY
 from chaosd.evidence.figures import figures
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import (
@@ -24,8 +24,8 @@ from chaosd.evidence.timeline.rows import (
 )
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import Extent
-from chaosd.ledger.shown import Burst, Method, Moments, Served, ServiceCheck
-from chaosd.text import as_sentence, several
+from chaosd.ledger.shown import Method, Moments, Served, ServiceCheck
+from chaosd.text import as_sentence
 
 
 class ServiceRows:
@@ -87,21 +87,8 @@ class ServiceRows:
             why = self._why_not_followed(self._shown.blind or "the pod wasn't checked")
             yield self._context.missing("the last connection accepted", why)
         yield self._left_service()
-        if moments.stranded:
-            yield self._proxy_errors(moments.stranded)
         if moments.ended is not None:
             yield seen_row("ended", "Pod ended", moments.ended)
-
-    def _proxy_errors(self, errors: Burst) -> Row:
-        is_weak = not self._weaknesses.isdisjoint((DROPS_CONNECTIONS, STOPS_BEFORE_PROXY))
-        return Row(
-            "stranded",
-            "Errors from its proxy",
-            time_span(max(0.0, errors.first), max(0.0, errors.last)),
-            (Mark(Shape.FAILING, errors.first, errors.last),),
-            Tone.BAD if is_weak else Tone.NEUTRAL,
-            f"A caller that stayed on the pod lost {several(errors.count, 'request')}.",
-        )
 
     def _last_connection(self, accepted: float) -> Row:
         refused = self._moments.refused

@@ -15,7 +15,7 @@ from chaosd.ledger.shown import Moments, ServiceCheck, Shown
 from chaosd.measure.client.dial import Start
 from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze
 from chaosd.measure.moments import service_moments
-from chaosd.measure.service.check import Observed, with_ports
+from chaosd.measure.service.check import Observed, count_other_answers, with_ports
 from chaosd.measure.service.containers import Container
 from chaosd.measure.service.samples import SNAPSHOT_INTERVAL, ServiceSamples
 from chaosd.measure.service.templates import read_patchable
@@ -102,7 +102,7 @@ class FreezeSamples(ServiceSamples):
             is_injected=self._patchable.is_injected(name),
         )
         check, shown = evaluate_freeze(frozen, self._hold, observed)
-        check = self._with_other_causes(check, observed)
+        check = self._with_other_causes(count_other_answers(check, observed), observed)
         return self._with_interruption(with_ports(check, self.serving)), shown
 
     def moments(self, observed: Observed, check: ServiceCheck, began: float) -> Moments:

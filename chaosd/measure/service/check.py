@@ -6,21 +6,23 @@
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from itertools import pairwise
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from chaosd.evidence.checks.kept import CRASH_LIMIT, EVICTION_LIMIT
 from chaosd.evidence.figures import in_seconds
 from chaosd.ledger.proxied import Reach
 from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck
 from chaosd.measure.service.containers import HTTP2_ONLY
-from chaosd.measure.service.readiness_path import excuse_unready, may_say_unready
+from chaosd.measure.service.readiness_path import Senders, may_say_unready
 from chaosd.measure.service.routes import Route
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import SPREAD, EndpointSnapshot, Sample
 from chaosd.measure.why import Why, blame_path, blame_service
+from chaosd.text import several
 
 MAX_CHECK_SECONDS = 60.0
 """For how many seconds after a kill the Service is tried, at most."""
@@ -37,7 +39,6 @@ _CONTROL_WINDOW = 2.5  # seconds around a failure in which the control counts
 _FAILOVER_SECONDS = 30.0  # a policy's default tolerance
 _REDIRECTS = range(300, 400)
 _CLIENT_ERRORS = range(400, 500)
-_STOPPING = (503,)  # what a readiness path rightly answers while its pod stops
 
 
 class Limit(Struct, frozen=True):
@@ -51,8 +52,8 @@ class Limit(Struct, frozen=True):
     near: float
 
 
-_EVICTION = Limit(1.0, 0.7)
-_CRASH = Limit(3.0, 2.3)
+_EVICTION = Limit(EVICTION_LIMIT, 0.7)
+_CRASH = Limit(CRASH_LIMIT, 2.3)
 """A crash always loses requests in flight, and the kubelet removes the pod within a second."""
 
 
@@ -80,6 +81,8 @@ class Observed(Struct, frozen=True):
     """Requests to the victim's proxy, if its application was hit. Each has the time of its end."""
     has_given_up: bool = False
     """Whether the tries ended before the kill, because one failed. The kill may follow at once."""
+    is_readiness_path: bool = False
+    """Whether the tries were of a path that may fail while an evicted pod stops."""
 
     @property
     def sent(self) -> float:
@@ -100,10 +103,32 @@ class Observed(Struct, frozen=True):
     def during(self) -> list[Sample]:
         return [tried for tried in self.tries if tried.at >= self.sent - _IN_FLIGHT]
 
-    def with_stops_excused(self, ends: Iterable[tuple[KillTimes, float]]) -> Observed:
-        """For tries of a readiness path. ``ends`` has each eviction, and when its pod had ended."""
+    @property
+    def went_wrong(self) -> list[Sample]:
+        """The tries since the kill that failed, or got an odd status that earlier ones didn't."""
+        usual = {None, *(tried.status for tried in self.baseline)}
+        return [
+            tried
+            for tried in self.during
+            if tried.error or not (tried.is_served or tried.is_excused or tried.status in usual)
+        ]
+
+    def with_senders(self, senders: Senders, ends: Iterable[tuple[KillTimes, float]]) -> Observed:
+        """Tell a stopping application's 503s from all others.
+
+        ``ends`` has each eviction, and when its pod had ended. It is empty unless the tries were of
+        a readiness path.
+        """
         stops = [(kill.sent - _IN_FLIGHT, ended) for kill, ended in ends]
-        return replace(self, tries=excuse_unready(self.tries, stops))
+        tries = senders.attribute(self.tries, stops)
+        excused = [tried.at for tried in tries if tried.is_excused]
+        if excused and any(
+            excused[0] - _CONTROL_WINDOW <= tried.at <= excused[-1] + _CONTROL_WINDOW
+            for tried in self.controls
+            if tried.error or may_say_unready(tried)
+        ):  # an untouched pod may have sent them
+            tries = [replace(tried, is_excused=False) for tried in tries]
+        return replace(self, tries=tries, is_readiness_path=bool(stops))
 
 
 def check_service(
@@ -128,7 +153,7 @@ def check_service(
         return check.with_why(*blame_service(serving.service, "is for this pod alone"))
     if route.method is Method.ENDPOINTS:
         return _check_by_endpoints(check, serving, observed)
-    check = _check_by_tries(check, serving, observed)
+    check = count_other_answers(_check_by_tries(check, serving, observed), observed)
     outage = longest_outage(observed)
     if check.served is Served.NO or outage is None:
         return check
@@ -186,6 +211,8 @@ def _check_by_tries(check: ServiceCheck, serving: Serving, observed: Observed) -
 
 def _pass_if_answered(check: ServiceCheck, serving: Serving, observed: Observed) -> ServiceCheck:
     """Pass a check without failures. Answers that aren't 2xx show no more than connections do."""
+    if doubt := _doubt_answers(observed):
+        return _not_measured(check, *doubt)
     why = odd_baseline(observed.baseline, check.method)
     only_redirects = not _odd_statuses(without_redirects(observed.baseline, serving))
     if why and (check.method is Method.PROBE_PATH or only_redirects):
@@ -193,22 +220,41 @@ def _pass_if_answered(check: ServiceCheck, serving: Serving, observed: Observed)
             check = replace(check, proxied=replace(check.proxied, reach=Reach.NO_REQUEST))
         check = _pass_if_observed(check.with_why(*why), serving, observed)
         return replace(check, method=Method.CONNECTIONS)
-    if check.proxied and check.proxied.is_proof and check.method is Method.PROBE_PATH:
-        # Any other 503 may be the error page of a proxy that chaosd doesn't know.
-        later = [tried for tried in observed.during if not _is_of_stopping_pod(tried, observed)]
-        why = odd_answers(observed.baseline, later, check.method)
-    else:
-        why = odd_answers(observed.baseline, observed.during, check.method, _STOPPING)
     if why:
         return _not_measured(check, *why)
-    return _pass_if_observed(check, serving, observed)
+    check = _pass_if_observed(check, serving, observed)
+    was_unready = any(may_say_unready(tried) and not tried.error for tried in observed.during)
+    if check.served is Served.YES and check.method is Method.PATH and was_unready:
+        # Its other paths may have answered 503 too, so error responses are unchecked.
+        unready = "its readiness path answered 503 while a pod stopped"
+        return replace(check.with_why(unready, CheckCause.READINESS_PATH), method=Method.PROBE_PATH)
+    return check
 
 
-def _is_of_stopping_pod(tried: Sample, observed: Observed) -> bool:
-    """Whether an answer through a proxy can be taken for an evicted pod's readiness error."""
-    if observed.crash or not may_say_unready(tried):
-        return False
-    return tried.has_mark or _is_while_leaving(tried.at, observed)
+def _doubt_answers(observed: Observed) -> Why | None:
+    """Say why answers that accuse nobody still prevent a pass; None within the limit."""
+    went_wrong = observed.went_wrong
+    odd = [tried for tried in went_wrong if not tried.error]
+    seconds = _measure_failures([tried.at for tried in went_wrong], observed)[0]
+    # A rate limit hides what the pod would have answered.
+    unexpected = sum(
+        tried.status in _CLIENT_ERRORS or not _is_while_leaving(tried.at, observed) for tried in odd
+    )
+    if not odd or (seconds < observed.limit.near and unexpected < MIN_FAILURES):
+        return None
+    if observed.is_readiness_path and all(map(may_say_unready, odd)):
+        got = f"{several(len(odd), 'test request')} for its readiness path got 503"
+        return Why(f"{got}, and chaosd can't tell who answered", CheckCause.READINESS_PATH)
+    return _describe_statuses(_odd_statuses(odd))
+
+
+def count_other_answers(check: ServiceCheck, observed: Observed) -> ServiceCheck:
+    """Keep the number of tries that went wrong without counting as failed."""
+    if not check.tries:
+        return check
+    excused = sum(tried.is_excused for tried in observed.during)
+    unexplained = min(len(observed.went_wrong), check.tries) - check.failed
+    return replace(check, excused=excused, unexplained=unexplained)
 
 
 def _is_while_leaving(at: float, observed: Observed) -> bool:
@@ -241,10 +287,7 @@ def odd_baseline(baseline: Sequence[Sample], method: Method | None) -> Why | Non
 
 
 def odd_answers(
-    baseline: Sequence[Sample],
-    later: Sequence[Sample],
-    method: Method | None,
-    expected: Collection[int] = (),
+    baseline: Sequence[Sample], later: Sequence[Sample], method: Method | None
 ) -> Why | None:
     """Say why answers that were no failures still don't show that the program served.
 
@@ -253,36 +296,17 @@ def odd_answers(
     if why := odd_baseline(baseline, method):
         return why
     statuses = _odd_statuses([tried for tried in later if not tried.error])
-    statuses = [status for status in statuses if status not in expected]
-    if len(statuses) < MIN_FAILURES:
-        return None
+    return _describe_statuses(statuses) if len(statuses) >= MIN_FAILURES else None
+
+
+def _describe_statuses(statuses: Sequence[int]) -> Why:
+    if len(statuses) == 1:
+        return Why(f"an answer after the kill was {statuses[0]}, not 2xx")
     return Why(f"{len(statuses)} answers after the kill were not 2xx, the first {statuses[0]}")
 
 
 def _odd_statuses(tries: Sequence[Sample]) -> list[int]:
     return [tried.status for tried in tries if tried.status and not 200 <= tried.status < 300]
-
-
-def allow_for_unready(check: ServiceCheck, observed: Observed, *, is_direct: bool) -> ServiceCheck:
-    """Limit a pass for which 503s of the owner's path were excused.
-
-    ``is_direct``: no proxy can have sent them.
-    """
-    excused = [tried.at for tried in observed.during if may_say_unready(tried) and not tried.error]
-    if check.served is not Served.YES or check.method is not Method.PATH or not excused:
-        return check
-    why = "its readiness path answered 503 while a pod stopped"
-    have_others_failed = any(
-        tried.error and excused[0] - _CONTROL_WINDOW <= tried.at <= excused[-1] + _CONTROL_WINDOW
-        for tried in observed.controls
-    )
-    failures = sorted((*excused, *(tried.at for tried in observed.during if tried.error)))
-    could_decide = _measure_failures(failures, observed)[0] >= observed.limit.near
-    if could_decide and (have_others_failed or not is_direct):
-        why += ", and chaosd can't tell who answered"
-        return _not_measured(check, why, CheckCause.READINESS_PATH)
-    # Its other paths may have answered 503 too, so error responses are unchecked.
-    return replace(check.with_why(why, CheckCause.READINESS_PATH), method=Method.PROBE_PATH)
 
 
 def with_ports(check: ServiceCheck, serving: Serving) -> ServiceCheck:
@@ -345,15 +369,21 @@ def _unanswered_controls(observed: Observed) -> list[float]:
     return sorted(tried.at for tried in observed.controls if tried.error and not tried.turned_away)
 
 
-def _measure_failures(failures: Sequence[float], observed: Observed) -> tuple[float, bool]:
-    """Return for how long tries failed, and whether that is certainly over the limit."""
-    if not failures:
-        return 0.0, False
+def split_into_runs(failures: Sequence[float]) -> list[list[float]]:
+    """Group the times of failures that belong together. There must be at least one."""
     runs = [[failures[0]]]
     for earlier, later in pairwise(failures):
         if later - earlier > _MAX_GAP_IN_RUN:
             runs.append([])
         runs[-1].append(later)
+    return runs
+
+
+def _measure_failures(failures: Sequence[float], observed: Observed) -> tuple[float, bool]:
+    """Return for how long tries failed, and whether that is certainly over the limit."""
+    if not failures:
+        return 0.0, False
+    runs = split_into_runs(failures)
     if not observed.crash:
         long = [run for run in runs if run[-1] - run[0] >= observed.limit.seconds]
         certain = any(len(run) >= MIN_FAILURES for run in long)

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from http import HTTPStatus
 
+from msgspec import Struct
 from msgspec.structs import replace
 
+from chaosd.k8s.default_container import DEFAULT_CONTAINER
 from chaosd.measure.service.containers import ServingPod
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import Sample
+
+_SAME_MOMENT = 0.5  # seconds between two answers that show the same state of an application
 
 
 def is_readiness_path(
@@ -19,10 +24,10 @@ def is_readiness_path(
 
     With ``is_url``, an ingress may remove a prefix on the way.
     """
-    asked = _normalize(path)
+    asked = bare_path(path)
     return any(
         asked == probed or (is_url and asked.endswith(probed))
-        for probed in map(_normalize, _readiness_paths(pod, serving))
+        for probed in map(bare_path, _readiness_paths(pod, serving))
     )
 
 
@@ -34,7 +39,8 @@ def _readiness_paths(pod: ServingPod, serving: Serving) -> Iterator[str]:
                 yield request.path
 
 
-def _normalize(path: str) -> str:
+def bare_path(path: str) -> str:
+    """Return a path without what rarely selects another handler: a query, or a last slash."""
     return "/" + path.partition("?")[0].strip("/")
 
 
@@ -46,7 +52,7 @@ def may_say_unready(tried: Sample) -> bool:
 def excuse_unready(
     tries: Iterable[Sample],
     stops: Sequence[tuple[float, float]],
-    may_be_own: Callable[[Sample], bool] = may_say_unready,
+    may_be_own: Callable[[Sample], bool],
 ) -> list[Sample]:
     """Clear the error of such answers from the start to the end of each stop. Statuses stay."""
     return [
@@ -57,6 +63,48 @@ def excuse_unready(
     ]
 
 
-def may_have_proxy(pod: ServingPod, serving: Serving) -> bool:
-    """Whether something else than the application may answer at the Service."""
-    return bool(serving.proxy or serving.blind) or len(pod.containers) > 1
+class Senders(Struct, frozen=True):
+    """What shows who sent a 503.
+
+    ``is_direct``: the pod has no proxy. ``trusts_mark``: whatever Envoy passes on is the
+    application's. ``own_answers`` came from the application's own port, in order.
+    """
+
+    is_direct: bool = False
+    trusts_mark: bool = True
+    own_answers: Sequence[Sample] = ()
+
+    @classmethod
+    def of(cls, pod: ServingPod, serving: Serving, own_answers: Sequence[Sample] = ()) -> Senders:
+        """Any of several containers may be a proxy, unless the owner has named the application."""
+        is_named = pod.annotations.get(DEFAULT_CONTAINER) == serving.container
+        has_front = serving.shape.front is not None
+        has_mesh = bool(serving.proxy or serving.blind)
+        is_direct = not (has_front or has_mesh) and (is_named or len(pod.containers) == 1)
+        return cls(is_direct, not (has_front and has_mesh), own_answers)
+
+    def attribute(
+        self, tries: Iterable[Sample], stops: Sequence[tuple[float, float]]
+    ) -> list[Sample]:
+        """Excuse the application's 503s from the start to the end of each stop, and fail a proxy's.
+
+        One from an unknown sender accuses nobody, but keeps its status, and so prevents a pass.
+        """
+        return [
+            self._attribute(tried, stops) if may_say_unready(tried) else tried for tried in tries
+        ]
+
+    def _attribute(self, tried: Sample, stops: Sequence[tuple[float, float]]) -> Sample:
+        own = self._find_own_answer(tried.at)
+        if own and (own.refused or own.is_served):
+            return replace(tried, error=tried.describe(), is_from_proxy=True)
+        if not any(start <= tried.at < end for start, end in stops):
+            return tried
+        is_passed_on = (tried.has_mark and self.trusts_mark) or bool(own and may_say_unready(own))
+        return replace(tried, error="", is_excused=self.is_direct or is_passed_on)
+
+    def _find_own_answer(self, at: float) -> Sample | None:
+        after = bisect_left(self.own_answers, at, key=lambda answer: answer.at)
+        around = self.own_answers[max(0, after - 1) : after + 1]
+        near = (answer for answer in around if abs(answer.at - at) <= _SAME_MOMENT)
+        return min(near, key=lambda answer: abs(answer.at - at), default=None)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from chaosd.actions import facts_of
+from chaosd.actions import CheckName, facts_of
 from chaosd.api_client.api import Api
 from chaosd.calls import CallFailed
 from chaosd.history.kinds import kind_of_failure
@@ -24,6 +24,7 @@ from chaosd.measure.service.destination import describe_read_failure
 from chaosd.measure.service.samples import ServiceSamples
 from chaosd.measure.service.templates import read_patchable
 from chaosd.measure.shutdown.advice import fit_advice
+from chaosd.measure.shutdown.crash_samples import CrashSamples
 from chaosd.measure.shutdown.end_samples import EndSamples
 from chaosd.measure.shutdown.failed_hooks import with_failed_sleeps
 from chaosd.measure.shutdown.holders import InFlight
@@ -41,6 +42,7 @@ class ServiceSampler:
         self._services: list[ServiceSamples] = []
         self._unread: dict[str, str] = {}  # why, by workload
         self._shutdown: ShutdownSamples | None = None
+        self._crash: CrashSamples | None = None
         self._end: EndSamples | None = None
         self._in_flight: InFlight | None = None
         self._patchable = Patchable()
@@ -56,6 +58,10 @@ class ServiceSampler:
                 )
         if self._plan.victim.container and self._services:
             self._services[0].expect_fault_in(self._plan.victim.container)
+            if self._plan.check is CheckName.SERVICE:
+                self._crash = CrashSamples(
+                    self._services[0], self._plan.victim.container, self._api.clock, start
+                )
         if self._plan.shutdown and self._services:
             self._patchable = read_patchable(self._api, self._services[0].pod)
             self._shutdown = ShutdownSamples(self._api, self._services[0], start)
@@ -75,6 +81,8 @@ class ServiceSampler:
             service.stop()
         if self._shutdown:
             self._shutdown.close()
+        if self._crash:
+            self._crash.close()
         if self._in_flight:
             self._in_flight.close()
 
@@ -171,6 +179,8 @@ class ServiceSampler:
             gap = None
             if name != intent.workload:
                 check = replace(check, setup=service.subject.setup)
+            elif observed.crash and self._crash and not costs_an_outage:
+                shown = self._crash.evaluate(observed.sent)
             elif not observed.crash and not costs_an_outage:
                 shown = self._evaluate_pods(service, intent, observed.kills[0])
                 has_failed = check.failed and not service.why_sibling_suspect

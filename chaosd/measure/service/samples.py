@@ -15,20 +15,20 @@ from chaosd.ledger.ledger import Intent, Step, StepState, Verdict
 from chaosd.ledger.shown import CheckCause, Method, Moments, Served, ServiceCheck
 from chaosd.measure.client.dial import Dialer, Start
 from chaosd.measure.moments import service_moments
+from chaosd.measure.service.application_port import ApplicationPort
 from chaosd.measure.service.check import (
     MAX_CHECK_SECONDS,
     KillTimes,
     Observed,
     allow_for_failover,
-    allow_for_unready,
     check_service,
     longest_outage,
     with_ports,
 )
 from chaosd.measure.service.destination import Destination
 from chaosd.measure.service.reach import ASK_VICTIM_SECONDS, with_reach_in_crash
-from chaosd.measure.service.readiness_path import is_readiness_path, may_have_proxy
-from chaosd.measure.service.routes import Route
+from chaosd.measure.service.readiness_path import Senders, is_readiness_path
+from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.service.services import Endpoint
 from chaosd.measure.service.siblings import SiblingHealth
 from chaosd.measure.service.templates import read_pod_as_written
@@ -67,6 +67,9 @@ class ServiceSamples:
         self.port_names = sorted({name for name, _ in destination.ports})
         self._before = frozenset(destination.pods)  # a new pod may fail because of the kill
         self._ready_before = _count_ready(self._own_endpoints)
+        self.application_port = ApplicationPort(
+            self.pod, self.serving, lambda: destination.may_request(self.pod.uid)
+        )
         self._sibling_health = SiblingHealth()
         self._dialer = Dialer(
             destination.route,
@@ -105,6 +108,28 @@ class ServiceSamples:
     def route(self) -> Route:
         """How its Service is tried. Behind a proxy, the first answers can change that."""
         return self._dialer.route
+
+    @property
+    def kept_request(self) -> Request | None:
+        """What to send to the victim on a kept connection, if any container of it may be a proxy.
+
+        A mesh moves its callers to other pods, and chaosd keeps no gRPC channel for calls.
+        """
+        route = self.route
+        if len(self.pod.containers) < 2 or self.serving.blind or self.has_given_up:
+            return None
+        return route.request if route.request and not route.request.grpc else None
+
+    @property
+    def is_readiness_path(self) -> bool:
+        """Whether its request may reach the handler of a readiness probe."""
+        request = self.route.request
+        return request is not None and is_readiness_path(request.path, self.pod, self.serving)
+
+    @property
+    def senders(self) -> Senders:
+        """What shows whether a 503 is the application's."""
+        return Senders.of(self.pod, self.serving, self.application_port.answers)
 
     @property
     def is_dialing(self) -> bool:
@@ -357,12 +382,9 @@ class ServiceSamples:
             has_given_up=self.has_given_up,
             of_victim=self._dialer.victim_tries(),
         )
-        request = self.route.request
-        if not (request and is_readiness_path(request.path, self.pod, self.serving)):
-            return observed
-        return observed.with_stops_excused(
-            (self._kills[uid], self._ended.get(uid, math.inf)) for uid in self._evicted
-        )
+        evicted = self._evicted if self.is_readiness_path else ()
+        ends = ((self._kills[uid], self._ended.get(uid, math.inf)) for uid in evicted)
+        return observed.with_senders(self.senders, ends)
 
     def check(self, observed: Observed) -> ServiceCheck:
         """Decide whether the workload's callers were served."""
@@ -371,8 +393,6 @@ class ServiceSamples:
         check = check_service(self.serving, self.route, observed, self.subject.replicas)
         if observed.crash and self._hits_application:
             check = with_reach_in_crash(check, observed)
-        is_direct = not may_have_proxy(self.pod, self.serving)
-        check = allow_for_unready(check, observed, is_direct=is_direct)
         if not self._costs_an_outage:
             check = allow_for_failover(check, self.serving, observed)
         check = self._with_other_causes(check, observed)

@@ -50,6 +50,12 @@ class Sample(Struct, frozen=True):
     """Whether Envoy has marked the response as one that it passed on."""
     wants_slash: bool = False
     """Whether the response redirects to the same path with a slash at its end."""
+    is_excused: bool = False
+    """Whether the response is known to be a stopping application's 503 on its readiness path."""
+
+    def describe(self) -> str:
+        """Say what a try got that was not served."""
+        return self.error or f"status {self.status}"
 
     @property
     def is_served(self) -> bool:

@@ -27,7 +27,7 @@ class PooledCaller(VictimClient):
     """Sends one request after the other, on one connection for as long as the pod keeps it.
 
     ``request`` says what to send; None ends the calls. ``is_relayed``: the connection ends at
-    chaosd's own mesh proxy, which outlives the victim.
+    chaosd's own mesh proxy, which outlives the victim. ``on_answer`` is told of each GET.
     """
 
     def __init__(
@@ -38,11 +38,13 @@ class PooledCaller(VictimClient):
         request: Callable[[], Request | None],
         *,
         is_relayed: bool = False,
+        on_answer: Callable[[Request, Sample], None] = lambda _request, _answer: None,
     ) -> None:
         super().__init__(peer, stop, clock)
         self.routed_until = math.inf
         """Until when a real caller's new connection can still reach the victim."""
         self._request = request
+        self._on_answer = on_answer
         self._is_relayed = is_relayed
         self._connection: HttpConnection | None = None
         self._samples: list[Sample] = []
@@ -75,7 +77,7 @@ class PooledCaller(VictimClient):
     def _is_unrouted(self) -> bool:
         return bool(self._samples) and self._samples[-1].at >= self.routed_until
 
-    def _is_over(self, now: float) -> bool:
+    def _is_over(self, now: float, /) -> bool:
         if self._is_unrouted:
             return self._connection is None or self._is_relayed or now >= self._stop.let_go
         if self.routed_until == math.inf and now >= max(
@@ -93,6 +95,8 @@ class PooledCaller(VictimClient):
             sample = self._try_get(at, request)
         if sample:  # the kill may have come while a failure was under way
             self._samples.append(replace(sample, at=self._clock.boot()) if sample.error else sample)
+            if not request.grpc:
+                self._on_answer(request, sample)
 
     def _try_get(self, at: float, request: Request) -> Sample | None:
         is_reused = self._connection is not None

@@ -12,6 +12,7 @@ from itertools import dropwhile, takewhile
 from msgspec import Struct
 from msgspec.structs import replace
 
+from chaosd.evidence.checks.kept import STOP_LIMIT
 from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY, STOPS_BEFORE_PROXY
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.measure.service.serving import Serving
@@ -28,8 +29,6 @@ from chaosd.measure.shutdown.check import (
 )
 from chaosd.measure.shutdown.stop_order import StopOrder
 
-_MAX_ERROR_SECONDS = 2.0
-"""For how long a proxy may outlive its application. Two containers never stop at the same time."""
 _MIN_ERRORS = 2
 _NO_POOL = "gRPC calls on open connections weren't checked"
 _REDIRECTS = range(300, 400)
@@ -60,7 +59,7 @@ class Calls(Struct, frozen=True):
         # The Service check may not have added the path's last slash yet.
         settled = [*dropwhile(lambda sample: sample.status in _REDIRECTS, before)] or before
         odd = next((sample for sample in settled if not sample.is_served), None)
-        return f"a request to the pod failed before the kill ({_describe(odd)})" if odd else None
+        return f"a request to the pod failed before the kill ({odd.describe()})" if odd else None
 
     @property
     def last_served(self) -> float:
@@ -81,10 +80,6 @@ class Calls(Struct, frozen=True):
         """Whether the application may have stopped much too soon, unseen."""
         is_unseen = replace(timeline, victim=self.samples).has_missed_stop
         return is_unseen and not timeline.has_stopped_too_soon
-
-
-def _describe(sample: Sample) -> str:
-    return sample.error or f"status {sample.status}"
 
 
 def without_calls(shown: Shown, order: StopOrder | None, why: str) -> Shown:
@@ -133,7 +128,7 @@ def _check_while_routed(
         seen = f"a pod failed requests ({early[0].error}) {describe_delay(early[0].at)}"
         yield drops_connections(serving, seen)
     elif len(odd) >= _MIN_ERRORS:
-        why = f"{len(odd)} requests to the stopping pod got no 2xx ({_describe(odd[0])})"
+        why = f"{len(odd)} requests to the stopping pod got no 2xx ({odd[0].describe()})"
         yield Undecided(DROPS_CONNECTIONS, why)
     elif calls.last_served >= timeline.routed_until:
         seen = f"it still answered requests {describe_delay(calls.last_served)}"
@@ -147,7 +142,7 @@ def _check_while_routed(
 def _check_afterwards(timeline: Timeline, calls: Calls, order: StopOrder) -> Result:
     """Check what a caller got that stayed on its connection."""
     errors = calls.proxy_errors
-    if order.keeps_callers and errors and errors[-1].at - errors[0].at > _MAX_ERROR_SECONDS:
+    if order.keeps_callers and errors and errors[-1].at - errors[0].at > STOP_LIMIT:
         return _stops_before_proxy(order, errors)
     served = calls.last_served
     has_outlasted_routes = served >= timeline.routed_until
@@ -155,7 +150,7 @@ def _check_afterwards(timeline: Timeline, calls: Calls, order: StopOrder) -> Res
     if has_outlasted_routes and not order.keeps_callers:
         return STOPS_BEFORE_PROXY, seen
     # A program may delay its own shutdown, so the hooks count only for what wasn't seen.
-    is_unseen = served < (order.proxy_sleep or 0) - _MAX_ERROR_SECONDS
+    is_unseen = served < (order.proxy_sleep or 0) - STOP_LIMIT
     if is_unseen and (weakness := _suspect_hooks(order)):
         return weakness
     if not calls.is_pooled:
@@ -164,7 +159,7 @@ def _check_afterwards(timeline: Timeline, calls: Calls, order: StopOrder) -> Res
         return Undecided(STOPS_BEFORE_PROXY, _NO_POOL)
     gone = next((each.at for each in timeline.snapshots if not each.has_victim), math.inf)
     ended = gone if calls.ended is None else min(calls.ended, gone)
-    if has_outlasted_routes and ended - served <= _MAX_ERROR_SECONDS:
+    if has_outlasted_routes and ended - served <= STOP_LIMIT:
         return STOPS_BEFORE_PROXY, f"{seen}, and its proxy kept no caller after that"
     why = "its application was not seen to answer for as long as its proxy kept a connection"
     return Undecided(STOPS_BEFORE_PROXY, why)
@@ -183,7 +178,7 @@ def _stops_before_proxy(order: StopOrder, errors: Sequence[Sample]) -> Weakness:
 def _suspect_hooks(order: StopOrder) -> Weakness | None:
     """The weakness, if the pod's sleeps give the application SIGTERM well before its proxy."""
     application, proxy = order.application_sleep, order.proxy_sleep
-    if application is None or proxy is None or proxy - application <= _MAX_ERROR_SECONDS:
+    if application is None or proxy is None or proxy - application <= STOP_LIMIT:
         return None
     if application > SPREAD and not order.keeps_callers:
         return None

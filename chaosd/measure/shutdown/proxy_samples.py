@@ -12,21 +12,22 @@ from chaosd.ledger.shown import Shown
 from chaosd.measure.client.dial import Start
 from chaosd.measure.service.check import KillTimes
 from chaosd.measure.service.containers import ServingPod
-from chaosd.measure.service.readiness_path import excuse_unready, is_readiness_path
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.samples import ServiceSamples
 from chaosd.measure.shutdown.check import MISSED_STOP, Timeline
 from chaosd.measure.shutdown.holders import peer_of
 from chaosd.measure.shutdown.in_flight import Stop
+from chaosd.measure.shutdown.kept import record_calls
 from chaosd.measure.shutdown.pooled import PooledCaller
 from chaosd.measure.shutdown.proxied import Calls, with_calls, without_calls
 from chaosd.measure.shutdown.stop_order import stop_order_of
 
 
 class ProxySamples:
-    """Runs a pooled caller, if a proxy hides the application and a request reaches it.
+    """Runs a pooled caller, if a proxy may hide the application and chaosd has a request for it.
 
-    Other pods get none: their connections show the same, and a busy one can keep them from exiting.
+    A pod of one container gets none: new connections show the same, and a busy one can keep it from
+    exiting.
     """
 
     def __init__(self, service: ServiceSamples, clock: ServerClock, start: Start) -> None:
@@ -41,10 +42,11 @@ class ProxySamples:
             peer_of(service),
             Stop(serving.grace),
             clock,
-            lambda: self.request_for(service.pod),
+            self._next_request,
             is_relayed=self.is_relayed,
+            on_answer=service.application_port.compare,
         )
-        if self.request:
+        if self._next_request():
             start(self._caller.run)
 
     @property
@@ -60,9 +62,16 @@ class ProxySamples:
         request = self.request
         return request and request.to_pod(pod.status.pod_ip)
 
+    def _next_request(self) -> Request | None:
+        """Without a known proxy, the victim is called too, since chaosd may have overlooked one."""
+        service = self._service
+        if self._serving.shape.proxy or self._serving.blind or self._problem:
+            return self.request_for(service.pod)
+        return None if service.senders.is_direct else service.kept_request
+
     def follow(self, kill: KillTimes, timeline: Timeline) -> None:
         """Tell the caller of the kill, and of when the victim left its Service."""
-        if self._sent == math.inf and self.request:
+        if self._sent == math.inf and self._next_request():
             self._problem = self._caller.calls.baseline_problem(kill.sent)
         self._sent = kill.sent
         self._caller.record_kill(kill.sent)
@@ -75,13 +84,14 @@ class ProxySamples:
 
     @property
     def calls(self) -> Calls:
-        """The calls that count. A stopping pod may fail its readiness path."""
-        if (request := self.request) is None:
-            return Calls()
+        """The calls that count, if they went through a known proxy."""
+        return self._all_calls if self.request else Calls()
+
+    @property
+    def _all_calls(self) -> Calls:
         calls = self._caller.calls
-        if is_readiness_path(request.path, self._service.pod, self._serving):
-            return replace(calls, samples=excuse_unready(calls.samples, [(self._sent, math.inf)]))
-        return calls
+        stops = [(self._sent, math.inf)] if self._service.is_readiness_path else []
+        return replace(calls, samples=self._service.senders.attribute(calls.samples, stops))
 
     def correct(
         self, shown: Shown, timeline: Timeline, kill: KillTimes, grace: float | None
@@ -90,6 +100,11 @@ class ProxySamples:
         serving = self._serving
         is_cut_short = serving.is_cut_short(grace)
         order = None if is_cut_short else stop_order_of(self._service.pod, serving)
+        if not self.is_relayed:
+            kept = record_calls(
+                self._all_calls, kill.sent, is_readiness_path=self._service.is_readiness_path
+            )
+            shown = replace(shown, kept=kept)
         if self.request is None:
             return without_calls(shown, order, self._why_uncalled) if serving.shape.front else shown
         if is_cut_short:

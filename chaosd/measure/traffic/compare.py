@@ -20,7 +20,7 @@ from chaosd.config.model import Prometheus
 from chaosd.evidence.cascades import TRAFFIC_SECONDS
 from chaosd.evidence.codes import FAILS, KEEPS_FAILING
 from chaosd.http import Client, Deadline
-from chaosd.ledger.shown import Shown, Weakness
+from chaosd.ledger.shown import RealErrors, Shown, Weakness
 from chaosd.measure.traffic.sources import SOURCES, Source, selectors_for
 from chaosd.probes.ask import query
 from chaosd.probes.judge import Series, data_warning
@@ -90,6 +90,10 @@ class _InDoubtError(Exception):
     """The numbers that Prometheus gives may not be those of this Service; the message says why."""
 
 
+class _UnexplainedError(_InDoubtError):
+    """More requests went wrong than the kill may cost, but that may not be the workload's fault."""
+
+
 def code_for(unavoidable: float) -> str:
     """The code of the weakness. A kill that must cost errors says nothing about a graceful stop."""
     return KEEPS_FAILING if unavoidable else FAILS
@@ -110,7 +114,8 @@ def ask(
 
     ``ports`` are the names of the Service's ports, if known. ``emptied`` is true if the Service was
     seen without a ready endpoint. The kill must cost all requests of ``unavoidable`` seconds. The
-    result is empty if nothing counts its requests. Raises CallFailed.
+    result is empty if nothing counts its requests. Its ``real_errors`` has those that are too many
+    but no weakness, under the Service's name. Raises CallFailed.
     """
     store = _Store(client, server, late)
     results = []
@@ -119,13 +124,15 @@ def ask(
         try:
             results.append(_ask_source(store, source, selectors, unavoidable, emptied=emptied))
         except _InDoubtError as doubt:
-            results.append(Shown(unknown={code_for(unavoidable): str(doubt)}))
+            has_errors = isinstance(doubt, _UnexplainedError)
+            errors = {service: RealErrors(str(doubt))} if has_errors else {}
+            results.append(Shown(unknown={code_for(unavoidable): str(doubt)}, real_errors=errors))
     # Each source sees other callers, so the worst result counts.
     return max(results, key=_severity)
 
 
 def _severity(shown: Shown) -> tuple[bool, ...]:
-    return bool(shown.weaknesses), bool(shown.unknown), bool(shown.passed)
+    return bool(shown.weaknesses), bool(shown.real_errors), bool(shown.unknown), bool(shown.passed)
 
 
 def _ask_source(
@@ -141,7 +148,12 @@ def _ask_source(
     if shown.weaknesses:
         return shown
     if counts.errors_after and not shown.passed:
-        raise _InDoubtError(f"no clear result: {_describe(source, counts)}")
+        expected = counts.after * counts.usual
+        is_more = counts.errors_after >= _MIN_ERRORS and _is_significantly_more(
+            counts.errors_after, expected
+        )
+        doubt = _UnexplainedError if is_more and not unavoidable else _InDoubtError
+        raise doubt(f"no clear result: {_describe(source, counts)}")
     if source.unrouted and emptied:
         why = f"{source.name} doesn't count the requests that failed for that reason"
         raise _InDoubtError(f"the Service had no ready pod for a while, and {why}")
@@ -172,7 +184,7 @@ def _check_unanswered(
         unanswered = started - store.count_total(source, selectors, seconds, 0)
         excess = unanswered - allowed
         if excess >= _MIN_ERRORS and _is_significantly_more(excess, started * usual):
-            raise _InDoubtError(
+            raise _UnexplainedError(
                 f"{source.name} counted no response to {unanswered:,.0f} requests,"
                 " so callers may have timed out"
             )
@@ -236,7 +248,7 @@ def _has_lasting_errors(
         if _is_clearly_more(errors, requests * usual) and errors >= requests * _MIN_TAIL_SHARE:
             return True
     if has_many:
-        raise _InDoubtError(f"no clear result: {_describe(source, counts)}")
+        raise _UnexplainedError(f"no clear result: {_describe(source, counts)}")
     return False
 
 

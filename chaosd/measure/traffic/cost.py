@@ -37,6 +37,15 @@ def unavoidable_seconds(intent: Intent) -> float:
     return max(outages) + _SUDDEN_LOSS if outages else 0.0
 
 
+def excused_seconds(intent: Intent, workload: str) -> float:
+    """Like :func:`unavoidable_seconds`, but a store may also fail while its witness saw it down."""
+    witnessed = intent.shown.witnesses.get(workload)
+    if not (witnessed and witnessed.outage and intent.keeps_data(workload)):
+        return unavoidable_seconds(intent)
+    tolerated = min(witnessed.outage, witnessed.tolerance)
+    return max(unavoidable_seconds(intent), tolerated + _SUDDEN_LOSS)
+
+
 def unavoidable_seconds_of_callers(intent: Intent) -> float:
     """The same for other workloads. They may pass on the victim's errors until that is back."""
     return max(unavoidable_seconds(intent), _seconds_down(intent) + _SUDDEN_LOSS)

@@ -18,11 +18,12 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.api_client.resources import ENDPOINT_SLICES
 from chaosd.calls import CallFailed
 from chaosd.config.model import Prometheus
+from chaosd.evidence.checks.base import not_measured
 from chaosd.http import Client, Deadline
 from chaosd.interfaces import Loaded
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import Hurt, Served, Shown
+from chaosd.ledger.shown import CheckCause, Hurt, RealErrors, Served, Shown
 from chaosd.ledger.store import LedgerStore
 from chaosd.measure.aftermath.bystanders import Calm, Victims, with_errors, with_owners
 from chaosd.measure.client.dial import Start
@@ -31,9 +32,9 @@ from chaosd.measure.service.services import ServiceSlice
 from chaosd.measure.timing import to_boot
 from chaosd.measure.traffic.compare import AFTER, BEFORE, Survey, ask, code_for
 from chaosd.measure.traffic.cost import (
+    excused_seconds,
     is_mixed_with_another_kill,
     seconds_until_next_kill,
-    unavoidable_seconds,
     unavoidable_seconds_of_callers,
 )
 
@@ -127,7 +128,7 @@ class RealTraffic:
         if (intent := intents.get(intent_id)) is None:
             return
         name = str(service.workload)
-        unavoidable = unavoidable_seconds(intent)
+        unavoidable = excused_seconds(intent, name)
         traffic = ask(
             client,
             server,
@@ -138,6 +139,9 @@ class RealTraffic:
             emptied=service.emptied,
             unavoidable=unavoidable,
         )
+        errors = traffic.real_errors.get(service.name)
+        if traffic.weaknesses:
+            errors = RealErrors(traffic.weaknesses[0].said)
         if traffic.weaknesses and is_mixed_with_another_kill(intent, name, intents.values()):
             traffic = Shown(unknown={code_for(unavoidable): _ANOTHER_KILL})
         with self._writing:
@@ -146,6 +150,8 @@ class RealTraffic:
                 update = merge(_findings(shown), traffic) if traffic != Shown() else Shown()
             else:
                 update = _doubt_check(shown, name, traffic)
+            if errors:
+                update = replace(update, real_errors=shown.real_errors | {name: errors})
             if update != Shown():
                 self._process.showed(intent_id, update)
 
@@ -230,12 +236,12 @@ def _findings(shown: Shown) -> Shown:
 
 
 def _doubt_check(shown: Shown, workload: str, traffic: Shown) -> Shown:
-    """Withdraw the pass of a drained workload whose real callers failed.
+    """Withdraw the pass of a drained workload whose real callers failed, also for older releases.
 
     That is no weakness of it: the drain may also have taken its gateway, or its database.
     """
     check = shown.checks.get(workload)
     if not traffic.weaknesses or check is None or check.served is not Served.YES:
         return Shown()
-    doubted = replace(check, served=Served.NOT_MEASURED, why=traffic.weaknesses[0].said)
+    doubted = not_measured(check, traffic.weaknesses[0].said, CheckCause.REAL_ERRORS)
     return Shown(checks=shown.checks | {workload: doubted})

@@ -56,7 +56,7 @@ BY_PATH = ServiceCheck(Served.YES, "web", Method.PATH, 140)
         "kept serving": (Shown(checks={WEB: KEPT}), 1, 0),
         "no Service": (Shown(checks={WEB: ServiceCheck(Served.NO_SERVICE)}), 0, 0),
         "drops connections": (Shown((DROPS,), checks={WEB: KEPT}), 1, 0),
-        "user errors, path served": (Shown((ERRORS,), checks={WEB: BY_PATH}), 1, 0),
+        "user errors, path served": (Shown((ERRORS,), checks={WEB: BY_PATH}), 0, 0),
         "down": (Shown(checks={WEB: DOWN}), 0, 1),
         "user errors and down": (Shown((ERRORS,), checks={WEB: DOWN}), 0, 1),
         "outage without a check": (Shown((OUTAGE,)), 0, 1),

@@ -1,0 +1,54 @@
+"""Find out who sent a 503: a stopping application, or the proxy in front of a dead one.
+
+Apache's error looks like a failed readiness check. So chaosd sends the same request to the port at
+which the kubelet probes the application.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from chaosd.measure.client.dial import dial
+from chaosd.measure.service.containers import TLS, ServingPod
+from chaosd.measure.service.readiness_path import bare_path, may_say_unready
+from chaosd.measure.service.routes import Request
+from chaosd.measure.service.serving import Serving
+from chaosd.measure.shutdown.check import Sample
+
+_TIMEOUT = 0.5  # real seconds, for which the kept connection is idle
+
+
+class ApplicationPort:
+    """Asks the victim's application directly, if it has a port of its own behind its proxy."""
+
+    def __init__(self, pod: ServingPod, serving: Serving, is_permitted: Callable[[], bool]) -> None:
+        self._address = pod.status.pod_ip
+        self._is_permitted = is_permitted
+        is_behind_front = serving.shape.front and not serving.blind
+        self._probes = {
+            probe.bare_path: (port, probe.scheme.lower() in TLS)
+            for container in pod.own_containers
+            if is_behind_front and container.name == serving.shape.application
+            for port, probe in container.http_probes().items()
+            if port != serving.port and not probe.host
+        }
+        self._is_reachable: bool | None = None
+        self.answers: tuple[Sample, ...] = ()
+        """What the application said, each at the time of a 503 through the proxy."""
+
+    def compare(self, request: Request, through_proxy: Sample) -> None:
+        """Ask the application if the sender of an answer is in doubt. Only one thread may call."""
+        if self._is_reachable is None and through_proxy.is_served:
+            # A NetworkPolicy can refuse connections too.
+            trial = self._ask(request, through_proxy.at)
+            self._is_reachable = trial is not None and trial.is_served
+        is_in_doubt = may_say_unready(through_proxy) and not through_proxy.has_mark
+        if self._is_reachable and is_in_doubt and (answer := self._ask(request, through_proxy.at)):
+            self.answers = (*self.answers, answer)
+
+    def _ask(self, request: Request, at: float) -> Sample | None:
+        probe = self._probes.get(bare_path(request.path))
+        if probe is None or not self._is_permitted():
+            return None
+        port, tls = probe
+        return dial(at, self._address, port, Request(request.path, request.host, tls), _TIMEOUT)

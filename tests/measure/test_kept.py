@@ -1,0 +1,140 @@
+"""From the requests on a kept connection to the result of an eviction or a crash."""
+
+from __future__ import annotations
+
+import math
+from contextlib import closing
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from chaosd.config.model import Action
+from chaosd.evidence.assessment import assess
+from chaosd.evidence.codes import DROPS_CONNECTIONS, PROXY_KEEPS_CONNECTIONS, STOPS_BEFORE_PROXY
+from chaosd.evidence.wording.account import tell
+from chaosd.ledger.shown import Burst, Method, Moments, Shown, Weakness
+from chaosd.measure.service.application_port import ApplicationPort
+from chaosd.measure.service.containers import ServingPod
+from chaosd.measure.service.routes import Request
+from chaosd.measure.service.serving import Serving
+from chaosd.measure.service.shape import Shape
+from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.shutdown.kept import evaluate_crash, record_calls
+from chaosd.measure.shutdown.proxied import Calls
+from tests.evidence.kills import KEPT, WEB, kill
+from tests.measure.pods import META
+from tests.measure.proxies import NGINX, Proxy, answering
+from tests.support.tables import named_rows
+
+SERVED = Sample(0, status=200)
+OF_PROXY = Sample(0, "status 502", 502, is_from_proxy=True)
+UNKNOWN = Sample(0, status=503)
+TIMED_OUT = Sample(0, "no answer within 2 s")
+CHECK = replace(KEPT, method=Method.PROBE_PATH)
+
+
+def calls(answer, seconds, *, ended=None, then=()):
+    """Five requests a second. From 3 s after the kill, they get this answer."""
+    answers = [SERVED] * 20 + [answer] * (round(seconds * 5) + 1) + [*then]
+    return Calls([replace(each, at=step / 5 - 1) for step, each in enumerate(answers)], ended)
+
+
+def evicted(calls, *codes, in_mesh=False, **more):
+    weaknesses = tuple(Weakness(code, "it stopped", "sleep") for code in codes)
+    checks = {WEB: replace(CHECK, in_mesh=in_mesh)}
+    return kill(1, shown=Shown(weaknesses, checks=checks, kept=record_calls(calls, 0), **more))
+
+
+def crashed(calls):
+    shown = replace(evaluate_crash(calls, 0, "nginx"), checks={WEB: CHECK})
+    return kill(1, action=Action.CRASH, shown=shown)
+
+
+@named_rows(
+    ("record", "outcome", "words"),
+    {
+        "a proxy outlives its application": (
+            evicted(calls(OF_PROXY, 9), STOPS_BEFORE_PROXY),
+            "failed",
+            "46 test requests failed (status 502), over 9.0 s",
+        ),
+        "neither sleeps": (evicted(calls(OF_PROXY, 9), DROPS_CONNECTIONS), "failed", "9.0 s"),
+        "two hooks end a moment apart": (
+            evicted(calls(OF_PROXY, 0.4)),
+            "survived",
+            "within the limit",
+        ),
+        "an unknown sender": (evicted(calls(UNKNOWN, 9)), "recovered", "status 503"),
+        "errors that end": (evicted(calls(OF_PROXY, 9, then=[SERVED])), "recovered", "9.0 s"),
+        "a request hangs": (evicted(calls(TIMED_OUT, 0, ended=math.inf)), "recovered", "no answer"),
+        "it says that it isn't Ready": (
+            evicted(calls(replace(UNKNOWN, is_excused=True), 9)),
+            "survived",
+            "excused",
+        ),
+        "in a mesh": (evicted(calls(OF_PROXY, 9), in_mesh=True), "survived", "excused"),
+        "only its hooks show it": (evicted(Calls(), STOPS_BEFORE_PROXY), "recovered", "can fail"),
+        "a record of 0.2.0": (
+            evicted(
+                Calls(), STOPS_BEFORE_PROXY, moments={WEB: Moments(stranded=Burst(0, 9.4, 47))}
+            ),
+            "failed",
+            "9.4 s",
+        ),
+    },
+)
+def test_an_eviction_passes_only_if_the_kept_connection_agrees(record, outcome, words):
+    assessed = assess(record).workloads[WEB]
+    assert assessed.outcome == outcome
+    assert assessed.allows_harsher == (outcome == "survived")
+    assert words in tell(record).cost
+
+
+def test_a_connection_that_failed_before_the_kill_shows_nothing():
+    assert record_calls(calls(OF_PROXY, 9), sent=5) is None
+
+
+@named_rows(
+    ("seen", "outcome", "is_weak", "is_ruled_out"),
+    {
+        "the proxy keeps its client": (calls(OF_PROXY, 6, then=[SERVED]), "recovered", True, False),
+        "an unknown sender": (calls(UNKNOWN, 6, then=[SERVED]), "recovered", False, False),
+        "the proxy lets go": (calls(OF_PROXY, 0, ended=3), "survived", False, True),
+        "a quick restart": (calls(OF_PROXY, 1, then=[SERVED]), "survived", False, False),
+        "chaosd hung up": (calls(TIMED_OUT, 0, ended=math.inf), "recovered", False, False),
+    },
+)
+def test_a_crash_that_hurts_only_the_kept_connection(seen, outcome, is_weak, is_ruled_out):
+    assessed = assess(crashed(seen)).workloads[WEB]
+    assert assessed.outcome == outcome
+    assert [each.code for each in assessed.weaknesses] == [PROXY_KEEPS_CONNECTIONS] * is_weak
+    assert (PROXY_KEEPS_CONNECTIONS in assessed.shown.passed) == is_ruled_out
+    assert assessed.allows_harsher
+
+
+@pytest.mark.parametrize(
+    ("before", "probe", "is_permitted", "statuses"),
+    [
+        (200, {}, True, [503]),
+        (403, {}, True, []),
+        (200, {}, False, []),
+        (200, {"path": "/other"}, True, []),
+        (200, {"host": "localhost"}, True, []),
+    ],
+)
+def test_the_application_is_asked_only_as_its_kubelet_does(before, probe, is_permitted, statuses):
+    with closing(Proxy(NGINX)) as server:
+        address, port = server.address
+        get = {"path": "/ready", "port": port} | probe
+        item = {
+            "metadata": {**META, "name": "a"},
+            "spec": {"containers": [{"name": "app", "readinessProbe": {"httpGet": get}}]},
+            "status": {"podIP": address},
+        }
+        serving = Serving("web", 80, "apache", shape=Shape("app", front="apache"))
+        own = ApplicationPort(msgspec.convert(item, ServingPod), serving, lambda: is_permitted)
+        for status, through_proxy in ((before, SERVED), (200, SERVED), (503, UNKNOWN)):
+            server.application = answering(status)
+            own.compare(Request("/ready", "web"), through_proxy)
+    assert [answer.status for answer in own.answers] == statuses
