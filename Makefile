@@ -87,9 +87,14 @@ e2e-scenarios: $(READY)
 		'$(E2E) $(addprefix --ignore tests/e2e/,truth stores cuts doors proxies callers node test_try.py) && \
 		$(BIN)/pytest -q --e2e tests/e2e/test_advice.py tests/e2e/test_zones.py'
 
-e2e-truth e2e-stores e2e-proxies e2e-callers: e2e-%: $(READY)
+e2e-truth e2e-stores e2e-proxies: e2e-%: $(READY)
 	E2E_RELEASES= E2E_EXTRA_IMAGES=$* tools/cluster/run.sh \
 		$(BIN)/pytest -q --e2e --durations 5 -m full tests/e2e/$*
+
+# These tests mostly wait for a freeze to end, so they run at once.
+e2e-callers: $(READY)
+	E2E_RELEASES= E2E_EXTRA_IMAGES=callers tools/cluster/run.sh \
+		$(BIN)/pytest -q --e2e -n 4 --durations 5 -m full tests/e2e/callers
 
 # The tests that cut Patroni run alone. A starved PostgreSQL is slow to accept connections, which is
 # an outage for the witness, but not for the test's client, which keeps its connection.

@@ -249,7 +249,7 @@ CALLER_STAYS = _add(
     WeaknessFacts(
         code="callerStaysOnFrozenPod",
         problem="A caller stays on hung pods",
-        fix="Set gRPC keepalive and deadlines",
+        fix="Set keepalive pings and deadlines",
         meaning="A real client kept sending to a frozen pod on its open connection.",
         page="report.md#a-callers-fix",
         retest=Retest.FOLLOWS_OWN_RULE,

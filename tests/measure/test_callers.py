@@ -158,7 +158,7 @@ def test_the_fix_is_the_callers():
         " 12 s."
     )
     assert next_step == (
-        "Fix in shop/Deployment/checkout: set gRPC keepalive and deadlines."
+        "Fix in shop/Deployment/checkout: set keepalive pings and deadlines."
         " Details: chaosd report shop/Deployment/shipping"
     )
 

@@ -50,7 +50,7 @@ def test_the_report_groups_by_caller():
         "3 services: 1 needs a fix, 2 can't be judged.",
         "",
         f"1. frontend stays on hung pods of 2 services: {FRONTEND}",
-        "   1 service did not survive a freeze. Set gRPC keepalive and deadlines.",
+        "   1 service did not survive a freeze. Set keepalive pings and deadlines.",
         f"   Details: chaosd report {FRONTEND}",
         "",
         "Can't be judged: 2 waiting for a fix in a caller.",
