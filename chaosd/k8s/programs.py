@@ -12,6 +12,9 @@ from enum import Enum, Flag, auto
 
 from msgspec import Struct
 
+EXPORTER_PORTS = range(9100, 10_000)
+"""Where Prometheus's exporters have their default ports."""
+
 
 class Role(Enum):
     """What a program does in a pod. If several fit, the first wins: nginx-exporter is a helper."""
@@ -108,10 +111,11 @@ PROGRAMS = (
     Program("opentelemetry-collector otel-collector otelcol", Role.HELPER, Trait.MAY_POLL),
     Program("telegraf", Role.HELPER, Trait.MAY_POLL | Trait.ONLY_METRICS),
     Program("vmagent", Role.HELPER, Trait.MAY_POLL),
+    Program("xray-daemon", Role.HELPER),
     *_each("datadog-agent grafana-agent jaeger-agent statsd", Role.HELPER),
     # Logs
     Program("fluent-bit fluentbit", Role.HELPER),
-    Program("log-shipper logshipper", Role.HELPER),
+    Program("log-shipper logshipper", Role.HELPER, whole_names="logs"),
     Program("rsyslog rsyslogd", Role.HELPER),
     Program("", Role.HELPER, whole_names="vector"),
     *_each("filebeat fluentd logrotate promtail", Role.HELPER),

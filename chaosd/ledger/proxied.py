@@ -43,8 +43,29 @@ class Proxied(Struct, frozen=True, omit_defaults=True, gc=False):
         return self.reach in (Reach.SHOWN, Reach.TRUSTED)
 
 
-class HitContainer(Struct, frozen=True):
+class HitRole(OpenEnum):
+    """What a crashed or frozen container is to its pod."""
+
+    APPLICATION = "application"
+    SIDECAR = "sidecar"
+    """The container was hit as the pod's default, but another seems to be the application."""
+    NAMED_SIDECAR = "namedSidecar"
+    """The policy names the container, and another seems to be the application."""
+
+
+class HitContainer(Struct, frozen=True, omit_defaults=True):
     """The container that was crashed or frozen, and the one that runs the ``application``."""
 
     name: str
     application: str
+    role: HitRole | None = None
+    """None for a kill of an earlier release."""
+
+
+class Alternative(Struct, frozen=True, omit_defaults=True):
+    """A container that may be the real application, and the one that chaosd ``assumed`` to be."""
+
+    name: str
+    assumed: str
+    is_untested: bool = False
+    """Whether the kill could not have failed if this container is the application."""

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from itertools import pairwise
 
-from chaosd.k8s.programs import PROGRAMS, Trait, names_with
+from chaosd.k8s.programs import EXPORTER_PORTS, PROGRAMS, Trait, names_with
 from chaosd.risks.objects import is_metrics_name
 from chaosd.risks.pod_template import Container, Mount, TemplateSpec
 
@@ -22,8 +22,6 @@ _PEER_SETTINGS = ("voters", "peer", "peers", "seeds", "seed-hosts", "join", "ini
 _PEER_PORT_WORDS = frozenset({"cluster", "gossip", "peer", "raft", "serf"})
 _OWN_NAMESPACE = "pod-namespace"
 _LOCAL_UPSTREAM = re.compile(r"https?://(?:127\.0\.0\.1|localhost):([0-9]{1,5})/?")
-_EXPORTER_PORTS = range(9100, 10_000)
-"""Where Prometheus's exporters have their default ports."""
 _MONITORING_WORDS = names_with(Trait.ONLY_METRICS)
 _AT_PORT_80 = "|".join(
     name for row in PROGRAMS if Trait.PORT_80 in row.traits for name in row.names.split()
@@ -114,7 +112,7 @@ def exports_metrics(container: Container) -> bool:
         return False
     declared = (port.container_port for port in container.ports or ())
     ports = (*declared, *configured_ports(container).values())
-    has_port = any(port in _EXPORTER_PORTS for port in ports)
+    has_port = any(port in EXPORTER_PORTS for port in ports)
     return has_port or "prom/" in container.image or "prometheus" in container.image
 
 

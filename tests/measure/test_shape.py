@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from chaosd.measure.service.shape import Shape, shape_of
 from tests.measure.pod_shapes import (
@@ -54,7 +55,7 @@ DIRECT = Shape("app", path="/up")
         "FastCGI without a probe": ([NGINX, box("app", image="php:8-fpm")], behind("nginx")),
         "an application alone": ([SERVER], DIRECT),
         "with helpers": ([SERVER, EXPORTER, box("other", 1, probe=tcp(1))], DIRECT),
-        "after a log shipper": ([box("logs"), SERVER], DIRECT),
+        "after a log shipper": ([box("tailer"), SERVER], DIRECT),
         "after a log shipper with a port": ([box("fluent-bit", 2020), SERVER], DIRECT),
         "after an exporter": ([EXPORTER, SERVER], DIRECT),
         "with a proxy for its own calls": ([SERVER, box("envoy", 9000)], DIRECT),
@@ -94,7 +95,8 @@ DIRECT = Shape("app", path="/up")
     },
 )
 def test_common_pods(containers: list[Json], shape: Shape) -> None:
-    assert shape_of(pod_of(*containers), PORT) == shape
+    """``test_hit.py`` has the pods for which the application is only a guess."""
+    assert replace(shape_of(pod_of(*containers), PORT), is_guess=False) == shape
 
 
 def test_a_worker_has_no_proxy() -> None:

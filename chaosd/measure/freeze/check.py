@@ -111,7 +111,9 @@ def evaluate_freeze(frozen: Frozen, hold: Hold, observed: Observed) -> tuple[Ser
         promised=promised_seconds(frozen.container.readiness_probe),
         restarted=hold.restarted,
     )
-    if not frozen.is_serving and check.served is not Served.NO:
+    shape = frozen.serving.shape
+    is_guess = shape.is_guess and check.stops_at_proxy and frozen.container.name != shape.front
+    if (is_guess or not frozen.is_serving) and check.served is not Served.NO:
         return check, Shown(freeze=pod)  # callers may not need that container
     if listing.until >= hold.limit and _is_published_unready(hold, observed):
         # Its probe worked. Such a Service is often meant for the pods to find each other.

@@ -72,6 +72,7 @@ class HealthCheck(Record, frozen=True):
 
 class ContainerPort(k8s_pods.ContainerPort, frozen=True):
     name: str = ""
+    protocol: str = "TCP"
 
 
 class Sleep(Record, frozen=True):
@@ -112,8 +113,13 @@ class Container(k8s_pods.Container, frozen=True):
         return [*self.gates, *filter(None, [self.liveness_probe])]
 
     @property
+    def tcp_ports(self) -> list[ContainerPort]:
+        return [port for port in self.ports or () if port.protocol in ("", "TCP")]
+
+    @property
     def port_numbers(self) -> set[int]:
-        return {port.container_port for port in self.ports or ()}
+        """The TCP ports that the container declares."""
+        return {port.container_port for port in self.tcp_ports}
 
     @property
     def probed_ports(self) -> set[int]:

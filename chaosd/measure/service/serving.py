@@ -12,9 +12,10 @@ from chaosd.k8s.endpoints import EndpointPort
 from chaosd.k8s.mesh import mesh_proxy, mesh_sidecars, service_proxy
 from chaosd.k8s.owner_keys import CHECK_SERVICE
 from chaosd.k8s.owner_values import parse_local_service_port, parse_service_port
-from chaosd.k8s.roles import Role, role_of
+from chaosd.k8s.roles import Role
 from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.shown import MAX_UNCHECKED
+from chaosd.measure.service.application import role_in
 from chaosd.measure.service.balancers import balances, has_balancer_gate
 from chaosd.measure.service.containers import (
     HTTP2_ONLY,
@@ -137,7 +138,7 @@ class _PodPorts:
         }
         probes = (probe for own in containers for probe in own.probes)
         self._probed_by_grpc = {probe.grpc.port for probe in probes if probe.grpc}
-        helpers = {own.name for own in containers if role_of(own) is Role.HELPER}
+        helpers = {own.name for own in containers if role_in(pod, own) is Role.HELPER}
         self._of_helpers = {number for number, own in declaring.items() if own.name in helpers}
         sidecars = mesh_sidecars(pod.containers)
         proxies = (container for container in pod.containers if container.name in sidecars)

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from chaosd.api_client.api import Api
 from chaosd.api_client.resources import PODS, WORKLOADS
 from chaosd.calls import CallFailed
+from chaosd.k8s.default_container import DEFAULT_CONTAINER
 from chaosd.k8s.mesh import is_rewritten_path, may_have_rewritten_probes
 from chaosd.k8s.meta import Object, Record
 from chaosd.measure.service.containers import Container, HealthCheck, Patchable, ServingPod
@@ -27,7 +28,12 @@ class _TemplateSpec(Record, frozen=True):
     containers: tuple[Container, ...] | None = None
 
 
+class _TemplateMetadata(Record, frozen=True):
+    annotations: dict[str, str] | None = None
+
+
 class _Template(Record, frozen=True):
+    metadata: _TemplateMetadata = _TemplateMetadata()
     spec: _TemplateSpec = _TemplateSpec()
 
 
@@ -46,7 +52,9 @@ def read_pod_as_written(api: Api, namespace: str, name: str) -> ServingPod:
     pod = api.get(PODS, namespace, name, ServingPod)
     if not may_have_rewritten_probes(pod):
         return pod
-    written = {container.name: container for container in _read_template(api, pod)}
+    template = _read_template(api, pod)
+    pod = _without_injected_default(pod, template)
+    written = {container.name: container for container in template.spec.containers or ()}
     containers = tuple(
         _with_probes_of(container, written.get(container.name))
         for container in pod.spec.containers or ()
@@ -61,21 +69,31 @@ def read_patchable(api: Api, pod: ServingPod) -> Patchable:
         version = api.version()
     containers = pod.own_containers
     if len(containers) > 1:
-        containers = _read_template(api, pod)
+        containers = _read_template(api, pod).spec.containers or ()
     names = tuple(container.name for container in containers)
     return Patchable(names, has_sleep_action=not _WITHOUT_SLEEP_ACTION.match(version))
 
 
-def _read_template(api: Api, pod: ServingPod) -> tuple[Container, ...]:
-    """The containers in the template of the pod's controller; none if that can't be read."""
+def _without_injected_default(pod: ServingPod, template: _Template) -> ServingPod:
+    """Istio annotates the first container as the default, even if that is only nginx."""
+    annotations = dict(pod.annotations)
+    named = annotations.pop(DEFAULT_CONTAINER, None)
+    is_first = any(container.name == named for container in pod.own_containers[:1])
+    if not is_first or DEFAULT_CONTAINER in (template.metadata.annotations or {}):
+        return pod
+    return replace(pod, metadata=replace(pod.metadata, annotations=annotations))
+
+
+def _read_template(api: Api, pod: ServingPod) -> _Template:
+    """Read the template of the pod's controller. It is empty if it can't be read."""
     owner = pod.owner
     resource = WORKLOADS.get(owner.kind) if owner else None
     if owner and resource and owner.api_version == resource.api_version:
         with suppress(CallFailed):
             controller = api.get(resource, pod.namespace, owner.name, Controller)
             if controller.uid == owner.uid:
-                return controller.spec.template.spec.containers or ()
-    return ()
+                return controller.spec.template
+    return _Template()
 
 
 def _with_probes_of(container: Container, written: Container | None) -> Container:

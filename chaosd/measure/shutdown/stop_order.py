@@ -9,7 +9,8 @@ from __future__ import annotations
 from msgspec import Struct
 
 from chaosd.evidence.fixes.patches import with_note
-from chaosd.k8s.roles import Role, role_of
+from chaosd.k8s.roles import Role
+from chaosd.measure.service.application import role_in
 from chaosd.measure.service.containers import Container, Patchable, ServingPod
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.ending import sleep_seconds
@@ -33,6 +34,8 @@ class StopOrder(Struct, frozen=True):
     grace: int
     keeps_callers: bool = True
     is_native: bool = False
+    is_guess: bool = False
+    """Whether the proxy may not need this application, so that their hooks prove nothing."""
 
     @property
     def application_sleep(self) -> int | None:
@@ -54,7 +57,7 @@ def stop_order_of(pod: ServingPod, serving: Serving) -> StopOrder | None:
     containers = native | {container.name: container for container in pod.own_containers}
     application = containers.get(serving.shape.application)
     proxy = containers.get(serving.shape.front or "")
-    if application is None or proxy is None or role_of(proxy) is Role.HELPER:
+    if application is None or proxy is None or role_in(pod, proxy) is Role.HELPER:
         return None
     return StopOrder(
         application,
@@ -62,6 +65,7 @@ def stop_order_of(pod: ServingPod, serving: Serving) -> StopOrder | None:
         pod.spec.termination_grace_period_seconds,
         keeps_callers=not serving.blind,
         is_native=proxy.name in native,
+        is_guess=serving.shape.is_guess,
     )
 
 
