@@ -188,6 +188,20 @@ def test_a_wait_in_the_accept_queue_is_named_and_is_no_pass():
     assert "a new connection waited there until 40 s" in tell(kill).body[0]
 
 
+def test_what_a_witness_overrules_is_still_said():
+    cost, _ = tell(freeze(REDIALS, witness=WITNESS)).body
+    assert "waited there until 44 s (port 9000); the witness decides" in cost
+
+
+def test_a_stores_witness_excuses_a_stuck_caller_only_within_its_tolerance():
+    def judge(tolerance):
+        kill = freeze(SENDS, witness=replace(WITNESS, tolerance=tolerance))
+        return tell(replace(kill, with_data=(SHIPPING,))).word
+
+    assert judge(30) == "not survived"
+    assert judge(60) == "survived"
+
+
 def test_an_old_pass_of_grpc_is_only_a_recovery():
     kill = freeze()
     assert tell(replace(kill, shown=replace(kill.shown, callers=None))).word == "recovered"

@@ -37,7 +37,7 @@ _DOUBT = (
     " this pod's health, or that also sends each call to another pod, may need no fix."
 )
 _NOT_RECORDED = "the pod's connections were not recorded"
-_BEHIND_PROXY = "gRPC channels end at the pod's own proxy, where chaosd can't see whether they stay"
+_BEHIND_PROXY = "the pod's own proxy hides whether gRPC channels stay on the frozen pod"
 _NOBODY = "no known caller sent to the frozen pod"
 
 
@@ -103,7 +103,7 @@ class CallersCheck(AdditionalCheck):
             # If new connections fail too, the workload's own fix comes first.
             if worst.is_at_fault and self.main.result.served is not Served.NO:
                 return AdditionalResult(Effect.FAILS, worst.last, fix=self._weakness(worst))
-            return AdditionalResult(Effect.SUSPECTS)
+            return AdditionalResult(Effect.SUSPECTS, worst.last)
         if self._have_callers_left and not self._record.is_behind_proxy:
             return AdditionalResult(Effect.PASSES)
         is_missed = self._is_needed and not self._has_witness
@@ -118,8 +118,14 @@ class CallersCheck(AdditionalCheck):
 
     def is_excused_by(self, witnessed: Witnessed | None) -> bool:
         """A witness overrules the sockets. Only a store's overrules a stuck, opted-in caller."""
-        is_blamed = any(caller.is_stuck and caller.has_opted_in for caller in self._harmed)
-        return witnessed is not None and (self.main.keeps_data or not is_blamed)
+        if any(caller.is_stuck and caller.has_opted_in for caller in self._harmed):
+            return super().is_excused_by(witnessed)
+        return witnessed is not None
+
+    @property
+    def _is_overruled(self) -> bool:
+        witnessed = self.main.shown.witnesses.get(self.main.workload)
+        return self.result.effect is Effect.SUSPECTS and self.is_excused_by(witnessed)
 
     def _weakness(self, caller: Caller) -> Weakness:
         seen = self._describe_harm(caller)
@@ -138,7 +144,8 @@ class CallersCheck(AdditionalCheck):
         if self._harmed:
             others = len(self._harmed) - 1
             more = f"; {several(others, 'other caller')} also stayed on it" if others else ""
-            return self._describe_harm(self._harmed[0]) + more
+            excuse = "; the witness decides whether that did harm" if self._is_overruled else ""
+            return self._describe_harm(self._harmed[0]) + more + excuse
         is_moot = self.main.result.served is not Served.YES
         if is_moot or self.result.effect is Effect.UNCHECKED:
             return None
@@ -169,9 +176,7 @@ class CallersCheck(AdditionalCheck):
 
     def add_blind_spots(self, coverage: Coverage) -> Coverage:
         effect = self.result.effect
-        witnessed = self.main.shown.witnesses.get(self.main.workload)
-        is_overruled = effect is Effect.SUSPECTS and self.is_excused_by(witnessed)
-        if effect is Effect.UNCHECKED or is_overruled:
+        if effect is Effect.UNCHECKED or self._is_overruled:
             return coverage
         spots = [spot for spot in coverage.blind_spots if spot.code is not Blind.OPEN_CHANNELS]
         if effect is Effect.FAILS:
