@@ -25,6 +25,10 @@ LEDGERS += [f"4-61055ed7-{state}" for state in ("draining", "halted", "loss", "c
 LEDGERS += [
     f"4-311aa7c9-{state}" for state in "draining halted loss broken switchover door".split()
 ]
+LEDGERS += [
+    f"4-c37f83af-{state}"
+    for state in "draining loss frozen callers proxied crashed refuted stranded".split()
+]
 WRITTEN = datetime(2026, 12, 26, 1, 40, tzinfo=UTC)
 NAMES_OF_PROCESSES = {"holder", "term", "told", "verdictTold", "takenBy"}
 

@@ -16,8 +16,8 @@ import pytest
 from msgspec.structs import replace as replace_fields
 
 from chaosd.config.model import Action
-from chaosd.evidence.assessment import assess_intent
-from chaosd.history.records import PIECES, read_piece
+from chaosd.evidence.assessment import assess, assess_intent
+from chaosd.history.records import PIECES, Kill, read_piece
 from chaosd.history.store import NAMES
 from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.ledger import VERSION, StepState, Verdict
@@ -26,10 +26,11 @@ from chaosd.ledger.store import decode
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.scenarios import add
+from tests.evidence.every_kill import KILLS
 from tests.measure.aftermath import SELDOM
 from tests.stored import stored
 from tests.support import scenarios
-from tests.support.releases import FIRST, FOURTH, LATEST, SECOND, THIRD, check_out
+from tests.support.releases import FIFTH, FIRST, FOURTH, LATEST, SECOND, THIRD, check_out
 from tests.support.scenes import cuts
 from tests.support.scenes.cluster_side import NAMESPACE, cordon
 from tests.support.scenes.drains import drains, held, pods_on, taints
@@ -74,7 +75,7 @@ def upgraded(version: str, **step: Any) -> tuple[Scene, str]:
     return scene, drain["id"]
 
 
-@pytest.mark.parametrize("version", ["2", "3", "4", "4-61055ed7", "4-311aa7c9"])
+@pytest.mark.parametrize("version", ["2", "3", "4", "4-61055ed7", "4-311aa7c9", "4-c37f83af"])
 def test_a_drain_that_a_release_began_is_finished(version: str) -> None:
     scene, drain = upgraded(version)
     scene.run(20)
@@ -96,14 +97,14 @@ def test_an_unknown_step_blocks_until_a_helper_would_be_too_late() -> None:
     assert intent.steps[1].state is StepState.UNCLEAR
 
 
-def upgraded_during_a_freeze() -> tuple[Scene, str]:
-    """A new daemon while the helper pod of release 657edd85 holds a freeze, and its id."""
+def upgraded_during_a_freeze(version: str) -> tuple[Scene, str]:
+    """A new daemon while the helper pod of a release holds a freeze, and its id."""
 
     def fill(cluster: Cluster) -> None:
         scenarios.namespace(cluster, HELPERS)
         scenarios.deployment(cluster, "shop", "web", 3, opt_in=True)
 
-    text, helper = stored("ledger-4-frozen.json"), stored("helper-4-frozen.json")
+    text, helper = stored(f"ledger-{version}-frozen.json"), stored(f"helper-{version}-frozen.json")
     (freeze,) = decode(text).intents.values()
     freezes = policy(action=Action.FREEZE, schedule=SELDOM, deadline=timedelta(minutes=5))
     freezes = replace(freezes, hold=timedelta(seconds=freeze.hold))
@@ -127,8 +128,9 @@ def upgraded_during_a_freeze() -> tuple[Scene, str]:
     return scene, freeze.id
 
 
-def test_a_freeze_that_a_release_began_is_held_to_its_end_and_judged() -> None:
-    scene, freeze = upgraded_during_a_freeze()
+@pytest.mark.parametrize("version", ["4", "4-c37f83af"])
+def test_a_freeze_that_a_release_began_is_held_to_its_end_and_judged(version: str) -> None:
+    scene, freeze = upgraded_during_a_freeze(version)
     scene.run(15)
     assert scene.cluster.freezer.frozen(scene.now())
     scene.run(45)
@@ -139,8 +141,9 @@ def test_a_freeze_that_a_release_began_is_held_to_its_end_and_judged() -> None:
     assert (helpers(scene), lost(scene)) == ([], [])
 
 
-def test_a_halt_ends_a_freeze_that_a_release_began() -> None:
-    scene, _ = upgraded_during_a_freeze()
+@pytest.mark.parametrize("version", ["4", "4-c37f83af"])
+def test_a_halt_ends_a_freeze_that_a_release_began(version: str) -> None:
+    scene, _ = upgraded_during_a_freeze(version)
     scene.run(5)
     scene.rewrite(lambda ledger: halt(ledger, STOP))
     scene.run(5)
@@ -182,14 +185,16 @@ def test_the_history_of_a_release_opens_without_loss_and_is_added_to() -> None:
     assert (new.workload, new.verdict) == ("shop/Deployment/web", "recovered")
 
 
-@pytest.mark.parametrize("name", ["61055ed7-loss", "61055ed7-cut", "311aa7c9-loss"])
+@pytest.mark.parametrize(
+    "name", ["61055ed7-loss", "61055ed7-cut", "311aa7c9-loss", "c37f83af-loss"]
+)
 def test_the_history_of_witnesses_and_cuts_opens_without_loss(name: str) -> None:
     piece = read_piece(stored(f"history-1-{name}.txt"))
     (kill,) = piece.kills()
     assert [msgspec.json.encode(kill).decode()] == with_unknown_stable_setup(piece.lines)
 
 
-@pytest.mark.parametrize("release", [FOURTH, LATEST])
+@pytest.mark.parametrize("release", [FOURTH, FIFTH, LATEST])
 def test_a_loss_that_a_release_recorded_still_spares_its_workload(release) -> None:
     scene, old, _ = scene_of()
     old.stop()
@@ -208,10 +213,42 @@ def test_a_lag_that_a_release_measured_still_fails_its_kill():
     assert [weakness.code for _, weakness in assessment.weaknesses] == ["balancerLags"]
 
 
-@pytest.mark.parametrize("release", [FOURTH, LATEST])
+@pytest.mark.parametrize("release", [FOURTH, FIFTH])
 def test_a_pod_that_a_release_saw_stay_broken_is_still_a_weakness(release) -> None:
     (cut,) = decode(stored(f"ledger-4-{release}-broken.json")).all_intents()
     assert [weakness.code for _, weakness in assess_intent(cut).weaknesses] == ["staysBroken"]
+
+
+def result_of(assessment):
+    return assessment.outcome, *(weakness.code for _, weakness in assessment.weaknesses)
+
+
+CALLERS = [("failed", "callerStaysOnFrozenPod"), ("survived",), ("recovered",)]
+
+
+@pytest.mark.parametrize(
+    ("name", "results"),
+    [
+        ("callers", CALLERS),
+        ("proxied", [("survived",)]),
+        ("crashed", [("survived",)]),
+        ("refuted", [("recovered", "frozenPodStaysInService")]),
+    ],
+)
+def test_kills_with_callers_or_a_proxy_keep_the_results_of_their_release(name, results):
+    intents = decode(stored(f"ledger-4-c37f83af-{name}.json")).all_intents()
+    assert [result_of(assess_intent(intent)) for intent in intents] == results
+
+
+def test_the_history_of_callers_opens_without_loss_and_keeps_its_results():
+    piece = read_piece(stored("history-1-c37f83af-callers.txt"))
+    assert_opens_without_loss(piece)
+    assert [result_of(assess(kill)) for kill in piece.kills()] == CALLERS
+
+
+def test_an_application_that_a_release_saw_stop_before_its_proxy_keeps_that_weakness():
+    (eviction,) = decode(stored("ledger-4-c37f83af-stranded.json")).all_intents()
+    assert result_of(assess_intent(eviction))[1:] == ("stopsBeforeProxy",)
 
 
 def test_a_cut_that_a_release_began_is_held_to_its_end_and_judged() -> None:
@@ -324,7 +361,7 @@ print(json.dumps([record.workload for record in (*decode(ledger).all_intents(), 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", [THIRD, FOURTH, LATEST])
+@pytest.mark.parametrize("release", [THIRD, FOURTH, FIFTH, LATEST])
 def test_a_release_reads_the_ledger_and_history_of_a_witnessed_kill(
     release: str, tmp_path: Path
 ) -> None:
@@ -343,6 +380,27 @@ def test_a_release_reads_the_ledger_and_history_of_a_witnessed_kill(
     assert run_release(release, READER_OF_FORMAT_4, text, tmp_path) == [DB, DB]
 
 
+READER_OF_RECORDS = """
+import json, sys
+import msgspec
+from chaosd.history.records import Kill
+from chaosd.ledger.ledger import Intent
+
+intents, kills = msgspec.json.decode(sys.stdin.read(), type=tuple[list[Intent], list[Kill]])
+print(json.dumps([record.workload for record in (*intents, *kills)]))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", [FOURTH, FIFTH, LATEST])
+def test_a_release_reads_the_records_of_every_kind_of_kill(release, tmp_path):
+    intents = list(KILLS.values())
+    kills = list(filter(None, map(Kill.of, intents)))
+    text = msgspec.json.encode([intents, kills]).decode()
+    workloads = [record.workload for record in (*intents, *kills)]
+    assert run_release(release, READER_OF_RECORDS, text, tmp_path) == workloads
+
+
 STORED_ENUMS = """
 import json
 import msgspec
@@ -358,7 +416,7 @@ print(json.dumps({name: schema["enum"] for name, schema in types.items() if "enu
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", [FOURTH, LATEST])
+@pytest.mark.parametrize("release", [FOURTH, FIFTH, LATEST])
 def test_no_closed_enum_has_a_value_that_a_release_takes_for_damage(release, tmp_path):
     known = run_release(release, STORED_ENUMS, "", tmp_path)
     today = json.loads(subprocess.check_output([sys.executable, "-c", STORED_ENUMS]))

@@ -2,7 +2,8 @@
 
 | Files | Release | State |
 | --- | --- | --- |
-| *-311aa7c9-* | 311aa7c9 | see below; on a simulated cluster |
+| *-c37f83af-* | 0.2.0 | see below; on a simulated cluster |
+| *-311aa7c9-* | 311aa7c9 | likewise |
 | *-61055ed7-* | 61055ed7 | likewise |
 | other ledger-4-*, helper-4-*, history-1-657edd85-* | 657edd85 | likewise |
 | ledger-3-* | 8e440519 | see below; `days` is `halted`, pruned by it two days later |
@@ -22,6 +23,12 @@ over. `broken`: a pod of web stayed broken after a cut.
 Release 311aa7c9. `draining`, `halted` and `broken`: as before. `loss`: db lost two writes while
 chaosd was down. `switchover`: a drain waits for an operator. `door`: a load balancer lagged in one
 eviction of web, and answered 429 before the next.
+
+Release 0.2.0. `draining` and `loss`: as in 61055ed7. `frozen`: the helper pod holds a pod of web.
+`callers`: frontend kept sending to a frozen pod of pay, and let go after its fix; nobody called
+ads; then everything was halted. Those three Service checks were scripted. The others measured web
+behind a stand-in proxy. `proxied`: an eviction. `crashed`: a crash. `refuted`: the proxy answered
+for a frozen application. `stranded`: an eviction in which only the proxy slept.
 """
 
 from __future__ import annotations

@@ -13,8 +13,10 @@ FIRST = "8e440519"
 SECOND = "0b362c58"
 THIRD = "657edd85"
 FOURTH = "61055ed7"
-LATEST = "311aa7c9"
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, LATEST)
+FIFTH = "311aa7c9"
+LATEST = "c37f83af"
+"""Version 0.2.0. The earlier releases all report 0.1.0."""
+RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, LATEST)
 
 
 def check_out(commit: str, folder: Path, *paths: str) -> Path:
