@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import socket
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +13,7 @@ from chaosd.cli.output import describe_error
 from tests.cli.shop import FILE, Shop
 from tests.cli.support import Answer, chaosd, config
 from tests.real.kubeconfig import write_kubeconfig
+from tests.support.ports import steady_ports
 from tests.support.sandbox import Rule
 
 COMMANDS = (
@@ -84,8 +84,7 @@ def test_an_unusable_kubeconfig(tmp_path: Path, command: str, make: Any, words: 
 @pytest.mark.slow
 def test_an_unreachable_api_server(tmp_path: Path) -> None:
     """The address that refuses is named, to who looks and to who acts."""
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        port = taken.getsockname()[1]
+    [port] = steady_ports(1)
     kubeconfig = write_kubeconfig(tmp_path / "kubeconfig", f"http://127.0.0.1:{port}")
     for command in ("status", "halt --reason release --timeout 1"):
         answer = say(command, kubeconfig)

@@ -24,6 +24,7 @@ from chaosd.helper.__main__ import World, main
 from chaosd.sandbox.freeze_helpers import MAX_HOLD
 from tests.helper.machines import CONTAINER, ORDERED, OTHER, UNTIL, rfc3339, scope_of
 from tests.helper.real_processes import ROOT, Processes, never
+from tests.support.ports import steady_ports
 from tests.support.waiting import until
 
 REAL = World()
@@ -270,8 +271,7 @@ def is_listening(port: int) -> bool:
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
 def test_a_helper_process_that_gets_a_signal(node: Node, number: int) -> None:
     """Its port is open only while all is stopped. After SIGKILL, it takes a second helper."""
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    [port] = steady_ports(1)
     program = (
         "import pathlib, sys; from chaosd.helper.__main__ import World, main\n"
         "proc, report = map(pathlib.Path, sys.argv[1:3])\n"

@@ -8,6 +8,7 @@ from contextlib import contextmanager, suppress
 from threading import Event, Lock, Thread
 
 from chaosd.sandbox.listener import Listener
+from tests.support.ports import steady_ports
 from tests.support.waiting import until
 
 HOST = "127.0.0.1"
@@ -27,9 +28,7 @@ ANSWER = SETTINGS + frame(1, b"\x88", flags=5, stream=1)  # status 200, and the 
 
 
 def free_port() -> int:
-    with socket.create_server((HOST, 0)) as taken:
-        port: int = taken.getsockname()[1]
-    return port
+    return steady_ports(1)[0]
 
 
 @contextmanager

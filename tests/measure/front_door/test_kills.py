@@ -19,6 +19,7 @@ from chaosd.sandbox.faults import Rule
 from chaosd.sandbox.listener import Listener
 from tests.measure.front_door.routes import HOST, PORT, gateway, install, route
 from tests.measure.kills import PATH, PRE_STOP, PROBED, Kills, web
+from tests.support.ports import steady_ports
 from tests.support.waiting import until
 
 LOCAL = "127.0.0.1"
@@ -30,8 +31,7 @@ class Balancer:
     def __init__(self, answer):
         self.answer = answer
         self.requests = []
-        with socket.create_server((LOCAL, 0)) as free:
-            self.port = free.getsockname()[1]
+        [self.port] = steady_ports(1)
         self.close = Listener((LOCAL, self.port), self._serve).close
 
     def _serve(self, connection):
