@@ -40,6 +40,9 @@ jobs:
             .tools/bin
             .tools/pip
           key: ${{ matrix.suite }}-${{ hashFiles('requirements*.txt', 'tools/**/requirements*.txt', 'tools/**/go.*', 'tools/build.sh') }}
+      # In a user namespace, root is a stranger to the runner's home, which has mode 0750.
+      - name: Let tests in user namespaces reach the checkout
+        run: chmod o+x "$HOME"
       # As root it installs what is missing. The runner's Chrome serves as Chromium.
       # The end-to-end tests find the runner's Docker, and so use kind.
       - name: Run the suite

@@ -41,11 +41,29 @@ class Scraper:
 @contextmanager
 def scraping(release: Release, folder: Path) -> Iterator[Scraper]:
     """Scrape the release's present pods every second, and evaluate the alerts."""
-    job = {
-        "job_name": "chaosd",
-        "honor_labels": True,
-        "static_configs": list(map(_target, release.pods())),
-    }
+    with (
+        _api_proxy(release) as proxy,
+        _prometheus([_target(pod, proxy) for pod in release.pods()], folder) as scraper,
+    ):
+        yield scraper
+
+
+@contextmanager
+def _api_proxy(release: Release) -> Iterator[str]:
+    """Serve the pods' metrics through the API server: kind has no route to their addresses."""
+    paths = f"^/api/v1/namespaces/{release.namespace}/pods/[^/]+/proxy/metrics$"
+    [port] = steady_ports(1)
+    command = ["kubectl", "proxy", f"--port={port}", f"--accept-paths={paths}"]
+    with subprocess.Popen(command, env=release.cluster.environ) as process:
+        try:
+            yield f"127.0.0.1:{port}"
+        finally:
+            process.kill()
+
+
+@contextmanager
+def _prometheus(targets: list[Json], folder: Path) -> Iterator[Scraper]:
+    job = {"job_name": "chaosd", "honor_labels": True, "static_configs": targets}
     settings = {
         "global": {"scrape_interval": "1s", "evaluation_interval": "5s"},
         "rule_files": [str(ALERTS)],
@@ -72,12 +90,16 @@ def scraping(release: Release, folder: Path) -> Iterator[Scraper]:
             process.kill()
 
 
-def _target(pod: Json) -> Json:
-    """The address of a pod, with the labels that collide with a victim's."""
-    [port] = (port for port in pod["spec"]["containers"][0]["ports"] if port["name"] == "http")
+def _target(pod: Json, proxy: str) -> Json:
+    """The target for a pod, with the labels that collide with a victim's."""
+    ports = pod["spec"]["containers"][0]["ports"]
+    [port] = (port["containerPort"] for port in ports if port["name"] == "http")
+    namespace, name = pod["metadata"]["namespace"], pod["metadata"]["name"]
     labels = {
-        "namespace": pod["metadata"]["namespace"],
-        "pod": pod["metadata"]["name"],
+        "__metrics_path__": f"/api/v1/namespaces/{namespace}/pods/{name}:{port}/proxy/metrics",
+        "instance": f"{pod['status']['podIP']}:{port}",
+        "namespace": namespace,
+        "pod": name,
         "node": pod["spec"]["nodeName"],
     }
-    return {"targets": [f"{pod['status']['podIP']}:{port['containerPort']}"], "labels": labels}
+    return {"targets": [proxy], "labels": labels}

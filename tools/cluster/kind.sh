@@ -24,6 +24,17 @@ kind: Cluster
 apiVersion: kind.x-k8s.io/v1alpha4
 nodes: [{role: control-plane}, {role: worker}, {role: worker}, {role: worker}]
 END
+  # kind waits only for the control plane.
+  kubectl wait --for=condition=Ready nodes --all --timeout=5m
+  # Tests drain a worker, and expect only their own pods there.
+  move_to_control_plane kube-system coredns
+  move_to_control_plane local-path-storage local-path-provisioner
+}
+
+move_to_control_plane() {  # NAMESPACE DEPLOYMENT
+  kubectl -n "$1" patch deployment "$2" \
+    -p '{"spec": {"template": {"spec": {"nodeSelector": {"node-role.kubernetes.io/control-plane": ""}}}}}'
+  kubectl -n "$1" rollout status deployment "$2" --timeout=5m
 }
 
 load() {
