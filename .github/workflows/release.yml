@@ -1,14 +1,16 @@
-# A tag like v0.2.0 publishes the image, the chart, the wheel and the notes: see CONTRIBUTING.md.
+# A tag like v1.2.3 publishes the image, the chart, the wheel and the notes: see CONTRIBUTING.md.
+# A manual run only tests and rehearses, without permission to write anything.
 name: Release
 
 on:
   push:
     tags: ["v*"]
+  workflow_dispatch:
 
 permissions: {}
 
 concurrency:
-  group: release
+  group: release-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: false
 
 env:
@@ -22,9 +24,30 @@ jobs:
       contents: read
     uses: ./.github/workflows/ci.yml # zizmor: ignore[self-repository] actionlint knows no other
 
+  rehearse:
+    name: Rehearse on ${{ matrix.runner }}
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
+        with:
+          python-version: "3.13"
+      - name: Release to a temporary registry on the runner
+        env:
+          TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
+        run: tools/release.sh rehearse ${TAG:+"$TAG"}
+
   image:
     name: Image for ${{ matrix.arch }}
-    needs: test
+    if: github.event_name == 'push'
+    needs: [test, rehearse]
     strategy:
       matrix:
         include:
@@ -41,11 +64,13 @@ jobs:
       - name: Build and push, with SBOM and provenance
         env:
           ARCH: ${{ matrix.arch }}
-          REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD || github.token }}
+          # GitHub's token goes only to GitHub's registry.
+          REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD || env.REGISTRY == 'ghcr.io' && github.token || '' }}
         run: tools/release.sh image "$GITHUB_REF_NAME" "$ARCH"
 
   publish:
     name: Publish
+    if: github.event_name == 'push'
     needs: image
     runs-on: ubuntu-24.04
     permissions:
@@ -63,7 +88,7 @@ jobs:
       - name: Join the images, publish the chart, sign both
         id: publish
         env:
-          REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD || github.token }}
+          REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD || env.REGISTRY == 'ghcr.io' && github.token || '' }}
         run: tools/release.sh publish "$GITHUB_REF_NAME"
       - name: Release with wheel, chart and notes
         env:

@@ -2,7 +2,7 @@
 
 # The image, built from the Dockerfile of the repository.
 image:
-  registry: ""              # comes before the repository
+  registry: ""              # comes before the repository, or replaces the host of a published image
   repository: ""            # required; without a tag
   tag: ""                   # empty: the chart's appVersion
   digest: ""                # sha256:...: pins the image and overrides the tag

@@ -1,6 +1,6 @@
 """A release: what its workflows may do, and what it consists of.
 
-GitHub runs the workflows. Here linters read them, and the steps that need no registry are done.
+GitHub runs the workflows. Here linters read them, and their script runs without a Docker engine.
 """
 
 from __future__ import annotations
@@ -16,6 +16,10 @@ import pytest
 import yaml
 
 from tests.deploy.tools import IMAGE, ROOT, TOOLS, VERSION, Refused, find, parse_objects
+from tests.support.missing import find_program
+from tests.support.ports import steady_ports
+from tests.support.waiting import until
+from tests.witness.servers import is_listening
 
 WORKFLOWS = sorted((ROOT / ".github" / "workflows").glob("*.yml"))
 PUBLISHED = "ghcr.io/acme/chaosd"
@@ -52,6 +56,13 @@ def test_workflows_have_minimal_permissions() -> None:
     assert done.returncode == 0, done.stdout
 
 
+def test_a_manual_run_has_no_job_that_may_write_or_reads_a_secret():
+    jobs = yaml.safe_load((ROOT / ".github/workflows/release.yml").read_text())["jobs"]
+    manual = [job for job in jobs.values() if job.get("if") != "github.event_name == 'push'"]
+    assert [job["permissions"] for job in manual] == [{"contents": "read"}] * 2
+    assert "secrets" not in str(manual)
+
+
 def test_shellcheck_passes() -> None:
     """shellcheck reads every script of the repository."""
     scripts = [ROOT / ".ci" / "run", *ROOT.glob("tools/**/*.sh"), *ROOT.glob("deploy/*.sh")]
@@ -85,13 +96,14 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def release(checkout: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
+def release(checkout: Path, *arguments: str, **variables: str) -> subprocess.CompletedProcess[str]:
     environ = {
         **os.environ,
         "PATH": f"{TOOLS}{os.pathsep}{os.environ['PATH']}",
         "REGISTRY": "ghcr.io",
         "OWNER": "Acme",
         "IMAGE_DIGEST": DIGEST,
+        **variables,
     }
     script = checkout / "tools" / "release.sh"
     return subprocess.run(
@@ -141,6 +153,10 @@ def render_released(helm, released, values):
         ({"tag": VERSION}, f"{PUBLISHED}:{VERSION}@{DIGEST}"),
         ({"tag": "mine"}, f"{PUBLISHED}:mine"),
         ({"repository": IMAGE}, f"{IMAGE}:{VERSION}"),
+        ({"registry": "mirror.example"}, f"mirror.example/acme/chaosd:{VERSION}@{DIGEST}"),
+        ({"registry": "mirror:5000/hub/", "tag": "mine"}, "mirror:5000/hub/acme/chaosd:mine"),
+        ({"registry": "own.example", "repository": "a/chaosd"}, f"own.example/a/chaosd:{VERSION}"),
+        ({"registry": "ghcr.io", "repository": "acme/chaosd"}, f"{PUBLISHED}:{VERSION}@{DIGEST}"),
         ({"digest": f"sha256:{64 * 'b'}"}, f"{PUBLISHED}:{VERSION}@sha256:{64 * 'b'}"),
     ],
 )
@@ -172,3 +188,66 @@ def test_a_release_that_is_not_prepared_is_refused(
     (tmp_path / "checkout" / "CHANGELOG.md").write_text("## [Unreleased]\n\n- News.\n")
     done = release(tmp_path / "checkout", "files", tag, str(tmp_path / "dist"))
     assert (done.returncode, done.stderr.strip()) == (2, says)
+
+
+@pytest.fixture
+def registry(tmp_path):
+    """The address of a real, empty registry."""
+    [port] = steady_ports(1)
+    address = f"127.0.0.1:{port}"
+    settings = tmp_path / "registry.yaml"
+    settings.write_text(f"{{version: 0.1, storage: inmemory, http: {{addr: '{address}'}}}}")
+    command = [find_program("docker-registry", "docker-registry"), "serve", settings]
+    with subprocess.Popen(command) as process:
+        try:
+            until(lambda: is_listening(port), "the registry")
+            yield address
+        finally:
+            process.kill()
+
+
+STAND_IN = f"""#!/bin/sh
+echo "${{0##*/}} $*" >>"$CALLS"
+case "$*" in
+version*) echo arm64 ;;
+"run --detach"*) echo the-registry ;;
+port*) echo "$ADDRESS" ;;
+"buildx create"*) echo the-builder ;;
+*inspect*json*) printf '"{DIGEST}"' ;;
+"run --rm"*) echo "chaosd {VERSION}" ;;
+esac
+"""
+"""A stand-in for docker and cosign, which logs its calls."""
+
+
+def rehearse(checkout, folder, address):
+    """Return the result of a rehearsal with a publisher's settings, and the stand-in's calls."""
+    for name in ("docker", "cosign"):
+        (folder / name).write_text(STAND_IN)
+        (folder / name).chmod(0o755)
+    path = os.pathsep.join([str(folder), str(find("helm").parent), os.environ["PATH"]])
+    calls = folder / "calls"
+    variables = {"PATH": path, "CALLS": str(calls), "ADDRESS": address}
+    done = release(checkout, "rehearse", REGISTRY="127.0.0.1:1/publisher", **variables)
+    return done, calls.read_text()
+
+
+def test_a_rehearsal_pushes_only_to_its_own_registry(helm, checkout, registry, tmp_path):
+    copy = shutil.copytree(checkout, tmp_path / "checkout")
+    (copy / "CHANGELOG.md").write_text("## [Unreleased]\n\n- Soon.\n")
+    done, calls = rehearse(copy, tmp_path, registry)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "Before you tag" in done.stderr
+    assert not re.search("publisher|login|cosign", calls)
+    image = f"{registry}/rehearsal/chaosd:{VERSION}"
+    assert f"imagetools create --tag {image} {image}-arm64\n" in calls
+    files = copy / "dist/rehearsal"
+    assert f"{image}@{DIGEST}" in render_released(helm, files, {"image": {}})
+    assert (files / "notes.md").read_text().strip() == "- Soon."
+
+
+def test_a_failed_push_shows_its_error_and_leaves_no_container(checkout, tmp_path):
+    done, calls = rehearse(checkout, tmp_path, f"127.0.0.1:{steady_ports(1)[0]}")
+    assert done.returncode == 1
+    assert "connection refused" in done.stdout
+    assert calls.endswith("buildx rm the-builder\ndocker rm --force --volumes the-registry\n")

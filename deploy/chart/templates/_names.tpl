@@ -37,9 +37,16 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $repository := required "image.repository is empty: build the image from the Dockerfile, push it to your registry, and pass --set image.repository=..." $image.repository -}}
 {{- $tag := $image.tag | default .Chart.AppVersion -}}
 {{- $name := printf "%s:%v" $repository (kindIs "string" $tag | ternary $tag (int64 $tag)) -}}
-{{- with $image.registry }}{{ $name = printf "%s/%s" (trimSuffix "/" .) $name }}{{ end -}}
 {{- /* A published chart knows its image's digest. As a default of image.digest, that would override a user's tag. */ -}}
-{{- $published := index .Chart.Annotations "image" | default "" | splitList "@" -}}
-{{- $digest := $image.digest | default (eq $name (first $published) | ternary (last $published) "") -}}
+{{- $published := index .Chart.Annotations "image" | default "" | splitn "@" 2 -}}
+{{- $original := $name -}}
+{{- with $image.registry -}}
+{{- if hasPrefix (printf "%s:" $repository) $published._0 -}}
+{{- /* A mirror takes the place of the publisher's host, and serves the same digest. */ -}}
+{{- $name = splitList "/" $name | rest | join "/" -}}
+{{- end -}}
+{{- $name = printf "%s/%s" (trimSuffix "/" .) $name -}}
+{{- end -}}
+{{- $digest := $image.digest | default (has $published._0 (list $name $original) | ternary $published._1 "") -}}
 {{- $name }}{{ with $digest }}@{{ . }}{{ end -}}
 {{- end -}}
