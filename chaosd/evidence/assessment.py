@@ -18,15 +18,22 @@ from chaosd.evidence.codes import LOSES_DATA
 from chaosd.evidence.coverage import BlindSpot
 from chaosd.evidence.measurement import weigh
 from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.survival import judge_survival
+from chaosd.evidence.survival import find_other_cause, judge_survival
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.ledger.changes import Change
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.ledger import Intent, Revision, Verdict
 from chaosd.ledger.shown import Served, Shown, Weakness
 
-_WORST_FIRST = (Outcome.FAILED, Outcome.UNMEASURED, Outcome.RECOVERED, Outcome.SURVIVED)
+_WORST_FIRST = (
+    Outcome.FAILED,
+    Outcome.INCONCLUSIVE,
+    Outcome.UNMEASURED,
+    Outcome.RECOVERED,
+    Outcome.SURVIVED,
+)
 
 
 class Caveat(StrEnum):
@@ -52,6 +59,12 @@ class Assessment(Struct, frozen=True):
         return [workload for workload, assessed in self.workloads.items() if assessed.failed]
 
     @property
+    def interferences(self) -> dict[str, Change]:
+        """The change that left each workload without a result, although it recovered."""
+        changes = ((name, assessed.interference) for name, assessed in self.workloads.items())
+        return {name: change for name, change in changes if change}
+
+    @property
     def losses(self) -> list[WorkloadAssessment]:
         """The assessments of the workloads that lost data."""
         return [assessed for assessed in self.workloads.values() if assessed.has_lost_data]
@@ -70,6 +83,8 @@ class Assessment(Struct, frozen=True):
     @property
     def deciding(self) -> WorkloadAssessment | None:
         """The assessment that explains the outcome best; None if the kill is no evidence."""
+        if self.outcome is Outcome.INCONCLUSIVE:
+            return None
         conclusive = (
             assessed for assessed in self.workloads.values() if assessed.outcome.is_conclusive
         )
@@ -121,7 +136,10 @@ class Assessment(Struct, frozen=True):
 
 
 def assess(kill: Kill) -> Assessment:
-    """Judge a kill. An unclear one proves nothing, and an inconclusive one only a loss of data."""
+    """Judge a kill. An unclear one proves nothing.
+
+    With the verdict ``inconclusive``, it shows only lost data, or a failure before a change.
+    """
     if kill.unclear:
         return Assessment(_undecided(kill))
     workloads = assess_workloads(kill)
@@ -202,7 +220,9 @@ def _assess_each(kill: Kill, undecided: Outcome) -> Iterator[WorkloadAssessment]
         shown = Shown(witnesses={name: seen for name, seen in shown.witnesses.items() if seen.lost})
     for workload in kill.workloads:
         assessed = _assess_if_recovered(kill, workload, shown)
-        if assessed.recovered:
+        if assessed.recovered and assessed.outcome is Outcome.INCONCLUSIVE:
+            yield _without_measurements(kill, assessed)
+        elif assessed.recovered:
             yield assessed
         elif assessed.stayed_down:
             yield replace(assessed, outcome=Outcome.FAILED)
@@ -211,8 +231,25 @@ def _assess_each(kill: Kill, undecided: Outcome) -> Iterator[WorkloadAssessment]
             yield from [assessed] if assessed.failed else []
         elif assessed.has_lost_data:  # whatever else happened, those writes are gone
             yield replace(assessed, is_only_loss_known=True)
+        elif failure := _failure_before_change(kill, workload):
+            yield failure
         elif workload == kill.workload:
             yield replace(assessed, outcome=undecided)
+
+
+def _without_measurements(kill: Kill, assessed: WorkloadAssessment) -> WorkloadAssessment:
+    """Keep only the change that explains a result, so that no output finds a weakness or a fix."""
+    blank = _assess_if_recovered(kill, assessed.workload, Shown(cut=kill.shown.cut))
+    change = find_other_cause(assessed.measurement)
+    return replace(blank, outcome=assessed.outcome, recovered=False, interference=change)
+
+
+def _failure_before_change(kill: Kill, workload: str) -> WorkloadAssessment | None:
+    """A change that keeps a workload from recovering doesn't undo a failure that came before it."""
+    if kill.verdict != Verdict.INCONCLUSIVE.word or workload not in kill.shown.changes:
+        return None
+    assessed = _assess_if_recovered(kill, workload, kill.shown)
+    return assessed if assessed.failed else None
 
 
 def _assess_doubted(kill: Kill) -> Iterator[WorkloadAssessment]:

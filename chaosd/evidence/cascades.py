@@ -87,6 +87,8 @@ class Cascades:
         bystanders = kill.shown.bystanders
         if bystanders is None or not bystanders.watched or kill.unclear:
             return
+        if kill.shown.changes:  # a bad release hurts its neighbors too
+            return
         victim = None if kill.workload.startswith(f"{NODE}/") else kill.workload
         newest = self._kills.setdefault((kill.kind, victim), [])
         insort(newest, (kill.at, bystanders), key=lambda entry: -entry[0].timestamp())

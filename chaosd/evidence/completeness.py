@@ -30,6 +30,8 @@ def complete_by(intent: Intent, *, is_measured: bool = True) -> datetime:
     times = [intent.reserved_at]
     if intent.verdict and awaited_workloads(intent):  # a loss counts whatever the verdict is
         times.append(read_back_due(intent) + _STORE_TIME)
+    if intent.verdict is Verdict.INCONCLUSIVE and is_measured and not shown.has_service_check:
+        times.append(judged_at + _STORE_TIME)  # it may have failed before anything interfered
     if intent.verdict not in (Verdict.RECOVERED, Verdict.NOT_RECOVERED):
         return max(times)
     for check in check_types(kind_of_failure(intent)):
@@ -46,6 +48,12 @@ def has_deciding_measurement(intent: Intent) -> bool:
     if awaited_workloads(intent):
         return False
     return check_types(kind_of_failure(intent))[0].is_stored(intent.shown)
+
+
+def awaits_outage(intent: Intent) -> bool:
+    """Whether a witness's outage or a failover is still being timed."""
+    has_lost_leader = intent.role is not None and intent.role.is_leader
+    return bool(awaited_workloads(intent)) or (has_lost_leader and not intent.shown.failover)
 
 
 def may_witness_report(intent: Intent, now: datetime) -> bool:

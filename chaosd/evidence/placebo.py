@@ -105,7 +105,8 @@ def end_placebo(ledger: Ledger, intent: Intent, verdict: Verdict, seen: str) -> 
     if intent.id not in placebos.open:
         return ledger
     is_accused = verdict is Verdict.NOT_RECOVERED
-    check = placebos.open[intent.id].shown.checks.get(intent.workload)
+    shown = placebos.open[intent.id].shown
+    check = None if shown.changes else shown.checks.get(intent.workload)
     if verdict is Verdict.RECOVERED and check and check.served is Served.NO:
         is_accused = True
         seen = f"Service {check.service} failed for {check.seconds:g} s"

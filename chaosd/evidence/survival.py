@@ -11,8 +11,10 @@ for three things.
 from __future__ import annotations
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
+from chaosd.evidence.interference import find_interference
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outcome import Outcome
+from chaosd.ledger.changes import Change
 from chaosd.ledger.shown import Served
 
 
@@ -21,6 +23,8 @@ def judge_survival(measurement: Measurement, *, has_callers: bool = True) -> Out
 
     ``has_callers`` is false if there was nothing to measure, as with a node.
     """
+    if find_other_cause(measurement):
+        return Outcome.INCONCLUSIVE
     if measurement.served is Served.NO:
         return Outcome.FAILED
     if measurement.is_invalid and has_callers:
@@ -28,6 +32,11 @@ def judge_survival(measurement: Measurement, *, has_callers: bool = True) -> Out
     if _find_suspicions(measurement) or not _could_have_failed(measurement):
         return Outcome.RECOVERED
     return Outcome.SURVIVED
+
+
+def find_other_cause(measurement: Measurement) -> Change | None:
+    """Return somebody else's change that may explain what was measured; None if there is none."""
+    return find_interference(measurement, _find_suspicions(measurement))
 
 
 def has_survived(measurement: Measurement) -> bool:

@@ -23,12 +23,14 @@ from chaosd.evidence.codes import (
 )
 from chaosd.evidence.coverage import Coverage
 from chaosd.evidence.fixes.stored import with_safe_fix
+from chaosd.evidence.interference import doubtful_weaknesses
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.survival import allows_harsher_kill, has_survived
 from chaosd.evidence.witness import describe_outage, describe_writes, witness_weaknesses
 from chaosd.history.kinds import nouns
 from chaosd.history.revision import has_new_setup
+from chaosd.ledger.changes import Change
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.no_node import has_found_no_node
@@ -63,6 +65,8 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
     keeps_data: bool = False
     is_only_loss_known: bool = False
     is_forgiven: bool = False
+    interference: Change | None = None
+    """Somebody else's change, because of which nothing that was measured counts."""
 
     @property
     def checks(self) -> CombinedChecks:
@@ -101,8 +105,10 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
     @property
     def stored_weaknesses(self) -> tuple[Weakness, ...]:
         """The weaknesses in ``shown`` that count. Beside a witness, endpoints are only reported."""
-        ignored = None if self.measurement.is_check_judged else NO_READY_ENDPOINT
-        counted = (weakness for weakness in self.shown.weaknesses if weakness.code != ignored)
+        ignored = doubtful_weaknesses(self.checks.main)
+        if not self.measurement.is_check_judged:
+            ignored |= {NO_READY_ENDPOINT}
+        counted = (weakness for weakness in self.shown.weaknesses if weakness.code not in ignored)
         return tuple(with_safe_fix(weakness, self.workload) for weakness in counted)
 
     @property

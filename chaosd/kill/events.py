@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from chaosd.calls import CallFailed, Forbidden, Invalid, NotFound
 from chaosd.config.model import TargetKind
+from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.cascades import describe_bystanders
 from chaosd.evidence.completeness import complete_by
 from chaosd.evidence.outcome import Outcome
@@ -133,7 +134,7 @@ class EventPublisher:
             times[intent.verdict] = intent.verdict_at
         if intent.shown.bystanders and intent.shown.bystanders.hurt:
             times[_Stage.BYSTANDERS] = intent.verdict_at or intent.settled_at
-        if intent.verdict in _CLEAR_VERDICTS:
+        if intent.verdict in _CLEAR_VERDICTS or _has_failed_before_change(intent):
             policy = self._context.policy(intent.policy)
             is_complete = now >= complete_by(intent, is_measured=not policy or is_measured(policy))
             revised_at = _revised_at(intent)
@@ -192,6 +193,12 @@ class EventPublisher:
                 self._again_at = context.clock.boot() + _RETRY_SECONDS
                 return False
         return True
+
+
+def _has_failed_before_change(intent: Intent) -> bool:
+    """Whether a kill has a result although a change kept its recovery from being judged."""
+    was_changed = intent.verdict is Verdict.INCONCLUSIVE and bool(intent.shown.changes)
+    return was_changed and assess_intent(intent).outcome is Outcome.FAILED
 
 
 def _is_counted(intent: Intent) -> bool:

@@ -55,6 +55,8 @@ def log_line_of(part: Shown) -> tuple[IntentEvent, dict[str, object]]:
         fields["freeze"] = to_builtins(part.freeze)
     if part.front_door:
         fields["frontDoor"] = to_builtins(part.front_door)
+    if part.changes:
+        fields["changes"] = to_builtins(part.changes)
     if part.cut_pod:
         fields["cut"] = to_builtins(part.cut_pod)
     return IntentEvent.SHOWED, fields

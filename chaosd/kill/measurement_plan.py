@@ -17,6 +17,7 @@ from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SHUTDOWN_PROBE, SLOW_PATH, read_keys
 from chaosd.k8s.owner_values import parse_switch
 from chaosd.k8s.pods import Pod
+from chaosd.k8s.workloads import Workload
 from chaosd.ledger.ledger import UNKNOWN, Intent, Revision, Victim
 from chaosd.ledger.shown import CheckCause, DoorResult, ServiceCheck, Shown
 from chaosd.reasons import Code, Reasons
@@ -39,12 +40,13 @@ class Consent(Struct, frozen=True):
 
     It has the ``pods`` as they are now, and the UIDs of those that may get none.
 
-    ``annotations`` is None if the workload is gone.
+    ``annotations`` and ``workload`` are None if the workload is gone.
     """
 
     pods: tuple[Pod, ...] = ()
     refusing: frozenset[str] = frozenset()
     annotations: Mapping[str, str] | None = None
+    workload: Workload | None = None
 
 
 class Subject(Struct, frozen=True):
@@ -85,6 +87,8 @@ class Subject(Struct, frozen=True):
     has_sidecars: bool = False
     refuted: frozenset[str] = frozenset()
     """The hashes of the requests that its proxy was seen to answer by itself."""
+    as_drawn: Consent = Consent()
+    """The workload and its pods when the victim was chosen. Later reads are compared with it."""
 
     @property
     def setup(self) -> str:
@@ -228,6 +232,7 @@ def measured_subject(
         has_sidecars=drawn is not None and any(len(each.containers) > 1 for each in drawn.pods),
         slow_path=settings.get(SLOW_PATH),
         ignored=tuple(error.text for error in errors if error.key),
+        as_drawn=Consent(drawn.pods, workload=drawn.workload) if drawn else Consent(),
     )
 
 
@@ -251,7 +256,7 @@ def _read_consent(pod_target: Target, scope: Scope, key: WorkloadKey) -> Consent
                 pod.key for pod in pod_target.victims(scope, workload) if not _has_consented(pod)
             }
             uids = frozenset(pod.uid for pod in drawn.pods if str(pod) in refusing)
-            return Consent(drawn.pods, uids, workload.annotations)
+            return Consent(drawn.pods, uids, workload.annotations, drawn.workload)
     return Consent()
 
 

@@ -19,6 +19,7 @@ from msgspec.structs import replace
 from chaosd.k8s.meta import is_workload_key
 from chaosd.ledger.action_state import Cut, CutAim
 from chaosd.ledger.callers import MAX_CALLERS, Caller, RealCallers
+from chaosd.ledger.changes import MAX_CHANGES
 from chaosd.ledger.ledger import Intent, Ledger, Placebos, Step, Victim
 from chaosd.ledger.packing import to_json
 from chaosd.ledger.shown import Bystanders, Shown, Weakness
@@ -153,6 +154,10 @@ def bound_shown(shown: Shown, own: str, most: int = MAX_TEXT_BYTES) -> Shown:
         moments=_by_valid_key(shown.moments, own),
         witnesses=_by_valid_key(shown.witnesses, own),
         real_errors=_by_valid_key(shown.real_errors, own),
+        changes={
+            workload: changes[:MAX_CHANGES]
+            for workload, changes in _by_valid_key(shown.changes, own).items()
+        },
         bystanders=None,
         callers=None,
     )

@@ -7,6 +7,7 @@ from enum import StrEnum
 from msgspec import Struct, field, structs
 
 from chaosd.ledger.callers import RealCallers
+from chaosd.ledger.changes import Change
 from chaosd.ledger.cut_shown import CutOff, CutPod
 from chaosd.ledger.proxied import HitContainer, Proxied
 from chaosd.ledger.witnessed import Witnessed
@@ -98,6 +99,8 @@ class CheckCause(OpenEnum):
     """The policy or the owner has turned off the check of a cut, so no request was sent."""
     UNWATCHED = "unwatched"
     """A cut was not watched to its end, or has no stored result. No request may have been sent."""
+    LATE_KUBELET = "lateKubelet"
+    """A crash failed only because the pod stayed Ready for too long after it."""
     NO_PACKETS = "noPackets"
     """A cut dropped nothing."""
     REAL_ERRORS = "realErrors"
@@ -302,6 +305,14 @@ class Moments(Struct, frozen=True, omit_defaults=True):
     """The first try that its successor answered."""
     stranded: Burst | None = None
     """The requests that the victim's proxy failed after its application had stopped."""
+    over_limit: float | None = field(default=None, name="overLimit")
+    """When the Service check had seen enough to fail. An earlier release stored none."""
+
+    def failing_from(self, at: float) -> float | None:
+        """Return the first time from ``at`` on at which tries failed, or no pod served."""
+        spans = [(burst.first, burst.last) for burst in self.failures]
+        spans += [self.outage] if self.outage else []
+        return min((max(first, at) for first, last in spans if last >= at), default=None)
 
 
 class KeptConnection(Struct, frozen=True, rename="camel", omit_defaults=True):
@@ -435,6 +446,8 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     """None unless a pod of several containers got such requests, and for an earlier release."""
     real_errors: dict[str, RealErrors] = field(default_factory=dict, name="realErrors")
     """By ``namespace/Kind/name``. An earlier release stored only the weakness."""
+    changes: dict[str, tuple[Change, ...]] = {}
+    """What somebody else did to each workload while it was measured, by ``namespace/Kind/name``."""
 
     @property
     def has_service_check(self) -> bool:

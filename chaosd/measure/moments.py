@@ -8,7 +8,13 @@ from msgspec.structs import replace
 
 from chaosd.ledger.shown import Burst, Moments, Served, ServiceCheck
 from chaosd.measure.freeze.check import Hold, start_at_first_failure
-from chaosd.measure.service.check import Observed, controlled_failures, longest_outage
+from chaosd.measure.service.check import (
+    MIN_FAILURES,
+    Observed,
+    controlled_failures,
+    find_over_limit,
+    longest_outage,
+)
 from chaosd.measure.shutdown.check import Sample, Timeline
 
 MAX_BURSTS = 5
@@ -27,10 +33,24 @@ def service_moments(
         tried=_since(began, observed.tries[-1].at) if check.tries else None,
         failures=group_failures(failures),
     )
+    if check.served is Served.NO:
+        at = _over_freeze_limit(observed, hold) if hold else find_over_limit(observed)
+        moments = replace(moments, over_limit=None if at is None else _since(began, at))
     if outage := longest_outage(observed):
         start, seconds = outage
         moments = replace(moments, outage=(_since(began, start), _since(began, start + seconds)))
     return moments
+
+
+def _over_freeze_limit(observed: Observed, hold: Hold) -> float | None:
+    """Return when enough tries had failed after a freeze's limit, or enough reads had no pod."""
+    empty = [snapshot.at for snapshot in observed.snapshots if not snapshot.serving]
+    views = (
+        [at for at in times if at > hold.limit] for times in (controlled_failures(observed), empty)
+    )
+    return min(
+        (late[MIN_FAILURES - 1] for late in views if len(late) >= MIN_FAILURES), default=None
+    )
 
 
 def with_listing(moments: Moments, observed: Observed, began: float) -> Moments:

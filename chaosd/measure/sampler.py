@@ -13,9 +13,12 @@ from msgspec.structs import replace
 
 from chaosd.actions import CheckName
 from chaosd.api_client.api import Api
+from chaosd.evidence.completeness import awaits_outage
 from chaosd.kill.measurement_plan import SHORTEST_BASELINE, MeasurementPlan
+from chaosd.ledger.changes import Change
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.ledger.shown import Moments, Shown
+from chaosd.measure.changes import ChangeWatch
 from chaosd.measure.client.dial import TIMEOUT, Start
 from chaosd.measure.cut.sampler import CutSampler
 from chaosd.measure.freeze.sampler import FreezeSampler
@@ -27,6 +30,7 @@ from chaosd.measure.shutdown.samples import POD_TIMEOUT
 from chaosd.measure.traffic.watch import HitService, Process, RealTraffic
 
 _MAX_MEASUREMENTS = 20
+_CHANGE_POLL_SECONDS = 1.0
 _MAX_WAIT_FOR_INTENT = 20.0
 """Seconds to wait for an intent after the baseline. Without one by then, no kill is coming."""
 
@@ -137,29 +141,33 @@ class KillMeter:
     def _watch(self, plan: MeasurementPlan, until: float, ready: _Baseline) -> None:
         """Take the baseline until a time of the boot clock, set ``ready``, and follow the kill."""
         try:
-            sampler = self._new_sampler(plan)
+            watch = ChangeWatch(plan, self._api.clock)
+            sampler = self._new_sampler(watch.plan)
             with closing(sampler):
                 sampler.begin(self._start, until)
                 if ready.is_set():
                     return  # the kill didn't wait: without a baseline it shows nothing
                 until = max(until, self._api.clock.boot() + SHORTEST_BASELINE)
-                intent = self._follow(sampler, plan, until, ready)
+                intent = self._follow(sampler, watch, until, ready)
             if intent is not None and (shown := sampler.evaluate(intent)) != Shown():
                 shown = replace(shown, moments=sampler.moments(intent, shown))
+                watch.catch_up(intent)
+                shown = replace(shown, changes=self._find_changes(watch, intent))
                 self._process.showed(intent.id, replace(shown, ignored=plan.ignored))
                 self._traffic.count_victims(intent.id, list(sampler.hit_services(intent)))
+                self._follow_changes(watch)
         finally:
             ready.set()
             self._slots.release()
 
     def _follow(
-        self, sampler: Sampler, plan: MeasurementPlan, until: float, ready: _Baseline
+        self, sampler: Sampler, watch: ChangeWatch, until: float, ready: _Baseline
     ) -> Intent | None:
         """Take samples until the kill is over or past its deadline.
 
         Returns the intent if there is something to record.
         """
-        clock = self._api.clock
+        clock, plan = self._api.clock, watch.plan
         intent = None
         while True:
             sampler.take_samples(baseline=not ready.is_set())
@@ -183,7 +191,32 @@ class KillMeter:
                 return None
             elif sampler.follow(intent) or clock.now() > intent.recover_by:
                 return intent
+            else:
+                watch.note_steps([intent])
+                watch.poll(intent)
             Event().wait(clock.real(sampler.pause))
+
+    def _follow_changes(self, watch: ChangeWatch) -> None:
+        """Go on noting changes while a witness or a failover can still fail the kill."""
+        clock = self._api.clock
+        while (intent := self._find_intent(watch.plan.intent_id)) and not intent.placebo:
+            is_over = clock.now() > intent.recover_by or not awaits_outage(intent)
+            if not is_over:
+                watch.poll(intent)
+            elif intent.witnesses or intent.shown.failover:
+                watch.catch_up(intent)
+            stored = intent.shown.changes
+            changes = self._find_changes(watch, intent)
+            if changes.keys() - stored.keys():  # only a workload's first change decides
+                self._process.showed(intent.id, Shown(changes=changes | stored))
+            if is_over:
+                return
+            Event().wait(clock.real(_CHANGE_POLL_SECONDS))
+
+    def _find_changes(self, watch: ChangeWatch, intent: Intent) -> dict[str, tuple[Change, ...]]:
+        last = self._process.store.last
+        watch.note_steps(last.ledger.all_intents() if last else [intent])
+        return watch.changes(intent)
 
     def _find_intent(self, intent_id: str) -> Intent | None:
         last = self._process.store.last

@@ -270,7 +270,10 @@ def find_disturbance(
     new_pods = [pod.name for pod in running if pod.created > intent.reserved_at]
     killed = sum((step.workload or intent.workload) == key for step in intent.steps)
     is_workload_the_victim = intent.victim.path == f"{workload.namespace}/{workload.name}"
-    if len(new_pods) > max(killed, 1) and not is_workload_the_victim:
+    # A pod that was crashed, frozen or cut off stays, and gets no replacement.
+    has_stayed = any(pod.uid == intent.victim.uid and not pod.deleting for pod in running)
+    expected = 0 if has_stayed and intent.victim.container else max(killed, 1)
+    if len(new_pods) > expected and not is_workload_the_victim:
         return f"other pods of it were replaced, too: there are {', '.join(sorted(new_pods)[:5])}"
     return None
 

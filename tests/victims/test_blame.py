@@ -72,6 +72,15 @@ def test_an_unrelated_change_leaves_the_kill_without_a_verdict(
     assert find_disturbance(KILLED, of, pods, {"n2"}, find_pod_rejection(of, (), NOW)) == why
 
 
+def test_after_a_crash_any_new_pod_replaces_another() -> None:
+    crashed = msgspec.structs.replace(
+        KILLED, victim=Victim("shop", "web-1", "p-1", "7", container="web")
+    )
+    pods = (pod(1), pod(2), pod(8, created=NOW, ready=False))
+    assert "were replaced" in find_disturbance(crashed, workload(), pods)
+    assert find_disturbance(crashed, workload(), pods[1:]) is None
+
+
 @pytest.mark.parametrize(
     ("changes", "pods"),
     [

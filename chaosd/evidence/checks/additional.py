@@ -95,6 +95,14 @@ class AdditionalCheck(ABC):
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         """Yield what it saw when, and what it could not see."""
 
+    @property
+    def over_limit_at(self) -> float | None:
+        """When the harm that the check saw passed its limit, in seconds since the kill began.
+
+        If that is unknown, any change by somebody else may explain the harm.
+        """
+        return None
+
     def is_excused_by(self, witnessed: Witnessed | None) -> bool:
         """Whether the workload keeps data, and its witness tolerates what this check saw."""
         if witnessed is None or not self.main.keeps_data:

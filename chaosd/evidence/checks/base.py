@@ -19,7 +19,7 @@ from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import CheckCause, Served, ServiceCheck, Shown, Weakness
+from chaosd.ledger.shown import CheckCause, Moments, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.witnessed import Witnessed
 
 STORE_TIME = timedelta(seconds=90)
@@ -110,6 +110,19 @@ class Check(ABC):
         """Whether its description is worth a place in the report, even after a pass."""
         return True
 
+    @property
+    def moments(self) -> Moments:
+        """When the samples of this workload showed what."""
+        return self.shown.moments.get(self.workload, Moments())
+
+    def over_limit_at(self, tolerated: float) -> float | None:
+        """Return when a failed check passed its limit, in seconds since the kill began.
+
+        A store's witness has ``tolerated`` so many seconds more. None if the time is unknown.
+        """
+        at = self.moments.over_limit
+        return self.moments.failing_from(at + tolerated) if tolerated and at is not None else at
+
     def has_weakness(self, code: str) -> bool:
         """Whether the kill showed this weakness of the workload."""
         return any(weakness.code == code for weakness in self.shown.weaknesses)
@@ -143,6 +156,8 @@ class Check(ABC):
             return Step.ADMIT_CHAOSD.text(workload=self.workload)
         if self.result.cause is CheckCause.UNREACHABLE:
             return "check that NetworkPolicies let chaosd reach its pods, and repeat the test"
+        if self.result.cause is CheckCause.LATE_KUBELET:
+            return "check the load on the pod's node, and repeat the test"
         if self.result.was_slow:
             return CHECK_CPU
         if self.result.why:

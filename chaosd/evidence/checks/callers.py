@@ -96,6 +96,11 @@ class CallersCheck(AdditionalCheck):
                 return caller
         return None
 
+    @property
+    def over_limit_at(self) -> float | None:
+        frozen_at = self.main.moments.hit
+        return None if frozen_at is None else frozen_at + self._record.limit
+
     @cached_property
     def result(self) -> AdditionalResult:
         if self._harmed:

@@ -64,6 +64,12 @@ class CutCheck(Check):
     def is_proof(self) -> bool:
         return self._basis is Basis.PATH and not self.result.stops_at_proxy
 
+    def over_limit_at(self, tolerated: float) -> float | None:
+        record = self.shown.cut_pod or self._cut
+        if record.well_by is None:
+            return None
+        return self.moments.failing_from(record.well_by) or record.well_by
+
     def is_proven_by(self, witnessed: Witnessed) -> bool:
         """Whether the workload keeps data, and its witness saw an outage or replicas in sync.
 

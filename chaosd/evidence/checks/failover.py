@@ -95,6 +95,12 @@ class FailoverCheck(Check):
             return True
         return _leaderless(failover) <= witnessed.tolerance
 
+    def over_limit_at(self, tolerated: float) -> float | None:
+        failover, hit = self.shown.failover, self.moments.hit
+        if failover is None or hit is None:
+            return None
+        return hit + failover.kept + max(failover_limit(failover), tolerated)
+
     def is_proven_by(self, witnessed: Witnessed) -> bool:
         return True
 

@@ -83,6 +83,16 @@ class FrontDoorCheck(AdditionalCheck):
     def _is_door_measured(self) -> bool:
         return self._door.served in (Served.YES, Served.NO)
 
+    @property
+    def over_limit_at(self) -> float | None:
+        missing = MIN_TOGETHER
+        for burst in self._door.failures:
+            if burst.count >= missing:  # its failures are taken to be evenly spread
+                share = (missing - 1) / max(burst.count - 1, 1)
+                return burst.first + share * (burst.last - burst.first)
+            missing -= burst.count
+        return None
+
     @cached_property
     def result(self) -> AdditionalResult:
         door = self._door

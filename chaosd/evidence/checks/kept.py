@@ -92,6 +92,13 @@ class KeptConnectionCheck(AdditionalCheck):
         )
 
     @property
+    def over_limit_at(self) -> float | None:
+        kept = self._kept
+        run = kept.proxy_errors if self._has_stopped_before_proxy else kept.failures
+        limit = STOP_LIMIT if self._is_eviction else CRASH_LIMIT
+        return run.first + limit if run else None
+
+    @property
     def has_figures(self) -> bool:
         return self.result.effect is not Effect.PASSES
 

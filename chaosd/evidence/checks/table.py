@@ -50,6 +50,8 @@ def build_checks(
         shown = Shown(
             checks=shown.checks,
             failover=shown.failover,
+            moments=shown.moments,
+            changes=shown.changes,
             witnesses=shown.witnesses,
             real_errors=shown.real_errors,
         )

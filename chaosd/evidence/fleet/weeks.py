@@ -15,7 +15,11 @@ from chaosd.ledger.shown import Served, ServiceCheck
 
 
 def request_checks(kill: Kill, workloads: Sequence[str]) -> list[ServiceCheck]:
-    """The Service checks of these workloads that were measured with requests or connections."""
+    """The Service checks of these workloads that were measured with requests or connections.
+
+    A workload that somebody else changed is left out: its failures may not be the kill's.
+    """
+    workloads = [name for name in workloads if name not in kill.shown.changes]
     checks = [kill.shown.checks.get(workload) for workload in workloads]
     if kill.workload in workloads:
         checks.append(kill.shown.outage)

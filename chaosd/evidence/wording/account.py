@@ -14,6 +14,7 @@ from chaosd.evidence.assessment import Assessment, assess, assess_intent
 from chaosd.evidence.cascades import describe_bystanders, describe_hurt
 from chaosd.evidence.checks.table import checks_of, checks_of_intent
 from chaosd.evidence.coverage import Blind, BlindSpot
+from chaosd.evidence.interference import describe_late_change
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import KillResult, result_of
 from chaosd.evidence.timeline.rows import Tone, whole_seconds
@@ -113,12 +114,17 @@ def tell(
     if kill.shown.container and name == kill.workload:
         title += f" (container {kill.shown.container.name})"
     warnings = tuple(_warnings(kill, assessment, name))
-    if is_measuring and assessment.outcome is Outcome.UNMEASURED:
+    if is_measuring and _awaits_measurement(assessment):
         cost = "It has recovered. What callers saw is not measured yet."
         return Account(Word.PENDING, title, cost, WAIT, Tone.OPEN, warnings)
     word, tone = WORDS[result_of(assessment)]
     cost = describe_cost(kill, assessment, name)
     return Account(word, title, cost, describe_next_step(kill, assessment, name), tone, warnings)
+
+
+def _awaits_measurement(assessment: Assessment) -> bool:
+    is_disturbed = assessment.outcome is Outcome.INCONCLUSIVE and bool(assessment.interferences)
+    return is_disturbed or assessment.outcome is Outcome.UNMEASURED
 
 
 def tell_intent(
@@ -187,6 +193,10 @@ def _warnings(kill: Kill, assessment: Assessment, workload: str) -> Iterator[str
     has_other_step = assessment.caveats or assessment.weaknesses
     if has_other_step and (data := unchecked_data(assessment.outcome, assessment.blind_spots)):
         yield data
+    own = assessment.workloads.get(workload)
+    has_timed_failure = own and own.failed and not (own.stayed_down or own.has_lost_data)
+    if own and has_timed_failure and (late := describe_late_change(own.checks.main)):
+        yield as_sentence(late)
     if workload != kill.workload:
         return
     if (hit := kill.shown.container) and hit.name != hit.application:

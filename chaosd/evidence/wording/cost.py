@@ -10,6 +10,7 @@ from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.combined import CombinedChecks
 from chaosd.evidence.coverage import Basis
 from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.interference import describe_interference
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.timeline.rows import whole_seconds
@@ -29,6 +30,9 @@ def describe_cost(kill: Kill, assessment: Assessment, workload: str) -> str:
     """
     if assessed := _costliest(kill, assessment):
         clauses = [*_of_result(kill, assessment, assessed, workload)]
+    elif assessment.interferences:
+        name, change = next(iter(assessment.interferences.items()))
+        clauses = [("" if name == workload else f"{name}: ") + describe_interference(change)]
     else:
         clauses = [_why_no_result(kill, workload)]
     return " ".join(map(as_sentence, (*clauses, *_caveats(kill, assessment))))
@@ -167,6 +171,8 @@ def _of_other_workloads(
             yield f"that is the worst of {checked + 1:,} workloads"
         if unchecked:
             yield f"callers not checked: {_name_or_count(unchecked)}"
+    if changed := list(assessment.interferences):
+        yield f"changed by somebody else meanwhile, and so not judged: {_name_or_count(changed)}"
     for outcome, label in ((Outcome.FAILED, "not survived"), (Outcome.UNMEASURED, "not measured")):
         if names := [assessed.workload for assessed in others if assessed.outcome is outcome]:
             yield f"also {label}: {_name_or_count(names)}"

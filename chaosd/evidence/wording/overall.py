@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.table import checks_of, checks_of_intent
+from chaosd.evidence.interference import describe_interference
 from chaosd.evidence.measurement import WORST_SERVED_FIRST, Measurement, weigh
-from chaosd.evidence.survival import has_survived
+from chaosd.evidence.survival import find_other_cause, has_survived
 from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey
@@ -44,6 +45,9 @@ def _overall(kind: FailureKind, checks: dict[str, tuple[Check, ...]]) -> tuple[S
         return Served.NOT_MEASURED, "has no Service to check"
     name = min(measured, key=lambda workload: _rank(measured[workload]))
     worst = measured[name]
+    if change := find_other_cause(worst):
+        whose = "" if len(measured) == 1 else f"{name}: "
+        return Served.NOT_MEASURED, f"{whose}not judged: {describe_interference(change)}"
     served = worst.served
     figures = worst.describe(is_proof=has_survived(worst))
     if served is Served.YES and not all(map(has_survived, measured.values())):
@@ -55,13 +59,21 @@ def _overall(kind: FailureKind, checks: dict[str, tuple[Check, ...]]) -> tuple[S
         if worst.witnessed:
             text = f"none of {len(measured)} workloads failed its checks; {name} {figures}"
         return served, text
-    others = sum(other.served is served for other in measured.values()) - 1
+    others = sum(_counted_result(other) is served for other in measured.values()) - 1
     more = f" (and {several(others, 'more workload')})" if others else ""
     return served, f"{name}{more}: {figures}"
+
+
+def _counted_result(measurement: Measurement) -> Served:
+    return Served.NOT_MEASURED if find_other_cause(measurement) else measurement.served
 
 
 def _rank(measurement: Measurement) -> tuple[int, bool, bool]:
     """Return a sort key: the worst first. Among equals, lost data leads, and then any witness."""
     witnessed = measurement.witnessed
     has_lost_data = bool(witnessed and witnessed.lost)
-    return WORST_SERVED_FIRST.index(measurement.served), not has_lost_data, witnessed is None
+    return (
+        WORST_SERVED_FIRST.index(_counted_result(measurement)),
+        not has_lost_data,
+        witnessed is None,
+    )

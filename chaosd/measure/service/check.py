@@ -36,7 +36,7 @@ MAX_TRY_GAP = 1.0  # seconds between two tries: a longer one could hide an outag
 MAX_SNAPSHOT_GAP = 3.0  # the same between two reads of the endpoints: no pod starts faster
 _MAX_CONTROL_READ = 1.0  # seconds for a read that shows that chaosd's own network worked
 _CONTROL_WINDOW = 2.5  # seconds around a failure in which the control counts
-_FAILOVER_SECONDS = 30.0  # a policy's default tolerance
+FAILOVER_SECONDS = 30.0  # a policy's default tolerance
 _REDIRECTS = range(300, 400)
 _CLIENT_ERRORS = range(400, 500)
 
@@ -334,7 +334,7 @@ def allow_for_failover(check: ServiceCheck, serving: Serving, observed: Observed
     has_failed_over = bool(check.failed or (gap and gap[0] >= observed.sent))
     if check.was_slow or not (serving.by_role and is_over and has_failed_over):
         return check
-    if check.served is Served.YES or check.seconds >= _FAILOVER_SECONDS:
+    if check.served is Served.YES or check.seconds >= FAILOVER_SECONDS:
         return check
     lasting = in_seconds(check.seconds) if check.seconds else "a moment"
     why = f"Service {serving.service}, which selects one pod by its role, was down for {lasting}"
@@ -392,6 +392,22 @@ def _measure_failures(failures: Sequence[float], observed: Observed) -> tuple[fl
     crashed = min(failures[0], observed.kills[0].known)
     late = [at for at in failures if at - crashed >= observed.limit.seconds]
     return failures[-1] - crashed, len(late) >= MIN_FAILURES
+
+
+def find_over_limit(observed: Observed) -> float | None:
+    """Return when the samples first showed a failure beyond the limit; None if they never did."""
+    failures = controlled_failures(observed)
+    snapshots = observed.snapshots
+
+    def have_tries_failed(last: int) -> bool:
+        return _measure_failures(failures[: last + 1], observed)[1]
+
+    def has_outage(last: int) -> bool:
+        return longest_outage(replace(observed, snapshots=snapshots[: last + 1])) is not None
+
+    by_tries = failures[bisect_left(range(len(failures)), 1, key=have_tries_failed) :]
+    by_endpoints = snapshots[bisect_left(range(len(snapshots)), 1, key=has_outage) :]
+    return min((*by_tries, *(snapshot.at for snapshot in by_endpoints)), default=None)
 
 
 def _is_covered(observed: Observed) -> bool:

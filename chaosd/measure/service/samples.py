@@ -17,6 +17,7 @@ from chaosd.measure.client.dial import Dialer, Start
 from chaosd.measure.moments import service_moments
 from chaosd.measure.service.application_port import ApplicationPort
 from chaosd.measure.service.check import (
+    FAILOVER_SECONDS,
     MAX_CHECK_SECONDS,
     KillTimes,
     Observed,
@@ -26,6 +27,7 @@ from chaosd.measure.service.check import (
     with_ports,
 )
 from chaosd.measure.service.destination import Destination
+from chaosd.measure.service.late_kubelet import ExitReport, allow_for_late_kubelet
 from chaosd.measure.service.reach import ASK_VICTIM_SECONDS, with_reach_in_crash
 from chaosd.measure.service.readiness_path import Senders, is_readiness_path
 from chaosd.measure.service.routes import Request, Route
@@ -71,6 +73,7 @@ class ServiceSamples:
             self.pod, self.serving, lambda: destination.may_request(self.pod.uid)
         )
         self._sibling_health = SiblingHealth()
+        self._exit_report = ExitReport(self.pod)
         self._dialer = Dialer(
             destination.route,
             self.serving.port,
@@ -237,6 +240,7 @@ class ServiceSamples:
         for uid in self._evicted - {endpoint.uid for endpoint in self.endpoints}:
             self._ended.setdefault(uid, at)
         pods = self.destination.pods
+        self._exit_report.note(pods.get(self.pod.uid), self.destination.checked_at)
         self._dialer.controls = {
             uid: pods[uid].status.pod_ip
             for endpoint in self.endpoints
@@ -395,6 +399,8 @@ class ServiceSamples:
             check = with_reach_in_crash(check, observed)
         if not self._costs_an_outage:
             check = allow_for_failover(check, self.serving, observed)
+            unreported_until = self._exit_report.unreported_until(observed)
+            check = allow_for_late_kubelet(check, observed, unreported_until)
         check = self._with_other_causes(check, observed)
         return self._with_interruption(with_ports(check, self.serving))
 
@@ -423,7 +429,12 @@ class ServiceSamples:
 
     def moments(self, observed: Observed, check: ServiceCheck, began: float) -> Moments:
         """When the samples behind ``check`` saw what, in seconds since ``began``."""
-        return service_moments(observed, check, began)
+        moments = service_moments(observed, check, began)
+        if moments.over_limit is None or not self.serving.by_role:
+            return moments
+        # A primary that was hit by chance has longer.
+        due = moments.over_limit - observed.limit.seconds + FAILOVER_SECONDS
+        return replace(moments, over_limit=moments.failing_from(due))
 
 
 def _pods_of(endpoints: Iterable[Endpoint]) -> list[Endpoint]:

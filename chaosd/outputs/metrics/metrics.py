@@ -29,6 +29,7 @@ from prometheus_client.metrics_core import Metric
 
 from chaosd.actions import facts_of
 from chaosd.config.model import Action
+from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.checks.table import check_types, checks_of_intent
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import KillResult
@@ -708,6 +709,8 @@ class Metrics(CollectorRegistry):
         self._count("chaosd_conclusions_total", policy, kind_of_failure(intent), outcome)
         if is_revised:
             return  # its costs were counted with the first result
+        if assess_intent(intent).interferences:
+            return  # its costs may be those of somebody else's change
         for check in checks_of_intent(intent, intent.workload):
             if check.histogram and check.seconds is not None:
                 self._observe(check.histogram, check.seconds, policy)

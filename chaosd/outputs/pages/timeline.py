@@ -16,6 +16,7 @@ from chaosd.evidence.assessment import assess
 from chaosd.evidence.cascades import TRAFFIC_SECONDS, describe_counted
 from chaosd.evidence.checks.table import additional_checks, checks_of
 from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.interference import describe_change, first_cause
 from chaosd.evidence.timeline.context import NOT_RECORDED, TimelineContext
 from chaosd.evidence.timeline.rows import (
     Entry,
@@ -97,7 +98,9 @@ class _Timeline:
         self._key = WorkloadKey.parse(kill.workload)
         assessments = assess(kill).workloads.items()
         only_reported = (
-            name for name, assessment in assessments if not assessment.measurement.is_check_judged
+            name
+            for name, assessment in assessments
+            if assessment.interference or not assessment.measurement.is_check_judged
         )
         self._context = TimelineContext(kill, is_measuring, frozenset(only_reported))
 
@@ -113,6 +116,7 @@ class _Timeline:
                 yield from check.timeline(self._context)
             for additional in additional_checks(checks[0]):
                 yield from additional.timeline(self._context)
+        yield from self._changes()
         yield from self._witnesses()
         yield from self._etcd()
         yield from self._recovery()
@@ -130,6 +134,16 @@ class _Timeline:
                 "signal", label, f"about {whole_seconds(hit)}", (Mark(Shape.SIGNAL, hit, hit),)
             )
         return Row("signal", label, by_time(hit), (Mark(Shape.SIGNAL, 0.0, hit),))
+
+    def _changes(self) -> Iterator[Row]:
+        for workload, changes in self._shown.changes.items():
+            if changes:
+                change = first_cause(changes)
+                whose = "" if workload == self._kill.workload else f" to {workload}"
+                by = max(change.by, 0.0)
+                marks = (Mark(Shape.SOMETIME, max(change.after, 0.0), by),)
+                note = as_sentence(describe_change(change))
+                yield Row("changed", f"Another change{whose}", by_time(by), marks, note=note)
 
     def _witnesses(self) -> Iterator[Entry]:
         witnesses = self._shown.witnesses

@@ -1,0 +1,135 @@
+"""Decides whether somebody else's change explains what a kill seemed to show. Pure.
+
+People deploy, scale and delete while chaosd measures. Harm that passed its limit before the first
+such change is the workload's own. Later harm may not be, so it decides nothing. All times are
+seconds since the kill began.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+
+from chaosd.evidence.checks.additional import AdditionalCheck, Effect
+from chaosd.evidence.checks.base import Check
+from chaosd.evidence.codes import FAILS, KEEPS_FAILING, NO_READY_ENDPOINT, READY_TOO_EARLY
+from chaosd.evidence.measurement import Measurement
+from chaosd.evidence.witness import is_too_long
+from chaosd.ledger.changes import Change, ChangeKind
+from chaosd.ledger.shown import Served
+from chaosd.ledger.witnessed import Witnessed
+from chaosd.text import clipped
+
+_NOTICEABLE = 1.0
+"""Seconds for which a Service must be empty, or a new pod fail, to count as a weakness."""
+_MAX_NAME_LENGTH = 100
+_WHAT_HAPPENED = {
+    ChangeKind.DELETED: "somebody deleted the workload",
+    ChangeKind.RECREATED: "somebody deleted and recreated the workload",
+    ChangeKind.ROLLOUT: "a rollout began",
+    ChangeKind.SCALED_DOWN: "the workload was scaled down",
+    ChangeKind.POD_DELETED: "somebody else deleted its pod {pod}",
+}
+
+
+def find_interference(
+    measurement: Measurement, suspicions: Sequence[AdditionalCheck]
+) -> Change | None:
+    """Return the change that leaves a measurement without a result; None if the result stands.
+
+    ``suspicions`` are the views that saw harm, but can't fail the workload for it.
+    """
+    main, witnessed = measurement.checks.main, measurement.witnessed
+    changes = main.shown.changes.get(main.workload)
+    if not changes or (witnessed and witnessed.lost):
+        return None
+    changed_at = min(change.after for change in changes)
+    cause = first_cause(changes)
+    if measurement.served is Served.NO:
+        is_own = any(_is_by(at, changed_at) for at in _failure_times(measurement))
+        return None if is_own else cause
+    if scaled_away := next((change for change in changes if change.took_replacement), None):
+        return scaled_away
+    is_own = all(_is_by(check.over_limit_at, changed_at) for check in suspicions)
+    return cause if measurement.is_invalid or not is_own else None
+
+
+def _is_by(at: float | None, limit: float) -> bool:
+    return at is not None and at <= limit
+
+
+def first_cause(changes: Sequence[Change]) -> Change:
+    """Choose the change to name. The pods that a rollout deletes can be seen a read before it."""
+    first_seen = min(change.by for change in changes)
+    return min(
+        changes,
+        key=lambda change: (change.after > first_seen, change.pod is not None, change.after),
+    )
+
+
+def _failure_times(measurement: Measurement) -> Iterator[float | None]:
+    """Yield when each view that fails the workload passed its limit; None if that is unknown."""
+    main, witnessed = measurement.checks.main, measurement.witnessed
+    if witnessed and is_too_long(witnessed, main.kind):
+        yield _beyond_tolerance_at(witnessed)
+    failing = measurement.checks.with_effect(Effect.FAILS)
+    times = [check.over_limit_at for check in failing if not check.is_excused_by(witnessed)]
+    of_store = witnessed if main.keeps_data else None
+    if main.result.served is Served.NO and not (of_store and main.is_replaced_by(of_store)):
+        yield main.over_limit_at(of_store.tolerance if of_store else 0.0)
+    yield from (at + (of_store.tolerance if of_store else 0.0) for at in times if at is not None)
+
+
+def _beyond_tolerance_at(witnessed: Witnessed) -> float | None:
+    """Return when a witness's outages had used up its tolerance.
+
+    The stored spans can include successes, so the excess is counted back from their end.
+    """
+    excess = witnessed.outage - witnessed.tolerance
+    for start, end in reversed(witnessed.outages):
+        if end - start >= excess:
+            return end - excess
+        excess -= end - start
+    return None
+
+
+def doubtful_weaknesses(main: Check) -> frozenset[str]:
+    """Return the codes of the weaknesses that a change may have caused, though the result stands.
+
+    Real traffic is counted over minutes, so its errors can't be put before the change.
+    """
+    changes = main.shown.changes.get(main.workload)
+    if not changes:
+        return frozenset()
+    latest = min(change.after for change in changes) - _NOTICEABLE
+    moments = main.moments
+    began = {
+        NO_READY_ENDPOINT: moments.outage[0] if moments.outage else None,
+        READY_TOO_EARLY: moments.successor,
+        FAILS: None,
+        KEEPS_FAILING: None,
+    }
+    return frozenset(code for code, at in began.items() if not _is_by(at, latest))
+
+
+def describe_change(change: Change) -> str:
+    """Say in a clause what somebody else did, and when."""
+    what = _WHAT_HAPPENED.get(change.kind, "somebody changed the workload")
+    when = f"within {math.ceil(change.by):,} s of" if change.by > 0 else "just before"
+    return f"{what.format(pod=clipped(change.pod or '', _MAX_NAME_LENGTH))} {when} the kill"
+
+
+def describe_interference(change: Change) -> str:
+    """Say in a clause why a change leaves a kill without a result."""
+    if change.took_replacement:
+        return f"{describe_change(change)}, so no replacement pod was tested"
+    return f"{describe_change(change)}, so chaosd can't tell what the kill itself did"
+
+
+def describe_late_change(main: Check) -> str | None:
+    """Name a change that came too late to excuse a failure; None if there was none."""
+    changes = main.shown.changes.get(main.workload)
+    if not changes:
+        return None
+    what = describe_change(first_cause(changes))
+    return f"{what}, which may have added to these figures, but the test had already failed"

@@ -1,0 +1,1 @@
+"""Kills during which somebody else changes the workload."""

@@ -1,0 +1,192 @@
+"""Which changes by other people are noted during a kill, and when a failure passed its limit."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.outcome import Outcome
+from chaosd.k8s.pods import Phase
+from chaosd.k8s.workloads import Workload
+from chaosd.kill.measurement_plan import Consent
+from chaosd.ledger.changes import Change, ChangeKind
+from chaosd.ledger.ledger import Intent, Result
+from chaosd.ledger.shown import Served, ServiceCheck
+from chaosd.measure.changes import ChangeLog
+from chaosd.measure.freeze.check import Hold
+from chaosd.measure.moments import service_moments
+from chaosd.measure.service.check import KillTimes, Observed
+from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+from chaosd.sandbox import elections
+from chaosd.sandbox.cluster import Cluster
+from chaosd.sandbox.objects import is_ready
+from chaosd.sandbox.pods import START
+from chaosd.sandbox.scenarios import OPT_IN
+from tests.measure.kills import CRASH, DRAIN, EVICT, FREEZE, PRE_STOP, PROBED, WEB, Kills, web
+from tests.support import scenarios
+from tests.support.marks import linux_only
+from tests.support.tables import named_rows
+from tests.victims.subjects import custom, pod, workload
+
+PODS = (pod(1), pod(2), pod(3))
+OTHERS = PODS[1:]
+WORKLOAD = workload()
+SMALLER = workload(desired=2, generation=5)
+
+
+def noted(
+    *reads: Consent, before: Workload = WORKLOAD, node: str | None = None
+) -> tuple[Change, ...]:
+    """The changes in reads that are 5 s apart, after an eviction of web-1."""
+    log = ChangeLog(Consent(PODS, workload=before), 100, node)
+    for number, read in enumerate(reads, 1):
+        log.note(read, 100 + 5 * number, 100.5 + 5 * number)
+    return log.changes({"p-1"}, 100, evicts=True)
+
+
+def released(number: int) -> Workload:
+    return workload(annotations={"deployment.kubernetes.io/revision": str(number)})
+
+
+@named_rows(
+    ("before", "now", "kind"),
+    {
+        "a release": (released(1), released(2), ChangeKind.ROLLOUT),
+        "Recreate begins": (WORKLOAD, workload(generation=5, updated=0), ChangeKind.ROLLOUT),
+        "a new UID": (WORKLOAD, workload(uid="w-2"), ChangeKind.RECREATED),
+        "deleted": (WORKLOAD, None, ChangeKind.DELETED),
+        "a scale-down": (WORKLOAD, SMALLER, ChangeKind.SCALED_DOWN),
+        "a scale-up": (WORKLOAD, workload(desired=5, generation=5), None),
+        "an annotation": (WORKLOAD, workload(generation=5), None),
+        "a StatefulSet's pod stops": (
+            workload("StatefulSet"),
+            workload("StatefulSet", updated=2),
+            None,
+        ),
+        "a tainted node": (workload("DaemonSet"), workload("DaemonSet", desired=2), None),
+        "a custom kind without pods": (custom(), None, None),
+    },
+)
+def test_changes_of_the_workload(
+    before: Workload, now: Workload | None, kind: ChangeKind | None
+) -> None:
+    reads = Consent(PODS, workload=before), Consent((*OTHERS, pod(4)), workload=now)
+    assert noted(*reads, before=before) == ((Change(kind, 5, 10.5),) if kind else ())
+
+
+def test_only_a_deletion_by_somebody_else_counts() -> None:
+    deleted = (Change(ChangeKind.POD_DELETED, 0, 5.5, "web-3"),)
+    gone = Consent((pod(2),), workload=WORKLOAD)
+    assert noted(gone) == deleted
+    assert noted(Consent((pod(2), pod(3, deleting=True)), workload=WORKLOAD)) == deleted
+    assert not noted(gone, node="n1")
+    assert not noted(Consent((pod(2), pod(3, ready=False)), workload=WORKLOAD))
+    assert not noted(Consent((pod(2), pod(3, phase=Phase.FAILED)), workload=WORKLOAD), gone)
+
+
+@pytest.mark.parametrize(("reads", "is_untested"), [(0, True), (1, True), (2, False)])
+def test_a_replacement_that_was_ready_only_briefly_is_untested(
+    reads: int, is_untested: bool
+) -> None:
+    replaced = [Consent((*OTHERS, pod(4)), workload=WORKLOAD)] * reads
+    scaled = noted(*replaced, Consent(OTHERS, workload=SMALLER))[0]
+    assert scaled.took_replacement is is_untested
+
+
+@named_rows(
+    ("fails", "crash", "hold", "expected"),
+    {
+        "eviction": (lambda at: at >= 2, False, None, 3),
+        "a tolerated burst first": (lambda at: 0 <= at < 0.5 or at >= 9, False, None, 10),
+        "crash": (lambda at: at >= 0, True, None, 3.2),
+        "crash, and a later outage": (lambda at: 0 <= at < 1 or at >= 9, True, None, 9.2),
+        "freeze": (lambda at: at >= 0, False, Hold(0, 19, 19, 5), 10.3),
+        "freeze, and a later outage": (lambda at: at >= 12, False, Hold(0, 19, 19, 5), 12.2),
+        "only the endpoints": (lambda _: False, False, None, 16),
+    },
+)
+def test_when_a_failure_passed_its_limit(
+    fails: Callable[[float], bool], crash: bool, hold: Hold | None, expected: float
+) -> None:
+    tries = [Sample(step / 10, "refused" if fails(step / 10) else "") for step in range(-50, 200)]
+    snapshots = [EndpointSnapshot(step / 2, serving=int(step < 30)) for step in range(-10, 41)]
+    observed = Observed([KillTimes(0, 0.1)], tries, snapshots=snapshots, crash=crash)
+    assert service_moments(observed, ServiceCheck(Served.NO), 0, hold).over_limit == expected
+
+
+def scale_down(cluster: Cluster, _: Intent) -> None:
+    with cluster.edit("deployments.apps", "shop", "web") as deployment:
+        deployment["spec"]["replicas"] = 1
+
+
+def delete_sibling(cluster: Cluster, intent: Intent) -> None:
+    victims = {step.victim.name for step in intent.steps}
+    for each in filter(is_ready, cluster.all("pods", "shop")):
+        if each["metadata"]["name"] not in victims:
+            cluster.remove("pods", "shop", each["metadata"]["name"])
+
+
+def slow_starter(cluster: Cluster) -> None:
+    """Two healthy pods. The node of the first can be drained."""
+    probe = {"readinessProbe": PROBED["readinessProbe"] | {"periodSeconds": 1}}
+    web(2, probe | PRE_STOP, {START: "20"})(cluster)
+    scenarios.settle(cluster)
+    with cluster.edit("nodes", "", cluster.all("pods", "shop")[0]["spec"]["nodeName"]) as node:
+        node["metadata"]["labels"][OPT_IN] = "true"
+
+
+@pytest.mark.slow
+@linux_only
+@named_rows(
+    ("keys", "change", "kind"),
+    {
+        "scale-down": (EVICT, scale_down, ChangeKind.SCALED_DOWN),
+        "eviction": (EVICT, delete_sibling, ChangeKind.POD_DELETED),
+        "crash": (CRASH, delete_sibling, ChangeKind.POD_DELETED),
+        "freeze": (FREEZE, delete_sibling, ChangeKind.POD_DELETED),
+        "drain": (DRAIN, delete_sibling, ChangeKind.POD_DELETED),
+    },
+)
+def test_a_healthy_workload_is_not_blamed(
+    tmp_path: Path, keys: str, change: Callable[[Cluster, Intent], None], kind: ChangeKind
+) -> None:
+    kills = Kills(tmp_path, slow_starter, keys)
+    with kills.site as site, kills.daemon:
+        kills.attempt()
+        change(site.cluster, site.until(lambda: site.intents(result=Result.KILLED))[0])
+        (intent,) = site.until(
+            lambda: [it for it in site.intents() if it.verdict and it.shown.checks]
+        )
+    assessment = assess_intent(intent)
+    assert assessment.outcome is Outcome.INCONCLUSIVE
+    assert assessment.interferences[WEB].kind is kind
+
+
+@pytest.mark.slow
+@linux_only
+def test_the_other_pods_of_a_take_are_chaosds_own(tmp_path: Path) -> None:
+    kills = Kills(tmp_path, web(4, PROBED | PRE_STOP), f"{EVICT}, take: 2")
+    with kills.site, kills.daemon:
+        assert not kills.next().changes
+
+
+@pytest.mark.slow
+@linux_only
+def test_changes_are_noted_until_a_failover_is_over(tmp_path: Path) -> None:
+    """Without a Service, the sampler ends at once."""
+
+    def fill(cluster: Cluster) -> None:
+        notes = {elections.LEADER_LABEL: "role=primary", elections.FAILOVER: "30"}
+        scenarios.deployment(cluster, "shop", "web", 3, opt_in=True, pod_annotations=notes)
+
+    keys = f"{EVICT}, tolerance: 20s, member: leader, leader: {{labels: role=primary}}"
+    kills = Kills(tmp_path, fill, keys)
+    with kills.site as site, kills.daemon:
+        kills.attempt()
+        (intent,) = site.until(lambda: [it for it in site.intents() if it.shown.outage])
+        delete_sibling(site.cluster, intent)
+        (intent,) = site.until(lambda: [it for it in site.intents() if it.shown.failover])
+    assert assess_intent(intent).interferences[WEB].kind is ChangeKind.POD_DELETED
