@@ -1,7 +1,8 @@
-"""``chaosd forgive``: allow kills again after a workload failed one."""
+"""``chaosd forgive``: withdraw a workload's failures, and allow its kills again."""
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Annotated
 
 import typer
@@ -12,11 +13,14 @@ from chaosd.cli.names import resolve_workload
 from chaosd.cli.options import NameArgument, join_name
 from chaosd.cli.output import Failed, describe_error, note
 from chaosd.cli.session import Session, command, identify_user
+from chaosd.evidence.fleet.progress import Progress
+from chaosd.history.answer import newest_kills, read_known
+from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.spare import KnownFailures
-from chaosd.ledger.ledger import Ledger
+from chaosd.ledger.ledger import UNKNOWN, Ledger
 from chaosd.ledger.refusing_hosts import hosts_to_leave_alone, without_hosts
-from chaosd.ledger.rules import Refusal, note_forgiven
+from chaosd.ledger.rules import Refusal, note_forgiven, withdraw_failures
 from chaosd.ledger.rules import forgive as forgive_in_ledger
 from chaosd.ledger.witness_rules import forgive_loss, loss_reasons
 from chaosd.measure.front_door.search import find_hosts_of
@@ -34,6 +38,7 @@ WorkloadArgument = Annotated[
 def forgive(session: Session, workload: WorkloadArgument, after_kind: NameArgument = "") -> None:
     """Stop waiting for a workload that didn't recover, or stop sparing one that didn't survive.
 
+    Its failures leave the report, and it awaits a retest. Lost data stays listed.
     For one that didn't recover, the cooldown begins now. One that lost data is spared until then.
     A caller that stayed on frozen pods gets one more retest.
     If the workload's host answered 403 or 429 at the front door, chaosd calls it again.
@@ -42,13 +47,18 @@ def forgive(session: Session, workload: WorkloadArgument, after_kind: NameArgume
     session.connect_to_change()
     now = session.clock.stamp()
     by = identify_user()
+    withdraws = _has_failure_to_withdraw(session, name)
     changed = session.store.change(lambda ledger: forgive_in_ledger(ledger, name, by, now))
-    line = f"chaosd no longer waits for {name} to recover"
-    if effect := _describe_forgiving(session, name, changed):
-        changed = session.store.change(lambda ledger: note_forgiven(ledger, name, now))
-        line = effect
-    stored = session.store.read().ledger
     is_blocked = isinstance(changed, Refusal) and changed.reasons[0].code is not Code.GONE
+    lines = (
+        [] if isinstance(changed, Refusal) else [f"chaosd no longer waits for {name} to recover"]
+    )
+    effect = None if is_blocked else _describe_forgiving(session, name)
+    if effect or (withdraws and not is_blocked):
+        note_in_ledger = withdraw_failures if withdraws else note_forgiven
+        changed = session.store.change(lambda ledger: note_in_ledger(ledger, name, now))
+        lines = [effect] if effect else lines
+    stored = session.store.read().ledger
     hosts = [] if is_blocked else _forgive_hosts(session, stored, name)
     # Whoever forgives a host or another failure doesn't mean a loss that nobody has seen yet.
     means_loss = (isinstance(changed, Refusal) and not hosts) or loss_reasons(stored, name)
@@ -57,12 +67,34 @@ def forgive(session: Session, workload: WorkloadArgument, after_kind: NameArgume
         changed = session.store.change(
             lambda ledger: forgive_loss(note_counts(ledger, answers), name)
         )
-        line = f"chaosd no longer spares {name} for the data that it lost"
+        lines = [
+            f"chaosd no longer spares {name} for the data that it lost",
+            "a loss in a kill stays in the report until another kill confirms a fix",
+        ]
     if isinstance(changed, Refusal) and not hosts:
         raise Failed("; ".join(reason.detail for reason in changed.reasons))
-    lines = [] if isinstance(changed, Refusal) else [line]
+    if withdraws and not is_blocked:
+        lines.append(f"the failures of {name} are withdrawn from the report: it awaits a retest")
     lines += (f"chaosd may call {host} again" for host in hosts)
     session.print_change({"workload": name, "by": by, "at": now}, *lines)
+
+
+def _has_failure_to_withdraw(session: Session, workload: str) -> bool:
+    """Whether the report holds a failure against the workload that a person may withdraw."""
+    if workload.count("/") != 2:  # the report judges no nodes
+        return False
+    ledger = session.store.read().ledger
+    now = session.clock.now()
+    revision = UNKNOWN
+    with suppress(CallFailed):  # it only matters after a rollback to a setup that had failed
+        if members := read_workload(session.reads, WorkloadKey.parse(workload)):
+            revision = revision_of(members.workload)
+    kills = [*newest_kills(ledger).values()]
+    with suppress(CallFailed):  # `_describe_forgiving` tells the user
+        known = read_known(session.connection.history, ledger, now, session.zone)
+        kills = [kill for kill in known.all() if workload in kill.workloads]
+    progress = Progress.of_kills(workload, kills, now, revision, ledger.withdrawals(workload))
+    return progress.has_failure_to_withdraw
 
 
 def _forgive_hosts(session: Session, ledger: Ledger, workload: str) -> list[str]:
@@ -98,10 +130,8 @@ def _read_witness(session: Session, ledger: Ledger, workload: str) -> dict[str, 
     return answers
 
 
-def _describe_forgiving(session: Session, workload: str, changed: Ledger | Refusal) -> str | None:
+def _describe_forgiving(session: Session, workload: str) -> str | None:
     """Say what forgiving its earlier kills does after the first change; None if nothing."""
-    if isinstance(changed, Refusal) and changed.reasons[0].code is not Code.GONE:
-        return None
     ledger = session.store.read().ledger
     unspared = f"chaosd no longer spares {workload} from what it didn't survive"
     if workload in ledger.broken:

@@ -94,7 +94,8 @@ class Pages:
             return {"recent": None}
         now = self._api.now
         measuring = kills_being_measured(current.ledger, now)
-        recent = recently_killed(newest_kills(current.ledger).values(), now, measuring)
+        kills = newest_kills(current.ledger).values()
+        recent = recently_killed(kills, now, measuring, current.ledger.withdrawals)
         return {"recent": recent, "recent_summary": describe_recent(recent)}
 
     def _kill(self, request: Request) -> Response:

@@ -62,6 +62,7 @@ class TrackRecord:
             self._now,
             is_asked=is_asked,
             possible_proxy=candidate.possible_proxy,
+            withdrawals=self._past.withdrawals(str(candidate.workload)),
         )
 
     def note(self, candidate: Candidate) -> None:

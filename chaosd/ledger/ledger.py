@@ -710,6 +710,10 @@ class Ledger(Struct, frozen=True, rename="camel"):
             stamps += [step.settled_at or step.reserved_at for step in intent.steps]
         return max(filter(None, stamps), default=None)
 
+    def withdrawals(self, workload: str) -> tuple[int, ...]:
+        """Return when a person withdrew a workload's failures, in Unix seconds."""
+        return self.withdrawn.get(workload_hash(workload), ()) if self.withdrawn else ()
+
     def last_kill(self, workload: str, *, dry_run: bool) -> LastKill | None:
         """Return the last real kill of ``workload``, or its last dry run."""
         kills = self.last_dry_kills if dry_run else self.last_kills

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
+from functools import partial
 
 from chaosd.api_client.api import Api
 from chaosd.api_client.cluster import ClusterClient
@@ -16,6 +17,7 @@ from chaosd.kill.context import Context
 from chaosd.ledger.ledger import Halt, Ledger
 from chaosd.ledger.store import Document
 from chaosd.notify.cascades import RecentCascades
+from chaosd.notify.earlier_kills import EarlierKills
 from chaosd.notify.notifications import (
     HALTED,
     Message,
@@ -54,6 +56,7 @@ class Messenger:
         self._reads = ClusterClient(api)
         self._blockers = blockers
         self._cascades = RecentCascades(context.history)
+        self._earlier_kills = EarlierKills(context.history)
         self._witnesses = WitnessRoll(context)
         self._stored: Document | None = None
         self._sent: SentLog | None = None
@@ -99,6 +102,7 @@ class Messenger:
             page_url=configuration.page_url,
             namespace=self._namespace,
             witnesses=self._witnesses.roll,
+            earlier_kills=partial(self._earlier_kills.read, ledger),
         )
         pending = [
             (notification, self._owner(notification, configuration))

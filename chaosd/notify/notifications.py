@@ -6,7 +6,7 @@ never change: an upgrade would send everything again.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, time, timedelta
 from zoneinfo import ZoneInfo
 
@@ -19,11 +19,14 @@ from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.callers import suggest_caller_fix
 from chaosd.evidence.checks.service import has_probed_pods
 from chaosd.evidence.checks.table import check_types, checks_of_intent
-from chaosd.evidence.codes import CALLER_STAYS, NOT_SERVED
+from chaosd.evidence.codes import CALLER_STAYS, NOT_SERVED, WEAKNESSES, Retest
 from chaosd.evidence.completeness import has_deciding_measurement, may_outcome_change
+from chaosd.evidence.fleet.progress import Progress, Standing
+from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.stuck_callers import Stay, find_stays, summarize_freeze
 from chaosd.evidence.witness import witness_weaknesses
 from chaosd.evidence.wording.account import Account, tell, tell_intent, tell_loss
+from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import describe_victims, kind_of_failure, nouns
 from chaosd.history.links import kill_url, port_forward
 from chaosd.history.records import MAX_DOCUMENT_BYTES, Kill, pack, unpack, whole_record
@@ -58,6 +61,14 @@ _MAX_KEY_LENGTH = 1000
 """Longer than the key of any real workload."""
 _MAX_BUNDLE_LENGTH = 8000
 """Characters in one message. Without a bound, each failed delivery would make the next longer."""
+_ENDS_OF_WEAKNESS = {
+    Standing.FIXED: ("your fix works", "Your fix works. This time, {seen}."),
+    Standing.ABSENT: (
+        "weakness not seen again",
+        "This time, {seen}. But chaosd saw no fix, so the earlier weakness may come back.",
+    ),
+}
+"""The note for the title, and the text."""
 
 
 class Notification(Struct, frozen=True):
@@ -144,6 +155,7 @@ class Situation(Struct, frozen=True):
     ``cascades`` has the weaknesses of workloads that keep falling over with others. Without a
     ``page_url``, links to kills need a port forwarded from chaosd's ``namespace``.
     ``witnesses`` has the workloads whose witness was asked, with None if it answered.
+    ``earlier_kills`` is :meth:`chaosd.notify.earlier_kills.EarlierKills.read` for this ledger.
     """
 
     now: datetime
@@ -157,6 +169,19 @@ class Situation(Struct, frozen=True):
     page_url: str | None = None
     namespace: str = "chaosd"
     witnesses: Roll = {}
+    earlier_kills: Callable[[str, str], Sequence[Kill] | None] = lambda *_: ()
+
+    def judge(self, intent: Intent, workload: str) -> Progress | None:
+        """Judge a workload that the intent hit, as the report does; None if that has to wait."""
+        earlier = self.earlier_kills(intent.id, workload)
+        if earlier is None:
+            return None
+        intents = (
+            each for each in self.ledger.all_intents() if workload in (each.workload, *each.struck)
+        )
+        kills = {kill.id: kill for kill in (*earlier, *map(Kill.of, intents)) if kill}
+        withdrawals = self.ledger.withdrawals(workload)
+        return Progress.of_kills(workload, kills.values(), self.now, withdrawals=withdrawals)
 
 
 def pending_notifications(situation: Situation, sent: SentLog) -> Iterator[Notification]:
@@ -365,22 +390,67 @@ def _notify_serving(situation: Situation, sent: SentLog) -> Iterator[Notificatio
                 source = from_dependency(assessed.subject)
                 newest[workload, assessed.kind, source] = intent, kill, assessment
 
-    for (workload, kind, source), (intent, kill, assessment) in newest.items():
+    for (workload, *_), (intent, kill, assessment) in newest.items():
         assessed = assessment.workloads[workload]
-        # "mended" is part of a stored key.
-        failed_key = f"weakness {workload} {NOT_SERVED} {kind}{source}"
-        fixed_key = f"mended {workload} {NOT_SERVED} {kind}{source}"
-        is_news = assessed.failed != (failed_key in sent.notifications)
-        if not is_news or assessed.has_lost_data:  # a loss has its own message
-            continue
         if assessed.failed:
-            key, ends = failed_key, fixed_key
-            text = assessed.checks.main.first_aid(kill.victim) or ""
+            change = _find_new_failure(situation, sent, kill, assessed)
         else:
-            key, ends = fixed_key, failed_key
-            text = f"It had not survived an earlier {nouns(kind)[0]}{source}."
-        told = workload, tell(kill, workload, assessment=assessment)
-        yield replace(_about_kill(key, intent, situation.zone, text, told), ends=ends)
+            change = _find_pass_after_failure(situation, sent, intent, assessed)
+        if change and change.key not in sent.notifications:
+            told = workload, tell(kill, workload, assessment=assessment)
+            notification = _about_kill(change.key, intent, situation.zone, change.text, told)
+            yield replace(notification, ends=change.ends, note=change.note)
+
+
+class _Change(Struct, frozen=True):
+    """How a workload's result differs from what its owner was told. See :class:`Notification`."""
+
+    key: str
+    text: str
+    ends: str = ""
+    note: str | None = None
+
+
+def _serving_keys(assessed: WorkloadAssessment) -> tuple[str, str]:
+    """Return the keys for a failure, and for its end. "mended" is part of a stored key."""
+    test = f"{assessed.workload} {NOT_SERVED} {assessed.kind}{from_dependency(assessed.subject)}"
+    return f"weakness {test}", f"mended {test}"
+
+
+def _find_new_failure(
+    situation: Situation, sent: SentLog, kill: Kill, assessed: WorkloadAssessment
+) -> _Change | None:
+    """Report a failure once, and once more each time that it comes back after ``forgive``."""
+    key, fixed_key = _serving_keys(assessed)
+    withdrawn = max(situation.ledger.withdrawals(assessed.workload), default=0)
+    if assessed.has_lost_data or assessed.at.timestamp() < withdrawn:  # a loss has its own message
+        return None
+    if key in sent.notifications and sent.notifications[key].timestamp() < withdrawn:
+        key += f" after {withdrawn}"
+    return _Change(key, assessed.checks.main.first_aid(kill.victim) or "", ends=fixed_key)
+
+
+def _find_pass_after_failure(
+    situation: Situation, sent: SentLog, intent: Intent, assessed: WorkloadAssessment
+) -> _Change | None:
+    """Say what a pass means for a failure that the owner was told about."""
+    failed_key, fixed_key = _serving_keys(assessed)
+    told_at = sent.notifications.get(failed_key)
+    if told_at is None or not (progress := situation.judge(intent, assessed.workload)):
+        return None
+    standing = progress.standing_of_failure(assessed.kind, assessed.subject)
+    test = nouns(assessed.kind)[0] + from_dependency(assessed.subject)
+    text = f"It had not survived an earlier {test}."
+    if standing is Standing.INTERMITTENT:
+        text += (
+            " chaosd saw no fix in between, so it fails sometimes, and still needs a fix. If"
+            f" something else caused that failure, run: chaosd forgive {assessed.workload}"
+        )
+        return _Change(
+            f"sometimes {failed_key} {told_at.timestamp():.0f}", text, note="fails sometimes"
+        )
+    is_over = standing in (Standing.FIXED, Standing.ABSENT)
+    return _Change(fixed_key, text, ends=failed_key) if is_over else None
 
 
 def _notify_not_recovered(intent: Intent, situation: Situation) -> Iterator[Notification]:
@@ -434,19 +504,37 @@ def _notify_weaknesses(situation: Situation, sent: SentLog) -> Iterator[Notifica
         weakness_prefix = f"weakness {workload} "
         fixed_prefix = f"mended {workload} "
         assessed = assess_intent(intent).workloads.get(workload)
+        withdrawn = max(situation.ledger.withdrawals(workload), default=0)
+        is_withdrawn = assessed and assessed.has_own_failure and assessed.at.timestamp() < withdrawn
         for weakness in assessed.stored_weaknesses if assessed else intent.shown.weaknesses:
-            if weakness_prefix + weakness.key in sent.notifications:
+            if is_withdrawn or weakness_prefix + weakness.key in sent.notifications:
                 continue
             text = f"It showed that {weakness.said}."
             text += f"\n\nSuggested fix:\n\n{weakness.remedy}" if weakness.remedy else ""
             found = _about_kill(weakness_prefix + weakness.key, intent, situation.zone, text)
             note = None if assessed and assessed.failed else "weakness found"
             yield replace(found, ends=fixed_prefix + weakness.key, note=note)
-        for code, seen in intent.shown.passed.items():
-            if weakness_prefix + code in sent.notifications:
-                text = f"Your fix works. This time, {seen}."
-                fixed = _about_kill(fixed_prefix + code, intent, situation.zone, text)
-                yield replace(fixed, ends=weakness_prefix + code, note="your fix works")
+        for key, seen in _list_retested(intent, assessed).items():
+            if weakness_prefix + key not in sent.notifications:
+                continue
+            progress = situation.judge(intent, workload)
+            if progress and (end := _ENDS_OF_WEAKNESS.get(progress.standing_of_weakness(key))):
+                note, text = end
+                gone = _about_kill(
+                    fixed_prefix + key, intent, situation.zone, text.format(seen=seen)
+                )
+                yield replace(gone, ends=weakness_prefix + key, note=note)
+
+
+def _list_retested(intent: Intent, assessed: WorkloadAssessment | None) -> Mapping[str, str]:
+    """List the keys of the weaknesses that a kill may have cleared, each with what it saw."""
+    retested = dict(intent.shown.passed)
+    for row in WEAKNESSES.values():
+        if row.ruled_out_with and row.ruled_out_with in retested:
+            retested[row.code] = retested[row.ruled_out_with]
+        elif row.retest is Retest.PASSES and assessed and assessed.outcome is Outcome.SURVIVED:
+            retested.setdefault(row.code, "it survived")
+    return retested
 
 
 def _weakness_source(intent: Intent) -> tuple[str, type[Check], str | None]:

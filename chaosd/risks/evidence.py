@@ -61,6 +61,7 @@ def read_evidence(
         failing_checks=recent_errors(ledger.failing_checks, now),
         profiles=services.profiles,
         statuses=night.statuses,
+        withdrawals=ledger.withdrawals,
     )
     del night  # it names most workloads once for each rule
     evidence = judge_workloads(

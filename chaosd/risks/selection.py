@@ -8,7 +8,6 @@ from datetime import datetime
 from chaosd.api_client import resources
 from chaosd.calls import CallFailed
 from chaosd.config.model import BudgetMode, Configuration, Policy, TargetKind
-from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.obstacles import Spared
 from chaosd.evidence.fleet.rounds import Round
@@ -162,8 +161,7 @@ class Selection:
     def _is_in_queue(self, service: Judgement, policy: Policy) -> bool:
         if service.workload not in self._taken[policy.name] or service.is_witness:
             return False
-        statuses = (service.status_for(FailureKind(kind)) for kind in policy.after)
-        return all(status is FailureKindStatus.SURVIVED for status in statuses)
+        return all(service.has_passed(FailureKind(kind)) for kind in policy.after)
 
 
 def _first_steps(policies: Sequence[Policy]) -> set[str]:

@@ -84,6 +84,11 @@ def test_forgiving_a_workload_that_recovered_and_did_not_survive(shop: Shop) -> 
     answer = shop.say("forgive", WEB)
     assert (answer.code, [*shop.ledger().forgiven]) == (0, [workload_hash(WEB)])
     assert "no longer spares" in answer.out
+    assert "1 awaits a retest" in shop.say("report").out
+    # An older chaosd withdrew nothing, so there is still something to do after it.
+    shop.write(Ledger(outcomes={kill.id: kill}, forgiven=shop.ledger().forgiven))
+    assert "1 needs a fix" in shop.say("report").out
+    assert "withdrawn from the report" in shop.say("forgive", WEB).out
     assert shop.say("forgive", WEB).code == 1
 
 

@@ -9,7 +9,7 @@ from chaosd.evidence.selection.past_kills import PastKill, PastKills
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.track_record import TrackRecord
 from chaosd.ledger.failure_kind import FailureKind
-from chaosd.ledger.ledger import Revision
+from chaosd.ledger.ledger import Ledger, Revision
 from chaosd.victims.target import Candidate
 from tests.support.scenes.scene import START, policy
 
@@ -28,6 +28,7 @@ class Fleet:
         self.weak = set(weak)
         self.now = START
         self.kills = []
+        self.ledger = Ledger()
         self.policies = []
         self.charts = {}
         self.created = {}
@@ -53,7 +54,8 @@ class Fleet:
         )
 
     def first(self):
-        record = TrackRecord(POLICY, PastKills(self.kills), self.now, {}, self.policies)
+        past = PastKills(self.kills, self.ledger.withdrawals)
+        record = TrackRecord(POLICY, past, self.now, {}, self.policies)
         candidates = [*map(self._candidate, self.names)]
         for candidate in candidates:
             record.note(candidate)

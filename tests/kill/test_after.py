@@ -12,6 +12,7 @@ from chaosd.daemon.explain import explain
 from chaosd.daemon.preflight import Preflight
 from chaosd.k8s.owner_keys import ACTIONS
 from chaosd.ledger.ledger import Verdict
+from chaosd.ledger.rules import note_forgiven, withdraw_failures
 from chaosd.reasons import Code
 from tests.support import scenarios
 from tests.support.intents import WEB
@@ -67,7 +68,7 @@ def why_it_waits(scene, process, name="crash"):
         "survived": (("survived",), None),
         "failed": (("failed",), "did not survive its last eviction"),
         "failed later": (("survived", "failed"), "did not survive its last eviction"),
-        "survived later": (("failed", "survived"), None),
+        "survived later": (("failed", "survived"), "it fails sometimes"),
         "not measured": (("survived", "unmeasured"), "was not measured"),
         "recovered": (("recovered",), "can list crash in the workload's chaosd.io/actions"),
     },
@@ -198,3 +199,15 @@ def test_the_log_of_the_start_needs_no_permission_for_the_history():
     Preflight(process.connection, process.context).step()
     *_, freeze = (line for line in process.tape.lines if "Candidates now" in line)
     assert "0 of 1 workload; excluded: unreadable 1." in freeze
+
+
+@pytest.mark.parametrize("forgive", [withdraw_failures, note_forgiven], ids=["today", "older"])
+def test_only_a_withdrawal_lets_a_new_pass_count(forgive):
+    scene, process = started()
+    kill(scene, process, "web", "failed")
+    kill(scene, process, "web", "survived")
+    scene.store().change(lambda ledger: forgive(ledger, WEB, scene.now()))
+    assert why_it_waits(scene, process)
+    scene.run(10)
+    kill(scene, process, "web", "survived")
+    assert (why_it_waits(scene, process) is None) == (forgive is withdraw_failures)

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from chaosd.config.model import Action
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.history.records import pack, unpack
-from chaosd.ledger.ledger import Halt, Intent, Ledger, Result, Verdict
+from chaosd.ledger.ledger import Halt, Intent, Ledger, Result, Revision, Verdict
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.notify.notifications import SentLog, Situation, compose_messages, pending_notifications
 from chaosd.notify.send import PLATFORM
@@ -177,14 +177,17 @@ def test_a_bundle_keeps_two_kills_with_the_same_headline_apart() -> None:
 def test_a_working_fix_is_notified() -> None:
     """Is told once, if a later kill measured it, and so is the weakness if it comes back."""
     reported, heard = SentLog(), list[str]()
+    kills = []
     drops, fine = Shown((DROPS,)), Shown(passed={DROPS.code: "it accepted them for 11 s"})
     blind = Shown(passed={"ignoresSigterm": "it ended within 2 s"}, blind="a proxy")
     for hour, shown in enumerate([drops, drops, Shown(), blind, fine, fine, drops, fine]):
-        item = kill(NOW + hour * HOUR, shown=shown)
-        sent, reported = tell(Situation(item.reserved_at + HOUR / 2, remembered(item)), reported)
+        item = kill(NOW + hour * HOUR, shown=shown, revision=Revision(str(hour // 4), "setup"))
+        kills.append(item)
+        sent, reported = tell(Situation(item.reserved_at + HOUR / 2, remembered(*kills)), reported)
         heard += [f"{hour}: {message.title.partition('  ')[2]}" for message in sent]
+    lucky = f"{EVICTION} (weakness not seen again)"
     weak, fixed = f"{EVICTION} (weakness found)", f"{EVICTION} (your fix works)"
-    assert heard == [f"0: {weak}", f"4: {fixed}", f"6: {weak}", f"7: {fixed}"]
+    assert heard == [f"0: {weak}", f"4: {fixed}", f"6: {weak}", f"7: {lucky}"]
 
 
 @pytest.mark.parametrize("verdict", [None, Verdict.INCONCLUSIVE])

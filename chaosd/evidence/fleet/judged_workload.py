@@ -46,6 +46,7 @@ class Judgement(Struct, frozen=True, rename="camel"):
     ``to_fix`` has the causes of ``weaknesses``, without the ``risks`` from the nightly scan.
     ``to_retest`` has those from before a change. ``status_changes`` is its past, oldest first.
     ``stuck_callers`` are the workloads that stay on its frozen pods. That fix is theirs.
+    ``withdrawn`` has the kinds whose last failure a person has forgiven. Their counts stay.
     """
 
     workload: str
@@ -75,6 +76,7 @@ class Judgement(Struct, frozen=True, rename="camel"):
     spared: Spared | None = None
     status_changes: tuple[StatusChange, ...] = ()
     stuck_callers: tuple[str, ...] = ()
+    withdrawn: tuple[FailureKind, ...] = ()
 
     @property
     def is_service(self) -> bool:
@@ -123,6 +125,23 @@ class Judgement(Struct, frozen=True, rename="camel"):
         if facts_of(kind.action).hangs and (self.stuck_callers or CALLER_STAYS in awaited):
             return False
         return not is_open and any(fix.action == kind for fix in self.fixed)
+
+    def note_on_failures(self, kind: FailureKind) -> str | None:
+        """Say briefly what has become of its failures of this kind, beside their count."""
+        if failures := [each for each in self.to_fix if each.has_failed and each.action == kind]:
+            return "fails sometimes" if all(each.fails_sometimes for each in failures) else None
+        if any(each.is_withdrawn and each.action == kind for each in self.to_retest):
+            return "forgiven, awaits a retest"
+        if self.is_fixed_since(kind):
+            return "fixed since"
+        return "forgiven" if kind in self.withdrawn else None
+
+    def has_passed(self, kind: FailureKind) -> bool:
+        """Whether it has survived this kind, and no failure of it awaits a fix or a retest."""
+        tally = self.tally(kind)
+        pending = (*self.to_fix, *(each for each in self.to_retest if each.is_withdrawn))
+        has_failure = any(each.has_failed and each.action == kind for each in pending)
+        return bool(tally and tally.survived) and not has_failure
 
     def tally(self, kind: FailureKind) -> Tally | None:
         """Its counts for a kind of failure, if any kill of that kind counts."""

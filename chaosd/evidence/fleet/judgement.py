@@ -38,7 +38,7 @@ from chaosd.history.revision import releases_since
 from chaosd.k8s.meta import LONG_AGO, WorkloadKey
 from chaosd.k8s.owner_keys import WITNESS_FOR
 from chaosd.ledger.failure_kind import FailureKind
-from chaosd.ledger.ledger import UNKNOWN, Revision
+from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.ledger.shown import Weakness
 from chaosd.text import listed, several
 
@@ -222,6 +222,7 @@ class Running(Struct, frozen=True):
     failing_checks: Mapping[str, str] = {}
     profiles: Mapping[str, Profile] = {}
     statuses: StatusLog = StatusLog()
+    withdrawals: Callable[[str], Sequence[int]] = Ledger().withdrawals
 
     def may_have(self, workload: str) -> bool:
         """Whether a killed workload that isn't in ``workloads`` may still be running here."""
@@ -338,7 +339,7 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _P
     newest = max(conclusive, key=lambda assessment: assessment.at, default=None)
     typical, slowest = recovery_times(counted)
     last = datetime.fromtimestamp(older_kills.last, UTC) if older_kills else None
-    progress = Progress(assessments, revision)
+    progress = Progress(assessments, revision, running.withdrawals(workload))
     status = ServiceStatus.NEEDS_FIX if cascades else progress.status
     of_cascades = (ToFix(weakness.code, remedy=weakness.remedy) for weakness in cascades)
     expired = past.expired.get(workload, last)
@@ -368,6 +369,7 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _P
         to_fix=(*progress.to_fix, *of_cascades),
         to_retest=progress.to_retest,
         fixed=progress.fixed,
+        withdrawn=tuple(sorted(progress.withdrawn_kinds)),
         risks=len(risks),
         unjudged=None if cascades else progress.unjudged,
         spared=_why_spared(profile, newest, has_failing_check=workload in running.failing_checks),

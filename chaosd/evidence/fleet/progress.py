@@ -1,31 +1,30 @@
-"""Follows one workload through its kills: what they found, and which fixes they confirmed. Pure."""
+"""Follows one workload through its kills: what they found, and which fixes they confirmed. Pure.
+
+This is the one judgement across kills. The report, ``after``, messages and the pages all ask it.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
-from datetime import datetime
-from enum import StrEnum
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from datetime import UTC, datetime
+from enum import Enum, StrEnum, auto
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from chaosd.evidence.codes import (
-    BALANCER_LAGS,
-    NOT_SERVED,
-    READY_TOO_EARLY,
-    Explains,
-    WeaknessFacts,
-    facts_of_weakness,
-)
-from chaosd.evidence.coverage import Blind
+from chaosd.evidence.codes import BALANCER_LAGS, NOT_SERVED, Explains, facts_of_weakness
+from chaosd.evidence.fleet.finding import Finding
 from chaosd.evidence.fleet.obstacles import Unjudged, why_unjudged
+from chaosd.evidence.fleet.recent_assessments import RecentAssessments
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.workload_assessment import WorkloadAssessment, by_setup
-from chaosd.history.revision import has_new_setup, has_same_setup, releases_since
+from chaosd.history.records import Kill
+from chaosd.history.revision import has_same_setup
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
-from chaosd.ledger.shown import MAX_UNCHECKED, Method, Served, Weakness
+from chaosd.ledger.shown import Weakness
 
-_CAN_HIDE_A_FAILURE = frozenset({Blind.DATA, Blind.CALLERS, Blind.REQUESTS, Blind.RECONNECTING})
+FAILS_SOMETIMES = "It fails sometimes: a later kill passed, but chaosd saw no fix in between"
 
 
 class ServiceStatus(StrEnum):
@@ -33,13 +32,32 @@ class ServiceStatus(StrEnum):
 
     NEEDS_FIX = "needsFix"
     CHANGED = "changed"
-    """Its setup has changed since a finding, and no kill has confirmed a fix yet."""
+    """It awaits a retest: its setup has changed since a finding, or a person withdrew a failure."""
     PASSED = "passed"
     UNJUDGED = "unjudged"
     """It recovered, but no kill could show that it survives."""
     UNTESTED = "untested"
     FORGOTTEN = "forgotten"
     """Only of past weeks: the kills that counted then are now too old to be known."""
+
+
+class Standing(Enum):
+    """What has become of a finding, worst first."""
+
+    OPEN = auto()
+    INTERMITTENT = auto()
+    """It fails sometimes: a pass followed, but not the change that a fix needs."""
+    WITHDRAWN = auto()
+    """A person has forgiven it, and no kill has repeated the test since."""
+    UNCONFIRMED = auto()
+    """The setup has changed, and no kill has confirmed a fix."""
+    FIXED = auto()
+    ABSENT = auto()
+    """It is not on record, or has gone without a fix."""
+
+    @property
+    def needs_fix(self) -> bool:
+        return self in (Standing.OPEN, Standing.INTERMITTENT)
 
 
 class StatusChange(Struct, frozen=True, gc=False):
@@ -54,7 +72,8 @@ class ToFix(Struct, frozen=True, rename="camel"):
 
     ``action`` is the kind of failure that last showed it; None if another workload was killed.
     ``backend`` is the workload on whose frozen pod it stayed. ``has_failed``: the workload, or that
-    backend, did not survive a kill that showed it.
+    backend, did not survive a kill that showed it. ``fails_sometimes``: it has also passed that
+    test since, without a fix. ``is_withdrawn``: a person has forgiven it.
     """
 
     code: str
@@ -62,6 +81,8 @@ class ToFix(Struct, frozen=True, rename="camel"):
     has_failed: bool = False
     remedy: str | None = None
     backend: str | None = None
+    fails_sometimes: bool = False
+    is_withdrawn: bool = False
 
     @property
     def cause(self) -> tuple[str, FailureKind | None]:
@@ -79,119 +100,25 @@ class Fixed(Struct, frozen=True):
     caller: str | None = None
 
 
-class _Finding(Struct, frozen=True):
-    """A ``weakness`` that a kill showed of a workload, or else the workload's failure."""
-
-    assessment: WorkloadAssessment
-    weakness: Weakness | None = None
-
-    @property
-    def code(self) -> str:
-        return self.weakness.code if self.weakness else self.assessment.failure_code
-
-    @property
-    def facts(self) -> WeaknessFacts:
-        return facts_of_weakness(self.code)
-
-    @property
-    def key(self) -> object:
-        """The finding's identity. A newer finding with the same key replaces it."""
-        return self.weakness.key if self.weakness else (self.sort, self.explained_by)
-
-    @property
-    def sort(self) -> object:
-        return self.assessment.kind, self.code, self.assessment.subject
-
-    @property
-    def remedy(self) -> str:
-        weaknesses = [self.weakness] if self.weakness else self.assessment.failures
-        return next((each.remedy for each in weaknesses if each.code == self.code), "")
-
-    @property
-    def explained_by(self) -> frozenset[str]:
-        """The weaknesses of the same kill that can explain why callers failed."""
-        if self.weakness or self.code != NOT_SERVED:
-            return frozenset()
-        rows = (facts_of_weakness(weakness.code) for weakness in self.assessment.stored_weaknesses)
-        return frozenset(row.code for row in rows if row.explains is not Explains.NOTHING)
-
-    def is_absent_from(self, later: WorkloadAssessment) -> bool:
-        """Whether a later kill looked for it, and didn't find it."""
-        needs_path = (
-            self.code == READY_TOO_EARLY and self.assessment.checks.result.method is Method.PATH
-        )
-        if needs_path and later.checks.result.method is not Method.PATH:
-            return False
-        is_seen_at_port = self.code == NOT_SERVED or self.facts.explains is not Explains.NOTHING
-        if is_seen_at_port and not _is_at_same_port(self.assessment, later):
-            return False
-        if self.facts.is_at_front_door and _route_of(self.assessment) != _route_of(later):
-            door = later.shown.front_door
-            if door is None or door.other:  # the balancer that failed may still be there
-                return False
-        if self.weakness:
-            return later.rules_out(self.weakness, self.assessment)
-        is_repeat = (later.kind, later.subject) == (self.assessment.kind, self.assessment.subject)
-        has_served = later.is_callers_fault and later.checks.main.result.served is Served.YES
-        return is_repeat and (later.outcome.has_passed or has_served) and not later.has_failed_probe
-
-    def has_lost_its_causes(self, later: WorkloadAssessment) -> bool:
-        """Whether weaknesses explain this failure, and a later kill has ruled out all of them."""
-        codes = self.explained_by
-        causes = (cause for cause in self.assessment.stored_weaknesses if cause.code in codes)
-        return bool(codes) and all(later.rules_out(cause, self.assessment) for cause in causes)
-
-    def is_ruled_out_by(self, later: WorkloadAssessment) -> bool:
-        """Whether a later kill confirms that the finding is fixed.
-
-        Removing the witness, the path or the Service that showed something is no fix.
-        """
-        if not (later.outcome.is_conclusive and self.is_absent_from(later)):
-            return False
-        earlier = self.assessment
-        if self.weakness:
-            return True
-        if earlier.witness_failures:
-            witnessed = later.witnessed
-            return witnessed is not None and (witnessed.lost == 0 or not earlier.has_lost_data)
-        if earlier.stayed_down:
-            return True
-        if later.measurement.served is Served.NO_SERVICE:
-            return False
-        was_blind = _blind_spots(earlier)
-        return Blind.CALLERS in was_blind or _blind_spots(later) <= was_blind
-
-
-def _is_at_same_port(earlier: WorkloadAssessment, later: WorkloadAssessment) -> bool:
-    """Whether two kills count as checks of the same Service port.
-
-    A port may have been renamed. A kill that sent nothing names none.
-    """
-    then, now = earlier.checks.result, later.checks.result
-    if not (then.port and now.port):
-        return True
-    has_same_others = set(then.unchecked) == set(now.unchecked)
-    is_renamed = has_same_others and len(now.unchecked) < MAX_UNCHECKED
-    return then.service == now.service and (then.port == now.port or is_renamed)
-
-
-def _route_of(assessment: WorkloadAssessment) -> str | None:
-    return assessment.shown.front_door.route if assessment.shown.front_door else None
-
-
-def _blind_spots(assessment: WorkloadAssessment) -> frozenset[Blind]:
-    return _CAN_HIDE_A_FAILURE.intersection(spot.code for spot in assessment.coverage.blind_spots)
-
-
 class Progress:
-    """Tracks a workload's findings and fixes, from its assessments and its present setup."""
+    """Tracks a workload's findings and fixes, from its assessments and its present setup.
+
+    ``withdrawals`` are the times at which a person withdrew its failures, in Unix seconds.
+    """
 
     def __init__(
-        self, assessments: Iterable[WorkloadAssessment], setup: Revision = UNKNOWN
+        self,
+        assessments: Iterable[WorkloadAssessment],
+        setup: Revision = UNKNOWN,
+        withdrawals: Iterable[int] = (),
     ) -> None:
-        self._open: dict[object, _Finding] = {}
-        self._unconfirmed: dict[object, _Finding] = {}
-        self._confirmed: dict[object, tuple[_Finding, WorkloadAssessment]] = {}
+        self._withdrawals = sorted(withdrawals)  # those that are still to come
+        self._withdrawn: dict[object, Finding] = {}
+        self.withdrawn_kinds: set[FailureKind] = set()
+        """The kinds whose last failure was withdrawn, whether or not a pass has followed."""
+        self._open: dict[object, Finding] = {}
+        self._unconfirmed: dict[object, Finding] = {}
+        self._confirmed: dict[object, tuple[Finding, WorkloadAssessment]] = {}
         self._unknown: dict[str, str] = {}
         self._best = ServiceStatus.UNTESTED
         self._newest: WorkloadAssessment | None = None
@@ -200,13 +127,61 @@ class Progress:
         for each_setup, of_setup in reversed([*by_setup(assessments, setup)]):
             self._begin(each_setup)
             for assessment in reversed(of_setup):
+                while self._withdrawals and self._withdrawals[0] <= assessment.at.timestamp():
+                    self._withdraw()
                 self._add(assessment)
+        while self._withdrawals:
+            self._withdraw()
+
+    @classmethod
+    def of_kills(
+        cls,
+        workload: str,
+        kills: Iterable[Kill],
+        now: datetime,
+        setup: Revision = UNKNOWN,
+        withdrawals: Iterable[int] = (),
+    ) -> Progress:
+        """Follow one workload through those of the kills that hit it, and still count."""
+        assessments = RecentAssessments((kill for kill in kills if workload in kill.workloads), now)
+        return cls(assessments[workload] if workload in assessments else (), setup, withdrawals)  # noqa: SIM401
+
+    def standing_of_failure(self, kind: FailureKind, subject: str | None = None) -> Standing:
+        """Judge its failures of one kind. Without a ``subject``, any dependency counts."""
+        return self._worst_standing(
+            lambda finding: (
+                finding.weakness is None
+                and finding.assessment.kind is kind
+                and subject in (None, finding.assessment.subject)
+            )
+        )
+
+    def standing_of_weakness(self, key: str) -> Standing:
+        """Judge the weakness with this ``Weakness.key``."""
+        return self._worst_standing(lambda finding: finding.key == key)
+
+    def _worst_standing(self, is_meant: Callable[[Finding], bool]) -> Standing:
+        findings: dict[Standing, Iterable[Finding]] = {
+            Standing.OPEN: (each for each in self._open.values() if not each.is_intermittent),
+            Standing.INTERMITTENT: self._open.values(),
+            Standing.WITHDRAWN: self._withdrawn.values(),
+            Standing.UNCONFIRMED: self._unconfirmed.values(),
+            Standing.FIXED: (finding for finding, _ in self._confirmed.values()),
+        }
+        return next(
+            (each for each in findings if any(map(is_meant, findings[each]))), Standing.ABSENT
+        )
+
+    @property
+    def has_failure_to_withdraw(self) -> bool:
+        """Whether ``chaosd forgive`` would change the report."""
+        return any(each.may_be_withdrawn for each in (self._open | self._unconfirmed).values())
 
     @property
     def status(self) -> ServiceStatus:
         if self._open:
             return ServiceStatus.NEEDS_FIX
-        return ServiceStatus.CHANGED if self._unconfirmed else self._best
+        return ServiceStatus.CHANGED if self._unconfirmed or self._withdrawn else self._best
 
     @property
     def unjudged(self) -> Unjudged | None:
@@ -228,12 +203,28 @@ class Progress:
             if has_same_setup(finding.assessment.revision, setup):
                 self._open[key] = self._unconfirmed.pop(key)
 
+    def _withdraw(self) -> None:
+        """Apply the next withdrawal to the failures, and to the weaknesses of those kills."""
+        at = datetime.fromtimestamp(self._withdrawals.pop(0), UTC)
+        for findings in (self._open, self._unconfirmed):
+            for key, finding in [*findings.items()]:
+                if finding.may_be_withdrawn:
+                    self._withdrawn[key] = replace(findings.pop(key), is_intermittent=False)
+                    self.withdrawn_kinds.add(finding.assessment.kind)
+        if self.changes and self.changes[-1].status is not self.status:
+            self.changes.append(StatusChange(at, self.status))
+
     def _add(self, assessment: WorkloadAssessment) -> None:
+        if assessment.is_forgiven and self._withdrawals and not assessment.has_lost_data:
+            # Forgiving has replaced its verdict, but until then it had not recovered.
+            assessment = replace(assessment, outcome=Outcome.FAILED, stayed_down=True)
+        self._retest_withdrawn(assessment)
         self._retest_old_setups(assessment)
         self._retest_this_setup(assessment)
-        findings = [_Finding(assessment, weakness) for weakness in assessment.stored_weaknesses]
+        findings = [Finding(assessment, weakness) for weakness in assessment.stored_weaknesses]
         if assessment.has_own_failure:
-            findings.append(_Finding(assessment))
+            findings.append(Finding(assessment))
+            self.withdrawn_kinds.discard(assessment.kind)
         if any(finding.facts.is_at_front_door for finding in findings):
             self._forget_balancer()
         elif BALANCER_LAGS in self._open:
@@ -247,6 +238,7 @@ class Progress:
         for finding in findings:
             self._open[finding.key] = finding
             self._unconfirmed.pop(finding.key, None)
+            self._withdrawn.pop(finding.key, None)
             self._confirmed.pop(finding.key, None)
             self._confirmed.pop((finding.sort, frozenset()), None)
         self._unknown |= assessment.shown.unknown
@@ -269,6 +261,15 @@ class Progress:
                 if all(facts_of_weakness(code).is_at_front_door for code in codes):
                     del findings[key]
 
+    def _retest_withdrawn(self, assessment: WorkloadAssessment) -> None:
+        """Let a clear retest replace withdrawn findings. Only after a change has it fixed them."""
+        has_passed = assessment.outcome.has_passed and not assessment.has_failed_probe
+        for key, finding in [*self._withdrawn.items()]:
+            if finding.is_fixed_in(assessment):
+                self._confirmed[key] = self._withdrawn.pop(key), assessment
+            elif finding.is_repeated_by(assessment) and (has_passed or assessment.failed):
+                del self._withdrawn[key]
+
     def _retest_old_setups(self, assessment: WorkloadAssessment) -> None:
         for key, finding in [*self._unconfirmed.items()]:
             if finding.is_ruled_out_by(assessment):
@@ -277,21 +278,19 @@ class Progress:
     def _retest_this_setup(self, assessment: WorkloadAssessment) -> None:
         """Close the open findings that this kill shows to be gone, and record confirmed fixes.
 
-        A survival alone ends no failure, since the same setup can fail one kill in two.
+        A survival alone ends no failure, since the same setup can fail one kill in two. The
+        weaknesses that explain such a failure stay too, because they have its fix.
         """
         for code in assessment.shown.passed:
             self._unknown.pop(code, None)
+        causes = {code for finding in self._open.values() for code in finding.explained_by}
         for key, finding in [*self._open.items()]:
-            is_changed = _may_differ(finding.assessment.revision, assessment.revision)
-            is_fixed = is_changed and finding.is_ruled_out_by(assessment)
-            if finding.weakness:
-                is_gone = finding.is_absent_from(assessment)
-            else:
-                is_gone = is_fixed and finding.has_lost_its_causes(assessment)
-            if is_gone:
+            if finding.is_fixed_in(assessment):
+                self._confirmed[key] = self._open.pop(key), assessment
+            elif finding.weakness is None and finding.is_ruled_out_by(assessment):
+                self._open[key] = replace(finding, is_intermittent=True)
+            elif finding.weakness and key not in causes and finding.is_absent_from(assessment):
                 del self._open[key]
-            if is_gone and is_fixed:
-                self._confirmed[key] = finding, assessment
 
     def weaknesses(self, zone: str) -> Iterator[Weakness]:
         """Yield lost data, the other failures from the newest on, and then the weaknesses."""
@@ -300,11 +299,13 @@ class Progress:
             key=lambda finding: (finding.assessment.has_lost_data, finding.assessment.at),
             reverse=True,
         )
-        newest: dict[object, _Finding] = {}
+        newest: dict[object, Finding] = {}
         for finding in failures:
             newest.setdefault(finding.sort, finding)
         for finding in newest.values():
             seen = f"it {finding.assessment.failure(zone)}"
+            if finding.is_intermittent:
+                seen += f". {FAILS_SOMETIMES}"
             yield Weakness(finding.code, seen, finding.remedy, finding.assessment.subject)
         yield from (finding.weakness for finding in self._open.values() if finding.weakness)
 
@@ -319,8 +320,9 @@ class Progress:
 
     @property
     def to_retest(self) -> tuple[ToFix, ...]:
-        """What an earlier setup showed, and no kill has found or ruled out since."""
-        return _list_causes(self._unconfirmed)
+        """What an earlier setup showed or a person withdrew, and no kill has retested since."""
+        withdrawn = (replace(each, is_withdrawn=True) for each in _list_causes(self._withdrawn))
+        return *_list_causes(self._unconfirmed), *withdrawn
 
     @property
     def fixed(self) -> tuple[Fixed, ...]:
@@ -335,26 +337,23 @@ class Progress:
         )
 
 
-def _may_differ(then: Revision, now: Revision) -> bool:
-    """Whether the setup or the release may have changed between two revisions.
-
-    A weakness that goes away in the same release was not fixed, only not seen.
-    """
-    if UNKNOWN in (then, now):  # a custom kind
-        return True
-    return has_new_setup(then, now) or bool(releases_since(then.release, now.release))
-
-
-def _list_causes(findings: Mapping[object, _Finding]) -> tuple[ToFix, ...]:
+def _list_causes(findings: Mapping[object, Finding]) -> tuple[ToFix, ...]:
     if not findings:
         return ()  # as for most of a fleet
     with_failure = {key for finding in findings.values() for key in finding.explained_by}
+    intermittent = {
+        cause
+        for key, finding in findings.items()
+        if finding.is_intermittent
+        for cause in (key, *finding.explained_by)
+    }
     causes = (
         ToFix(
             code=finding.code,
             action=finding.assessment.kind,
             has_failed=finding.weakness is None or key in with_failure,
             remedy=finding.remedy or None,
+            fails_sometimes=key in intermittent,
         )
         for key, finding in findings.items()
         if findings.keys().isdisjoint(finding.explained_by)

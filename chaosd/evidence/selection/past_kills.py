@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+import zlib
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
 
+import msgspec
 from msgspec import Struct
 
 from chaosd.evidence.assessment import assess, assess_intent
@@ -15,8 +17,12 @@ from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Intent, Ledger, Revision, Verdict
+from chaosd.ledger.packing import to_json
 from chaosd.ledger.proxied import Proxied
 from chaosd.ledger.shown import Method
+
+# Created at import: msgspec may crash if two threads decode a type for the first time at once.
+_DECODER = msgspec.json.Decoder(Kill)
 
 
 class PastKill(Struct, frozen=True, gc=False):
@@ -39,6 +45,15 @@ class PastKill(Struct, frozen=True, gc=False):
     passed_by: Method | None = None
     """The method of its Service check, if it has survived by that alone, maybe through a proxy."""
     is_unproxied: bool = False
+    allows_harsher: bool = False
+    """Whether it meets a policy's ``after``, judged alone."""
+    record: bytes | None = None
+    """The compressed kill. Only the few workloads with a failure and a later pass need it."""
+
+
+def records_of(kills: Iterable[PastKill]) -> Iterator[Kill]:
+    """Unpack the whole records of these attempts, as far as they have one."""
+    return (_DECODER.decode(zlib.decompress(kill.record)) for kill in kills if kill.record)
 
 
 def doubts_from(kills: Iterable[PastKill]) -> ProxyDoubts:
@@ -52,6 +67,7 @@ def summarize_kill(kill: Kill) -> Iterator[PastKill]:
     The workload that a kill was aimed at has had its turn, whatever came of it.
     """
     assessment = assess(kill)
+    record = zlib.compress(to_json(kill))
     aimed = FailureKind(kill.planned or kill.action)
     if kill.workload not in assessment.workloads:
         yield PastKill(kill.id, kill.workload, aimed, kill.at, kill.policy, kill.revision)
@@ -75,6 +91,8 @@ def summarize_kill(kill: Kill) -> Iterator[PastKill]:
             proxied=proxy_of(assessed),
             passed_by=method_of_pass(assessed),
             is_unproxied=assessed.checks.main.result.is_unproxied,
+            allows_harsher=assessed.allows_harsher,
+            record=record,
         )
 
 
@@ -101,7 +119,11 @@ def _summarize_intent(intent: Intent) -> Iterable[PastKill]:
 class PastKills:
     """The attempts of the history and of the ledger, by workload."""
 
-    def __init__(self, kills: Iterable[PastKill]) -> None:
+    def __init__(
+        self, kills: Iterable[PastKill], withdrawals: Callable[[str], Sequence[int]] = lambda _: ()
+    ) -> None:
+        self.withdrawals = withdrawals
+        """When a person withdrew a workload's failures, in Unix seconds."""
         self.all = sorted(kills, key=lambda kill: kill.at)
         """Oldest first."""
         self._by_workload: dict[str, list[PastKill]] = {}
@@ -119,7 +141,8 @@ class PastKills:
             if not (intent.is_abridged and intent.id in stored_ids)
         }
         recent = (kill for intent in intents.values() for kill in _summarize_intent(intent))
-        return cls([*(kill for kill in stored if kill.id not in intents), *recent])
+        older = (kill for kill in stored if kill.id not in intents)
+        return cls([*older, *recent], ledger.withdrawals)
 
     def of_workload(self, workload: str) -> Sequence[PastKill]:
         """Return a workload's attempts, oldest first."""

@@ -9,9 +9,10 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from chaosd.config.model import Policy
+from chaosd.evidence.fleet.progress import Progress, Standing
 from chaosd.evidence.outcome import EVIDENCE_SPAN, Outcome
 from chaosd.evidence.proxy_doubts import has_overlooked_proxies
-from chaosd.evidence.selection.past_kills import PastKill, doubts_from
+from chaosd.evidence.selection.past_kills import PastKill, doubts_from, records_of
 from chaosd.history.kinds import nouns, possible_kinds
 from chaosd.history.revision import has_new_setup
 from chaosd.k8s.owner_keys import ACTIONS
@@ -28,6 +29,7 @@ def unearned_reasons(
     *,
     is_asked: bool,
     possible_proxy: str | None = None,
+    withdrawals: Sequence[int] = (),
 ) -> Reasons:
     """Say what a workload with these ``kills``, oldest first, still has to survive.
 
@@ -44,11 +46,17 @@ def unearned_reasons(
             why = f"its setup has changed since its last {noun}"
         elif last.outcome is Outcome.FAILED:
             why = f"it did not survive its last {noun}"
+            if last.at.timestamp() < max(withdrawals, default=0):
+                why += "; that was forgiven, but it still needs a new pass"
         elif not last.outcome.has_passed:
             why = f"its last {noun} was not measured"
         elif last.has_caveat:
             why = f"its last {noun} passed only with a caveat"
-        elif last.outcome is Outcome.RECOVERED and not is_asked:
+        elif failure := _earlier_failure(last, recent, revision, now, withdrawals):
+            why = failure
+        elif last.outcome is Outcome.SURVIVED and not last.allows_harsher:
+            why = f"its last {noun} hit a sidecar, and not its application"
+        elif not (last.allows_harsher or is_asked):
             step = f"its owner can list {policy.action} in the workload's {ACTIONS}"
             why = f"its last {noun} showed only that it recovers; {step}"
         elif not is_asked and (doubt := _doubt_pass(last, recent, possible_proxy)):
@@ -57,6 +65,29 @@ def unearned_reasons(
             continue
         return (Reason(Code.NOT_EARNED, f"it must first survive one {noun}: {why}"),)
     return ()
+
+
+def _earlier_failure(
+    last: PastKill,
+    kills: Sequence[PastKill],
+    revision: Revision,
+    now: datetime,
+    withdrawals: Sequence[int],
+) -> str | None:
+    """Say which failure the report still holds against the ``last`` pass; None if none."""
+    if not any(kill.outcome is Outcome.FAILED and kill.kind is last.kind for kill in kills):
+        return None  # as for most of a fleet, whose records can stay packed
+    progress = Progress.of_kills(last.workload, records_of(kills), now, revision, withdrawals)
+    noun, _ = nouns(last.kind)
+    step = f"Fix it, or run chaosd forgive {last.workload} if something else caused that failure"
+    if not progress.has_failure_to_withdraw:  # it has lost data
+        step = f"For the fix, run chaosd report {last.workload}"
+    return {
+        Standing.OPEN: f"it failed an earlier {noun}, and no kill has confirmed a fix. {step}",
+        Standing.INTERMITTENT: f"it fails sometimes. Its last {noun} passed, but an earlier one"
+        f" failed, and chaosd saw no fix in between. {step}",
+        Standing.WITHDRAWN: f"its failed {noun} was forgiven, but it still needs a new pass",
+    }.get(progress.standing_of_failure(last.kind))
 
 
 def _doubt_pass(

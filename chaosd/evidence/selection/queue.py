@@ -31,10 +31,15 @@ class Change(IntEnum):
     """Why a finding may be fixed. The more likely fix is the lower one."""
 
     SETUP = 0
-    RELEASE = 1
+    FORGIVEN = 1
+    RELEASE = 2
 
 
-_RETEST_GAPS = {Change.SETUP: timedelta(days=7), Change.RELEASE: timedelta(days=14)}
+_RETEST_GAPS = {
+    Change.SETUP: timedelta(days=7),
+    Change.FORGIVEN: timedelta(0),
+    Change.RELEASE: timedelta(days=14),
+}
 """So that a workload which changes all the time can't keep the front of the queue."""
 
 
@@ -52,25 +57,37 @@ class _Record(Struct, gc=False):
     ``by_kind`` has the open findings of this kind and of those that come ``after`` it.
     """
 
+    withdrawals: Sequence[int] = ()
     last: PastKill | None = None
     last_clear: PastKill | None = None
     finding: PastKill | None = None
+    has_failed: bool = False
+    """Whether it has failed since it was last forgiven and retested."""
     by_kind: dict[FailureKind, PastKill] = field(default_factory=dict)
     retested: dict[Change, datetime] = field(default_factory=dict)
     retest_ids: set[str] = field(default_factory=set)
 
     def add(self, kill: PastKill) -> None:
-        if (change := self.change(kill.revision)) is not None:
+        if (change := self.change(kill.revision, kill.at)) is not None:
             self.retested[change] = kill.at
             self.retest_ids.add(kill.id)
+        self.has_failed = kill.outcome is Outcome.FAILED or (
+            self.has_failed and change is not Change.FORGIVEN
+        )
         if kill.has_finding:
             self.finding = kill
-        elif kill.outcome.has_passed:
+        elif kill.outcome.has_passed and not self._fails_sometimes(change):
             self.finding = None
         self.note_finding(kill)
         self.last = kill
         if kill.has_finding or kill.outcome.has_passed:
             self.last_clear = kill
+
+    def _fails_sometimes(self, change: Change | None) -> bool:
+        """Whether a pass leaves a failure open, because nothing has changed."""
+        return (
+            change is None and self.finding is not None and self.finding.outcome is Outcome.FAILED
+        )
 
     def note_finding(self, kill: PastKill) -> None:
         """Open or close the finding for this kill's kind of failure.
@@ -86,7 +103,7 @@ class _Record(Struct, gc=False):
         elif kill.outcome.has_passed:
             self.by_kind.pop(kill.kind, None)
 
-    def change(self, revision: Revision) -> Change | None:
+    def change(self, revision: Revision, now: datetime) -> Change | None:
         """Return the change that may have fixed a finding, if any.
 
         A new setup has to earn the harsher failures again.
@@ -96,7 +113,15 @@ class _Record(Struct, gc=False):
             findings = self.by_kind.values()
             if any(has_new_setup(finding.revision, revision) for finding in findings):
                 return Change.SETUP
+        if self._is_newly_forgiven(now):
+            return Change.FORGIVEN
         return _change(self.finding, revision) if self.finding else None
+
+    def _is_newly_forgiven(self, now: datetime) -> bool:
+        """Whether a person has withdrawn a failure since its last turn."""
+        if not (self.withdrawals and self.last and self.has_failed):
+            return False
+        return any(self.last.at.timestamp() < at <= now.timestamp() for at in self.withdrawals)
 
 
 def _change(finding: PastKill, revision: Revision) -> Change | None:
@@ -144,7 +169,7 @@ class Turns:
         if not kills:
             return _Record()
         if workload not in self._records:
-            self._records[workload] = record = _Record()
+            self._records[workload] = record = _Record(self._past.withdrawals(workload))
             for kill in kills:
                 # The kills of a take count for it, however many pods they came to.
                 is_own_take = self._policy.take and kill.policy == self._policy.name
@@ -193,7 +218,7 @@ class Turns:
     def possible_fix(self, workload: str, revision: Revision) -> Change | None:
         """Return the change that may have fixed a finding, if the workload is due for a retest."""
         record = self._record(workload)
-        change = record.change(revision)
+        change = record.change(revision, self._now)
         of_caller = Change.RELEASE if self._callers.may_skip_queue(workload) else None
         if change is None:
             return of_caller

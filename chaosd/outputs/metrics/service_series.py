@@ -86,8 +86,11 @@ def _service_labels(service: Judgement, causes: Sequence[Cause]) -> dict[str, st
 
 def _list_reasons(service: Judgement, causes: Sequence[Cause]) -> Iterator[str]:
     yield from (cause.title for cause in causes)
-    earlier = dict.fromkeys(name_problem(each.code, each.action) for each in service.to_retest)
-    yield from (f"{problem} (before a change)" for problem in earlier)
+    yield from dict.fromkeys(
+        name_problem(each.code, each.action)
+        + (" (forgiven)" if each.is_withdrawn else " (before a change)")
+        for each in service.to_retest
+    )
     if service.unjudged:
         yield f"A service {PHRASES[service.unjudged]}"
     if service.spared:
@@ -100,8 +103,8 @@ def _describe_result(service: Judgement, kind: FailureKind) -> str:
     if tally is None:
         return "changed since" if service.outdated(kind) else "untested"
     if tally.failed:
-        fixed = ", fixed since" if service.is_fixed_since(kind) else ""
-        return f"failed {tally.failed:,} of {tally.kills - tally.missing:,}{fixed}"
+        since = f", {note}" if (note := service.note_on_failures(kind)) else ""
+        return f"failed {tally.failed:,} of {tally.kills - tally.missing:,}{since}"
     if tally.measured:
         return f"survived {tally.survived:,} of {tally.measured:,}"
     if tally.only_recovered:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from datetime import datetime, timedelta
 
 from msgspec import Struct
@@ -12,11 +12,12 @@ from chaosd.evidence.checks.failover import describe_leaderless
 from chaosd.evidence.codes import LOSES_DATA, WEAKNESSES
 from chaosd.evidence.coverage import name_blind_spots
 from chaosd.evidence.fixes.weaknesses import fixes_of
+from chaosd.evidence.fleet.progress import Progress, Standing
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.stuck_callers import StayState, StuckCallers, summarize_freeze
 from chaosd.evidence.timeline.rows import Tone, whole_seconds
 from chaosd.evidence.wording.account import Account, tell
-from chaosd.evidence.workload_assessment import WorkloadAssessment, since_last_change
+from chaosd.evidence.workload_assessment import since_last_change
 from chaosd.history.kinds import nouns
 from chaosd.history.records import TAINT, Kill
 from chaosd.ledger.ledger import Verdict
@@ -61,7 +62,10 @@ class Killed(Struct, frozen=True):
 
 
 def recently_killed(
-    kills: Iterable[Kill], now: datetime, measuring: Container[str] = ()
+    kills: Iterable[Kill],
+    now: datetime,
+    measuring: Container[str] = (),
+    withdrawals: Callable[[str], Sequence[int]] = lambda _: (),
 ) -> list[Killed]:
     """List what was hit in the last day, or is still down from before. The worst comes first.
 
@@ -74,7 +78,10 @@ def recently_killed(
         assessment = assess(kill)
         for workload in kill.workloads:
             hits.setdefault(workload, []).append((kill, assessment))
-    rows = [_summarize(workload, its_hits, now, measuring) for workload, its_hits in hits.items()]
+    rows = [
+        _summarize(workload, its_hits, now, measuring, withdrawals(workload))
+        for workload, its_hits in hits.items()
+    ]
     return sorted(
         rows,
         key=lambda row: (
@@ -119,37 +126,43 @@ def _find_stuck_callers(workload: str, kills: Iterable[Kill]) -> set[str]:
 
 
 def _summarize(
-    workload: str, hits: Sequence[tuple[Kill, Assessment]], now: datetime, measuring: Container[str]
+    workload: str,
+    hits: Sequence[tuple[Kill, Assessment]],
+    now: datetime,
+    measuring: Container[str],
+    withdrawals: Sequence[int],
 ) -> Killed:
     """Sum up the kills of one workload, given newest first.
 
-    As in the report, a later kill can clear a weakness, but only a new setup clears a failure.
-    A caller clears its own by letting go.
+    The report's judgement decides what still needs a fix. A caller clears its own by letting go.
     """
-    assessments = filter(None, (assessment.workloads.get(workload) for _, assessment in hits))
+    assessments = [*filter(None, (assessment.workloads.get(workload) for _, assessment in hits))]
+    progress = Progress(assessments, withdrawals=withdrawals)
     counted = {assessed.kill_id for assessed in since_last_change(assessments)}
     stuck_callers = _find_stuck_callers(workload, (kill for kill, _ in hits))
     fixes: dict[str, str] = {}
-    later: list[WorkloadAssessment] = []
     is_measured = False
     failed: Kill | None = None
     for kill, assessment in hits:
         assessed = assessment.workloads.get(workload)
         if assessed is None:
             continue
+        is_over = kill.id not in counted
+        if assessed.has_own_failure:
+            is_over = not progress.standing_of_failure(assessed.kind, assessed.subject).needs_fix
         stored = {weakness.code: weakness for weakness in assessed.stored_weaknesses}
         for fix in fixes_of(workload, assessed):
-            is_cleared = kill.id not in counted
+            is_cleared = is_over
             if weakness := stored.get(fix.code):
-                is_cleared = any(retest.rules_out(weakness, assessed) for retest in later)
+                standing = progress.standing_of_weakness(weakness.key)
+                is_cleared = not (standing.needs_fix or standing is Standing.UNCONFIRMED)
             if fix.caller:
                 is_cleared = fix.caller not in stuck_callers
             if not is_cleared:
                 whose = f" in its caller {fix.caller}" if fix.caller else ""
                 fixes.setdefault(fix.title + whose, kill.id)
-        later.append(assessed)
         is_measured |= assessed.is_decided
-        if failed is None and assessed.failed and kill.id in counted:
+        if failed is None and assessed.failed and not is_over:
             failed = kill
     last, assessment = hits[0]
     assessed = assessment.workloads.get(workload)

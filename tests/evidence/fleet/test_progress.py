@@ -131,7 +131,7 @@ CONFIRMED = retest(passed=[DROPS])
         ),
         "forgiven": ([showed(20), kill(5, None, verdict="forgiven")], OLD, "unjudged", [], []),
         "fixed in code": ([FAILED, retest(NEW, passed=[DROPS])], NEW, "passed", [], [DROPS]),
-        "lucky": ([FAILED, retest(OLD, passed=[DROPS])], OLD, "needsFix", ["notServed"], []),
+        "lucky": ([FAILED, retest(OLD, passed=[DROPS])], OLD, "needsFix", [DROPS], []),
         "lucky after a release": (
             [showed(20, check=DOWN), retest(NEW)],
             *(NEW, "needsFix", ["notServed"], []),

@@ -14,6 +14,7 @@ from chaosd.evidence.outcome import Outcome
 from chaosd.k8s.charts import chart_of
 from chaosd.k8s.meta import Object, ObjectMeta
 from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.rules import withdraw_failures
 from chaosd.sandbox.cluster import Cluster
 from chaosd.schedule.times import Every
 from tests.evidence.services import DAY, Fleet
@@ -265,3 +266,13 @@ def test_the_first_step_of_a_chain_goes_first_until_it_has_a_clear_result():
     assert fleet.first() == "a/old"
     fleet.now += 8 * DAY
     assert fleet.first() == "a/web"
+
+
+def test_a_withdrawn_failure_is_retested_first_and_once():
+    fleet = Fleet([f"shop/web-{number}" for number in range(20)])
+    name = fleet.kill()
+    fleet.kills[0] = replace(fleet.kills[0], outcome=Outcome.FAILED, has_finding=True)
+    assert fleet.first() != name
+    fleet.ledger = withdraw_failures(fleet.ledger, fleet.kills[0].workload, fleet.now)
+    assert fleet.kill() == name
+    assert name not in [fleet.kill() for _ in range(9)]

@@ -1,0 +1,151 @@
+"""One failure or weakness of a workload, and what a later kill says about it. Pure."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from chaosd.evidence.codes import (
+    NOT_SERVED,
+    READY_TOO_EARLY,
+    Explains,
+    FixPlace,
+    WeaknessFacts,
+    facts_of_weakness,
+)
+from chaosd.evidence.coverage import Blind
+from chaosd.evidence.workload_assessment import WorkloadAssessment
+from chaosd.history.revision import has_new_release, has_new_setup
+from chaosd.ledger.ledger import UNKNOWN, Revision
+from chaosd.ledger.shown import MAX_UNCHECKED, Method, Served, Weakness
+
+_CAN_HIDE_A_FAILURE = frozenset({Blind.DATA, Blind.CALLERS, Blind.REQUESTS, Blind.RECONNECTING})
+
+
+class Finding(Struct, frozen=True):
+    """A ``weakness`` that a kill showed of a workload, or else the workload's failure."""
+
+    assessment: WorkloadAssessment
+    weakness: Weakness | None = None
+    is_intermittent: bool = False
+    """Whether the workload has passed the same test since, without the change that a fix needs."""
+
+    @property
+    def may_be_withdrawn(self) -> bool:
+        """Whether ``chaosd forgive`` withdraws it. Nothing excuses lost data."""
+        return self.assessment.has_own_failure and not self.assessment.has_lost_data
+
+    @property
+    def code(self) -> str:
+        return self.weakness.code if self.weakness else self.assessment.failure_code
+
+    @property
+    def facts(self) -> WeaknessFacts:
+        return facts_of_weakness(self.code)
+
+    @property
+    def key(self) -> object:
+        """The finding's identity. A newer finding with the same key replaces it."""
+        return self.weakness.key if self.weakness else (self.sort, self.explained_by)
+
+    @property
+    def sort(self) -> object:
+        return self.assessment.kind, self.code, self.assessment.subject
+
+    @property
+    def remedy(self) -> str:
+        weaknesses = [self.weakness] if self.weakness else self.assessment.failures
+        return next((each.remedy for each in weaknesses if each.code == self.code), "")
+
+    @property
+    def explained_by(self) -> frozenset[str]:
+        """The weaknesses of the same kill that can explain why callers failed."""
+        return frozenset(() if self.weakness else (cause.code for cause in self.assessment.causes))
+
+    def is_repeated_by(self, later: WorkloadAssessment) -> bool:
+        """Whether a later kill caused the same kind of failure."""
+        return (later.kind, later.subject) == (self.assessment.kind, self.assessment.subject)
+
+    def is_absent_from(self, later: WorkloadAssessment) -> bool:
+        """Whether a later kill looked for it, and didn't find it."""
+        needs_path = (
+            self.code == READY_TOO_EARLY and self.assessment.checks.result.method is Method.PATH
+        )
+        if needs_path and later.checks.result.method is not Method.PATH:
+            return False
+        is_seen_at_port = self.code == NOT_SERVED or self.facts.explains is not Explains.NOTHING
+        if is_seen_at_port and not _is_at_same_port(self.assessment, later):
+            return False
+        if self.facts.is_at_front_door and _route_of(self.assessment) != _route_of(later):
+            door = later.shown.front_door
+            if door is None or door.other:  # the balancer that failed may still be there
+                return False
+        if self.weakness:
+            return later.rules_out(self.weakness, self.assessment)
+        is_repeat = self.is_repeated_by(later)
+        has_served = later.is_callers_fault and later.checks.main.result.served is Served.YES
+        return is_repeat and (later.outcome.has_passed or has_served) and not later.has_failed_probe
+
+    def is_fixed_in(self, later: WorkloadAssessment) -> bool:
+        """Whether a later kill rules it out, after the change that its fix needs."""
+        earlier = self.assessment
+        then, now = earlier.revision, later.revision
+        if not self.is_ruled_out_by(later):
+            return False
+        if self.weakness:
+            return _may_differ(then, now)
+        if has_new_setup(then, now) or earlier.fix_place is FixPlace.CLUSTER:
+            return True
+        if causes := earlier.causes:  # chaosd sees these go, wherever the owner has put the fix
+            return _may_differ(then, now) and all(later.rules_out(it, earlier) for it in causes)
+        return earlier.fix_place is FixPlace.RELEASE and has_new_release(then, now)
+
+    def is_ruled_out_by(self, later: WorkloadAssessment) -> bool:
+        """Whether a later kill confirms that the finding is fixed.
+
+        Removing the witness, the path or the Service that showed something is no fix.
+        """
+        if not (later.outcome.is_conclusive and self.is_absent_from(later)):
+            return False
+        earlier = self.assessment
+        if self.weakness:
+            return True
+        if earlier.witness_failures:
+            witnessed = later.witnessed
+            return witnessed is not None and (witnessed.lost == 0 or not earlier.has_lost_data)
+        if earlier.stayed_down:
+            return True
+        if later.measurement.served is Served.NO_SERVICE:
+            return False
+        was_blind = _blind_spots(earlier)
+        return Blind.CALLERS in was_blind or _blind_spots(later) <= was_blind
+
+
+def _is_at_same_port(earlier: WorkloadAssessment, later: WorkloadAssessment) -> bool:
+    """Whether two kills count as checks of the same Service port.
+
+    A port may have been renamed. A kill that sent nothing names none.
+    """
+    then, now = earlier.checks.result, later.checks.result
+    if not (then.port and now.port):
+        return True
+    has_same_others = set(then.unchecked) == set(now.unchecked)
+    is_renamed = has_same_others and len(now.unchecked) < MAX_UNCHECKED
+    return then.service == now.service and (then.port == now.port or is_renamed)
+
+
+def _route_of(assessment: WorkloadAssessment) -> str | None:
+    return assessment.shown.front_door.route if assessment.shown.front_door else None
+
+
+def _blind_spots(assessment: WorkloadAssessment) -> frozenset[Blind]:
+    return _CAN_HIDE_A_FAILURE.intersection(spot.code for spot in assessment.coverage.blind_spots)
+
+
+def _may_differ(then: Revision, now: Revision) -> bool:
+    """Whether the setup or the release may have changed between two revisions.
+
+    A weakness that goes away in the same release was not fixed, only not seen.
+    """
+    if UNKNOWN in (then, now):  # a custom kind
+        return True
+    return has_new_setup(then, now) or has_new_release(then, now)

@@ -1,0 +1,143 @@
+"""The report, ``after`` and the home page agree on a series of kills."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+from msgspec.structs import replace
+
+from chaosd.config.model import Action
+from chaosd.evidence.fleet.judgement import Running, judge_workloads
+from chaosd.evidence.selection.known_failures import open_failures
+from chaosd.evidence.selection.past_kills import summarize_kill
+from chaosd.evidence.selection.prerequisites import unearned_reasons
+from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.ledger import Revision
+from chaosd.ledger.shown import ServiceCheck, Weakness
+from chaosd.outputs.pages.recent import recently_killed
+from tests.evidence.findings import drops, showed
+from tests.evidence.kills import DOWN, NOW, WEB, kill
+from tests.outputs.witness_stories import LOST
+from tests.support.scenes.scene import policy
+from tests.support.tables import named_rows
+
+CRASH = policy("crash", action=Action.CRASH, after=("evict",))
+NO_NODE = "2 of 3 pods Ready: web-9 fits on no node: 0/3 nodes are available"
+KILLS = {
+    "pass": showed(0, passed=["dropsConnections", "readyTooEarly"]),
+    "fail": showed(0, check=DOWN),
+    "drops": showed(0, drops(), check=DOWN),
+    "early": showed(0, Weakness("readyTooEarly", "it answered 503"), check=DOWN),
+    "weak": showed(0, Weakness("cutsRequests", "it cut one")),
+    "blind": showed(0, check=ServiceCheck()),
+    "crash": showed(0, check=DOWN, action=Action.CRASH),
+    "down": kill(0, None),
+    "excused": kill(0, None, verdict="forgiven"),
+    "full": kill(0, None, why=NO_NODE),
+    "quotes": kill(0, None, why=f"2 of 3 pods Ready: container app: {NO_NODE}"),
+    "loss": showed(0, witnessed=LOST, with_data=(WEB,)),
+    "kept": showed(0, witnessed=replace(LOST, lost=0), with_data=(WEB,)),
+}
+
+
+def play(story):
+    """Return the kills, the last revision and the withdrawals. Each word takes an hour.
+
+    Each release changes the older hash of the setup, as a version label does.
+    """
+    kills, withdrawals, revision = [], [], Revision("0", "0", "first")
+    for hour, word in enumerate(story.split(), 1):
+        at = NOW - timedelta(hours=20 - hour)
+        setups = {"release": revision.stable_setup, "setup": str(hour), "rollback": "first"}
+        if word == "forgive":
+            withdrawals.append(int(at.timestamp()))
+        elif word in setups:
+            revision = Revision(str(hour), str(hour), setups[word])
+        else:
+            kills.append(replace(KILLS[word], id=str(hour), at=at, revision=revision))
+    return kills, revision, withdrawals
+
+
+def report(story):
+    kills, revision, withdrawals = play(story)
+    running = Running({WEB: revision}, withdrawals=lambda _: withdrawals)
+    return judge_workloads(running, kills, NOW).workloads[0]
+
+
+AWAITS = "forgiven, awaits a retest"
+STORIES = {
+    "pass release": ("passed", None, None),
+    "fail pass": ("needsFix", "fails sometimes", "fails sometimes"),
+    "drops pass pass": ("needsFix", "fails sometimes", "fails sometimes"),
+    "fail release pass": ("needsFix", "fails sometimes", "fails sometimes"),
+    "early release pass": ("passed", "fixed since", None),
+    "fail setup pass": ("passed", "fixed since", None),
+    "fail setup pass rollback pass": ("needsFix", "fails sometimes", "fails sometimes"),
+    "pass drops forgive": ("changed", AWAITS, "needs a new pass"),
+    "fail pass forgive": ("changed", AWAITS, "needs a new pass"),
+    "fail forgive blind": ("changed", AWAITS, "not measured"),
+    "drops forgive pass": ("passed", "forgiven", None),
+    "drops forgive setup pass": ("passed", "fixed since", None),
+    "fail forgive fail": ("needsFix", None, "did not survive"),
+    "fail setup forgive rollback pass": ("passed", "forgiven", None),
+    "fail forgive pass crash forgive": ("changed", "forgiven", None),
+    "weak fail forgive pass": ("needsFix", "forgiven", None),
+    "pass excused forgive": ("changed", AWAITS, "needs a new pass"),
+    "excused forgive pass": ("passed", "forgiven", None),
+    "loss forgive kept": ("needsFix", "fails sometimes", "chaosd report"),
+    "loss release forgive kept": ("passed", "fixed since", None),
+    "full pass": ("passed", "fixed since", None),
+    "down full pass": ("needsFix", "fails sometimes", "fails sometimes"),
+    "quotes pass": ("needsFix", "fails sometimes", "fails sometimes"),
+}
+
+
+@named_rows(
+    ("story", "status", "note", "why"), {name: (name, *row) for name, row in STORIES.items()}
+)
+def test_the_report_and_after_use_one_judgement(story, status, note, why):
+    web = report(story)
+    assert (web.status, web.note_on_failures(FailureKind.EVICT)) == (status, note)
+    assert web.has_passed(FailureKind.EVICT) == (why is None)
+    kills, revision, withdrawals = play(story)
+    past = [summary for each in kills for summary in summarize_kill(each)]
+    reasons = unearned_reasons(CRASH, past, revision, NOW, is_asked=False, withdrawals=withdrawals)
+    assert why in reasons[0].detail if why else not reasons
+    (row,) = recently_killed(kills, NOW, withdrawals=lambda _: withdrawals)
+    assert bool(row.fixes) == (status == "needsFix")
+
+
+def test_a_withdrawal_changes_no_count_and_not_the_past():
+    before, after = report("pass drops"), report("pass drops forgive")
+    assert after.by_action == before.by_action
+    assert after.status_changes[:-1] == before.status_changes
+    assert before.weaknesses
+    assert not after.weaknesses
+
+
+def test_a_failure_keeps_its_patch_after_a_lucky_pass():
+    (to_fix,) = report("drops pass").to_fix
+    assert (to_fix.remedy, to_fix.fails_sometimes) == (drops().remedy, True)
+
+
+def test_a_replacement_without_a_node_names_capacity():
+    assert [each.code for each in report("full").to_fix] == ["noCapacity"]
+
+
+SPARED = {
+    "early": True,
+    "early release": False,
+    "early early release": False,
+    "early release early release": True,
+    "early release blind": True,
+    "early release early setup": False,
+    "early setup early release": False,
+    "drops release": True,
+    "fail release": True,
+}
+
+
+@named_rows(("story", "is_spared"), {row[0]: row for row in SPARED.items()})
+def test_a_release_earns_one_retest_if_the_fix_may_lie_in_it(story, is_spared):
+    kills, revision, _ = play(story)
+    assert open_failures(kills)[WEB, FailureKind.EVICT].may_be_fixed_in(revision) != is_spared
