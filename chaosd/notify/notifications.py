@@ -528,7 +528,7 @@ def _notify_weaknesses(situation: Situation, sent: SentLog) -> Iterator[Notifica
 
 def _list_retested(intent: Intent, assessed: WorkloadAssessment | None) -> Mapping[str, str]:
     """List the keys of the weaknesses that a kill may have cleared, each with what it saw."""
-    retested = dict(intent.shown.passed)
+    retested = dict((assessed or intent).shown.passed)
     for row in WEAKNESSES.values():
         if row.ruled_out_with and row.ruled_out_with in retested:
             retested[row.code] = retested[row.ruled_out_with]
