@@ -242,7 +242,8 @@ def test_kills_with_callers_or_a_proxy_keep_the_results_of_their_release(name, r
 
 def test_the_history_of_callers_opens_without_loss_and_keeps_its_results():
     piece = read_piece(stored("history-1-c37f83af-callers.txt"))
-    assert_opens_without_loss(piece)
+    lines = [msgspec.json.encode(kill).decode() for kill in piece.kills()]
+    assert lines == with_unknown_stable_setup(piece.lines)
     assert [result_of(assess(kill)) for kill in piece.kills()] == CALLERS
 
 
