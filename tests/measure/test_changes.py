@@ -120,6 +120,7 @@ def test_when_a_failure_passed_its_limit(
 def scale_down(cluster: Cluster, _: Intent) -> None:
     with cluster.edit("deployments.apps", "shop", "web") as deployment:
         deployment["spec"]["replicas"] = 1
+        deployment["metadata"]["generation"] += 1
 
 
 def delete_sibling(cluster: Cluster, intent: Intent) -> None:
