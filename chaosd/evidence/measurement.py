@@ -17,6 +17,7 @@ from chaosd.evidence.coverage import (
     with_unchecked_data,
     with_witness,
 )
+from chaosd.evidence.hit import with_untested_application
 from chaosd.evidence.witness import check_witness, describe_witness
 from chaosd.ledger.shown import Served, ServiceCheck
 from chaosd.ledger.witnessed import Witnessed
@@ -64,7 +65,7 @@ class Measurement(Struct, frozen=True, gc=False):
     def coverage(self) -> Coverage:
         """How it was measured, and what that can't see."""
         main = self.checks.main
-        coverage = self._coverage_of_checks()
+        coverage = with_untested_application(self._coverage_of_checks(), main)
         if self.witnessed:
             return with_witness(coverage, main.workload, self.witnessed, keeps_data=main.keeps_data)
         return with_unchecked_data(coverage, main.workload) if main.keeps_data else coverage

@@ -35,6 +35,11 @@ class Step(Enum):
         "set the Service port's appProtocol if it is http, https or grpc, or else run a witness"
     )
     NAME_PORT = "set the annotation chaosd.io/check-service to {port} if it speaks HTTP or gRPC"
+    NAME_APPLICATION = (
+        "name the application ({guess}) in the pod annotation"
+        " kubectl.kubernetes.io/default-container"
+    )
+    HIT_APPLICATION = "use a policy with container: {container}"
     FIX_CAUSE = "fix this first: {why}"
     REPEAT = "repeat the test"
 

@@ -11,6 +11,7 @@ for three things.
 from __future__ import annotations
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
+from chaosd.evidence.hit import Tested, judge_hit
 from chaosd.evidence.interference import find_interference
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outcome import Outcome
@@ -51,6 +52,8 @@ def allows_harsher_kill(measurement: Measurement) -> bool:
     """
     if not (judge_survival(measurement).has_passed and _could_have_failed(measurement)):
         return False
+    if judge_hit(measurement.checks.main) is Tested.NAMED_SIDECAR:
+        return False
     return all(check.result.allows_harsher_kill for check in _find_suspicions(measurement))
 
 
@@ -64,6 +67,8 @@ def _could_have_failed(measurement: Measurement) -> bool:
     """Whether a workload that can't take this kill would have got another result."""
     main, witnessed = measurement.checks.main, measurement.witnessed
     if measurement.served is Served.NOT_MEASURED:
+        return False
+    if not judge_hit(main).can_survive:
         return False
     does_witness_decide = witnessed is not None and main.keeps_data
     if measurement.checks.with_effect(Effect.WITHHOLDS_PASS) and not does_witness_decide:

@@ -23,6 +23,7 @@ from chaosd.evidence.codes import (
 )
 from chaosd.evidence.coverage import Coverage
 from chaosd.evidence.fixes.stored import with_safe_fix
+from chaosd.evidence.hit import Aim, aim_of
 from chaosd.evidence.interference import doubtful_weaknesses
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outcome import Outcome
@@ -103,6 +104,11 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
         return self.checks.main.subject
 
     @property
+    def aim(self) -> Aim:
+        """Which container the kill hit, and whether that is the application."""
+        return aim_of(self.checks.main)
+
+    @property
     def stored_weaknesses(self) -> tuple[Weakness, ...]:
         """The weaknesses in ``shown`` that count. Beside a witness, endpoints are only reported."""
         ignored = doubtful_weaknesses(self.checks.main)
@@ -118,6 +124,8 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
 
     def rules_out(self, weakness: Weakness, earlier: WorkloadAssessment) -> bool:
         """Whether this kill is the retest that clears a weakness which an ``earlier`` one found."""
+        if not self.aim.retests(earlier.aim):
+            return False
         facts = facts_of_weakness(weakness.code)
         if facts.retest is not Retest.PASSES:
             return (facts.ruled_out_with or weakness.key) in self.shown.passed

@@ -87,6 +87,8 @@ class Subject(Struct, frozen=True):
     has_sidecars: bool = False
     refuted: frozenset[str] = frozenset()
     """The hashes of the requests that its proxy was seen to answer by itself."""
+    is_container_named: bool = False
+    """Whether the policy names the container to crash or freeze."""
     as_drawn: Consent = Consent()
     """The workload and its pods when the victim was chosen. Later reads are compared with it."""
 
@@ -230,6 +232,7 @@ def measured_subject(
         read_sibling=partial(_read_consent, pod_target, scope),
         namespace_proxy=drawn.namespace_proxy if drawn else None,
         has_sidecars=drawn is not None and any(len(each.containers) > 1 for each in drawn.pods),
+        is_container_named=bool(policy.container),
         slow_path=settings.get(SLOW_PATH),
         ignored=tuple(error.text for error in errors if error.key),
         as_drawn=Consent(drawn.pods, workload=drawn.workload) if drawn else Consent(),

@@ -9,7 +9,7 @@ from msgspec import Struct, field, structs
 from chaosd.ledger.callers import RealCallers
 from chaosd.ledger.changes import Change
 from chaosd.ledger.cut_shown import CutOff, CutPod
-from chaosd.ledger.proxied import HitContainer, Proxied
+from chaosd.ledger.proxied import Alternative, HitContainer, Proxied
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import OpenEnum
 
@@ -442,6 +442,8 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     """None unless a pod was frozen, and for a kill of an earlier release."""
     container: HitContainer | None = None
     """None unless one of several containers was crashed or frozen, and the kill was measured."""
+    alternative: Alternative | None = None
+    """None unless another of the pod's containers may be the application."""
     kept: KeptConnection | None = None
     """None unless a pod of several containers got such requests, and for an earlier release."""
     real_errors: dict[str, RealErrors] = field(default_factory=dict, name="realErrors")

@@ -15,6 +15,7 @@ from chaosd.actions import CheckName, facts_of_policy
 from chaosd.api_client.api import Api
 from chaosd.config.model import Policy
 from chaosd.evidence.codes import CUTS_REQUESTS
+from chaosd.k8s.default_container import name_default_container
 from chaosd.kill.measurement_plan import BASELINE, DoorPlan, Subject, follows_shutdown
 from chaosd.ledger.callers import RealCallers
 from chaosd.ledger.cut_shown import CutOff, CutPod
@@ -29,6 +30,7 @@ from chaosd.measure.service.barrier import Barrier
 from chaosd.measure.service.check import KillTimes, Observed, check_service, with_ports
 from chaosd.measure.service.containers import Container, ServingPod
 from chaosd.measure.service.destination import Destination
+from chaosd.measure.service.hit import with_hit
 from chaosd.measure.service.templates import read_pod_as_written
 from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
 from chaosd.measure.shutdown.holders import why_no_slow_requests
@@ -63,6 +65,12 @@ def read_best_case(
         shown = replace(shown, checks={name: blocked})
     if door is not None and follows_shutdown(policy):
         shown = replace(shown, front_door=read_best_door(api, door, subject, pod, destination))
+    facts = facts_of_policy(policy)
+    if not facts.isolates:
+        container = (policy.container or name_default_container(pod)) if facts.keeps_pod else None
+        shown = with_hit(
+            shown, pod, destination.serving, container, is_named=bool(policy.container)
+        )
     return BestCase(shown, barrier)
 
 

@@ -15,6 +15,7 @@ from chaosd.config.model import Action, BudgetMode, Select
 from chaosd.config.take import Take
 from chaosd.daemon.explain import explain
 from chaosd.evidence.steps import Step
+from chaosd.k8s.default_container import DEFAULT_CONTAINER
 from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SLOW_PATH
 from chaosd.ledger.refusing_hosts import with_refusal
 from chaosd.sandbox.scenarios import witness
@@ -50,6 +51,9 @@ class Setup:
     in_mesh: bool = False
     behind_nginx: dict | None = None
     """The readiness probe of an application whose ports nginx has."""
+    front_image: str = "nginx"
+    pod_notes: dict = field(default_factory=dict)
+    has_istio: bool = False
     on_host_network: bool = False
     has_vetoed_pod: bool = False
     service_status: int = 200
@@ -74,8 +78,13 @@ class Setup:
             item["spec"]["template"]["spec"]["hostNetwork"] = self.on_host_network
             if self.behind_nginx:
                 containers = item["spec"]["template"]["spec"]["containers"]
-                containers[0]["image"] = "nginx"
+                containers[0]["image"] = self.front_image
                 containers.append({"name": "app", "readinessProbe": self.behind_nginx})
+            item["spec"]["template"]["metadata"].setdefault("annotations", {}).update(
+                self.pod_notes
+            )
+            if self.has_istio:
+                item["spec"]["template"]["spec"]["containers"].append({"name": "istio-proxy"})
             if self.in_mesh:
                 item["spec"]["template"]["spec"]["containers"].append({"name": "linkerd-proxy"})
         protocol = {"appProtocol": self.app_protocol} if self.app_protocol else {}
@@ -91,6 +100,9 @@ class Setup:
         scenarios.namespace(cluster, HELPERS)
         scenarios.settle(cluster)
         install(cluster, *self.routes)
+        for key in list(cluster.keys("pods")) if self.has_istio else ():
+            with cluster.edit("pods", *key) as pod:  # as Istio's injector does
+                pod["metadata"].setdefault("annotations", {}).setdefault(DEFAULT_CONTAINER, "main")
         if self.has_vetoed_pod:
             name = next(iter(cluster.all("pods", "shop")))["metadata"]["name"]
             with cluster.edit("pods", "shop", name) as pod:
@@ -168,6 +180,8 @@ TAKE = {
     Step.NAME_SERVICE: name_service,
     Step.NAME_PROTOCOL: name_protocol,
     Step.NAME_PORT: lambda setup, port, **_: setup.annotated(CHECK_SERVICE, port),
+    Step.NAME_APPLICATION: lambda setup, **_: replace(setup, pod_notes={DEFAULT_CONTAINER: "app"}),
+    Step.HIT_APPLICATION: lambda setup, **named: replace(setup, policy=setup.policy | named),
     Step.FIX_CAUSE: fix_cause,
     Step.ADD_WITNESS: add_witness,
     Step.ADD_DATA_WITNESS: add_witness,
@@ -208,7 +222,25 @@ HEADLESS = {"web": {"clusterIP": "None"}}
 NLB = (balancer(hostname="a.lb.example.com"),)
 STICKY = ingress(notes={"nginx.ingress.kubernetes.io/affinity": "cookie"})
 BEHIND_INGRESS = Setup(notes=PATHS, routes=(ingress(),), door=LISTED)
+PROXY_FIRST = Setup(behind_nginx={"httpGet": {"port": 3000}}, notes=PATHS, policy=FREEZE)
 CASES = {
+    "a freeze of nginx": (PROXY_FIRST, [Step.NAME_APPLICATION]),
+    "a crash of an unknown proxy": (
+        replace(PROXY_FIRST, front_image="doorman", policy={"action": Action.CRASH}),
+        [Step.NAME_APPLICATION],
+    ),
+    "Istio has made nginx the default": (
+        replace(PROXY_FIRST, has_istio=True),
+        [Step.NAME_APPLICATION],
+    ),
+    "its owner has made nginx the default": (
+        replace(PROXY_FIRST, has_istio=True, pod_notes={DEFAULT_CONTAINER: "main"}),
+        [],
+    ),
+    "a policy that names nginx": (
+        replace(PROXY_FIRST, policy=FREEZE | {"container": "main"}),
+        [Step.HIT_APPLICATION],
+    ),
     "HTTP": (Setup(), BOTH_PATHS),
     "gRPC": (Setup(GRPC), [Step.ADD_CALLS]),
     "an unknown port": (Setup(("api",)), [Step.NAME_PROTOCOL, *BOTH_PATHS]),

@@ -12,7 +12,7 @@ from chaosd.daemon.explain import explain
 from chaosd.evidence.codes import STAYS_IN_SERVICE
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.measurement_plan import Subject
-from chaosd.ledger.proxied import HitContainer, Proxied, Reach
+from chaosd.ledger.proxied import HitContainer, HitRole, Proxied, Reach
 from chaosd.ledger.shown import Method, Served, ServiceCheck
 from chaosd.measure.client.dial import dial
 from chaosd.measure.client.first_request import settle_route
@@ -257,7 +257,9 @@ def test_whole_kills(tmp_path, keys, own_answer, reach):
         shown = next_measured(kills)
     check = shown.checks[WEB]
     assert (check.served, check.proxied.reach) == (Served.YES, reach)
-    assert shown.container == (None if "evict" in keys else HitContainer("main", "main"))
+    assert shown.container == (
+        None if "evict" in keys else HitContainer("main", "main", HitRole.APPLICATION)
+    )
 
 
 @pytest.mark.slow

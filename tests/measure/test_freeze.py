@@ -10,6 +10,7 @@ import yaml
 from msgspec.structs import replace
 
 from chaosd.evidence.codes import STAYS_IN_SERVICE
+from chaosd.ledger.proxied import Proxied, Reach
 from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck, Shown
 from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze
 from chaosd.measure.freeze.readiness import promised_seconds, suggest_probe
@@ -17,6 +18,7 @@ from chaosd.measure.service.check import KillTimes, Observed
 from chaosd.measure.service.containers import Container, HealthCheck
 from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.service.serving import Serving
+from chaosd.measure.service.shape import Shape
 from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
 from tests.support.tables import named_rows
 
@@ -81,6 +83,14 @@ def test_callers_may_fail_for_the_tolerance_and_a_short_hold_proves_nothing(
 def test_the_figures_count_from_the_first_hanging_request_if_the_ledger_is_late() -> None:
     _, shown = judge(observe(24), hold=Hold(2, 60, 60, 30))
     assert shown.freeze == FrozenPod(60, 30, callers_failed=24, left_service=24, promised=31)
+
+
+@pytest.mark.parametrize("is_guess", [False, True])
+def test_a_container_that_callers_may_not_need_may_stay_in_the_service(*, is_guess: bool) -> None:
+    serving = Serving("web", 8080, "gate", shape=Shape("main", "gate", is_guess=is_guess))
+    route = Route(why="no path", proxied=Proxied(Reach.NO_REQUEST, "gate"))
+    _, shown = judge(replace(observe(NEVER), tries=()), serving=serving, route=route)
+    assert bool(shown.weaknesses) is not is_guess
 
 
 def test_the_probe_settings_explain_a_failure_but_do_not_excuse_it() -> None:

@@ -62,8 +62,10 @@ class Finding(Struct, frozen=True):
         return frozenset(() if self.weakness else (cause.code for cause in self.assessment.causes))
 
     def is_repeated_by(self, later: WorkloadAssessment) -> bool:
-        """Whether a later kill caused the same kind of failure."""
-        return (later.kind, later.subject) == (self.assessment.kind, self.assessment.subject)
+        """Whether a later kill caused the same kind of failure, in the same container."""
+        earlier = self.assessment
+        is_same_kind = (later.kind, later.subject) == (earlier.kind, earlier.subject)
+        return is_same_kind and later.aim.retests(earlier.aim)
 
     def is_absent_from(self, later: WorkloadAssessment) -> bool:
         """Whether a later kill looked for it, and didn't find it."""

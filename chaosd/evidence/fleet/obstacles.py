@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import StrEnum
 
 from chaosd.evidence.coverage import Basis, Blind
+from chaosd.evidence.hit import judge_hit
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.ledger.shown import CheckCause, Served
@@ -83,6 +84,8 @@ def why_unjudged(assessment: WorkloadAssessment) -> Unjudged:
         return Unjudged.NO_WITNESS
     if assessment.measurement.served is Served.NO_SERVICE:
         return Unjudged.NO_SERVICE
+    if not judge_hit(assessment.checks.main).can_survive:
+        return Unjudged.ONLY_PROXY
     # For other causes, the workload's own report has the step.
     result = assessment.checks.result
     can_path_help = result.cause in (None, CheckCause.OWNERS_PATH) and not result.lacks_http

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.codes import FixPlace
+from chaosd.evidence.hit import Aim
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import nouns
 from chaosd.history.records import Kill
@@ -55,6 +56,7 @@ class LastResult(Struct, frozen=True, gc=False):
     revision: Revision
     failure: Failure | None
     is_decided: bool
+    aim: Aim
 
 
 def open_failures(
@@ -63,7 +65,7 @@ def open_failures(
     """The newest failure of each workload and kind, unless it passed a later one of that kind.
 
     The kills can come in any order, and twice. One whose serving was not measured clears nothing.
-    Nor does a cut from another dependency.
+    Nor does a cut from another dependency, or a fault in a sidecar.
     """
     return failures_among(last_results(kills, zone))
 
@@ -75,7 +77,14 @@ def last_results(kills: Iterable[Kill], zone: str) -> Iterable[LastResult]:
     """
     results = (
         LastResult(
-            workload, kill.kind, each.subject, each.at, each.revision, failure, each.is_decided
+            workload,
+            kill.kind,
+            each.subject,
+            each.at,
+            each.revision,
+            failure,
+            each.is_decided,
+            each.aim,
         )
         for kill in kills
         for workload, each in assess(kill).workloads.items()
@@ -137,6 +146,6 @@ def _since_last_pass(results: Iterable[LastResult]) -> Iterable[Sequence[LastRes
     for result in sorted(results, key=lambda result: (result.at, result.failure is not None)):
         series = by_test.setdefault((result.workload, result.kind, result.subject), [])
         if result.is_decided and not result.failure:
-            series.clear()
+            series[:] = (each for each in series if not result.aim.retests(each.aim))
         series.append(result)
     return by_test.values()

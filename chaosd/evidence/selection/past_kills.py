@@ -11,6 +11,7 @@ from msgspec import Struct
 
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.codes import CALLER_STAYS
+from chaosd.evidence.hit import Tested
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.proxy_doubts import ProxyDoubts, method_of_pass, proxy_of
 from chaosd.history.kinds import kind_of_failure
@@ -45,6 +46,8 @@ class PastKill(Struct, frozen=True, gc=False):
     passed_by: Method | None = None
     """The method of its Service check, if it has survived by that alone, maybe through a proxy."""
     is_unproxied: bool = False
+    is_sidecar_pass: bool = False
+    """Whether it passed a fault in a sidecar that the policy names."""
     allows_harsher: bool = False
     """Whether it meets a policy's ``after``, judged alone."""
     record: bytes | None = None
@@ -91,6 +94,7 @@ def summarize_kill(kill: Kill) -> Iterator[PastKill]:
             proxied=proxy_of(assessed),
             passed_by=method_of_pass(assessed),
             is_unproxied=assessed.checks.main.result.is_unproxied,
+            is_sidecar_pass=outcome.has_passed and assessed.aim.tested is Tested.NAMED_SIDECAR,
             allows_harsher=assessed.allows_harsher,
             record=record,
         )

@@ -38,7 +38,9 @@ def unearned_reasons(
     recent = [kill for kill in kills if now - kill.at <= EVIDENCE_SPAN]
     counted = [kill for kill in recent if kill.outcome.is_conclusive]
     for kind in map(FailureKind, policy.after):
-        last = next((kill for kill in reversed(counted) if kill.kind == kind), None)
+        of_kind = (kill for kill in reversed(counted) if kill.kind == kind)
+        # A sidecar's pass earns nothing, and takes nothing from an earlier pass of the application.
+        last = min(of_kind, key=lambda kill: kill.is_sidecar_pass, default=None)
         noun, plural = nouns(kind)
         if last is None:
             why = f"it has had no conclusive {plural} in {EVIDENCE_SPAN.days} days"
@@ -54,7 +56,7 @@ def unearned_reasons(
             why = f"its last {noun} passed only with a caveat"
         elif failure := _earlier_failure(last, recent, revision, now, withdrawals):
             why = failure
-        elif last.outcome is Outcome.SURVIVED and not last.allows_harsher:
+        elif last.is_sidecar_pass:
             why = f"its last {noun} hit a sidecar, and not its application"
         elif not (last.allows_harsher or is_asked):
             step = f"its owner can list {policy.action} in the workload's {ACTIONS}"

@@ -14,6 +14,7 @@ from chaosd.evidence.assessment import Assessment, assess, assess_intent
 from chaosd.evidence.cascades import describe_bystanders, describe_hurt
 from chaosd.evidence.checks.table import checks_of, checks_of_intent
 from chaosd.evidence.coverage import Blind, BlindSpot
+from chaosd.evidence.hit import describe_hit
 from chaosd.evidence.interference import describe_late_change
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import KillResult, result_of
@@ -199,8 +200,8 @@ def _warnings(kill: Kill, assessment: Assessment, workload: str) -> Iterator[str
         yield as_sentence(late)
     if workload != kill.workload:
         return
-    if (hit := kill.shown.container) and hit.name != hit.application:
-        yield f"This hit container {hit.name}. The application seems to be {hit.application}."
+    if hit := describe_hit(checks_of(kill)[0]):
+        yield hit
     bystanders = kill.shown.bystanders
     if bystanders and bystanders.hurt:
         yield f"At the same time, maybe by chance: {describe_hurt(bystanders)}."

@@ -13,7 +13,6 @@ from chaosd.history.kinds import kind_of_failure
 from chaosd.k8s.data import keeps_data
 from chaosd.kill.measurement_plan import MeasurementPlan, Subject
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.proxied import HitContainer
 from chaosd.ledger.shown import Moments, Served, ServiceCheck, Shown
 from chaosd.measure.client.dial import Start
 from chaosd.measure.moments import with_listing
@@ -21,6 +20,7 @@ from chaosd.measure.results import merge, with_check, with_grace, with_lost_trie
 from chaosd.measure.service.check import KillTimes, count_lost_at_stop
 from chaosd.measure.service.containers import Patchable
 from chaosd.measure.service.destination import describe_read_failure
+from chaosd.measure.service.hit import with_hit
 from chaosd.measure.service.samples import ServiceSamples
 from chaosd.measure.service.templates import read_patchable
 from chaosd.measure.shutdown.advice import fit_advice
@@ -156,16 +156,18 @@ class ServiceSampler:
         shown = Shown(checks={name: ServiceCheck(why=why) for name, why in unread.items()})
         shown = self._add_checks(shown, intent)
         if shown.checks:
-            shown = replace(shown, container=self._hit_container())
+            shown = self._with_hit(shown, intent)
         if kind_of_failure(intent).costs_an_outage:
             return replace(shown, checks={}, outage=shown.checks.get(intent.workload))
         return shown
 
-    def _hit_container(self) -> HitContainer | None:
-        name = self._plan.victim.container
-        if not (name and self._services and len(self._services[0].pod.containers) > 1):
-            return None
-        return HitContainer(name, self._services[0].serving.shape.application)
+    def _with_hit(self, shown: Shown, intent: Intent) -> Shown:
+        container = self._plan.victim.container or None
+        for service in self._services:
+            if str(service.subject.workload) == intent.workload:
+                is_named = service.subject.is_container_named
+                return with_hit(shown, service.pod, service.serving, container, is_named=is_named)
+        return shown
 
     def _add_checks(self, shown: Shown, intent: Intent) -> Shown:
         """Add the results of each workload that has lost a pod."""

@@ -180,7 +180,7 @@ def _suspect_hooks(order: StopOrder) -> Weakness | None:
     application, proxy = order.application_sleep, order.proxy_sleep
     if application is None or proxy is None or proxy - application <= STOP_LIMIT:
         return None
-    if application > SPREAD and not order.keeps_callers:
+    if order.is_guess or (application > SPREAD and not order.keeps_callers):
         return None
     seen = (
         f"the preStop sleeps give container {order.application.name} SIGTERM"

@@ -1,0 +1,122 @@
+"""Decides whether a kill has tested the application, or only a container beside it. Pure.
+
+nginx may pass a freeze that PHP-FPM behind it would fail. So a pass counts for the application only
+if the fault hit it. Failures count whichever container was hit.
+"""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from chaosd.evidence.checks.base import Check
+from chaosd.evidence.coverage import Blind, BlindSpot, Coverage
+from chaosd.evidence.steps import Step
+from chaosd.k8s.default_container import DEFAULT_CONTAINER
+from chaosd.ledger.failure_kind import Extent
+from chaosd.ledger.proxied import HitContainer, HitRole
+
+
+class Tested(Enum):
+    """What a pass of one kill speaks for."""
+
+    APPLICATION = auto()
+    NAMED_SIDECAR = auto()
+    """Only the container that the policy names. That is a survival, but not the application's."""
+    WRONG_CONTAINER = auto()
+    """Nothing that anybody asked about: the pod's first container is a sidecar."""
+    UNCLEAR = auto()
+    """The application, or else an unknown proxy in front of it."""
+
+    @property
+    def can_survive(self) -> bool:
+        return self in (Tested.APPLICATION, Tested.NAMED_SIDECAR)
+
+
+class Aim(Struct, frozen=True, gc=False):
+    """What a kill has ``tested``, and which of several containers it crashed or froze."""
+
+    tested: Tested = Tested.APPLICATION
+    container: str | None = None
+
+    def retests(self, earlier: Aim) -> bool:
+        """Whether this kill's pass says anything about what an ``earlier`` kill found."""
+        if self.container in (None, earlier.container):
+            return True
+        if self.tested in (Tested.NAMED_SIDECAR, Tested.WRONG_CONTAINER):
+            return False
+        return earlier.tested is not Tested.NAMED_SIDECAR
+
+
+_WHOLE_POD = Aim()
+"""Shared, because a fleet's history has one for nearly every kill."""
+
+
+def aim_of(main: Check) -> Aim:
+    """Summarize what the kill with this main check has hit, to compare it with others."""
+    hit = main.shown.container
+    return Aim(judge_hit(main), hit.name) if hit else _WHOLE_POD
+
+
+def judge_hit(main: Check) -> Tested:
+    """Decide what the kill with this main check has tested."""
+    hit, alternative = main.shown.container, main.shown.alternative
+    if hit and _is_sidecar(hit, main) and not _is_of_leader(main):
+        return Tested.NAMED_SIDECAR if hit.role is HitRole.NAMED_SIDECAR else Tested.WRONG_CONTAINER
+    # An eviction stops every container, and a witness calls the real application.
+    is_witnessed = hit is None and main.workload in main.shown.witnesses
+    if alternative and alternative.is_untested and not (is_witnessed or _is_of_leader(main)):
+        return Tested.UNCLEAR
+    return Tested.APPLICATION
+
+
+def _is_of_leader(main: Check) -> bool:
+    """A kill of a leader is judged by its failover, which says more than a container's name."""
+    return main.kind.extent is Extent.LEADER
+
+
+def _is_sidecar(hit: HitContainer, main: Check) -> bool:
+    if hit.role is not None:
+        return hit.role is not HitRole.APPLICATION
+    # Without a port to try, an earlier release took Redis for a sidecar of its Sentinel.
+    return hit.name != hit.application and bool(main.result.tries)
+
+
+def with_untested_application(coverage: Coverage, main: Check) -> Coverage:
+    """Add the application as the first blind spot, unless the kill has tested it."""
+    tested, hit, alternative = judge_hit(main), main.shown.container, main.shown.alternative
+    if tested is Tested.UNCLEAR and alternative:
+        what = "the right container"
+        step = Step.NAME_APPLICATION.text(guess=f"{alternative.assumed} or {alternative.name}")
+    elif tested is Tested.WRONG_CONTAINER and hit:
+        what, step = (
+            "the application",
+            Step.NAME_APPLICATION.text(guess=f"probably {hit.application}"),
+        )
+    elif tested is Tested.NAMED_SIDECAR and hit:
+        what, step = "the application", Step.HIT_APPLICATION.text(container=hit.application)
+    else:
+        return coverage
+    others = (spot for spot in coverage.blind_spots if spot.code is not Blind.CALLERS)
+    spot = BlindSpot(main.workload, Blind.CALLERS, what, step)
+    return replace(coverage, blind_spots=(spot, *others))
+
+
+def describe_hit(main: Check) -> str | None:
+    """Say in sentences that a kill may not have tested the application; None if it surely has."""
+    hit, alternative = main.shown.container, main.shown.alternative
+    if hit and judge_hit(main) is Tested.NAMED_SIDECAR:
+        return (
+            f"This result is only about container {hit.name}, which the policy names. The"
+            f" application seems to be {hit.application}."
+        )
+    if hit and hit.name != hit.application:
+        return f"This hit container {hit.name}. The application seems to be {hit.application}."
+    if alternative is None:
+        return None
+    return (
+        f"chaosd assumed that container {alternative.assumed} is the application. If it is"
+        f" {alternative.name}, name that in the pod annotation {DEFAULT_CONTAINER}."
+    )
