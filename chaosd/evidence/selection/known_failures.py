@@ -113,7 +113,8 @@ def _newest_failure(series: Sequence[LastResult]) -> Failure | None:
         return None
     newest = failures[-1]
     first = next(each for each in failures if not has_new_setup(each.revision, newest.revision))
-    later = (result.revision for result in series if result.at > first.at)
+    aim = next(result.aim for result in series if result.failure is newest)
+    later = (each.revision for each in series if each.at > first.at and each.aim.retests(aim))
     return replace(newest, is_retested=any(has_new_release(first.revision, each) for each in later))
 
 
