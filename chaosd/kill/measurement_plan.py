@@ -92,10 +92,6 @@ class Subject(Struct, frozen=True):
     as_drawn: Consent = Consent()
     """The workload and its pods when the victim was chosen. Later reads are compared with it."""
 
-    @property
-    def setup(self) -> str:
-        return self.revision.setup
-
 
 class DoorPlan(Struct, frozen=True):
     """The check at the front door: through a ``listed`` balancer, or of a person's ``url``.

@@ -180,7 +180,8 @@ class ServiceSampler:
             check = with_grace(service.check(observed), service.serving, grace)
             gap = None
             if name != intent.workload:
-                check = replace(check, setup=service.subject.setup)
+                revision = service.subject.revision
+                check = replace(check, setup=revision.setup, stable_setup=revision.stable_setup)
             elif observed.crash and self._crash and not costs_an_outage:
                 shown = self._crash.evaluate(observed.sent)
             elif not observed.crash and not costs_an_outage:

@@ -7,23 +7,37 @@ from datetime import timedelta
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
+from chaosd.evidence.assessment import assess
 from chaosd.evidence.fleet.judgement import Running, judge_workloads
 from chaosd.evidence.selection.known_failures import open_failures
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
-from chaosd.ledger.shown import ServiceCheck, Weakness
+from chaosd.ledger.proxied import HitContainer, HitRole
+from chaosd.ledger.shown import Burst, KeptConnection, ServiceCheck, Shown, Weakness
 from chaosd.outputs.pages.recent import recently_killed
 from tests.evidence.findings import drops, showed
-from tests.evidence.kills import DOWN, NOW, WEB, kill
+from tests.evidence.kills import DOWN, KEPT, NOW, WEB, kill
 from tests.outputs.witness_stories import LOST
 from tests.support.scenes.scene import policy
 from tests.support.tables import named_rows
 
 CRASH = policy("crash", action=Action.CRASH, after=("evict",))
 NO_NODE = "2 of 3 pods Ready: web-9 fits on no node: 0/3 nodes are available"
+SIDECAR = HitContainer(name="nginx", application="app", role=HitRole.NAMED_SIDECAR)
+ERRORS = Burst(first=0, last=9, count=90)
+KEEPS = Weakness("proxyKeepsConnections", "it answered 502")
+
+
+def crashed(*weaknesses, **shown):
+    return kill(0, action=Action.CRASH, shown=Shown(weaknesses, checks={WEB: KEPT}, **shown))
+
+
 KILLS = {
+    "sidecar": crashed(container=SIDECAR),
+    "pooled": crashed(KEEPS, kept=KeptConnection(failed=90, failures=ERRORS, proxy_errors=ERRORS)),
+    "closes": crashed(passed={KEEPS.code: "it closed the connection"}),
     "pass": showed(0, passed=["dropsConnections", "readyTooEarly"]),
     "fail": showed(0, check=DOWN),
     "drops": showed(0, drops(), check=DOWN),
@@ -122,6 +136,29 @@ def test_a_failure_keeps_its_patch_after_a_lucky_pass():
 
 def test_a_replacement_without_a_node_names_capacity():
     assert [each.code for each in report("full").to_fix] == ["noCapacity"]
+
+
+def may_freeze(story, *, is_asked=False):
+    kills, revision, _ = play(story)
+    past = [summary for each in kills for summary in summarize_kill(each)]
+    freeze = policy("freeze", action=Action.FREEZE, after=("crash",))
+    return not unearned_reasons(freeze, past, revision, NOW, is_asked=is_asked)
+
+
+def test_a_crash_that_fails_only_the_kept_connection_needs_a_fix_and_allows_a_freeze():
+    assert assess(KILLS["pooled"]).outcome == "recovered"
+    assert may_freeze("pooled")
+    assert [(each.code, each.has_failed) for each in report("pooled").to_fix] == [
+        (KEEPS.code, False)
+    ]
+    assert [each.code for each in report("pooled release closes").fixed] == [KEEPS.code]
+
+
+def test_a_pass_on_a_sidecar_is_no_retest_of_the_application():
+    assert not may_freeze("sidecar", is_asked=True)
+    assert report("crash forgive sidecar").status == "changed"
+    assert report("crash setup sidecar").status == "changed"
+    assert not report("crash sidecar").to_fix[0].fails_sometimes
 
 
 SPARED = {
