@@ -32,7 +32,7 @@ dryRun: false
 windows: {{allow: always}}
 pauseAfterOutage: 0s
 helper: {{namespace: chaosd, image: "chaosd@sha256:{digest}"}}
-limits: {{perHour: 100, perDay: 100}}
+limits: {{perHour: 100, perDay: 100, concurrent: {concurrent}}}
 policies:
   - {{name: web, schedule: {{every: 300d}}, cooldown: 0s, deadline: 2m, {keys}}}
 """
@@ -74,9 +74,10 @@ class Kills:
         keys: str = EVICT,
         kubelet: type[HttpPods] = HttpPods,
         top: str = "",
+        concurrent: int = 1,
     ) -> None:
         clock = AcceleratedClock(NOW, SPEED)
-        text = FILE.format(keys=keys, digest="0" * 64) + top
+        text = FILE.format(keys=keys, digest="0" * 64, concurrent=concurrent) + top
         timings = replace(QUICK, start=(2, 2))
         self.site = Site(
             folder, text, fill=fill, now=clock.now, speed=SPEED, timings=timings, kubelet=kubelet

@@ -169,7 +169,7 @@ def test_a_healthy_workload_is_not_blamed(
 @pytest.mark.slow
 @linux_only
 def test_the_other_pods_of_a_take_are_chaosds_own(tmp_path: Path) -> None:
-    kills = Kills(tmp_path, web(4, PROBED | PRE_STOP), f"{EVICT}, take: 2")
+    kills = Kills(tmp_path, web(4, PROBED | PRE_STOP), f"{EVICT}, take: 2", concurrent=2)
     with kills.site, kills.daemon:
         assert not kills.next().changes
 
@@ -189,5 +189,5 @@ def test_changes_are_noted_until_a_failover_is_over(tmp_path: Path) -> None:
         kills.attempt()
         (intent,) = site.until(lambda: [it for it in site.intents() if it.shown.outage])
         delete_sibling(site.cluster, intent)
-        (intent,) = site.until(lambda: [it for it in site.intents() if it.shown.failover])
-    assert assess_intent(intent).interferences[WEB].kind is ChangeKind.POD_DELETED
+        (intent,) = site.until(lambda: [it for it in site.intents() if it.shown.changes])
+    assert intent.shown.changes[WEB][0].kind is ChangeKind.POD_DELETED
