@@ -122,6 +122,7 @@ PROXY_KEEPS_CONNECTIONS = _add(
         " with errors for 3 seconds or more.",
         page="shutdown.md#after-a-crash",
         retest=Retest.RULES_IT_OUT,
+        fix_place=FixPlace.RELEASE,
     )
 )
 CUTS_REQUESTS = _add(

@@ -225,9 +225,8 @@ class SlowRestart(proxied_pods(NGINX)):
         self._listens_at[pod["metadata"]["uid"]] = self._cluster.now() + timedelta(seconds=6)
 
     def ready(self, pod):
-        return (
-            super().ready(pod) and self._listens_at[pod["metadata"]["uid"]] <= self._cluster.now()
-        )
+        is_ready, now = super().ready(pod), self._cluster.now()
+        return is_ready and self._listens_at.get(pod["metadata"]["uid"], now) <= now
 
 
 @pytest.mark.slow

@@ -13,12 +13,7 @@ from chaosd.k8s.default_container import name_default_container
 from chaosd.k8s.mesh import mesh_proxy, mesh_sidecars
 from chaosd.k8s.owner_values import is_path
 from chaosd.k8s.roles import Role
-from chaosd.measure.service.application import (
-    find_alternative,
-    find_application,
-    is_guess,
-    role_in,
-)
+from chaosd.measure.service.application import find_alternative, find_application, is_guess, role_in
 from chaosd.measure.service.containers import CheckedPort, Container, ServingPod
 
 
