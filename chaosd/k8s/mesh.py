@@ -185,7 +185,11 @@ def _is_proxy(container: Container) -> bool:
 def mesh_proxy(pod: Pod) -> str | None:
     """Name the proxy that accepts a pod's connections: a sidecar, or one on the node."""
     annotations = pod.annotations
-    idle = {mesh.sidecar for mesh in MESHES if mesh.proxyless_annotation in annotations.items()}
+    idle = {
+        mesh.sidecar
+        for mesh in MESHES
+        if mesh.proxyless_annotation and mesh.proxyless_annotation in annotations.items()
+    }
     on_node = _name_node_proxy((mesh.by_pod_annotation for mesh in MESHES), annotations)
     return min(mesh_sidecars(pod.containers) - idle, default=on_node)
 
