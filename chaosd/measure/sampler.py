@@ -76,7 +76,8 @@ class Sampler(Protocol):
         """The Services whose real traffic shows something about this kill."""
 
 
-SAMPLERS: dict[CheckName, Callable[[Api, MeasurementPlan], Sampler]] = {
+Samplers = dict[CheckName, Callable[[Api, MeasurementPlan], Sampler]]
+SAMPLERS: Samplers = {
     CheckName.SERVICE: ServiceSampler,
     CheckName.FREEZE: FreezeSampler,
     CheckName.CUT: CutSampler,
@@ -96,7 +97,15 @@ class KillMeter:
     ``start`` runs something on a thread of its own. ``own_pod`` is this process's, if it has one.
     """
 
-    def __init__(self, process: Process, api: Api, start: Start, own_pod: str = "") -> None:
+    def __init__(
+        self,
+        process: Process,
+        api: Api,
+        start: Start,
+        own_pod: str = "",
+        samplers: Samplers = SAMPLERS,
+    ) -> None:
+        self._samplers = samplers
         self._process = process
         self._own_pod = own_pod
         self._api = api
@@ -134,7 +143,7 @@ class KillMeter:
         subjects = (replace(each, why_blind=why, origin=self._own_pod) for each in plan.subjects)
         plan = replace(plan, subjects=tuple(subjects))
         if plan.front_door is None:
-            return SAMPLERS[plan.check](self._api, plan)
+            return self._samplers[plan.check](self._api, plan)
         sampler = self._doors[plan.victim.uid] = FrontDoorSampler(self._api, plan, plan.front_door)
         return sampler
 

@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from chaosd.http import Deadline
-from chaosd.measure.client.wire import USER_AGENT, BadAnswer, Wire
+from chaosd.measure.client.wire import SYSTEM_SOCKETS, USER_AGENT, BadAnswer, Sockets, Wire
 from chaosd.measure.service.routes import HEALTH_CALL
 
 if TYPE_CHECKING:
@@ -37,7 +37,14 @@ class Channel(Wire):
     max_bytes = 64 * 1024
 
     def __init__(
-        self, address: str, port: int, host: str, deadline: Deadline, *, tls: bool
+        self,
+        address: str,
+        port: int,
+        host: str,
+        deadline: Deadline,
+        sockets: Sockets = SYSTEM_SOCKETS,
+        *,
+        tls: bool,
     ) -> None:
         from h2.connection import H2Connection  # noqa: PLC0415 - see the module's docstring
 
@@ -51,7 +58,7 @@ class Channel(Wire):
         """That of the health call, if it had one."""
         self.headers: dict[bytes, bytes] = {}
         """Those that began the answer to the health call."""
-        super().__init__(address, port, deadline, host if tls else None)
+        super().__init__(address, port, deadline, host if tls else None, sockets)
 
     def check_health(self, deadline: Deadline) -> int:
         """Make the one call of this connection, and return its HTTP status.
@@ -125,20 +132,22 @@ class Channel(Wire):
             self._frame += data
 
 
-def call_health(address: str, port: int, host: str, deadline: Deadline) -> tuple[Channel, int]:
+def call_health(
+    address: str, port: int, host: str, deadline: Deadline, sockets: Sockets = SYSTEM_SOCKETS
+) -> tuple[Channel, int]:
     """Connect and make the health call. Returns the open channel, and the HTTP status.
 
     Nothing in a pod says whether a gRPC port uses TLS, so that is tried if the peer rejects plain
     HTTP/2. Raises OSError and GoAway.
     """
-    channel = Channel(address, port, host, deadline, tls=False)
+    channel = Channel(address, port, host, deadline, sockets, tls=False)
     try:
         return _called(channel, deadline)
     except OSError as error:
         if channel.has_spoken or isinstance(error, TimeoutError):
             raise
         with suppress(ssl.SSLError, ConnectionError):
-            return _called(Channel(address, port, host, deadline, tls=True), deadline)
+            return _called(Channel(address, port, host, deadline, sockets, tls=True), deadline)
         raise
 
 

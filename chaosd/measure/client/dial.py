@@ -27,7 +27,7 @@ from chaosd.measure.client.proxy_errors import (
     is_proxy_error,
     is_unrouted_call,
 )
-from chaosd.measure.client.wire import BadAnswer, connect
+from chaosd.measure.client.wire import SYSTEM_SOCKETS, BadAnswer, Sockets
 from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.shutdown.check import Sample
 
@@ -54,7 +54,14 @@ LOCAL_ERRNOS = frozenset(
 
 
 def dial(
-    at: float, address: str, port: int, request: Request | None, timeout: float, linger: float = 0.0
+    at: float,
+    address: str,
+    port: int,
+    request: Request | None,
+    timeout: float,
+    linger: float = 0.0,
+    *,
+    sockets: Sockets = SYSTEM_SOCKETS,
 ) -> Sample | None:
     """Open a connection and send the request. Without one, wait ``linger`` seconds for a reset.
 
@@ -64,14 +71,14 @@ def dial(
     deadline = Deadline(timeout)
     try:
         if request is not None and request.grpc:
-            channel, status = call_health(address, port, request.host, deadline)
+            channel, status = call_health(address, port, request.host, deadline, sockets)
             channel.close()
             if request.is_proxied and is_unrouted_call(channel.headers):
                 return Sample(at, status=HTTPStatus.NOT_FOUND.value)
             return _judge_call(at, status, channel.grpc_status, request)
         if request is not None:
-            return _get(at, address, port, request, deadline)
-        with connect(address, port, timeout) as connection:
+            return _get(at, address, port, request, deadline, sockets)
+        with sockets.connect(address, port, timeout) as connection:
             if linger:
                 connection.settimeout(linger)
                 with suppress(TimeoutError):
@@ -123,10 +130,12 @@ def _judge_call(at: float, status: int, grpc_status: int | None, request: Reques
     return Sample(at, status=HTTPStatus.FORBIDDEN.value if is_denied else status)
 
 
-def _get(at: float, address: str, port: int, request: Request, deadline: Deadline) -> Sample:
+def _get(
+    at: float, address: str, port: int, request: Request, deadline: Deadline, sockets: Sockets
+) -> Sample:
     """Send a GET, and judge its answer. Raises OSError."""
     tls_host = request.host if request.tls else None
-    with closing(HttpConnection(address, port, deadline, tls_host)) as connection:
+    with closing(HttpConnection(address, port, deadline, tls_host, sockets)) as connection:
         try:
             status = connection.get(request.host, request.path, deadline)
         except (BadAnswer, ClosedEarly):
@@ -153,6 +162,7 @@ class Dialer:
         is_permitted: Callable[[], bool] = lambda: True,
         *,
         send: Callable[[float], Sample | None] | None = None,
+        sockets: Sockets = SYSTEM_SOCKETS,
     ) -> None:
         self.controls: Mapping[str, str] = {}
         """The addresses of untouched pods, by UID. Replace the mapping; never mutate it."""
@@ -172,6 +182,7 @@ class Dialer:
         self._start = start
         self._is_permitted = is_permitted
         self._send = send
+        self._dial = partial(dial, timeout=TIMEOUT, sockets=sockets)
         self._stopped = Event()
         self._changed = Condition()
         self._in_flight = 0
@@ -199,7 +210,7 @@ class Dialer:
         def send(request: Request) -> Sample | None:
             if not (self.running and self._is_permitted()):
                 return None
-            self.trial = dial(self._clock.boot(), route.address, route.port, request, TIMEOUT)
+            self.trial = self._dial(self._clock.boot(), route.address, route.port, request)
             return self.trial
 
         while (settled := settle_route(route, send)) is None:
@@ -264,7 +275,7 @@ class Dialer:
             else:
                 if request and control is not None:
                     request = request.to_pod(address)
-                tried = dial(self._clock.boot(), address, port, request, TIMEOUT, _RESET_WITHIN)
+                tried = self._dial(self._clock.boot(), address, port, request, linger=_RESET_WITHIN)
         finally:
             self._end(control, tried)
 
@@ -275,7 +286,7 @@ class Dialer:
                 return
             if self._has_victim_failed or not self._is_permitted():
                 return
-            if tried := dial(0.0, address, self._pod_port, route.request, TIMEOUT):
+            if tried := self._dial(0.0, address, self._pod_port, route.request):
                 with self._changed:
                     # Timed by its end: a proxy may hold a request until the application is back.
                     self._of_victim.append(replace(tried, at=self._clock.boot()))

@@ -13,7 +13,7 @@ from http import HTTPStatus
 import h11
 
 from chaosd.http import Deadline
-from chaosd.measure.client.wire import USER_AGENT, BadAnswer, Wire
+from chaosd.measure.client.wire import SYSTEM_SOCKETS, USER_AGENT, BadAnswer, Sockets, Wire
 
 NO_ANSWER = "no HTTP answer"
 _MAX_HEAD_BYTES = 64 * 1024
@@ -46,8 +46,15 @@ class HttpConnection(Wire):
     max_pieces = 100
     """For a head, and again for a body. A server that drips single bytes must not cost CPU."""
 
-    def __init__(self, address: str, port: int, deadline: Deadline, tls_host: str | None) -> None:
-        super().__init__(address, port, deadline, tls_host)
+    def __init__(
+        self,
+        address: str,
+        port: int,
+        deadline: Deadline,
+        tls_host: str | None,
+        sockets: Sockets = SYSTEM_SOCKETS,
+    ) -> None:
+        super().__init__(address, port, deadline, tls_host, sockets)
         self.is_closed = False
         """Whether the peer was seen to close it."""
         self.is_kept = False

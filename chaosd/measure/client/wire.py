@@ -15,6 +15,39 @@ class BadAnswer(OSError):
     """The peer sent too much, or something else than the protocol allows."""
 
 
+class Sockets:
+    """Opens the connections of a check. A test can pass simulated ones instead."""
+
+    def connect(self, address: str, port: int, timeout: float) -> socket.socket:
+        """Open a TCP connection. Raises OSError.
+
+        An IP address skips the resolver, which would add a third to the CPU of each try.
+        """
+        if not 0 < port <= 65535:
+            raise OSError(f"port {port} is out of range")
+        family = socket.AF_INET6 if ":" in address else socket.AF_INET
+        try:
+            socket.inet_pton(family, address)
+        except OSError:
+            return socket.create_connection((address, port), timeout)
+        connection = socket.socket(family)
+        try:
+            connection.settimeout(timeout)
+            connection.connect((address, port))
+        except BaseException:
+            connection.close()
+            raise
+        return connection
+
+    def start_tls(self, connection: socket.socket, host: str, protocol: str) -> socket.socket:
+        """Make the TLS handshake, and ask for ``protocol`` in it (ALPN). Raises OSError."""
+        context = unverified_context(protocol)
+        return context.wrap_socket(connection, server_hostname=_without_port(host))
+
+
+SYSTEM_SOCKETS = Sockets()
+
+
 class Wire:
     """A TCP connection, with TLS if ``tls_host`` is given. All methods can raise OSError."""
 
@@ -23,17 +56,17 @@ class Wire:
     max_bytes = 16 * 2**20
     """How much it reads in all."""
 
-    def __init__(self, address: str, port: int, deadline: Deadline, tls_host: str | None) -> None:
-        self._socket = connect(address, port, _seconds_left(deadline))
+    def __init__(
+        self, address: str, port: int, deadline: Deadline, tls_host: str | None, sockets: Sockets
+    ) -> None:
+        self._socket = sockets.connect(address, port, _seconds_left(deadline))
         self.received = 0
         """How many bytes have come."""
         try:
             self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if tls_host is not None:
                 self._socket.settimeout(_seconds_left(deadline))
-                context = unverified_context(self.protocol)
-                name = _without_port(tls_host)
-                self._socket = context.wrap_socket(self._socket, server_hostname=name)
+                self._socket = sockets.start_tls(self._socket, tls_host, self.protocol)
         except OSError:
             self.close()
             raise
@@ -53,28 +86,6 @@ class Wire:
 
     def close(self) -> None:
         self._socket.close()
-
-
-def connect(address: str, port: int, timeout: float) -> socket.socket:
-    """Open a TCP connection. Raises OSError.
-
-    An IP address doesn't go through the resolver, which would add a third to the CPU of each try.
-    """
-    if not 0 < port <= 65535:
-        raise OSError(f"port {port} is out of range")
-    family = socket.AF_INET6 if ":" in address else socket.AF_INET
-    try:
-        socket.inet_pton(family, address)
-    except OSError:
-        return socket.create_connection((address, port), timeout)
-    connection = socket.socket(family)
-    try:
-        connection.settimeout(timeout)
-        connection.connect((address, port))
-    except BaseException:
-        connection.close()
-        raise
-    return connection
 
 
 def _seconds_left(deadline: Deadline) -> float:

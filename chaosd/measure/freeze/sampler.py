@@ -17,7 +17,7 @@ class FreezeSampler(ServiceSampler):
     _samples: FreezeSamples | None = None  # stays None if its Service can't be read
 
     def _begin_service(self, subject: Subject, start: Start) -> FreezeSamples:
-        self._samples = FreezeSamples(self._api, subject, start)
+        self._samples = FreezeSamples(self._api, subject, start, self._sockets)
         return self._samples
 
     def _add_checks(self, shown: Shown, intent: Intent) -> Shown:

@@ -13,6 +13,7 @@ from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Moments, ServiceCheck, Shown
 from chaosd.measure.client.dial import Start
+from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
 from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze
 from chaosd.measure.moments import service_moments
 from chaosd.measure.service.check import Observed, count_other_answers, with_ports
@@ -30,8 +31,10 @@ _MAX_WAIT_FOR_THAW = 30.0
 class FreezeSamples(ServiceSamples):
     """Samples the Service until the freeze is over, whether or not the workload has recovered."""
 
-    def __init__(self, api: Api, subject: Subject, start: Start) -> None:
-        super().__init__(api, subject, None, start)
+    def __init__(
+        self, api: Api, subject: Subject, start: Start, sockets: Sockets = SYSTEM_SOCKETS
+    ) -> None:
+        super().__init__(api, subject, None, start, sockets=sockets)
         self._patchable = read_patchable(api, self.pod)
         self._deleted_at = math.inf  # when the pod was first seen terminating or gone
         self._hold: Hold | None = None  # None until the freeze is over

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from chaosd.measure.client.dial import dial
+from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
 from chaosd.measure.service.containers import TLS, ServingPod
 from chaosd.measure.service.readiness_path import bare_path, may_say_unready
 from chaosd.measure.service.routes import Request
@@ -21,7 +22,14 @@ _TIMEOUT = 0.5  # real seconds, for which the kept connection is idle
 class ApplicationPort:
     """Asks the victim's application directly, if it has a port of its own behind its proxy."""
 
-    def __init__(self, pod: ServingPod, serving: Serving, is_permitted: Callable[[], bool]) -> None:
+    def __init__(
+        self,
+        pod: ServingPod,
+        serving: Serving,
+        is_permitted: Callable[[], bool],
+        sockets: Sockets = SYSTEM_SOCKETS,
+    ) -> None:
+        self._sockets = sockets
         self._address = pod.status.pod_ip
         self._is_permitted = is_permitted
         is_behind_front = serving.shape.front and not serving.blind
@@ -51,4 +59,5 @@ class ApplicationPort:
         if probe is None or not self._is_permitted():
             return None
         port, tls = probe
-        return dial(at, self._address, port, Request(request.path, request.host, tls), _TIMEOUT)
+        direct = Request(request.path, request.host, tls)
+        return dial(at, self._address, port, direct, _TIMEOUT, sockets=self._sockets)

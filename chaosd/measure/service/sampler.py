@@ -15,6 +15,7 @@ from chaosd.kill.measurement_plan import MeasurementPlan, Subject
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Moments, Served, ServiceCheck, Shown
 from chaosd.measure.client.dial import Start
+from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
 from chaosd.measure.moments import with_listing
 from chaosd.measure.results import merge, with_check, with_grace, with_lost_tries
 from chaosd.measure.service.check import KillTimes, count_lost_at_stop
@@ -36,7 +37,8 @@ from chaosd.measure.traffic.watch import HitService
 class ServiceSampler:
     """Runs the Service check and, if the plan asks for it, the shutdown probe."""
 
-    def __init__(self, api: Api, plan: MeasurementPlan) -> None:
+    def __init__(self, api: Api, plan: MeasurementPlan, sockets: Sockets = SYSTEM_SOCKETS) -> None:
+        self._sockets = sockets
         self._api = api
         self._plan = plan
         self._services: list[ServiceSamples] = []
@@ -73,7 +75,9 @@ class ServiceSampler:
     def _begin_service(self, subject: Subject, start: Start) -> ServiceSamples:
         victim = self._plan.victim
         node = victim.name if victim.kind == "Node" else None
-        return ServiceSamples(self._api, subject, node, start, connects=self._plan.shutdown)
+        return ServiceSamples(
+            self._api, subject, node, start, connects=self._plan.shutdown, sockets=self._sockets
+        )
 
     def close(self) -> None:
         """Send no more traffic."""

@@ -14,6 +14,7 @@ from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.ledger import Intent, Step, StepState, Verdict
 from chaosd.ledger.shown import CheckCause, Method, Moments, Served, ServiceCheck
 from chaosd.measure.client.dial import Dialer, Start
+from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
 from chaosd.measure.moments import service_moments
 from chaosd.measure.service.application_port import ApplicationPort
 from chaosd.measure.service.check import (
@@ -56,12 +57,20 @@ class ServiceSamples:
     """
 
     def __init__(
-        self, api: Api, subject: Subject, node: str | None, start: Start, *, connects: bool = False
+        self,
+        api: Api,
+        subject: Subject,
+        node: str | None,
+        start: Start,
+        *,
+        connects: bool = False,
+        sockets: Sockets = SYSTEM_SOCKETS,
     ) -> None:
         self._api = api
         self._clock = api.clock
         self._node = node
         self.subject = subject
+        self.sockets = sockets
         self.pod = read_pod_as_written(api, subject.workload.namespace, subject.pod)
         self.destination = destination = Destination(api, subject, self.pod, connects=connects)
         self.serving = destination.serving
@@ -70,7 +79,7 @@ class ServiceSamples:
         self._before = frozenset(destination.pods)  # a new pod may fail because of the kill
         self._ready_before = _count_ready(self._own_endpoints)
         self.application_port = ApplicationPort(
-            self.pod, self.serving, lambda: destination.may_request(self.pod.uid)
+            self.pod, self.serving, lambda: destination.may_request(self.pod.uid), sockets
         )
         self._sibling_health = SiblingHealth()
         self._exit_report = ExitReport(self.pod)
@@ -80,6 +89,7 @@ class ServiceSamples:
             self._clock,
             start,
             lambda: destination.is_permitted,
+            sockets=sockets,
         )
         if self.route.method is Method.ENDPOINTS or destination.diverted:
             self._dialer.stop()

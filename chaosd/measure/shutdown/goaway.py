@@ -38,7 +38,9 @@ class GoAwayWatch(Holder):
             if not self._may_send:
                 return None
             try:
-                channel, _ = call_health(peer.address, peer.port, peer.host, Deadline(_TIMEOUT))
+                channel, _ = call_health(
+                    peer.address, peer.port, peer.host, Deadline(_TIMEOUT), peer.sockets
+                )
             except GoAway:
                 return None
             except OSError as error:

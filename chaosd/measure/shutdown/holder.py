@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.ledger.shown import Shown
+from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
 from chaosd.measure.shutdown.in_flight import Stop
 
 POLL = 0.1
@@ -25,6 +26,7 @@ class Peer(Struct, frozen=True):
     host: str
     tls: bool = False
     is_permitted: Callable[[], bool] = lambda: True
+    sockets: Sockets = SYSTEM_SOCKETS
 
 
 class VictimClient:

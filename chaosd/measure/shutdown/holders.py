@@ -104,7 +104,8 @@ def peer_of(service: ServiceSamples) -> Peer:
     pod, serving = service.pod, service.serving
     host = f"{serving.service}.{pod.namespace}.svc"
     is_permitted = partial(service.destination.may_request, pod.uid)
-    return Peer(pod.status.pod_ip, serving.port, host, serving.protocol in TLS, is_permitted)
+    tls = serving.protocol in TLS
+    return Peer(pod.status.pod_ip, serving.port, host, tls, is_permitted, service.sockets)
 
 
 def why_no_slow_requests(serving: Serving, slow_path: str) -> str | None:

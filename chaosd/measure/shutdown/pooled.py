@@ -90,7 +90,8 @@ class PooledCaller(VictimClient):
         at = self._clock.boot()
         if request.grpc:
             self._is_pooled = False
-            sample = dial(at, self._peer.address, self._peer.port, request, TIMEOUT)
+            peer = self._peer
+            sample = dial(at, peer.address, peer.port, request, TIMEOUT, sockets=peer.sockets)
         else:
             sample = self._try_get(at, request)
         if sample:  # the kill may have come while a failure was under way
@@ -114,7 +115,7 @@ class PooledCaller(VictimClient):
         if self._connection is None:
             tls_host = request.host if request.tls else None
             self._connection = HttpConnection(
-                self._peer.address, self._peer.port, deadline, tls_host
+                self._peer.address, self._peer.port, deadline, tls_host, self._peer.sockets
             )
         connection = self._connection
         status = connection.get(request.host, request.path, deadline, keep=True)

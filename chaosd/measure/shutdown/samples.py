@@ -148,7 +148,8 @@ class ShutdownSamples:
 
     def _try(self, pod: ServingPod, request: Request | None = None) -> Sample | None:
         at = self._api.clock.boot()
-        return dial(at, pod.status.pod_ip, self._serving.port, request, POD_TIMEOUT)
+        address, port = pod.status.pod_ip, self._serving.port
+        return dial(at, address, port, request, POD_TIMEOUT, sockets=self._service.sockets)
 
     def record_snapshot(self, snapshot: EndpointSnapshot, endpoints: Sequence[Endpoint]) -> None:
         """Find the victim and its successor among the Service's endpoints."""

@@ -52,7 +52,8 @@ class _Connection(HttpConnection):
     max_pieces = _MAX_PIECES
 
     def __init__(self, peer: Peer, deadline: Deadline) -> None:
-        super().__init__(peer.address, peer.port, deadline, peer.host if peer.tls else None)
+        tls_host = peer.host if peer.tls else None
+        super().__init__(peer.address, peer.port, deadline, tls_host, peer.sockets)
         self._host = peer.host
 
     def fetch(self, path: str, deadline: Deadline) -> int:
