@@ -69,8 +69,6 @@ class Finding(Struct, frozen=True):
 
     def is_absent_from(self, later: WorkloadAssessment) -> bool:
         """Whether a later kill looked for it, and didn't find it."""
-        if self._is_missed_by(later):
-            return False
         needs_path = (
             self.code == READY_TOO_EARLY and self.assessment.checks.result.method is Method.PATH
         )
