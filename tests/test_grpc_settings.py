@@ -10,8 +10,13 @@ import pytest
 ROOT = Path(__file__).parents[1]
 
 
-@pytest.mark.parametrize(("language", "file"), [("go", "shop/main.go"), ("python", "checkout.py")])
+@pytest.mark.parametrize(
+    ("language", "file"), [("go", "shop/*.go"), ("js", "cart.js"), ("python", "checkout.py")]
+)
 def test_the_docs_quote_the_shop(language: str, file: str) -> None:
     page = (ROOT / "docs/freeze.md").read_text()
-    (settings,) = re.findall(f"```{language}\n(.+?)```", page, re.DOTALL)
-    assert settings in (ROOT / "tests/e2e/callers/image" / file).read_text()
+    snippets = re.findall(f"```{language}\n(.+?)```", page, re.DOTALL)
+    sources = "".join(path.read_text() for path in (ROOT / "tests/e2e/callers/image").glob(file))
+    assert snippets
+    for settings in snippets:
+        assert settings in sources

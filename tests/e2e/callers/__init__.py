@@ -1,1 +1,1 @@
-"""Real gRPC channels to a frozen pod. A shopper is the judge."""
+"""Real gRPC and HTTP/2 connections to a frozen pod. A shopper is the judge."""

@@ -1,4 +1,9 @@
-"""A shop: the frontend (grpc-go) calls checkout (grpcio), which calls shipping (grpc-go)."""
+"""Three shops, each with a shopper.
+
+- The frontend (grpc-go) calls checkout (grpcio), which calls shipping (grpc-go).
+- The storefront calls the catalog, both with Go's HTTP/2 over TLS.
+- The cart (grpc-js) calls shipping.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +24,10 @@ CHECKOUT = Workload(
     "checkout", ("python3", "checkout.py", "shipping:80", "default"), probe="grpc", **_SHARED
 )
 FRONTEND = Workload("frontend", ("shop", "frontend", "checkout:80", "default"), 1, **_SHARED)
+CATALOG = Workload("catalog", ("shop", "catalog"), port_names=("https",), **_SHARED)
+STOREFRONT = Workload("storefront", ("shop", "storefront", "catalog:80", "default"), 1, **_SHARED)
+CART = Workload("cart", ("node", "cart.js", "shipping-sticky:80", "default"), 1, **_SHARED)
+TOLERANCE = 30
 _PROBE = {"periodSeconds": 2, "timeoutSeconds": 4, "failureThreshold": 3}
 """A frozen pod leaves its Service after 14 s, so a caller with keepalive may dial it again."""
 _CALM_PURCHASES = 15
@@ -49,18 +58,37 @@ class Shop:
         self._namespace = chaosd.shop
         self._image = chaosd.cluster.extra_image("callers")
 
-    def open(self) -> None:
-        """Start the services with default channels, and the shopper. Only the namespace opts in."""
+    def open(self, *workloads: Workload) -> None:
+        """Start the services, a shopper at the last one, and chaosd. Only the namespace opts in."""
         self._kubectl("label", "namespace", self._namespace, "chaosd.io/enabled=true")
-        for workload in (SHIPPING, CHECKOUT, FRONTEND):
+        for workload in workloads:
             self._deploy(workload)
-        command = ("python3", "shopper.py", FRONTEND.name)
+        command = ("python3", "shopper.py", workloads[-1].name)
         shopper = bare_pod("shopper", self._image, command, self._cluster.steady_nodes[0], "100m")
         self._cluster.apply(self._namespace, [shopper])
+        policy = self._chaosd.policy("freeze", hold="45s", tolerance=f"{TOLERANCE}s")
+        policy["select"]["labels"] = "victim=true"
+        self._chaosd.install(self._chaosd.live(policy))
 
-    def fix(self, caller: Workload) -> None:
-        """Release a caller with the settings of docs/freeze.md."""
-        self._deploy(replace(caller, command=(*caller.command[:-1], "documented")))
+    def release(self, caller: Workload, *arguments: str) -> None:
+        """Roll out a caller with other last arguments."""
+        self._deploy(replace(caller, command=(*caller.command[: -len(arguments)], *arguments)))
+
+    def add_sticky_service(self, backend: Workload) -> None:
+        """Add NAME-sticky, so that a caller redials the frozen pod always, and not by chance."""
+        service = backend.manifests(self._image, {})[1]
+        service["metadata"]["name"] += "-sticky"
+        service["spec"]["sessionAffinity"] = "ClientIP"
+        self._cluster.apply(self._namespace, [service])
+
+    def add_witness(self, backend: Workload, frontend: Workload) -> None:
+        witness = Workload("witness", ("python3", "witness.py", frontend.name), 1, **_SHARED)
+        self._deploy(witness, {"chaosd.io/witness-for": f"deployment/{backend.name}"})
+        self._kubectl("annotate", "deployment", backend.name, "chaosd.io/witness=witness:80")
+
+    def count_passed_and_fixed(self) -> tuple[int, int]:
+        overview = self._chaosd.ask("report", self._namespace)["overview"]
+        return overview["counts"].get("passed", 0), overview["fixed"]
 
     def freeze(self, backend: Workload, *, is_called: bool) -> Freeze:
         """Freeze the pod that serves the shopper, or the other one."""
@@ -79,9 +107,14 @@ class Shop:
         print(f"  the shopper: {freeze.failures} failures in {freeze.outage:.1f} s")
         return freeze
 
-    def _deploy(self, workload: Workload) -> None:
+    def _deploy(self, workload: Workload, annotations: Json | None = None) -> None:
         manifests = workload.manifests(self._image, self._cluster.steady_affinity, opt_in=False)
-        manifests[0]["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] |= _PROBE
+        template = manifests[0]["spec"]["template"]
+        template["metadata"]["annotations"] = annotations or {}
+        probe = template["spec"]["containers"][0]["readinessProbe"]
+        probe |= _PROBE
+        if workload.protocol == "https":
+            probe["httpGet"]["scheme"] = "HTTPS"
         self._cluster.apply(self._namespace, manifests)
         self._kubectl("rollout", "status", f"deployment/{workload.name}", f"--timeout={PATIENCE}s")
         self._cluster.pod_uids(self._namespace, workload)

@@ -2,15 +2,24 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
-from tests.e2e.callers.shop import CHECKOUT, FRONTEND, SHIPPING, Shop
+from tests.e2e.callers.shop import (
+    CART,
+    CATALOG,
+    CHECKOUT,
+    FRONTEND,
+    SHIPPING,
+    STOREFRONT,
+    TOLERANCE,
+    Shop,
+)
 from tests.e2e.manifests import Workload
 from tests.e2e.release import Release
 
 pytestmark = pytest.mark.full
-
-TOLERANCE = 30
 
 
 @pytest.mark.parametrize(
@@ -20,17 +29,9 @@ def test_the_stuck_caller_is_named_and_its_fix_is_confirmed(
     chaosd: Release, caller: Workload, backend: Workload
 ) -> None:
     shop = Shop(chaosd)
-    shop.open()
-    policy = chaosd.policy("freeze", hold="45s", tolerance=f"{TOLERANCE}s")
-    policy["select"]["labels"] = "victim=true"
-    chaosd.install(chaosd.live(policy))
+    shop.open(SHIPPING, CHECKOUT, FRONTEND)
     backend_pods = chaosd.cluster.pod_uids(chaosd.shop, backend)
     name = caller.key(chaosd.shop)
-
-    def count_passed_and_fixed() -> tuple[int, int]:
-        print(chaosd.run("report", chaosd.shop).stdout)
-        overview = chaosd.ask("report", chaosd.shop)["overview"]
-        return overview["counts"].get("passed", 0), overview["fixed"]
 
     stuck = shop.freeze(backend, is_called=True)
     assert stuck.outage > TOLERANCE
@@ -39,12 +40,12 @@ def test_the_stuck_caller_is_named_and_its_fix_is_confirmed(
     assert (seen["workload"], seen["conduct"]) == (name, "keptSending")
     assert seen["last"] == pytest.approx(stuck.outage, abs=5)
     assert name in chaosd.run("report", backend.key(chaosd.shop)).stdout
-    assert count_passed_and_fixed() == (0, 0)
+    assert shop.count_passed_and_fixed() == (0, 0)
 
-    shop.fix(caller)
+    shop.release(caller, "documented")
     idle = shop.freeze(backend, is_called=False)
     assert (idle.failures, idle.kill["outcome"], idle.callers) == (0, "recovered", [])
-    assert count_passed_and_fixed() == (0, 0)
+    assert shop.count_passed_and_fixed() == (0, 0)
 
     fixed = shop.freeze(backend, is_called=True)
     assert fixed.failures
@@ -52,6 +53,50 @@ def test_the_stuck_caller_is_named_and_its_fix_is_confirmed(
     assert fixed.kill["outcome"] == "survived"
     (seen,) = fixed.callers
     assert (seen["workload"], seen["conduct"]) == (name, "letGo")
-    assert count_passed_and_fixed() == (1, 1)
+    assert shop.count_passed_and_fixed() == (1, 1)
     assert chaosd.cluster.pod_uids(chaosd.shop, backend) == backend_pods
+    print(chaosd.run("history").stdout)
+
+
+def test_http2_over_tls_fails_until_the_caller_sends_pings(chaosd: Release) -> None:
+    shop = Shop(chaosd)
+    shop.open(CATALOG, STOREFRONT)
+    name = STOREFRONT.key(chaosd.shop)
+
+    stuck = shop.freeze(CATALOG, is_called=True)
+    assert stuck.outage > TOLERANCE
+    assert stuck.kill["outcome"] == "failed"
+    assert (stuck.callers[0]["workload"], stuck.callers[0]["conduct"]) == (name, "keptSending")
+    assert "may be HTTP/2 or a WebSocket" in " ".join(chaosd.run("report", name).stdout.split())
+
+    shop.release(STOREFRONT, "documented")
+    fixed = shop.freeze(CATALOG, is_called=True)
+    assert 0 < fixed.outage < TOLERANCE
+    assert fixed.kill["outcome"] == "survived"
+    assert shop.count_passed_and_fixed() == (1, 1)
+    print(chaosd.run("history").stdout)
+
+
+def test_keepalive_alone_does_not_fix_grpc_js(chaosd: Release) -> None:
+    shop = Shop(chaosd)
+    shop.add_sticky_service(SHIPPING)
+    shop.open(replace(SHIPPING, has_peers=True), CART)
+
+    stuck = shop.freeze(SHIPPING, is_called=True)
+    assert stuck.outage > TOLERANCE
+    assert stuck.kill["outcome"] == "failed"
+
+    shop.release(CART, "keepalive")
+    redialed = shop.freeze(SHIPPING, is_called=True)
+    assert redialed.outage > TOLERANCE
+    assert (redialed.kill["outcome"], redialed.callers[0]["conduct"]) == ("recovered", "letGo")
+    assert shop.count_passed_and_fixed() == (0, 0)
+
+    # The retest isn't used up, so this needs no `chaosd forgive`.
+    shop.release(CART, "shipping-peers:8080", "documented")
+    shop.add_witness(SHIPPING, CART)
+    fixed = shop.freeze(SHIPPING, is_called=True)
+    assert 0 < fixed.outage < TOLERANCE
+    assert fixed.kill["outcome"] == "survived"
+    assert shop.count_passed_and_fixed() == (1, 1)
     print(chaosd.run("history").stdout)

@@ -8,4 +8,4 @@ RUN /usr/local/bin/python3 -m venv /opt/venv \
 ENV PATH=/opt/venv/bin:/usr/sbin:/usr/bin SSL_CERT_FILE=/srv/tls.crt
 COPY bin/ /usr/bin/
 COPY node_modules/ node_modules/
-COPY cart.js checkout.py shopper.py ./
+COPY cart.js checkout.py shopper.py witness.py ./
