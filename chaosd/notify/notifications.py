@@ -23,7 +23,13 @@ from chaosd.evidence.codes import CALLER_STAYS, NOT_SERVED, WEAKNESSES, Retest
 from chaosd.evidence.completeness import has_deciding_measurement, may_outcome_change
 from chaosd.evidence.fleet.progress import Progress, Standing
 from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.stuck_callers import Stay, find_stays, summarize_freeze
+from chaosd.evidence.stuck_callers import (
+    Stay,
+    StayState,
+    StuckCallers,
+    find_stays,
+    summarize_freeze,
+)
 from chaosd.evidence.witness import witness_weaknesses
 from chaosd.evidence.wording.account import Account, tell, tell_intent, tell_loss
 from chaosd.evidence.workload_assessment import WorkloadAssessment
@@ -171,8 +177,8 @@ class Situation(Struct, frozen=True):
     witnesses: Roll = {}
     earlier_kills: Callable[[str, str], Sequence[Kill] | None] = lambda *_: ()
 
-    def judge(self, intent: Intent, workload: str) -> Progress | None:
-        """Judge a workload that the intent hit, as the report does; None if that has to wait."""
+    def list_kills(self, intent: Intent, workload: str) -> Sequence[Kill] | None:
+        """List all kills of a workload that the intent hit; None if that has to wait."""
         earlier = self.earlier_kills(intent.id, workload)
         if earlier is None:
             return None
@@ -180,8 +186,14 @@ class Situation(Struct, frozen=True):
             each for each in self.ledger.all_intents() if workload in (each.workload, *each.struck)
         )
         kills = {kill.id: kill for kill in (*earlier, *map(Kill.of, intents)) if kill}
+        return list(kills.values())
+
+    def judge(self, intent: Intent, workload: str) -> Progress | None:
+        """Judge a workload that the intent hit, as the report does; None if that has to wait."""
+        if (kills := self.list_kills(intent, workload)) is None:
+            return None
         withdrawals = self.ledger.withdrawals(workload)
-        return Progress.of_kills(workload, kills.values(), self.now, withdrawals=withdrawals)
+        return Progress.of_kills(workload, kills, self.now, withdrawals=withdrawals)
 
 
 def pending_notifications(situation: Situation, sent: SentLog) -> Iterator[Notification]:
@@ -566,10 +578,18 @@ def _notify_callers(situation: Situation, sent: SentLog) -> Iterator[Notificatio
             )
             title = f"{name} stayed on {pod}"
             yield Notification(stuck_key, title, text, caller, ends=fixed_key, kill=intent.id)
-        elif stuck_key in sent.notifications:
+        elif stuck_key in sent.notifications and _is_caller_cleared(situation, intent, caller):
             text = f"This time, {caller} closed its connection in time.\n\n{kill_text}"
             title = f"{name} let go of {pod} (your fix works)"
             yield Notification(fixed_key, title, text, caller, ends=stuck_key, kill=intent.id)
+
+
+def _is_caller_cleared(situation: Situation, intent: Intent, caller: str) -> bool:
+    """Whether the report no longer lists a caller as stuck on the intent's workload."""
+    if (kills := situation.list_kills(intent, intent.workload)) is None:
+        return False
+    stuck = StuckCallers(filter(None, map(summarize_freeze, kills)))
+    return not stuck.of_caller(caller, StayState.OPEN)
 
 
 def _notify_cascades(situation: Situation) -> Iterator[Notification]:

@@ -11,6 +11,8 @@ CALLS = f"{PREFIX}calls"
 """``[NAMESPACE/]APP,...``: it keeps a busy connection to the first port of those apps' pods."""
 KEEPALIVE = f"{PREFIX}keepalive-seconds"
 """After how long it closes its connection to a frozen pod. By default, it never does."""
+REDIALS = f"{PREFIX}redials"
+"""If "true", it then connects to the frozen pod again, and waits there until the thaw."""
 _READ_SECONDS = 2
 _MAX_PEERS = 28
 
@@ -51,4 +53,5 @@ def _peer(pod: Json, port: int, until: float) -> Json:
         "firstSent": min(last, _READ_SECONDS),
         "lastSent": last,
         **closed,
+        **({"queuedUntil": until} if annotations_of(pod).get(REDIALS) == "true" else {}),
     }

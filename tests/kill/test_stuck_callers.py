@@ -18,7 +18,8 @@ from chaosd.measure.callers.watch import CallerWatch
 from chaosd.notify.notifications import SentLog, Situation, compose_messages, pending_notifications
 from chaosd.risks.cluster import name_owner
 from chaosd.risks.evidence import read_evidence
-from chaosd.sandbox.callers import CALLS, KEEPALIVE
+from chaosd.sandbox.callers import CALLS, KEEPALIVE, REDIALS
+from chaosd.sandbox.objects import key_of
 from chaosd.schedule.times import Every
 from tests.evidence.stuck import FRONTEND, GRPC
 from tests.support import scenarios
@@ -160,6 +161,26 @@ def test_a_release_earns_one_retest_even_while_that_is_under_way():
     shop.release()
     assert shop.process.attempt(workload=ADS).intent
     assert "Its retest has confirmed no fix" in shop.why_not(CART)
+
+
+@pytest.mark.slow
+def test_a_release_that_redials_is_not_called_fixed_when_it_is_lucky():
+    def retest(redials):
+        for caller in list(shop.scene.cluster.all("pods", "front")):
+            with shop.scene.cluster.edit("pods", *key_of(caller)) as pod:
+                pod["metadata"]["annotations"][REDIALS] = redials
+        assert shop.freeze(workload=ADS)
+        assert shop.read_news() == []
+        assert not shop.report().overview.fixed
+
+    shop = Shop()
+    assert shop.freeze(workload=ADS)
+    assert shop.read_news()
+    shop.release(is_fixed=True)
+    retest("true")
+    assert "connected to the frozen pod again" in shop.why_not(ADS)
+    shop.forgive(FRONTEND)
+    retest("false")
 
 
 def test_the_retest_comes_before_untested_workloads():
