@@ -28,10 +28,14 @@ class Finding(Struct, frozen=True):
     weakness: Weakness | None = None
     is_intermittent: bool = False
     """Whether the workload has passed the same test since, without the change that a fix needs."""
+    is_established: bool = False
+    """Whether an earlier kill, which nobody can withdraw, has shown it too."""
 
     @property
     def may_be_withdrawn(self) -> bool:
         """Whether ``chaosd forgive`` withdraws it. Nothing excuses lost data."""
+        if self.is_established:
+            return False
         return self.assessment.has_own_failure and not self.assessment.has_lost_data
 
     @property

@@ -236,7 +236,9 @@ class Progress:
                 or finding.facts.explains is not Explains.FAILURES_AT_STOP
             ]
         for finding in findings:
-            self._open[finding.key] = finding
+            earlier = self._open.get(finding.key)
+            is_established = earlier is not None and not earlier.may_be_withdrawn
+            self._open[finding.key] = replace(finding, is_established=is_established)
             self._unconfirmed.pop(finding.key, None)
             self._withdrawn.pop(finding.key, None)
             self._confirmed.pop(finding.key, None)
