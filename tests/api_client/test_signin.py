@@ -20,6 +20,7 @@ from chaosd.api_client.transport import ApiServer, ClusterAddress
 from chaosd.calls import SignInFailed
 from chaosd.http import as_file
 from tests.support.etcd_members.authority import Authority
+from tests.support.waiting import PATIENCE
 
 SECRET = "s3cr3t-t0k3n"
 V1 = "client.authentication.k8s.io/v1"
@@ -197,7 +198,7 @@ def test_a_signed_in_thread_does_not_wait_for_others(tmp_path: Path) -> None:
     with ThreadPoolExecutor(1) as another:
 
         def asked_while_signing_in() -> float:
-            assert another.submit(first.where).result(timeout=2) == first.where()
+            assert another.submit(first.where).result(PATIENCE) == first.where()
             return 0.0
 
         first = ApiServer(kubeconfig(tmp_path / "config"), environ={}, now=asked_while_signing_in)

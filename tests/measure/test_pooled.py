@@ -218,7 +218,11 @@ def test_the_hooks_show_a_sleep_on_the_proxy_alone_if_no_request_does(tmp_path, 
 
 
 class SlowRestart(proxied_pods(NGINX)):
-    """A crashed application needs 6 s to listen again."""
+    """A crashed application needs 6 s to listen again. Its proxy is the last container."""
+
+    def _server_address(self, pod):
+        proxy_only = {**pod["spec"], "containers": pod["spec"]["containers"][-1:]}
+        return super()._server_address({**pod, "spec": proxy_only})
 
     def kill(self, pod):
         super().kill(pod)
