@@ -88,7 +88,7 @@ _NEXT_STEPS = {
     Code.UNRECOVERED: "fix the workload that did not recover",
     Code.NOT_SURVIVED: "run `chaosd report` to see what to fix",
     Code.STUCK_CALLER: "run `chaosd report` to see which caller to fix",
-    Code.NOT_EARNED: "test it with the failure in the policy's `after` first",
+    Code.NOT_EARNED: "fix what it failed, if anything, and test it with the failure in `after`",
     Code.CHECK_FAILS: (
         "let chaosd reach its Service (see `chaosd explain WORKLOAD`), or correct the checked path"
     ),

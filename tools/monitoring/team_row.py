@@ -41,7 +41,7 @@ _STATUS_OF_ONE = {
 }
 _RESULT_COLOURS = (
     matching(".*failed [0-9,]+ of [0-9,]+(;.*)?", RED),
-    matching(".*(recovered|not measured|fixed since).*", GREY),
+    matching(".*(recovered|not measured|fixed since|forgiven).*", GREY),
     matching(".*survived.*", GREEN),
     matching(".*", TRANSPARENT),
 )

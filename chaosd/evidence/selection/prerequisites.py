@@ -77,7 +77,12 @@ def _earlier_failure(
     withdrawals: Sequence[int],
 ) -> str | None:
     """Say which failure the report still holds against the ``last`` pass; None if none."""
-    if not any(kill.outcome is Outcome.FAILED and kill.kind is last.kind for kill in kills):
+    failed = (kill for kill in kills if kill.outcome is Outcome.FAILED and kill.kind is last.kind)
+    # Without the stable hash, the kills in between may still tie a failure to this setup.
+    are_outdated = (
+        it.revision.stable_setup and has_new_setup(it.revision, revision) for it in failed
+    )
+    if not withdrawals and all(are_outdated):
         return None  # as for most of a fleet, whose records can stay packed
     progress = Progress.of_kills(last.workload, records_of(kills), now, revision, withdrawals)
     noun, _ = nouns(last.kind)
