@@ -181,7 +181,13 @@ class ChangeWatch:
     def changes(self, intent: Intent) -> dict[str, tuple[Change, ...]]:
         """Return what others have done so far to each workload that was hit."""
         in_vain = (StepState.REFUSED, StepState.FAILED)
-        own = {step.victim.uid for step in self._steps.values() if step.state not in in_vain}
+        own = {
+            step.victim.uid
+            for (intent_id, _), step in self._steps.items()
+            # The victim of an earlier crash or freeze lives on, and anybody may delete it.
+            if intent_id == intent.id or facts_of_step(step.action).removes_pod
+            if step.state not in in_vain
+        }
         evicts = any(
             facts_of_step(step.action).removes_pod
             for (intent_id, _), step in self._steps.items()

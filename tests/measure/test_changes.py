@@ -7,15 +7,17 @@ from pathlib import Path
 
 import pytest
 
+from chaosd.api_client.clock import ServerClock
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.outcome import Outcome
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Phase
 from chaosd.k8s.workloads import Workload
-from chaosd.kill.measurement_plan import Consent
+from chaosd.kill.measurement_plan import Consent, MeasurementPlan, Subject
 from chaosd.ledger.changes import Change, ChangeKind
-from chaosd.ledger.ledger import Intent, Result
+from chaosd.ledger.ledger import Intent, Result, StepAction, Victim
 from chaosd.ledger.shown import Served, ServiceCheck
-from chaosd.measure.changes import ChangeLog
+from chaosd.measure.changes import ChangeLog, ChangeWatch
 from chaosd.measure.freeze.check import Hold
 from chaosd.measure.moments import service_moments
 from chaosd.measure.service.check import KillTimes, Observed
@@ -27,6 +29,7 @@ from chaosd.sandbox.pods import START
 from chaosd.sandbox.scenarios import OPT_IN
 from tests.measure.kills import CRASH, DRAIN, EVICT, FREEZE, PRE_STOP, PROBED, WEB, Kills, web
 from tests.support import scenarios
+from tests.support.intents import reserved
 from tests.support.marks import linux_only
 from tests.support.tables import named_rows
 from tests.victims.subjects import custom, pod, workload
@@ -85,6 +88,25 @@ def test_only_a_deletion_by_somebody_else_counts() -> None:
     assert not noted(gone, node="n1")
     assert not noted(Consent((pod(2), pod(3, ready=False)), workload=WORKLOAD))
     assert not noted(Consent((pod(2), pod(3, phase=Phase.FAILED)), workload=WORKLOAD), gone)
+
+
+@pytest.mark.parametrize(("action", "noted"), [(StepAction.CRASH, [WEB]), (StepAction.EVICT, [])])
+def test_another_kill_explains_only_the_deletion_of_a_pod_that_it_removed(
+    action: StepAction, noted: list[str]
+) -> None:
+    clock = ServerClock()
+    earlier, _ = reserved(Victim("shop", "web-3", "p-3", "7"), clock.now(), action, id="earlier")
+    intent, _ = reserved(Victim("shop", "web-1", "p-1", "7"), clock.now())
+    subject = Subject(
+        WorkloadKey.parse(WEB),
+        "web-1",
+        read_consent=lambda: Consent((pod(2),), workload=WORKLOAD),
+        as_drawn=Consent(PODS, workload=WORKLOAD),
+    )
+    watch = ChangeWatch(MeasurementPlan(intent.id, intent.victim, (subject,)), clock)
+    watch.plan.subjects[0].read_consent()
+    watch.note_steps([earlier, intent])
+    assert list(watch.changes(intent)) == noted
 
 
 @pytest.mark.parametrize(("reads", "is_untested"), [(0, True), (1, True), (2, False)])
