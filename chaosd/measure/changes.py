@@ -82,7 +82,7 @@ class ChangeLog:
 
         ``own`` has the UIDs of chaosd's victims. If it ``evicts`` them, a new pod is due.
         """
-        has_new_pod = self._was_new_pod_tested or not self._old.issuperset(self._pods)
+        has_new_pod = self._was_new_pod_tested or bool(self._ready_at)
         changes = dict(self._changes)
         if evicts and not has_new_pod and (scaled := changes.get(ChangeKind.SCALED_DOWN)):
             changes[scaled.kind] = replace(scaled, took_replacement=True)

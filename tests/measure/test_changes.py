@@ -118,6 +118,11 @@ def test_a_replacement_that_was_ready_only_briefly_is_untested(
     assert scaled.took_replacement is is_untested
 
 
+def test_a_replacement_that_is_still_starting_after_a_scale_down_is_untested() -> None:
+    (scaled,) = noted(Consent((*OTHERS, pod(4, ready=False)), workload=SMALLER))
+    assert scaled.took_replacement
+
+
 @named_rows(
     ("fails", "crash", "hold", "expected"),
     {
