@@ -75,7 +75,7 @@ def summarize_freeze(kill: Kill) -> PastFreeze | None:
     assessed = assess_workloads(kill).get(kill.workload)
     if assessed is None or not assessed.outcome.is_conclusive:
         return freeze
-    seen = tuple(caller for caller in callers.seen if _could_stay(caller))
+    seen = tuple(caller for caller in callers.seen if caller.is_judged)
     has_survived = assessed.outcome is Outcome.SURVIVED
     counted = () if has_survived else seen  # a witness can overrule the sockets
     check = assessed.checks.main.result
@@ -95,11 +95,6 @@ def summarize_freeze(kill: Kill) -> PastFreeze | None:
         and assessed.outcome.has_passed
         and not assessed.has_failed_probe,
     )
-
-
-def _could_stay(caller: Caller) -> bool:
-    """Whether a judged caller did more than send lone requests, as a scraper does."""
-    return caller.is_judged and (caller.has_channel or caller.is_multiplexed or caller.is_stuck)
 
 
 class StayState(Enum):

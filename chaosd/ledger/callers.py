@@ -45,7 +45,10 @@ class Caller(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Its release at the time; empty if that is unknown."""
     has_opted_in: bool = False
     is_judged: bool = False
-    """Whether it is another workload, at an HTTP or gRPC port. Others can only prevent a pass."""
+    """Whether it is another workload, whose calls to an HTTP or gRPC port share a connection.
+
+    Other callers can only prevent a pass.
+    """
     port: int = 0
     """The frozen pod's port."""
     first: float = 0.0

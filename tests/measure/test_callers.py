@@ -127,6 +127,7 @@ TABLE = {
     "HTTP/2 redials": (freeze(REDIALS, **AT_HTTP), "recovered"),
     "HTTP/2 lets go": (freeze(LETS_GO, **AT_HTTP), "survived"),
     "HTTP/1.1 waits": (freeze(POOL, **AT_HTTP), "survived"),
+    "HTTP/1.1 keeps sending": (freeze(SENDS | {"sendsOnOne": 1}, **AT_HTTP), "recovered"),
     "a scraper comes back": (freeze(REDIALS | POOL, **AT_HTTP), "survived"),
     "HTTP, and nobody": (freeze(**AT_HTTP), "survived"),
     "gRPC with an HTTP probe, and nobody": (freeze(check=HTTP), "recovered"),
@@ -231,6 +232,13 @@ def test_the_fix_at_an_http_port_assumes_no_grpc_and_admits_doubt():
     assert "may be HTTP/2 or a WebSocket" in tell(kill).body[0]
     assert "gRPC" not in weakness.remedy
     assert "only polls" in weakness.remedy
+
+
+def test_a_lone_request_is_not_stored_as_judged():
+    """Release 0.2.0 takes each judged caller for a gRPC channel."""
+    for peer in (POOL, SCRAPE, LETS_GO | POOL):
+        (caller,) = freeze(peer, **AT_HTTP).shown.callers.seen
+        assert not caller.is_judged
 
 
 def test_a_lone_request_is_only_in_the_details():

@@ -110,6 +110,7 @@ def judge_callers(
 
 def _judge_peer(peer: Peer, identity: Identity, summary: Summary, terms: Terms) -> Caller:
     protocol = terms.ports.judged.get(peer.port) if terms.ports else None
+    could_stay = peer.is_multiplexed if protocol is Protocol.HTTP else protocol is not None
     is_sibling = identity.workload == terms.workload
     return Caller(
         _conduct_of(peer, identity, summary, terms.limit),
@@ -117,7 +118,7 @@ def _judge_peer(peer: Peer, identity: Identity, summary: Summary, terms: Terms) 
         identity.owner,
         identity.release,
         identity.has_opted_in,
-        is_judged=protocol is not None and not (is_sibling or terms.were_freed),
+        is_judged=could_stay and not (is_sibling or terms.were_freed),
         port=peer.port,
         first=peer.first_sent,
         last=max(peer.first_sent, peer.last_sent or 0.0),

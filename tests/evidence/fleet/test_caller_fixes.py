@@ -9,7 +9,7 @@ from chaosd.evidence.selection.caller_retests import CallerRetests, Retest
 from chaosd.evidence.selection.known_failures import open_failures
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.stuck_callers import StuckCallers, summarize_freeze
-from chaosd.ledger.callers import Conduct, Protocol, RealCallers
+from chaosd.ledger.callers import Conduct, RealCallers
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision, workload_hash
 from chaosd.ledger.shown import Served, Shown
@@ -88,7 +88,7 @@ def test_others_are_not_blamed_and_spare_nothing(kill):
         "another caller let go": (froze(1, replace(LETS_GO, workload=OTHER)), False),
         "a backend that it never stayed on": (froze(1, LETS_GO, workload=OTHER), False),
         "it redialed": (froze(1, REDIALS), False),
-        "it only scraped": (froze(1, replace(LETS_GO, protocol=Protocol.HTTP)), False),
+        "it only scraped": (froze(1, replace(LETS_GO, is_judged=False)), False),
         "a restart, and no summary": (froze(1, were_freed=True, why="no report"), False),
         "the same release stayed": (froze(1, SENDS), False),
         "a new release waited": (froze(1, replace(WAITS, release="2")), True),
