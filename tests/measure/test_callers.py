@@ -252,6 +252,20 @@ def test_a_freeze_that_ends_before_the_limit_finds_nobody_stuck():
     assert (caller.is_stuck, caller.has_let_go) == (False, False)
 
 
+def test_a_short_freeze_does_not_pass_beside_a_caller_that_never_let_go():
+    def judge(peer, **more):
+        kill = freeze(peer, until=30, **AT_HTTP, **more)
+        pod = replace(kill.shown.freeze, held=30)
+        return tell(replace(kill, shown=replace(kill.shown, freeze=pod)))
+
+    account = judge(SENDS | {"lastSent": 30})
+    assert account.word == "recovered"
+    assert "a hold of over 35 s" in account.body[1]
+    assert "gRPC" not in account.body[1]
+    assert judge(LETS_GO).word == judge(POOL).word == "survived"
+    assert judge(STALLS, witness=WITNESS).word == judge(STALLS, ended=30).word == "survived"
+
+
 def test_the_kubelets_probe_is_no_caller():
     assert freeze(at("10.9.9.9", LETS_GO | POOL)).shown.callers.seen == ()
 

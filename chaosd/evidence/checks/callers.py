@@ -111,8 +111,15 @@ class CallersCheck(AdditionalCheck):
             return AdditionalResult(Effect.SUSPECTS, worst.last)
         if self._have_callers_left and not self._record.is_behind_proxy:
             return AdditionalResult(Effect.PASSES)
-        is_missed = self._is_needed and not self._has_witness
+        is_missed = (self._is_needed or self._may_have_stayed) and not self._has_witness
         return AdditionalResult(Effect.WITHHOLDS_PASS if is_missed else Effect.UNCHECKED)
+
+    @property
+    def _may_have_stayed(self) -> bool:
+        """Whether calls piled up on a connection that wasn't seen to close by the limit."""
+        record = self._record
+        closed = (caller.closed for caller in record.seen if caller.is_multiplexed)
+        return any(at is None or at > record.limit for at in closed)
 
     @property
     def _have_callers_left(self) -> bool:
@@ -211,8 +218,9 @@ class CallersCheck(AdditionalCheck):
         elif record.why and pod and pod.held < record.limit:
             step = Step.HOLD_LONGER.text(limit=record.limit)
         elif record.why and record.limit:  # the next summary may be no better
-            step = Step.ADD_GRPC_WITNESS.text()
-        return BlindSpot(workload, Blind.OPEN_CHANNELS, "open gRPC channels", step)
+            step = (Step.ADD_GRPC_WITNESS if self._is_needed else Step.ADD_WITNESS).text()
+        what = "open gRPC channels" if self._is_needed else "open connections"
+        return BlindSpot(workload, Blind.OPEN_CHANNELS, what, step)
 
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         record = self._record
