@@ -22,6 +22,7 @@ from chaosd.history.revision import has_new_setup
 from chaosd.ledger.callers import Caller, Conduct
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
+from chaosd.ledger.shown import Served
 
 
 class PastFreeze(Struct, frozen=True, gc=False):
@@ -48,6 +49,8 @@ class PastFreeze(Struct, frozen=True, gc=False):
     has_ended_in_time: bool = False
     is_witnessed: bool = False
     """Whether the backend survived beside a witness."""
+    has_service_failed: bool = False
+    """Whether chaosd's own new connections failed beyond the limit, so that anybody's would."""
 
     def find(self, caller: str) -> Caller | None:
         """Return what a workload did, if it was among the judged callers."""
@@ -88,6 +91,7 @@ def summarize_freeze(kill: Kill) -> PastFreeze | None:
         has_unnamed=bool(callers.more) or any(caller.workload is None for caller in seen),
         were_freed=(callers.were_freed or has_proxy) and has_survived,
         is_witnessed=has_survived and assessed.witnessed is not None,
+        has_service_failed=check.served is Served.NO,
         redialed=tuple(
             each for each in counted if each.has_let_go and each.has_redialed(callers.limit)
         ),
@@ -229,7 +233,9 @@ class StuckCallers:
         for stay in self.at_backend(freeze.backend, StayState.FIXED):
             # Without a witness, the fix may have been confirmed by a lucky redial.
             is_proven = stay.confirmed_by is not None and stay.confirmed_by.is_witnessed
-            if not is_proven and (redialing := stay.after_redial(freeze)):
+            seen = freeze.find(stay.caller)
+            may_blame = seen is not None and seen.has_opted_in and not freeze.has_service_failed
+            if may_blame and not is_proven and (redialing := stay.after_redial(freeze)):
                 self._put(replace(redialing, retested=None))
         for stay in new.values():
             self._put(stay)

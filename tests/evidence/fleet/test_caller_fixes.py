@@ -135,6 +135,17 @@ def test_a_release_that_has_redialed_is_not_fixed_by_luck():
     assert fleet(*kills, froze(1, replace(LETS_GO, release="3"))).overview.fixed
 
 
+@named_rows(
+    "later",
+    {
+        "it opted out": froze(1, replace(REDIALS, has_opted_in=False)),
+        "the Service failed too": froze(1, REDIALS, check=replace(GRPC, served=Served.NO)),
+    },
+)
+def test_which_redials_reopen_no_fix(later):
+    assert not retests(STUCK[0], froze(2, LETS_GO), later).sparing(WEB)
+
+
 def test_a_witness_confirms_the_fix_of_a_caller_that_redials():
     retest = froze(1, REDIALS)
     witnesses = {WEB: Witnessed(ok=100, outage=1, tolerance=30, is_final=True)}
