@@ -89,11 +89,17 @@ def _edited(line: str, change: Callable[[_Record], None]) -> str:
 
 
 def _drop_timeline(record: _Record) -> None:
-    """A workload that somebody changed is judged by what came first, so its moments stay."""
+    """Drop a record's times, except the moments that its result depends on.
+
+    A workload that somebody changed is judged by what came first. And release 0.2.0 stored a
+    proxy's errors only as the moment ``stranded``.
+    """
     record.pop("times", None)
     shown = record.get("shown", {})
     moments = shown.pop("moments", {})
-    if needed := {name: moments[name] for name in shown.get("changes", ()) if name in moments}:
+    changed = shown.get("changes", ())
+    needed = {name: seen for name, seen in moments.items() if name in changed or "stranded" in seen}
+    if needed:
         shown["moments"] = needed
 
 

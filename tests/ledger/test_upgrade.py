@@ -17,7 +17,8 @@ from msgspec.structs import replace as replace_fields
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess, assess_intent
-from chaosd.history.records import PIECES, Kill, read_piece
+from chaosd.history.records import PIECES, Kill, Piece, read_piece
+from chaosd.history.shorten import ever_shorter
 from chaosd.history.store import NAMES
 from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.ledger import VERSION, StepState, Verdict
@@ -250,6 +251,14 @@ def test_the_history_of_callers_opens_without_loss_and_keeps_its_results():
 def test_an_application_that_a_release_saw_stop_before_its_proxy_keeps_that_weakness():
     (eviction,) = decode(stored("ledger-4-c37f83af-stranded.json")).all_intents()
     assert result_of(assess_intent(eviction))[1:] == ("stopsBeforeProxy",)
+
+
+def test_shortening_keeps_the_errors_of_a_proxy_that_a_release_saw():
+    (eviction,) = decode(stored("ledger-4-c37f83af-stranded.json")).all_intents()
+    lines = Piece(0).plus([Kill.of(eviction)]).lines
+    kills = [kill for shorter in ever_shorter(lines) for kill in Piece(0, tuple(shorter)).kills()]
+    assert kills[-1].times is None
+    assert {assess(kill).outcome for kill in kills} == {assess_intent(eviction).outcome}
 
 
 def test_a_cut_that_a_release_began_is_held_to_its_end_and_judged() -> None:
