@@ -80,9 +80,12 @@ def find_alternative(
 
     def may_be_application(container: Container) -> bool:
         other_role = role_in(pod, container)
+        takes_requests = any(probe.http_get or probe.grpc for probe in container.probes)
+        # Most pods list their application first, so a sidecar's name doesn't rule that one out.
+        if takes_requests and not (is_named or front) and container is pod.own_containers[0]:
+            return True
         if other_role is not Role.UNKNOWN:
             return other_role is Role.BACKEND
-        takes_requests = any(probe.http_get or probe.grpc for probe in container.probes)
         return takes_requests or (needs_no_sign and not _has_only_udp(container))
 
     others = (each for each in pod.own_containers if each is not application and each is not front)
