@@ -1,0 +1,78 @@
+"""No generated kill breaks a property, and enough of them pass for that to mean something."""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+
+import pytest
+from msgspec.structs import replace
+
+from tests.properties.cases import Burst, Case, Name, Pod, name_honestly
+from tests.properties.oracle import find_harm
+from tests.properties.product import run
+from tests.properties.properties import Trial, find_violations, run_trials
+
+QUICK = range(8)
+ONCE_FAILED = (167, 168, 203, 207, 368, 793, 1121, 1410, 1425, 1642, 1967)
+"""Seeds with rare cases that once passed wrongly. A change to the generator gives them others."""
+BATCH = 50
+FIRST = int(os.environ.get("PROPERTY_SEED", len(QUICK)))
+
+
+def check_seed(seed: int) -> list[Trial]:
+    trials = [*run_trials(seed)]
+    for trial in trials:
+        violations, result = [*find_violations(trial)], trial.result
+        assert not violations, (
+            f"PROPERTY_SEED={seed}: {'; '.join(violations)}\n"
+            f"{result.word.upper()}: {result.cost}\n{result.world.case}"
+        )
+    return trials
+
+
+@pytest.mark.parametrize("seed", QUICK)
+def test_the_properties_hold(seed: int) -> None:
+    check_seed(seed)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", ONCE_FAILED)
+def test_the_properties_hold_for_rare_cases(seed: int) -> None:
+    check_seed(seed)
+
+
+def test_the_quick_seeds_have_passes_that_harm_could_end() -> None:
+    words = [next(run_trials(seed)).result.word for seed in QUICK]
+    assert words.count("survived") >= len(QUICK) / 3
+
+
+def test_a_first_container_with_a_sidecars_name_may_be_the_application() -> None:
+    pod = Pod(("app", "proxy"), proxy="nginx", proxy_probe="own")
+    case = Case("evict", pod, name_honestly(pod) | {"app": Name("metrics", "shop", "app")})
+    assert run(case).word == "survived"
+    assert run(replace(case, app_sleep=0)).word == "recovered"
+
+
+def test_an_unknown_proxys_grpc_errors_are_no_successes() -> None:
+    pod = Pod(protocol="grpc")
+    case = Case("evict", pod, name_honestly(pod), at_service=Burst(2, 3))
+    assert run(case).word == "not measured"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", range(FIRST, FIRST + 3 * BATCH, BATCH))
+def test_the_properties_hold_for_many_seeds_and_not_for_want_of_passes(first: int) -> None:
+    by_seed = [check_seed(seed) for seed in range(first, first + BATCH)]
+    drawn = (trials[0].result for trials in by_seed)
+    passes = Counter(result.world.case.action for result in drawn if result.word == "survived")
+    assert passes.keys() == {"evict", "crash", "freeze"}
+    assert passes.total() >= BATCH / 3
+    views_that_ended_a_pass = {
+        view
+        for trials in by_seed
+        for result, milder in trials
+        if milder and milder.word == "survived"
+        for view in find_harm(result.world, result.calls)
+    }
+    assert len(views_that_ended_a_pass) >= 4
