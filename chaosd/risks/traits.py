@@ -10,11 +10,13 @@ from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from itertools import pairwise, takewhile
 
+from chaosd.k8s import pods
+from chaosd.k8s.mesh import find_mesh
 from chaosd.k8s.meta import Object
 from chaosd.k8s.owner_keys import IGNORE_RISKS, read_written
 from chaosd.k8s.owner_values import parse_list
-from chaosd.k8s.pods import NodeTerm
-from chaosd.k8s.programs import PROGRAMS, Trait, names_with
+from chaosd.k8s.programs import PROGRAMS, Role, Trait, names_with
+from chaosd.k8s.roles import role_of
 from chaosd.risks.cluster import HOSTNAME
 from chaosd.risks.objects import Service, Workload, is_metrics_name
 from chaosd.risks.pod_template import Container, Mount, TemplateSpec, Variable
@@ -157,7 +159,7 @@ def pinned_node(spec: TemplateSpec) -> str | None:
     return nodes.pop() if len(nodes) == 1 else None
 
 
-def _only_node(term: NodeTerm) -> str | None:
+def _only_node(term: pods.NodeTerm) -> str | None:
     for requirement in (*(term.match_expressions or ()), *(term.match_fields or ())):
         values = requirement.values or ()
         names_node = requirement.key in (HOSTNAME, "metadata.name")
@@ -238,12 +240,36 @@ def doubt_about_second_pod(
     behind = containers_behind(spec, service)
     if exporter := _find_exporter(spec.containers, behind):
         return f"a second {exporter.image_name} may report every metric twice"
+    fronts = _find_fronts(spec.containers, behind)
     for _, container in spec.serving_containers():
         targets = [port.target for port in service.ports] if container in behind else []
-        if doubt := _sign_of_store(container, targets) or _doubt_about(container, spec):
+        is_store_elsewhere = container.image_name in _STORE_PROXIES and container not in fronts
+        of_store = None if is_store_elsewhere else _sign_of_store(container, targets)
+        if doubt := of_store or _doubt_about(container, spec):
             return doubt
-    by_name = () if is_autoscaled else (_sign_in_names(workload, it) for it in behind)
+    servers = (it for it in behind if not _is_named_as_proxy(it) or it in fronts)
+    by_name = () if is_autoscaled else (_sign_in_names(workload, it) for it in servers)
     return next(filter(None, (*map(_sign_in_settings, behind), *by_name)), None)
+
+
+def _find_fronts(containers: Sequence[Container], behind: Sequence[Container]) -> list[Container]:
+    """Find the proxies ``behind`` a Service that may forward to a program in their own pod.
+
+    Their port and the workload's name then describe that program, which may be a store.
+    """
+    if len(behind) == len(containers):  # that program is then checked itself
+        return []
+    proxies = [container for container in behind if _role(container).may_forward]
+    roles = (_role(container) for container in containers if not find_mesh(container.name))
+    return proxies if proxies and not {Role.UNKNOWN, Role.BACKEND}.isdisjoint(roles) else []
+
+
+def _role(container: Container) -> Role:
+    return role_of(pods.Container(container.name, image=container.image))
+
+
+def _is_named_as_proxy(container: Container) -> bool:
+    return container.image_name in _STORE_PROXIES or _product(container) in _PROXY_WORDS
 
 
 def _find_exporter(
@@ -257,8 +283,6 @@ def _find_exporter(
 
 def _sign_in_names(workload: Workload, container: Container) -> str | None:
     """What its authors call a container that serves requests, if that is no replica."""
-    if container.image_name in _STORE_PROXIES or _product(container) in _PROXY_WORDS:
-        return None
     words = container.image_words
     if words[-1] == "local" or not _STAND_INS.isdisjoint((*words, *container.command_line)):
         return f"image {container.image_name} may be an emulator that keeps its data in the pod"
@@ -318,8 +342,7 @@ def _sign_of_store(container: Container, targets: Sequence[int | str]) -> str | 
     """What suggests that it keeps state. A Service sends it requests on the ports ``targets``."""
     name = container.image_name
     product = _product(container)
-    is_vault_agent = product == "vault" and "agent" in container.command_line
-    if name in _STORE_PROXIES or is_vault_agent:
+    if product == "vault" and "agent" in container.command_line:
         return None
     if product in _STORES or not _OTHER_STATEFUL.isdisjoint((name, product)):
         shown = name if product in name else f"{product}/{name}"

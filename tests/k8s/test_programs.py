@@ -29,10 +29,11 @@ def pod_behind(name: str, port: int) -> ServingPod:
     return msgspec.convert({"metadata": METADATA, "spec": {"containers": containers}}, ServingPod)
 
 
-def doubt_about(image: str, port: int) -> str | None:
+def doubt_about(image: str, port: int, *beside: str, name: str = "shop") -> str | None:
     container = {"name": "main", "image": image, "ports": [{"containerPort": port}]}
-    spec = {"template": {"spec": {"containers": [container]}}}
-    workload = msgspec.convert({"metadata": METADATA, "spec": spec}, Deployment)
+    others = [{"name": other, "image": f"team/{other}:1"} for other in beside]
+    spec = {"template": {"spec": {"containers": [container, *others]}}}
+    workload = msgspec.convert({"metadata": METADATA | {"name": name}, "spec": spec}, Deployment)
     service = msgspec.convert({"metadata": METADATA, "spec": {"ports": [{"port": port}]}}, Service)
     return doubt_about_second_pod(workload, service, is_autoscaled=False)
 
@@ -62,6 +63,18 @@ def test_a_proxy_at_the_port_of_a_store_is_no_store() -> None:
     assert doubt_about("shop", 6379) == "port 6379 is usually that of a data store"
     for name in {"traefik", "stunnel", "nutcracker"} | names_with(Trait.KEEPS_NO_DATA):
         assert doubt_about(name, 6379) is None, name
+
+
+@pytest.mark.parametrize("proxy", ["stunnel", "ghostunnel", "traefik", "caddy", "envoy", "nginx"])
+def test_a_proxy_does_not_hide_a_store_in_its_own_pod(proxy: str) -> None:
+    assert doubt_about(proxy, 6379, "sessions") == "port 6379 is usually that of a data store"
+    by_name = doubt_about(proxy, 443, "sessions", name="shop-db")
+    assert by_name == "the name shop-db suggests a data store"
+    assert doubt_about(proxy, 443, "sessions") is None
+
+
+def test_a_proxy_with_only_sidecars_forwards_to_a_store_elsewhere() -> None:
+    assert doubt_about("stunnel", 6379, "fluent-bit", "istio-proxy", name="shop-db") is None
 
 
 @pytest.mark.parametrize(
