@@ -127,9 +127,9 @@ def describe_interference(change: Change) -> str:
 
 
 def describe_late_change(main: Check) -> str | None:
-    """Name a change that came too late to excuse a failure; None if there was none."""
+    """Name a change that doesn't excuse a workload's failure; None if there was none."""
     changes = main.shown.changes.get(main.workload)
     if not changes:
         return None
     what = describe_change(first_cause(changes))
-    return f"{what}, which may have added to these figures, but the test had already failed"
+    return f"{what}, which may have added to these figures, but doesn't explain the failure"

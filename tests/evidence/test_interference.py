@@ -53,7 +53,6 @@ FAILURES = {
     "crash": (replace(KILLS["crash"], shown=timed(DROPPED, over_limit=7).shown), 7),
     "take": (replace(KILLS["take"], shown=DROPPED.shown), 1.2),
     "freeze": (timed(KILLS["freeze"], over_limit=39), 39),
-    "stuck caller": (timed(KILLS["caller keeps sending"], hit=3), 38),
     "cut": (KILLS["cut, broken"], 40 + KILLS["cut"].cut.tolerance),
     "leader": (timed(KILLS["slow failover"], hit=1), 36),
     "witness": (KILLS["long outage"], 46.5),
@@ -85,7 +84,7 @@ def test_a_failure_before_a_change_stands(intent: Intent, limit: float) -> None:
     with_change = changed(intent, limit + 0.2)
     assert assess_intent(with_change).outcome is Outcome.FAILED
     assert outputs(with_change) == outputs(intent)
-    assert "the test had already failed" in tell_intent(with_change).warnings[0]
+    assert "doesn't explain the failure" in tell_intent(with_change).warnings[0]
 
 
 @pytest.mark.parametrize(("at", "expected"), [(1, NO_RESULT), (5, FAILED)])
@@ -98,6 +97,10 @@ def test_a_change_that_prevents_the_recovery_undoes_no_failure(at: float, expect
 @pytest.mark.parametrize("name", ["good", "crash", "leader", "endpoints", "loss", "down"])
 def test_passes_losses_and_missed_deadlines_stand(name: str) -> None:
     assert outputs(changed(KILLS[name], 0.5)) == outputs(KILLS[name])
+
+
+def test_no_change_excuses_a_caller_that_stays_on_a_frozen_pod() -> None:
+    assert assess_intent(changed(KILLS["caller keeps sending"], 1)).workloads[WEB].is_callers_fault
 
 
 def test_an_eviction_whose_replacement_was_scaled_away_is_no_pass() -> None:

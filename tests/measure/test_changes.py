@@ -188,6 +188,7 @@ def test_a_healthy_workload_is_not_blamed(
         (intent,) = site.until(
             lambda: [it for it in site.intents() if it.verdict and it.shown.checks]
         )
+        assert kills.context.clock.now() < intent.recover_by, "it waited for a deleted successor"
     assessment = assess_intent(intent)
     assert assessment.outcome is Outcome.INCONCLUSIVE
     assert assessment.interferences[WEB].kind is kind

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 from functools import cached_property
 
@@ -98,6 +99,8 @@ class CallersCheck(AdditionalCheck):
 
     @property
     def over_limit_at(self) -> float | None:
+        if any(caller.is_stuck for caller in self._harmed):
+            return -math.inf  # no change to other pods makes a caller stay on this one
         frozen_at = self.main.moments.hit
         return None if frozen_at is None else frozen_at + self._record.limit
 

@@ -65,7 +65,7 @@ def allow_for_late_kubelet(
     if delay <= _USUAL_DELAY or fails_anyway:
         return check
     why = (
-        f"test requests failed for {in_seconds(check.seconds)}, but Kubernetes took over"
-        f" {in_seconds(delay)} to report the crash, as when the kubelet is slow"
+        f"test requests failed for {in_seconds(check.seconds)}, but for {in_seconds(delay)} of"
+        " that time Kubernetes had not reported the crash, as when the kubelet is slow"
     )
     return replace(check.with_why(why, CheckCause.LATE_KUBELET), served=Served.NOT_MEASURED)

@@ -12,7 +12,7 @@ from chaosd.calls import CallFailed
 from chaosd.history.kinds import kind_of_failure
 from chaosd.k8s.data import keeps_data
 from chaosd.kill.measurement_plan import MeasurementPlan, Subject
-from chaosd.ledger.ledger import Intent
+from chaosd.ledger.ledger import Intent, Verdict
 from chaosd.ledger.shown import Moments, Served, ServiceCheck, Shown
 from chaosd.measure.client.dial import Start
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
@@ -149,6 +149,8 @@ class ServiceSampler:
         self._shutdown.record_kill(kill)
         if self._in_flight:
             self._in_flight.record_kill(kill.sent)
+        if intent.verdict is Verdict.INCONCLUSIVE:
+            return done  # a command now waits only briefly for an earlier failure
         if (grace := _full_grace(service, intent)) is not None:
             self._end.read(kill, grace)
             done = done and self._end.done

@@ -107,7 +107,16 @@ class ShutdownSamples:
         failed_once = failed and not self.blind and not self._has_victim_stopped
         if self._diverted or not self._serving.service:
             return True
-        return gone and self._is_successor_serving and not failed_once
+        return gone and (self._is_successor_serving or self._has_no_successor) and not failed_once
+
+    @property
+    def _has_no_successor(self) -> bool:
+        """Whether the workload has recovered without one, as after a rollout or a scale-down."""
+        is_coming = any(
+            uid not in self._known_uids and pod.owner == self._pod.owner and not pod.deleting
+            for uid, pod in self._destination.pods.items()
+        )
+        return self._service.done and self._successor_pod is None and not is_coming
 
     def record_kill(self, kill: KillTimes) -> None:
         self._timeline = replace(self._timeline, sent=kill.sent)
