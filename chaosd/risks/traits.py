@@ -68,9 +68,9 @@ _ELECTION_VARIABLE = re.compile(
 _OPERATOR_VARIABLES = frozenset({"WATCH_NAMESPACE", "OPERATOR_NAME", "OPERATOR_NAMESPACE"})
 _CONTROLLER_WORDS = frozenset({"operator", "controller", "scheduler"})
 _PROXY_WORDS = frozenset({"proxy"}).union(
-    *(row.names.split() for row in PROGRAMS if row.role.may_forward)
+    *(row.names.split() for row in PROGRAMS if row.role is Role.PROXY)
 )
-"""The last words of the images that may only pass requests on."""
+"""The last words of images that only pass requests on. A web server may be the application."""
 _STAND_INS = frozenset({"emulator", "emulators", "fake", "inmemory"})
 _SINGLE_ROLES = frozenset(
     {"master", "leader", "coordinator", "jobmanager", "singleton", "notebook"}

@@ -73,6 +73,12 @@ def test_a_proxy_does_not_hide_a_store_in_its_own_pod(proxy: str) -> None:
     assert doubt_about(proxy, 443, "sessions") is None
 
 
+@pytest.mark.parametrize("server", ["caddy", "httpd", "nginx"])
+def test_a_web_server_alone_may_be_what_its_name_says(server: str) -> None:
+    assert "may be an emulator" in doubt_about(f"s3-emulator-{server}", 80)
+    assert doubt_about(server, 80) is None
+
+
 def test_a_proxy_with_only_sidecars_forwards_to_a_store_elsewhere() -> None:
     assert doubt_about("stunnel", 6379, "fluent-bit", "istio-proxy", name="shop-db") is None
 
