@@ -16,13 +16,15 @@ from chaosd.evidence.wording.account import tell
 from chaosd.ledger.shown import Burst, Method, Moments, Shown, Weakness
 from chaosd.measure.service.application_port import ApplicationPort
 from chaosd.measure.service.containers import ServingPod
+from chaosd.measure.service.readiness_path import Senders
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.serving import Serving
-from chaosd.measure.service.shape import Shape
+from chaosd.measure.service.shape import Shape, shape_of
 from chaosd.measure.shutdown.check import Sample
 from chaosd.measure.shutdown.kept import evaluate_crash, record_calls
 from chaosd.measure.shutdown.proxied import Calls
 from tests.evidence.kills import KEPT, WEB, kill
+from tests.measure.pod_shapes import APP, PORT, SERVER, box, pod_of
 from tests.measure.pods import META
 from tests.measure.proxies import NGINX, Proxy, answering
 from tests.support.tables import named_rows
@@ -138,3 +140,28 @@ def test_the_application_is_asked_only_as_its_kubelet_does(before, probe, is_per
             server.application = answering(status)
             own.compare(Request("/ready", "web"), through_proxy)
     assert [answer.status for answer in own.answers] == statuses
+
+
+@named_rows(
+    ("pod", "is_direct"),
+    {
+        "a sidecar": (pod_of(SERVER, box("other")), False),
+        "the annotation": (pod_of(SERVER, box("other"), default="app"), True),
+        "a native sidecar": (
+            pod_of(SERVER, initContainers=[box("other", restartPolicy="Always")]),
+            True,
+        ),
+        "a native proxy": (
+            pod_of(APP, initContainers=[box("other", PORT, restartPolicy="Always")]),
+            False,
+        ),
+        "the annotation names Apache": (
+            pod_of(box("httpd", PORT), box("php-fpm"), default="httpd"),
+            False,
+        ),
+    },
+)
+def test_a_503_is_the_applications_if_no_container_behind_it_can_have_stopped(pod, is_direct):
+    shape = shape_of(pod, PORT)
+    serving = Serving("web", PORT, shape.front or shape.application, shape=shape)
+    assert Senders.of(pod, serving).is_direct is is_direct

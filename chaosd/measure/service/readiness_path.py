@@ -9,7 +9,7 @@ from http import HTTPStatus
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.k8s.default_container import DEFAULT_CONTAINER
+from chaosd.measure.service.application import is_annotated
 from chaosd.measure.service.containers import ServingPod
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import Sample
@@ -77,10 +77,12 @@ class Senders(Struct, frozen=True):
     @classmethod
     def of(cls, pod: ServingPod, serving: Serving, own_answers: Sequence[Sample] = ()) -> Senders:
         """Any of several containers may be a proxy, unless the owner has named the application."""
-        is_named = pod.annotations.get(DEFAULT_CONTAINER) == serving.container
+        # People also name their web server, to get its logs from kubectl.
+        is_named = is_annotated(pod, serving.container) and serving.shape.alternative is None
+        is_alone = len(pod.own_containers) == 1  # native sidecars stop only after it has exited
         has_front = serving.shape.front is not None
         has_mesh = bool(serving.proxy or serving.blind)
-        is_direct = not (has_front or has_mesh) and (is_named or len(pod.containers) == 1)
+        is_direct = not (has_front or has_mesh) and (is_named or is_alone)
         return cls(is_direct, not (has_front and has_mesh), own_answers)
 
     def attribute(
