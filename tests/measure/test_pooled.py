@@ -241,3 +241,14 @@ def test_a_proxy_that_keeps_its_client_through_a_crash_is_found(tmp_path):
         shown = kill_until(kills, lambda shown: shown.weaknesses)
     assert codes(shown) == {PROXY_KEEPS_CONNECTIONS}
     assert shown.kept.error == "status 502"
+
+
+def test_it_leaves_a_draining_server_only_while_that_serves():
+    with closing(Proxy(NGINX)) as proxy, calling(proxy.address) as caller:
+        application, proxy.application = proxy.application, None
+        until(lambda: caller.calls.proxy_errors)
+        caller.is_draining = True
+        wait_for_calls(caller)
+        proxy.application = application
+        until(lambda: caller.calls.ended)
+    assert caller.calls.samples[-1].is_served

@@ -43,6 +43,8 @@ class PooledCaller(VictimClient):
         super().__init__(peer, stop, clock)
         self.routed_until = math.inf
         """Until when a real caller's new connection can still reach the victim."""
+        self.is_draining = False
+        """Whether the victim may only be waiting for this connection to end, before it exits."""
         self._request = request
         self._on_answer = on_answer
         self._is_relayed = is_relayed
@@ -78,6 +80,8 @@ class PooledCaller(VictimClient):
         return bool(self._samples) and self._samples[-1].at >= self.routed_until
 
     def _is_over(self, now: float, /) -> bool:
+        if self.is_draining and any(sample.is_served for sample in self._samples[-1:]):
+            return True
         if self._is_unrouted:
             return self._connection is None or self._is_relayed or now >= self._stop.let_go
         if self.routed_until == math.inf and now >= max(

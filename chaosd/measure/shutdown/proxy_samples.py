@@ -75,6 +75,9 @@ class ProxySamples:
             self._problem = self._caller.calls.baseline_problem(kill.sent)
         self._sent = kill.sent
         self._caller.record_kill(kill.sent)
+        if self.request is None and any(tried.refused for tried in timeline.victim[-1:]):
+            # Some servers close their port, and then serve open connections until SIGKILL.
+            self._caller.is_draining = True
         if not self._has_left and timeline.snapshots and not timeline.snapshots[-1].is_victim_ready:
             self._has_left = True
             self._caller.routed_until = kill.known + timeline.since(kill.known).routed_until
