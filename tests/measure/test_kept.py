@@ -165,3 +165,8 @@ def test_a_503_is_the_applications_if_no_container_behind_it_can_have_stopped(po
     shape = shape_of(pod, PORT)
     serving = Serving("web", PORT, shape.front or shape.application, shape=shape)
     assert Senders.of(pod, serving).is_direct is is_direct
+
+
+@pytest.mark.parametrize("seen", [calls(OF_PROXY, 6), calls(OF_PROXY, 0, ended=3)])
+def test_an_application_that_misses_its_sidecar_is_not_called_a_proxy(seen):
+    assert evaluate_crash(seen, 0, None) == Shown(kept=record_calls(seen, 0))

@@ -28,8 +28,10 @@ class CrashSamples:
     ) -> None:
         self._service = service
         self._caller = _StayingCaller(peer_of(service), Stop(math.inf), clock, self._request)
-        self._listener = service.serving.shape.front or service.serving.container
-        if self._listener != crashed and self._request():
+        shape = service.serving.shape
+        listener = shape.front or service.serving.container
+        self._proxy = listener if crashed in (shape.application, shape.alternative) else None
+        if listener != crashed and self._request():
             start(self._caller.run)
 
     def _request(self) -> Request | None:
@@ -42,7 +44,7 @@ class CrashSamples:
 
     def evaluate(self, sent: float) -> Shown:
         """Evaluate the calls of a crash that was ``sent`` at that time of the boot clock."""
-        return evaluate_crash(self._caller.calls, sent, self._listener)
+        return evaluate_crash(self._caller.calls, sent, self._proxy)
 
 
 class _StayingCaller(PooledCaller):

@@ -60,10 +60,13 @@ def _as_burst(run: Sequence[Sample]) -> Burst:
     return Burst(round(run[0].at, 1), round(run[-1].at, 1), len(run))
 
 
-def evaluate_crash(calls: Calls, sent: float, proxy: str) -> Shown:
-    """Find out whether the container ``proxy`` kept a client while another one was dead."""
+def evaluate_crash(calls: Calls, sent: float, proxy: str | None) -> Shown:
+    """Find out whether the container ``proxy`` kept a client while the application was dead.
+
+    ``proxy`` is None if another container was crashed. Its errors are then only recorded.
+    """
     kept = record_calls(calls, sent)
-    if kept is None or kept.failures is None:
+    if kept is None or kept.failures is None or proxy is None:
         return Shown(kept=kept)
     if kept.proxy_errors and kept.proxy_errors.seconds >= CRASH_LIMIT:
         seen = (
