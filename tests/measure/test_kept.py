@@ -170,3 +170,20 @@ def test_a_503_is_the_applications_if_no_container_behind_it_can_have_stopped(po
 @pytest.mark.parametrize("seen", [calls(OF_PROXY, 6), calls(OF_PROXY, 0, ended=3)])
 def test_an_application_that_misses_its_sidecar_is_not_called_a_proxy(seen):
     assert evaluate_crash(seen, 0, None) == Shown(kept=record_calls(seen, 0))
+
+
+def test_a_request_that_hangs_is_not_taken_for_a_failed_readiness_check():
+    kept = record_calls(calls(TIMED_OUT, 0, ended=math.inf), 0, is_readiness_path=True)
+    assert not kept.may_be_unready
+
+
+@pytest.mark.parametrize("is_readiness_path", [False, True])
+def test_without_a_known_proxy_the_step_is_to_name_the_application(is_readiness_path):
+    kept = record_calls(calls(UNKNOWN, 9), 0, is_readiness_path=is_readiness_path)
+    step = tell(kill(1, shown=Shown(checks={WEB: CHECK}, kept=kept))).next_step
+    assert "Name the application" in step
+
+
+def test_the_limit_is_passed_while_the_errors_last():
+    assessed = assess(evicted(calls(OF_PROXY, 1.4), STOPS_BEFORE_PROXY)).workloads[WEB]
+    assert assessed.checks.overruling.over_limit_at == 4

@@ -16,7 +16,6 @@ from chaosd.evidence.figures import describe_excused, in_seconds
 from chaosd.evidence.steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, Tone, time_span
-from chaosd.k8s.default_container import DEFAULT_CONTAINER
 from chaosd.ledger.shown import KeptConnection, Method
 from chaosd.text import as_sentence, several
 
@@ -27,7 +26,6 @@ CRASH_LIMIT = 3.0
 EVICTION_LIMIT = 1.0
 """Seconds for which requests may fail while new clients are still sent to an evicted pod."""
 _READ_LOGS = "read the logs of the pod's containers for that time"
-_NAME_APPLICATION = f"if the pod has a proxy, name its application in {DEFAULT_CONTAINER}"
 _KEPT = "a connection that chaosd kept open"
 
 
@@ -96,6 +94,8 @@ class KeptConnectionCheck(AdditionalCheck):
         kept = self._kept
         run = kept.proxy_errors if self._has_stopped_before_proxy else kept.failures
         limit = STOP_LIMIT if self._is_eviction else CRASH_LIMIT
+        if self._has_stopped_before_proxy and self.main.has_weakness(STOPS_BEFORE_PROXY):
+            limit = EVICTION_LIMIT
         return run.first + limit if run else None
 
     @property
@@ -134,10 +134,12 @@ class KeptConnectionCheck(AdditionalCheck):
         if self.result.effect is not Effect.SUSPECTS or main.has_weakness(PROXY_KEEPS_CONNECTIONS):
             return coverage
         spot = BlindSpot(main.workload, Blind.REQUESTS, "the cause of these errors")
-        if self._kept.may_be_unready:
+        if self._is_eviction and not main.result.proxied:
+            spot = replace(spot, step=Step.NAME_APPLICATION.text(guess="one of its containers"))
+        elif self._kept.may_be_unready:
             spot = replace(spot, step=Step.OTHER_PATH.text())
         else:
-            spot = replace(spot, why=_READ_LOGS if main.result.proxied else _NAME_APPLICATION)
+            spot = replace(spot, why=_READ_LOGS)
         return replace(coverage, blind_spots=(spot, *coverage.blind_spots))
 
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:

@@ -39,6 +39,7 @@ def record_calls(
     if not failed:
         return kept
     run = _find_longest_run(failed)
+    answers = [call for call in run if call.status]
     of_proxy = [call for call in failed if call.is_from_proxy]
     return replace(
         kept,
@@ -46,8 +47,7 @@ def record_calls(
         error=run[0].describe(),
         proxy_errors=_as_burst(_find_longest_run(of_proxy)) if of_proxy else None,
         has_hung=calls.ended == math.inf and failed[-1] is during[-1],
-        may_be_unready=is_readiness_path
-        and all(may_say_unready(call) for call in run if call.status),
+        may_be_unready=is_readiness_path and bool(answers) and all(map(may_say_unready, answers)),
     )
 
 
