@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.codes import STAYS_IN_SERVICE, STOPS_BEFORE_PROXY
-from chaosd.evidence.fleet.progress import Progress
+from chaosd.evidence.fleet.progress import Progress, ServiceStatus
 from chaosd.evidence.selection.known_failures import open_failures
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
@@ -141,6 +141,8 @@ def test_a_pass_on_a_named_sidecar_says_so_and_earns_nothing():
     of_sidecar = kill_of(pod, named="nginx")
     assert tell(of_sidecar).word == "survived"
     assert "only about container nginx" in tell(of_sidecar).warnings[0]
+    progress = Progress.of_kills(WEB, [of_sidecar], NOW)
+    assert (progress.status, progress.unjudged) == (ServiceStatus.UNJUDGED, "onlyProxy")
     assert "hit a sidecar" in why_unearned(of_sidecar)[0].detail
     assert why_unearned(of_sidecar, is_asked=True)
     assert not why_unearned(kill_of(pod, named="app", days=2), of_sidecar)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import StrEnum
 
 from chaosd.evidence.coverage import Basis, Blind
-from chaosd.evidence.hit import judge_hit
+from chaosd.evidence.hit import Tested
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.ledger.shown import CheckCause, Served
@@ -75,7 +75,7 @@ def why_unjudged(assessment: WorkloadAssessment) -> Unjudged:
     """Say why a workload that didn't fail a kill didn't pass it either."""
     if assessment.is_forgiven:
         return Unjudged.FORGIVEN
-    if assessment.outcome is Outcome.SURVIVED:
+    if assessment.outcome is Outcome.SURVIVED and assessment.has_failed_probe:
         return Unjudged.PROBE_FAILED
     if assessment.outcome is Outcome.UNMEASURED:
         return Unjudged.NOT_MEASURED
@@ -84,7 +84,7 @@ def why_unjudged(assessment: WorkloadAssessment) -> Unjudged:
         return Unjudged.NO_WITNESS
     if assessment.measurement.served is Served.NO_SERVICE:
         return Unjudged.NO_SERVICE
-    if not judge_hit(assessment.checks.main).can_survive:
+    if assessment.aim.tested is not Tested.APPLICATION:
         return Unjudged.ONLY_PROXY
     # For other causes, the workload's own report has the step.
     result = assessment.checks.result

@@ -16,6 +16,7 @@ from chaosd.evidence.codes import BALANCER_LAGS, NOT_SERVED, Explains, facts_of_
 from chaosd.evidence.fleet.finding import Finding
 from chaosd.evidence.fleet.obstacles import Unjudged, why_unjudged
 from chaosd.evidence.fleet.recent_assessments import RecentAssessments
+from chaosd.evidence.hit import Tested
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.workload_assessment import WorkloadAssessment, by_setup
 from chaosd.history.records import Kill
@@ -249,7 +250,8 @@ class Progress:
             return
         self._newest = assessment
         is_first_of_setup = self._best is ServiceStatus.UNTESTED
-        if assessment.outcome is Outcome.SURVIVED and not assessment.has_failed_probe:
+        has_survived = assessment.outcome is Outcome.SURVIVED and not assessment.has_failed_probe
+        if has_survived and assessment.aim.tested is Tested.APPLICATION:
             self._best = ServiceStatus.PASSED
         elif withdraws_pass or self._best is ServiceStatus.UNTESTED:
             self._best = ServiceStatus.UNJUDGED
