@@ -105,6 +105,9 @@ PROGRAMS = (
     Program("cloud-sql-proxy cloudsql-proxy gce-proxy", Role.HELPER, Trait.KEEPS_NO_DATA),
     Program("twemproxy nutcracker", Role.HELPER, Trait.KEEPS_NO_DATA),
     *_each("alloydb-auth-proxy mcrouter pgbouncer pgcat", Role.HELPER, Trait.KEEPS_NO_DATA),
+    # Sidecars that an application calls
+    Program("daprd", Role.HELPER),
+    Program("", Role.HELPER, whole_names="opa"),
     # Metrics and traces
     Program("", Role.HELPER, Trait.MAY_POLL, whole_names="alloy"),
     Program("exporter", Role.HELPER, Trait.ONLY_METRICS, whole_names="metrics"),

@@ -99,6 +99,8 @@ def test_a_fault_that_may_have_missed_the_application_is_no_pass(containers, act
         "an exporter of invoices": [INVOICES, NGINX],
         "with helpers": [SERVER | SLEEP, EXPORTER, box("other", 1, probe=tcp(1)), box("tailer")],
         "with a probed exporter": [SERVER, box("exporter", 9113, probe=get("/", 9113))],
+        "with Dapr": [SERVER, box("daprd", 3500, probe=get("/v1.0/healthz", 3501))],
+        "with OPA": [SERVER, box("opa", 8181, probe=get("/health", 8181))],
         "itself nginx": [NGINX | SLEEP, EXPORTER, TRACER],
         "in a mesh": [box("linkerd-proxy", 4191, probe=get("/ready", 4191)), SERVER],
     },
