@@ -183,6 +183,7 @@ def test_the_records_of_other_releases(hit, word):
         "only UDP": (pod_of(NGINX | SLEEP, TRACER), False),
         "only UDP, and first": (pod_of(TRACER, NGINX | SLEEP), False),
         "an unknown sidecar": (pod_of(NGINX | SLEEP, box("agent", 2000)), False),
+        "an unknown sidecar first": (pod_of(box("agent", 2000), NGINX | SLEEP), False),
         "two unknown containers": (pod_of(box("agent", 2000), SERVER | SLEEP), False),
         "the annotation": (pod_of(NGINX | SLEEP, box("agent", 2000), default="agent"), True),
         "PHP": (pod_of(NGINX | SLEEP, PHP), True),

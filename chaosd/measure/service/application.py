@@ -100,6 +100,7 @@ def is_guess(pod: ServingPod, application: Container, front: Container) -> bool:
         return False  # the kubelet reaches the application through it
     role = role_in(pod, front)
     if application is pod.own_containers[0]:
-        return not role.may_forward
+        # A container without a probe may only fetch the files that a web server serves.
+        return not role.may_forward or (role is Role.WEB_SERVER and not application.probes)
     others = (each for each in pod.own_containers if each is not application and each is not front)
     return role is not Role.PROXY or any(role_in(pod, each) is not Role.HELPER for each in others)
