@@ -114,6 +114,12 @@ def test_a_few_503s_of_an_unknown_sender_are_named_as_failed():
     assert "2 of 202 requests failed" in tell(judge(observe(0.4), is_direct=False)).cost
 
 
+def test_failures_near_the_limit_hide_no_other_errors():
+    observed = observe(4)
+    tries = [Sample(each.at, "refused") if 9 < each.at < 10 else each for each in observed.tries]
+    assert "got 503" in tell(judge(replace(observed, tries=tries), is_direct=False)).cost
+
+
 def test_the_step_is_another_path_and_no_sleep():
     assert count_lost_at_stop(observe(4).with_senders(Senders(), [(KILL, 8)])) == 0
     steps = {spot.what: spot.step for spot in assess(judge(observe(4))).blind_spots}

@@ -42,8 +42,9 @@ def describe_next_step(
         return step
     if is_strict:
         return f"Not a pass with --strict. {step}"
-    # In the words of the report, which doesn't judge nodes or etcd.
-    return f"Can't be judged. {step}" if WorkloadKey.parse(workload).namespace else step
+    # In the words of the report, which doesn't judge nodes or etcd, and lists a weakness as such.
+    is_unjudged = WorkloadKey.parse(workload).namespace and not assessment.weaknesses
+    return f"Can't be judged. {step}" if is_unjudged else step
 
 
 def describe_step_briefly(kill: Kill, assessment: Assessment, workload: str) -> str | None:

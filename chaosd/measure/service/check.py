@@ -197,6 +197,8 @@ def _check_by_tries(check: ServiceCheck, serving: Serving, observed: Observed) -
         return replace(
             check, served=Served.NO, failed=len(failures), seconds=round(total_seconds, 1)
         )
+    if doubt := _doubt_answers(observed):
+        return _not_measured(check, *doubt)
     if total_seconds >= observed.limit.near:
         if len(counted) < len(failures):
             unsure = _not_measured(check, "chaosd could not reach the untouched pods either")
@@ -211,8 +213,6 @@ def _check_by_tries(check: ServiceCheck, serving: Serving, observed: Observed) -
 
 def _pass_if_answered(check: ServiceCheck, serving: Serving, observed: Observed) -> ServiceCheck:
     """Pass a check without failures. Answers that aren't 2xx show no more than connections do."""
-    if doubt := _doubt_answers(observed):
-        return _not_measured(check, *doubt)
     why = odd_baseline(observed.baseline, check.method)
     only_redirects = not _odd_statuses(without_redirects(observed.baseline, serving))
     if why and (check.method is Method.PROBE_PATH or only_redirects):
