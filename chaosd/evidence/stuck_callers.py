@@ -49,6 +49,7 @@ class PastFreeze(Struct, frozen=True, gc=False):
     has_ended_in_time: bool = False
     is_witnessed: bool = False
     """Whether the backend survived beside a witness."""
+    left_service: float | None = None
     has_service_failed: bool = False
     """Whether chaosd's own new connections failed beyond the limit, so that anybody's would."""
 
@@ -90,6 +91,7 @@ def summarize_freeze(kill: Kill) -> PastFreeze | None:
         is_clear=assessed.recovered and not (callers.why or assessed.has_failed_probe),
         has_unnamed=bool(callers.more) or any(caller.workload is None for caller in seen),
         were_freed=(callers.were_freed or has_proxy) and has_survived,
+        left_service=kill.shown.freeze.left_service if kill.shown.freeze else None,
         is_witnessed=has_survived and assessed.witnessed is not None,
         has_service_failed=check.served is Served.NO,
         redialed=tuple(
@@ -134,9 +136,25 @@ class Stay(Struct, frozen=True):
         if seen is None or not freeze.confirms(self.caller):
             return False
         is_same_client = seen.port == self.seen.port or seen.has_channel == self.seen.has_channel
-        # A release that has redialed the frozen pod before may have reached another by luck.
-        may_be_luck = seen.release in self.redialing_releases and not freeze.is_witnessed
-        return is_same_client and not may_be_luck
+        return is_same_client and not self.may_be_luck(freeze)
+
+    def may_be_luck(self, freeze: PastFreeze) -> bool:
+        """Whether a caller that once redialed has now let go, and may just have got another pod.
+
+        A new release rules that out if it gives up a redial in time, or if the frozen pod has left
+        its Service before it lets go.
+        """
+        seen = freeze.find(self.caller)
+        if (
+            seen is None
+            or not self.redial
+            or freeze.is_witnessed
+            or not freeze.confirms(self.caller)
+        ):
+            return False
+        has_given_up = (seen.queued_until or 0.0) >= (seen.closed or 0.0)
+        was_unreachable = freeze.left_service is not None and freeze.left_service < seen.last
+        return seen.release in self.redialing_releases or not (has_given_up or was_unreachable)
 
     def after_redial(self, freeze: PastFreeze) -> Stay | None:
         """Return this stay after a freeze in which its caller redialed; None after any other.
@@ -260,4 +278,5 @@ def _uses_up_retest(stay: Stay, freeze: PastFreeze) -> bool:
     """
     seen = freeze.find(stay.caller)
     is_renewed = seen is not None and seen in freeze.stuck and seen.release == stay.seen.release
-    return stay.state is StayState.OPEN and not (is_renewed or freeze.has_missed(stay.caller))
+    was_harmless = freeze.has_missed(stay.caller) or stay.may_be_luck(freeze)
+    return stay.state is StayState.OPEN and not (is_renewed or was_harmless)

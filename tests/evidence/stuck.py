@@ -19,6 +19,6 @@ LETS_GO = replace(SENDS, conduct=Conduct.LET_GO, release="2", last=10, closed=12
 
 
 def froze(days, *callers, workload=WEB, check=GRPC, why=None, were_freed=False, **more):
-    record = RealCallers(callers, is_judged=True, why=why, were_freed=were_freed)
+    record = RealCallers(callers, is_judged=True, limit=35, why=why, were_freed=were_freed)
     shown = Shown(checks={workload: check}, callers=record)
     return kill(days, workload=workload, action=Action.FREEZE, shown=shown, **more)

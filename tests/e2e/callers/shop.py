@@ -1,7 +1,7 @@
 """Three shops, each with a shopper.
 
 - The frontend (grpc-go) calls checkout (grpcio), which calls shipping (grpc-go).
-- The storefront calls the catalog, both with Go's HTTP/2 over TLS.
+- The storefront calls books at the Service catalog, both with Go's HTTP/2 over TLS.
 - The cart (grpc-js) calls shipping.
 """
 
@@ -24,7 +24,7 @@ CHECKOUT = Workload(
     "checkout", ("python3", "checkout.py", "shipping:80", "default"), probe="grpc", **_SHARED
 )
 FRONTEND = Workload("frontend", ("shop", "frontend", "checkout:80", "default"), 1, **_SHARED)
-CATALOG = Workload("catalog", ("shop", "catalog"), port_names=("https",), **_SHARED)
+BOOKS = Workload("books", ("shop", "catalog"), port_names=("https",), **_SHARED)
 STOREFRONT = Workload("storefront", ("shop", "storefront", "catalog:80", "default"), 1, **_SHARED)
 CART = Workload("cart", ("node", "cart.js", "shipping-sticky:80", "default"), 1, **_SHARED)
 TOLERANCE = 30
@@ -74,10 +74,10 @@ class Shop:
         """Roll out a caller with other last arguments."""
         self._deploy(replace(caller, command=(*caller.command[: -len(arguments)], *arguments)))
 
-    def add_sticky_service(self, backend: Workload) -> None:
-        """Add NAME-sticky, so that a caller redials the frozen pod always, and not by chance."""
+    def add_sticky_service(self, backend: Workload, name: str) -> None:
+        """Add a Service at which a caller redials the frozen pod always, and not by chance."""
         service = backend.manifests(self._image, {})[1]
-        service["metadata"]["name"] += "-sticky"
+        service["metadata"]["name"] = name
         service["spec"]["sessionAffinity"] = "ClientIP"
         self._cluster.apply(self._namespace, [service])
 

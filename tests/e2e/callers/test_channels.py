@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from tests.e2e.callers.shop import (
+    BOOKS,
     CART,
-    CATALOG,
     CHECKOUT,
     FRONTEND,
     SHIPPING,
@@ -60,17 +60,18 @@ def test_the_stuck_caller_is_named_and_its_fix_is_confirmed(
 
 def test_http2_over_tls_fails_until_the_caller_sends_pings(chaosd: Release) -> None:
     shop = Shop(chaosd)
-    shop.open(CATALOG, STOREFRONT)
+    shop.add_sticky_service(BOOKS, "catalog")
+    shop.open(BOOKS, STOREFRONT)
     name = STOREFRONT.key(chaosd.shop)
 
-    stuck = shop.freeze(CATALOG, is_called=True)
+    stuck = shop.freeze(BOOKS, is_called=True)
     assert stuck.outage > TOLERANCE
     assert stuck.kill["outcome"] == "failed"
     assert (stuck.callers[0]["workload"], stuck.callers[0]["conduct"]) == (name, "keptSending")
     assert "may be HTTP/2 or a WebSocket" in " ".join(chaosd.run("report", name).stdout.split())
 
     shop.release(STOREFRONT, "documented")
-    fixed = shop.freeze(CATALOG, is_called=True)
+    fixed = shop.freeze(BOOKS, is_called=True)
     assert 0 < fixed.outage < TOLERANCE
     assert fixed.kill["outcome"] == "survived"
     assert shop.count_passed_and_fixed() == (1, 1)
@@ -79,7 +80,7 @@ def test_http2_over_tls_fails_until_the_caller_sends_pings(chaosd: Release) -> N
 
 def test_keepalive_alone_does_not_fix_grpc_js(chaosd: Release) -> None:
     shop = Shop(chaosd)
-    shop.add_sticky_service(SHIPPING)
+    shop.add_sticky_service(SHIPPING, "shipping-sticky")
     shop.open(replace(SHIPPING, has_peers=True), CART)
 
     stuck = shop.freeze(SHIPPING, is_called=True)

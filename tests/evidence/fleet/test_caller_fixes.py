@@ -12,7 +12,7 @@ from chaosd.evidence.stuck_callers import StuckCallers, summarize_freeze
 from chaosd.ledger.callers import Conduct, RealCallers
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision, workload_hash
-from chaosd.ledger.shown import Served, Shown
+from chaosd.ledger.shown import FrozenPod, Served, Shown
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.outputs.pages.matrix import Selection, lay_out
 from chaosd.outputs.pages.page import text
@@ -132,7 +132,12 @@ def test_a_release_that_has_redialed_is_not_fixed_by_luck():
     kills = (STUCK[0], froze(2, REDIALS))
     assert not fleet(*kills, froze(1, LETS_GO)).overview.fixed
     assert not fleet(*kills, froze(3, LETS_GO)).overview.fixed
-    assert fleet(*kills, froze(1, replace(LETS_GO, release="3"))).overview.fixed
+    lucky = froze(1, replace(LETS_GO, release="3"))
+    assert not fleet(*kills, lucky).overview.fixed
+    assert retests(*kills, lucky).retest(FRONTEND) is Retest.NEEDS_RELEASE
+    assert fleet(*kills, froze(1, replace(LETS_GO, release="3", queued_until=16))).overview.fixed
+    left_first = replace(lucky.shown, freeze=FrozenPod(45, 30, left_service=6))
+    assert fleet(*kills, replace(lucky, shown=left_first)).overview.fixed
 
 
 @named_rows(
