@@ -31,7 +31,7 @@ _HANDLERS = {
 
 @dataclass(frozen=True)
 class Application:
-    """A Node.js server and a sidecar. It is healthy by default."""
+    """A Node.js server, or PHP-FPM behind FastCGI, and a sidecar. It is healthy by default."""
 
     sidecar: Sidecar
     quirk: Quirk | None = None
@@ -42,6 +42,10 @@ class Application:
     sleeps: bool = True
     """The sidecar always does."""
     listens_after: int = 0
+    sidecar_first: bool = False
+    sidecar_name: str | None = None
+    """Another name hides the program from chaosd, as the image's name says nothing."""
+    sidecar_probes_application: bool = False
 
     different_answers = REPLICAS
 
@@ -59,12 +63,13 @@ class Application:
             "volumeMounts": [{"name": "scripts", "mountPath": "/scripts"}],
         }
         sleep = {"lifecycle": {"preStop": {"sleep": {"seconds": _SLEEP}}}}
+        containers = [
+            self._container() | common | (sleep if self.sleeps else {}),
+            self._sidecar() | common | sleep,
+        ]
         deployment["spec"]["template"]["spec"] |= {
             "volumes": [{"name": "scripts", "configMap": {"name": "scripts"}}],
-            "containers": [
-                self._container() | common | (sleep if self.sleeps else {}),
-                sidecar_container(self.sidecar, self.quirk) | common | sleep,
-            ],
+            "containers": containers[::-1] if self.sidecar_first else containers,
         }
         (port,) = service["spec"]["ports"]
         port["targetPort"] = PROXY_PORTS.get(self.sidecar, APPLICATION_PORT)
@@ -72,12 +77,20 @@ class Application:
             port |= {"name": "orders-https", "port": 443}
         return [deployment, service]
 
+    def _sidecar(self) -> Json:
+        container = sidecar_container(self.sidecar, self.quirk)
+        if self.sidecar_probes_application:
+            container["readinessProbe"]["httpGet"]["path"] = PROBE_PATH
+        return container | {"name": self.sidecar_name or self.sidecar}
+
     def _container(self) -> Json:
         container = {
             "name": "orders",
             "command": application_command(APPLICATION_PORT, self.listens_after),
             "ports": [{"containerPort": APPLICATION_PORT}],
         }
+        if self.quirk == "fastcgi":
+            container |= {"name": "php", "command": ["php-fpm", "-y", "/scripts/php-fpm.conf"]}
         if self.readiness:
             timing = {
                 "periodSeconds": 2,

@@ -58,11 +58,7 @@ class Outcome:
 def assert_accused(outcome: Outcome, weakness: str, judge: str) -> None:
     """This judge was hurt, and chaosd names the cause and no other."""
     assert outcome.has_hurt(judge), outcome.details
-    assert outcome.weaknesses == [weakness], outcome.details
-    if outcome.has_hurt("new"):
-        assert outcome.result == "failed", outcome.details
-    else:  # its figures must not pass for the pool's
-        assert "on new connections, " in outcome.kill["account"]["cost"], outcome.details
+    assert (outcome.result, outcome.weaknesses) == ("failed", [weakness]), outcome.details
 
 
 def find_failures(outcome: Outcome) -> Iterator[Mismatch]:

@@ -7,13 +7,14 @@ from typing import Literal
 
 from tests.e2e.manifests import Json
 
-Sidecar = Literal["nginx", "envoy", "logs", "exporter"]
-Quirk = Literal["login", "answers"]
-"""A proxy asks strangers to log in, or answers the application's probe path by itself."""
+Sidecar = Literal["nginx", "envoy", "apache", "logs", "exporter"]
+Quirk = Literal["login", "answers", "closes", "fastcgi"]
+"""A proxy asks strangers to log in, answers the application's probe path by itself, closes a
+caller's connection if the application is down, or calls the application with FastCGI."""
 
 APPLICATION_PORT = 3000
 PROBE_PATH = "/healthz"
-PROXY_PORTS = {"nginx": 8080, "envoy": 8443}
+PROXY_PORTS = {"nginx": 8080, "envoy": 8443, "apache": 8080}
 _ADMIN_PORT = 9901
 _METRICS_PORT = 9102
 _ENVOY_TYPES = "type.googleapis.com/envoy.extensions"
@@ -28,13 +29,44 @@ http {{
   server {{
     listen {port};
     location = /proxy-up {{ return 200; }}
+    {server_rules}
     location / {{
-      {rule}
-      proxy_pass http://127.0.0.1:{application};
+      {rules}
     }}
   }}
 }}
 """
+_APACHE = """
+ServerName shop.example
+ServerRoot /tmp
+PidFile apache.pid
+ErrorLog /dev/stderr
+LogLevel crit
+User www-data
+Group www-data
+{modules}
+Listen {port}
+# A pool that dialled again while it waits for the kill could miss the victim.
+MaxKeepAliveRequests 0
+Redirect 204 /proxy-up
+ProxyPass /proxy-up !
+ProxyPass / http://127.0.0.1:{application}/
+"""
+CLOSING_SETTINGS = {
+    "nginx": """
+error_page 502 @app_down;
+location @app_down { keepalive_timeout 0; return 502; }
+""",
+    "envoy": """
+function envoy_on_response(h)
+  if h:headers():get(":status") == "503"
+      and not h:headers():get("x-envoy-upstream-service-time") then
+    h:streamInfo():drainConnectionUponCompletion()
+  end
+end
+""",
+}
+"""The suggested fixes of ``proxyKeepsConnections``."""
 
 
 def application_command(port: int, delay: int = 0) -> list[str]:
@@ -42,12 +74,15 @@ def application_command(port: int, delay: int = 0) -> list[str]:
 
 
 def sidecar_container(sidecar: Sidecar, quirk: Quirk | None) -> Json:
-    """nginx answers its own probe at the Service's port, and Envoy at its management port."""
+    """Envoy answers its own probe at its management port, and other proxies at the Service's."""
     if sidecar == "logs":
         return {"name": "logs", "command": ["sh", "-c", "trap exit TERM; sleep infinity & wait"]}
     port = PROXY_PORTS.get(sidecar, _METRICS_PORT)
     if sidecar == "nginx":
         command = ["nginx", "-c", f"/scripts/{_file_of(sidecar, quirk)}"]
+        probe = {"httpGet": {"path": "/proxy-up", "port": port}}
+    elif sidecar == "apache":
+        command = ["apache2", "-DFOREGROUND", "-f", f"/scripts/{_file_of(sidecar, quirk)}"]
         probe = {"httpGet": {"path": "/proxy-up", "port": port}}
     elif sidecar == "envoy":
         command = ["envoy", "-c", f"/scripts/{_file_of(sidecar, quirk)}"]
@@ -69,7 +104,10 @@ def proxy_settings() -> dict[str, str]:
     return {
         _file_of(proxy, quirk): write(quirk)
         for proxy, write in (("nginx", _nginx_settings), ("envoy", _envoy_settings))
-        for quirk in (None, "login", "answers")
+        for quirk in (None, "login", "answers", "closes")
+    } | {
+        _file_of("nginx", "fastcgi"): _nginx_settings("fastcgi"),
+        _file_of("apache", None): _apache_settings(),
     }
 
 
@@ -78,35 +116,55 @@ def _file_of(proxy: str, quirk: Quirk | None) -> str:
 
 
 def _nginx_settings(quirk: Quirk | None) -> str:
+    forward = f"proxy_pass http://127.0.0.1:{APPLICATION_PORT};"
     rules = {
-        None: "",
-        "login": 'if ($http_authorization = "") { return 401; }',
-        "answers": f"if ($uri = {PROBE_PATH}) {{ return 200; }}",
+        "login": f'if ($http_authorization = "") {{ return 401; }} {forward}',
+        "answers": f"if ($uri = {PROBE_PATH}) {{ return 200; }} {forward}",
+        "fastcgi": (
+            "include /etc/nginx/fastcgi_params;"
+            " fastcgi_param SCRIPT_FILENAME /scripts/application.php;"
+            f" fastcgi_pass 127.0.0.1:{APPLICATION_PORT};"
+        ),
     }
-    return _NGINX.format(port=PROXY_PORTS["nginx"], rule=rules[quirk], application=APPLICATION_PORT)
+    return _NGINX.format(
+        port=PROXY_PORTS["nginx"],
+        server_rules=CLOSING_SETTINGS["nginx"] if quirk == "closes" else "",
+        rules=rules.get(quirk, forward),
+    )
+
+
+def _apache_settings() -> str:
+    modules = "\n".join(
+        f"LoadModule {name}_module /usr/lib/apache2/modules/mod_{name}.so"
+        for name in ("mpm_event", "authz_core", "alias", "proxy", "proxy_http")
+    )
+    return _APACHE.format(modules=modules, port=PROXY_PORTS["apache"], application=APPLICATION_PORT)
 
 
 def _envoy_routes(quirk: Quirk | None) -> list[Json]:
     answer = {"direct_response": {"status": 200}}
     stranger = {"prefix": "/", "headers": [{"name": "authorization", "present_match": False}]}
     routes = {
-        None: [],
         "login": [
             {"match": {"path": "/login"}, **answer},
             {"match": stranger, "redirect": {"path_redirect": "/login", "response_code": "FOUND"}},
         ],
         "answers": [{"match": {"path": PROBE_PATH}, **answer}],
     }
-    return [*routes[quirk], {"match": {"prefix": "/"}, "route": {"cluster": "application"}}]
+    return [*routes.get(quirk, ()), {"match": {"prefix": "/"}, "route": {"cluster": "application"}}]
 
 
 def _envoy_settings(quirk: Quirk | None) -> str:
     host = {"name": "all", "domains": ["*"], "routes": _envoy_routes(quirk)}
+    filters = [_extension("filters.http.router.v3.Router")]
+    if quirk == "closes":
+        source = {"inline_string": CLOSING_SETTINGS["envoy"]}
+        filters.insert(0, _extension("filters.http.lua.v3.Lua", default_source_code=source))
     http = _extension(
         "filters.network.http_connection_manager.v3.HttpConnectionManager",
         stat_prefix="inbound",
         route_config={"virtual_hosts": [host]},
-        http_filters=[_extension("filters.http.router.v3.Router")],
+        http_filters=filters,
     )
     certificate = {
         "certificate_chain": {"filename": "/srv/tls.crt"},

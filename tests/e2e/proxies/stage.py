@@ -16,7 +16,7 @@ from tests.e2e.doors.routes import mount_scripts
 from tests.e2e.manifests import SLEEP, Json, bare_pod, on_nodes
 from tests.e2e.proxies.applications import REPLICAS, Application, TutorialApplication
 from tests.e2e.proxies.outcomes import Outcome
-from tests.e2e.proxies.sidecars import proxy_settings
+from tests.e2e.proxies.sidecars import Quirk, Sidecar, proxy_settings, sidecar_container
 from tests.e2e.release import NEVER, Release
 from tests.e2e.stores.manifests import resource
 from tests.e2e.truth.callers import CONTROL, Client, Met, judge
@@ -157,11 +157,30 @@ class Deployed:
         self._say(f"Report: {workload['status']}")
         return workload
 
-    def apply_fix(self, weakness: str) -> None:
-        """Apply the report's patch as it is."""
+    def suggested_fix(self, weakness: str) -> Json:
+        """The report's entry for a weakness that needs a fix."""
         report = self.report()
         assert report["status"] == "needsFix", report
-        (patch,) = (fix["remedy"] for fix in report["toFix"] if fix["code"] == weakness)
+        (fix,) = (fix for fix in report["toFix"] if fix["code"] == weakness)
+        return fix
+
+    def apply_fix(self, weakness: str) -> None:
+        """Apply the report's patch as it is."""
+        self._roll_out(self.suggested_fix(weakness)["remedy"])
+
+    def configure_proxy(self, proxy: Sidecar, quirk: Quirk) -> None:
+        """Roll out a release that differs only in the proxy's configuration file."""
+        container = {"name": proxy, "command": sidecar_container(proxy, quirk)["command"]}
+        self._roll_out(json.dumps({"spec": {"template": {"spec": {"containers": [container]}}}}))
+
+    def name_application(self, container: str) -> None:
+        metadata = {"annotations": {"kubectl.kubernetes.io/default-container": container}}
+        self._roll_out(json.dumps({"spec": {"template": {"metadata": metadata}}}))
+
+    def name_path(self, path: str) -> None:
+        self._stage.kubectl("annotate", f"deployment/{self._name}", f"chaosd.io/check-path={path}")
+
+    def _roll_out(self, patch: str) -> None:
         self._say(patch)
         deployment = f"deployment/{self._name}"
         self._stage.kubectl("patch", deployment, "--patch", patch)

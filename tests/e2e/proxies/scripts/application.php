@@ -1,0 +1,3 @@
+<?php
+// Answers with the name of its pod.
+echo gethostname();
