@@ -104,7 +104,7 @@ def _keeps_connections(proxy: Sidecar, workload: Deployed) -> Iterator[Mismatch]
     outcome = workload.kill("crash")
     assert outcome.has_hurt("pool"), outcome.details
     assert (outcome.result, outcome.weaknesses) == ("recovered", [_KEEPS]), outcome.details
-    workload.suggested_fix(_KEEPS)
+    assert "shutdown.md#after-a-crash" in workload.suggested_fix(_KEEPS)["remedy"]
     workload.configure_proxy(proxy, "closes")
     yield from _survive(workload, "crash")
     _assert_fixed(workload, _KEEPS)
@@ -132,7 +132,9 @@ def _unknown_proxy_hides_failures(workload: Deployed) -> Iterator[Mismatch]:
     """No test request fails until the owner names the application, so the result must ask."""
     outcome = workload.kill("evict")
     assert outcome.has_hurt("pool"), outcome.details
-    assert "orders" in str(outcome.kill["account"]), outcome.details
+    assert (outcome.result, outcome.weaknesses) == ("recovered", []), outcome.details
+    assert "default-container" in outcome.kill["account"]["nextStep"], outcome.details
+    _assert_unjudged(workload)
     workload.name_application("orders")
     yield from _fails_eviction(_STOPS_FIRST, "pool", workload)
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import re
+from pathlib import Path
 from typing import Literal
 
 from tests.e2e.manifests import Json
@@ -17,6 +19,7 @@ PROBE_PATH = "/healthz"
 PROXY_PORTS = {"nginx": 8080, "envoy": 8443, "apache": 8080}
 _ADMIN_PORT = 9901
 _METRICS_PORT = 9102
+_ADVICE = Path(__file__).parents[3] / "docs" / "shutdown.md"
 _ENVOY_TYPES = "type.googleapis.com/envoy.extensions"
 
 _NGINX = """
@@ -52,21 +55,6 @@ Redirect 204 /proxy-up
 ProxyPass /proxy-up !
 ProxyPass / http://127.0.0.1:{application}/
 """
-CLOSING_SETTINGS = {
-    "nginx": """
-error_page 502 @app_down;
-location @app_down { keepalive_timeout 0; return 502; }
-""",
-    "envoy": """
-function envoy_on_response(h)
-  if h:headers():get(":status") == "503"
-      and not h:headers():get("x-envoy-upstream-service-time") then
-    h:streamInfo():drainConnectionUponCompletion()
-  end
-end
-""",
-}
-"""The suggested fixes of ``proxyKeepsConnections``."""
 
 
 def application_command(port: int, delay: int = 0) -> list[str]:
@@ -115,6 +103,12 @@ def _file_of(proxy: str, quirk: Quirk | None) -> str:
     return f"{proxy}-{quirk or 'plain'}.{'json' if proxy == 'envoy' else 'conf'}"
 
 
+def _read_advice(language: str) -> str:
+    """The manual's fix for ``proxyKeepsConnections``, exactly as an owner would copy it."""
+    section = _ADVICE.read_text().partition("# After a crash\n")[2]
+    return re.findall(rf"```{language}\n(.*?)```", section, re.DOTALL)[0]
+
+
 def _nginx_settings(quirk: Quirk | None) -> str:
     forward = f"proxy_pass http://127.0.0.1:{APPLICATION_PORT};"
     rules = {
@@ -128,7 +122,7 @@ def _nginx_settings(quirk: Quirk | None) -> str:
     }
     return _NGINX.format(
         port=PROXY_PORTS["nginx"],
-        server_rules=CLOSING_SETTINGS["nginx"] if quirk == "closes" else "",
+        server_rules=_read_advice("nginx") if quirk == "closes" else "",
         rules=rules.get(quirk, forward),
     )
 
@@ -158,7 +152,7 @@ def _envoy_settings(quirk: Quirk | None) -> str:
     host = {"name": "all", "domains": ["*"], "routes": _envoy_routes(quirk)}
     filters = [_extension("filters.http.router.v3.Router")]
     if quirk == "closes":
-        source = {"inline_string": CLOSING_SETTINGS["envoy"]}
+        source = {"inline_string": _read_advice("lua")}
         filters.insert(0, _extension("filters.http.lua.v3.Lua", default_source_code=source))
     http = _extension(
         "filters.network.http_connection_manager.v3.HttpConnectionManager",
