@@ -48,8 +48,18 @@ class Dialect:
 
 
 _REFUSED = b"upstream connect error or disconnect/reset before headers."
+_UNAVAILABLE = b"""\
+<!DOCTYPE HTML PUBLIC "-//W3C//DTD HTML 4.01//EN" "http://www.w3.org/TR/html4/strict.dtd">
+<html><head>
+<title>503 Service Unavailable</title>
+</head><body>
+<h1>Service Unavailable</h1>
+<p>The server is temporarily unable to service your
+request due to maintenance downtime or capacity
+"""
 _TIMED = (("x-envoy-upstream-service-time", "1"),)
 NGINX = Dialect(Answer(502, b"<h1>502 Bad Gateway</h1>", 14), Answer(403, b"<h1>403</h1>", 7))
+APACHE = Dialect(Answer(503, _UNAVAILABLE, 14), NGINX.denied)
 LINKERD = Dialect(Answer(502, b"", 14), Answer(403, b"", 7))
 ENVOY = Dialect(Answer(503, _REFUSED, 14), Answer(403, b"RBAC: access denied", 7), _TIMED)
 ENVOY_WITH_ERROR_PAGE = Dialect(Answer(503, b"<h1>Sorry</h1>", 14), ENVOY.denied, _TIMED)

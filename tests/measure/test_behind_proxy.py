@@ -144,7 +144,9 @@ def ask(proxy, request):
 
 
 @pytest.mark.parametrize("grpc", [False, True])
-@pytest.mark.parametrize("dialect", ["NGINX", "LINKERD", "ENVOY", "ENVOY_WITH_ERROR_PAGE"])
+@pytest.mark.parametrize(
+    "dialect", ["NGINX", "APACHE", "LINKERD", "ENVOY", "ENVOY_WITH_ERROR_PAGE"]
+)
 def test_a_proxys_errors_are_failures_and_the_applications_are_not(dialect, grpc):
     route = routed(APP, NGINX)[1]
     if grpc:
@@ -159,6 +161,13 @@ def test_a_proxys_errors_are_failures_and_the_applications_are_not(dialect, grpc
         assert ask(proxy, request).error
         proxy.own_answer = getattr(proxies, dialect).denied
         assert not settle_route(route, lambda request: ask(proxy, request)).reaches_application
+
+
+def test_apaches_error_page_is_no_proxys_if_apache_is_the_application():
+    with closing(Proxy(proxies.APACHE)) as apache:
+        apache.own_answer = proxies.APACHE.dead
+        answer = ask(apache, routed(SERVER)[1].request)
+    assert (answer.status, answer.is_from_proxy) == (503, False)
 
 
 def moved(location):

@@ -104,7 +104,7 @@ def judge_answer(at: float, status: int, head: bytes, body: bytes, request: Requ
     """Decide whether a response is a failure, from its head and the start of its body."""
     has_mark = has_envoy_mark(head)
     is_from_proxy = (
-        is_proxy_error(status, body)
+        is_proxy_error(status, body, is_proxied=request.is_proxied)
         or (request.is_proxied and status in GATEWAY_ERRORS)
         or (request.expects_mark and not has_mark and status == HTTPStatus.SERVICE_UNAVAILABLE)
     )

@@ -11,6 +11,7 @@ _BODIES = re.compile(
     rb"|No server is available to handle this request"  # HAProxy
     rb"|no available server"  # Traefik
 )
+_APACHE_BODY = b"<p>The server is temporarily unable to service"
 _ENVOY_MARK = b"x-envoy-upstream-service-time"
 GATEWAY_ERRORS = (HTTPStatus.BAD_GATEWAY, HTTPStatus.GATEWAY_TIMEOUT)
 GRPC_OF_PROXY = (4, 14)
@@ -34,6 +35,11 @@ def is_unrouted_call(headers: Mapping[bytes, bytes]) -> bool:
     )
 
 
-def is_proxy_error(status: int, body_start: bytes) -> bool:
-    """False proves nothing: a custom error page hides who answered."""
-    return status == HTTPStatus.SERVICE_UNAVAILABLE and _BODIES.search(body_start) is not None
+def is_proxy_error(status: int, body_start: bytes, *, is_proxied: bool = False) -> bool:
+    """Whether a response is a proxy's own 503. False proves nothing: a custom page hides that.
+
+    Apache is often the application itself, so its page counts only if the pod ``is_proxied``.
+    """
+    if status != HTTPStatus.SERVICE_UNAVAILABLE:
+        return False
+    return _BODIES.search(body_start) is not None or (is_proxied and _APACHE_BODY in body_start)
