@@ -40,7 +40,7 @@ _STATUS_OF_ONE = {
     ServiceStatus.CHANGED: ("awaits a retest", ORANGE),
 }
 _RESULT_COLOURS = (
-    matching(".*failed [0-9,]+ of [0-9,]+(;.*)?", RED),
+    matching(".*failed [0-9,]+ of [0-9,]+(, fails sometimes)?(;.*)?", RED),
     matching(".*(recovered|not measured|fixed since|forgiven).*", GREY),
     matching(".*survived.*", GREEN),
     matching(".*", TRANSPARENT),
