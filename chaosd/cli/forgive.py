@@ -69,7 +69,7 @@ def forgive(session: Session, workload: WorkloadArgument, after_kind: NameArgume
         )
         lines = [
             f"chaosd no longer spares {name} for the data that it lost",
-            "a loss in a kill stays in the report until another kill confirms a fix",
+            "if a kill caused the loss, the report lists it until another kill confirms a fix",
         ]
     if isinstance(changed, Refusal) and not hosts:
         raise Failed("; ".join(reason.detail for reason in changed.reasons))

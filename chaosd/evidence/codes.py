@@ -320,7 +320,8 @@ LOSES_DATA = _add(
         " acknowledged.",
         page="runbooks/ChaosdDataLost.md",
         retest=Retest.PASSES,
-        fix_place=FixPlace.RELEASE,
+        # Losses come by chance, so any release and one lucky pass would look like a fix.
+        fix_place=FixPlace.SETUP,
     )
 )
 LONG_OUTAGE = _add(
