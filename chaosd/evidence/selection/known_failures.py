@@ -112,7 +112,8 @@ def _newest_failure(series: Sequence[LastResult]) -> Failure | None:
     if not failures:
         return None
     newest = failures[-1]
-    first = next(each for each in failures if not has_new_setup(each.revision, newest.revision))
+    of_setup = (each for each in failures if not has_new_setup(each.revision, newest.revision))
+    first = next((each for each in of_setup if each.revision.release), newest)
     aim = next(result.aim for result in series if result.failure is newest)
     later = (each.revision for each in series if each.at > first.at and each.aim.retests(aim))
     return replace(newest, is_retested=any(has_new_release(first.revision, each) for each in later))
