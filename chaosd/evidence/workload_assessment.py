@@ -7,6 +7,7 @@ from datetime import datetime
 from zoneinfo import ZoneInfo
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from chaosd.evidence.checks.combined import CombinedChecks
 from chaosd.evidence.codes import (
@@ -241,6 +242,14 @@ def by_setup(
         if has_new_setup(assessment.revision, setup):
             yield setup, same
             same = []
-        setup = assessment.revision if assessment.revision.setup else setup
-        same.append(assessment)
+        same.append(_with_stable_setup(assessment, setup))
+        setup = same[-1].revision if assessment.revision.setup else setup
     yield setup, same
+
+
+def _with_stable_setup(assessment: WorkloadAssessment, later: Revision) -> WorkloadAssessment:
+    """Give a kill by an older chaosd the stable hash of the next one, if their setups match."""
+    revision = assessment.revision
+    if revision.stable_setup or revision.setup != later.setup:
+        return assessment
+    return replace(assessment, revision=replace(revision, stable_setup=later.stable_setup))

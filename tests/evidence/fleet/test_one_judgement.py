@@ -187,3 +187,11 @@ def test_a_failure_of_an_unknown_release_earns_no_further_retests():
     (first, *later), revision, _ = play("early early release early release")
     failures = open_failures([replace(first, revision=Revision()), *later])
     assert not failures[WEB, FailureKind.EVICT].may_be_fixed_in(revision)
+
+
+def test_a_version_label_fixes_no_failure_from_before_the_stable_hash():
+    (failed, *later), revision, _ = play("fail pass release pass")
+    kills = [replace(failed, revision=replace(failed.revision, stable_setup="")), *later]
+    assert judge_workloads(Running({WEB: revision}), kills, NOW).workloads[0].status == "needsFix"
+    past = [summary for each in kills for summary in summarize_kill(each)]
+    assert unearned_reasons(CRASH, past, revision, NOW, is_asked=False)
