@@ -35,7 +35,6 @@ from chaosd.history.revision import has_new_setup
 from chaosd.ledger.changes import Change
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
-from chaosd.ledger.no_node import has_found_no_node
 from chaosd.ledger.shown import Served, Shown, Weakness
 from chaosd.ledger.verbs import from_dependency
 from chaosd.ledger.witnessed import Witnessed
@@ -67,6 +66,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
     keeps_data: bool = False
     is_only_loss_known: bool = False
     is_forgiven: bool = False
+    has_found_no_node: bool = False
     interference: Change | None = None
     """Somebody else's change, because of which nothing that was measured counts."""
 
@@ -181,7 +181,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
     @property
     def recovery_code(self) -> str:
         """The weakness code under which it is reported if it stayed down."""
-        return NO_CAPACITY if has_found_no_node(self.why) else NOT_RECOVERED
+        return NO_CAPACITY if self.has_found_no_node else NOT_RECOVERED
 
     @property
     def causes(self) -> tuple[Weakness, ...]:

@@ -107,6 +107,8 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The workloads that keep data. An older chaosd stored none: read :meth:`keeps_data`."""
     ended_by_probe: str | None = None
     """The name of the probe that ended a freeze or a cut early."""
+    has_found_no_node: bool = False
+    """Whether the scheduler had found no node for the new pod by the deadline."""
 
     @property
     def kind(self) -> FailureKind:
@@ -169,6 +171,7 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
             failed_probes=tuple(intent.probes),
             with_data=intent.with_data,
             ended_by_probe=intent.fault.ended_by_probe if intent.fault else None,
+            has_found_no_node=intent.has_found_no_node,
         )
 
 

@@ -348,7 +348,14 @@ class Observer:
             if intent.id in ledger.placebos.open:
                 return end_placebo(ledger, intent, verdict, seen)
             noted = note_seen(self._note_costs(ledger, intent.id), intent.id, seen)
-            judged = record_verdict(noted, intent.id, verdict, now, decision.recovered_at)
+            judged = record_verdict(
+                noted,
+                intent.id,
+                verdict,
+                now,
+                decision.recovered_at,
+                has_found_no_node=recovery.has_found_no_node,
+            )
             # A workload that missed its deadline but is healthy now no longer blocks anything.
             return (
                 record_verdict(judged, intent.id, Verdict.RECOVERED, now)

@@ -389,6 +389,8 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     drops this, and waits only for their budgets."""
     stopped_by_probes: tuple[str, ...] = ()
     """The probes whose ``onFailure`` has fired for it, although another kill was blamed."""
+    has_found_no_node: bool = False
+    """Whether the scheduler had found no node for the new pod by the deadline."""
 
     def __post_init__(self) -> None:
         """Reject malformed workload names here, because every reader parses them."""

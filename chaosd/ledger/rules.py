@@ -410,6 +410,8 @@ def record_verdict(
     verdict: Verdict,
     now: datetime,
     recovered_at: datetime | None = None,
+    *,
+    has_found_no_node: bool = False,
 ) -> Ledger:
     """Record the verdict on a killed intent, and close the intent if nothing is left to wait for.
 
@@ -421,7 +423,7 @@ def record_verdict(
     if not intent or intent.result is not Result.KILLED:
         return ledger
     if intent.verdict is None and verdict is Verdict.NOT_RECOVERED:
-        intent = replace(intent, cause=intent.seen)
+        intent = replace(intent, cause=intent.seen, has_found_no_node=has_found_no_node)
     if intent.verdict is None or verdict is Verdict.FORGIVEN:
         intent = replace(intent, verdict=verdict, verdict_at=now, recovered_at=recovered_at)
     if verdict is Verdict.NOT_RECOVERED:

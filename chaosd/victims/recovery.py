@@ -220,7 +220,20 @@ def _explain_failure(
     failed_later = changed_after_deadline(intent, unready)
     if failed_later and progress.ready < progress.desired <= progress.ready + len(failed_later):
         disturbed = disturbed or f"{failed_later[0].name} failed only after the deadline"
-    return replace(progress, detail=detail, disturbed=disturbed)
+    has_no_node = lacks_only_nodes(unready)
+    return replace(progress, detail=detail, disturbed=disturbed, has_found_no_node=has_no_node)
+
+
+def lacks_only_nodes(unready: Sequence[Pod]) -> bool:
+    """Whether the scheduler has tried, and failed, to place each of these pods."""
+    return bool(unready) and all(map(_is_unschedulable, unready))
+
+
+def _is_unschedulable(pod: Pod) -> bool:
+    return any(
+        (condition.type, condition.reason) == ("PodScheduled", "Unschedulable")
+        for condition in pod.status.conditions or ()
+    )
 
 
 def _late_for_other_reasons(intent: Intent, workload: Workload, pods: Sequence[Pod]) -> str:

@@ -429,6 +429,8 @@ class Recovery(Struct, frozen=True):
     that chaosd was watching."""
     is_stopping: bool = False
     """Whether the evicted pod is still shutting down."""
+    has_found_no_node: bool = False
+    """Whether the scheduler had found no node for the new pod by the deadline."""
 
 
 def pod_victim(pod: Pod, container: str = "", identity: str = "") -> Victim:

@@ -198,6 +198,7 @@ def evil(scene: Scene) -> dict[str, list[Any]]:
         "uids": [{"kube-system/Deployment/keep": "x"}],
         "probes": [{"x": "x"}],
         "stopped_by_probes": [("x",)],
+        "has_found_no_node": [True],
         "generation": [10**9],
         "took": [{"kube-system/Deployment/keep": ("x",)}],
         "shown": [Shown((Weakness("x", "x"),), {"x": "x"}, "x")],

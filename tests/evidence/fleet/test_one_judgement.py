@@ -48,8 +48,8 @@ KILLS = {
     "crash": showed(0, check=DOWN, action=Action.CRASH),
     "down": kill(0, None),
     "excused": kill(0, None, verdict="forgiven"),
-    "full": kill(0, None, why=NO_NODE),
-    "quotes": kill(0, None, why=f"2 of 3 pods Ready: container app: {NO_NODE}"),
+    "full": kill(0, None, why=NO_NODE, has_found_no_node=True),
+    "quotes": kill(0, None, why=NO_NODE),
     "loss": showed(0, witnessed=LOST, with_data=(WEB,)),
     "kept": showed(0, witnessed=replace(LOST, lost=0), with_data=(WEB,)),
 }
