@@ -546,9 +546,19 @@ def forgive(ledger: Ledger, workload: str, who: str, now: datetime) -> Ledger | 
 
 
 def withdraw_failures(ledger: Ledger, workload: str, now: datetime) -> Ledger:
-    """Forgive a workload, and withdraw its failures until ``now`` from the report."""
+    """Forgive a workload, and withdraw its failures until ``now`` from the report.
+
+    Nobody has seen the result of a kill that is still under way, so that one will count.
+    """
+    under_way = (
+        intent.reserved_at.replace(microsecond=0)
+        for intent in ledger.intents.values()
+        if intent.verdict is None and intent.closed_at is None
+        if workload == intent.workload or workload in intent.workloads
+    )
+    until = min((now, *under_way))
     key = workload_hash(workload)
-    times = sorted({*ledger.withdrawn.get(key, ()), _unix_seconds(now)})
+    times = sorted({*ledger.withdrawn.get(key, ()), _unix_seconds(until)})
     withdrawn = ledger.withdrawn | {key: tuple(times[-_MAX_WITHDRAWALS:])}
     return note_forgiven(replace(ledger, withdrawn=withdrawn), workload, now)
 
