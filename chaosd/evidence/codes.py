@@ -44,6 +44,15 @@ class FixPlace(Enum):
     """Outside the workload, which needn't change."""
 
 
+class Onset(Enum):
+    """When a weakness began. It doesn't count if somebody changed the workload before then."""
+
+    SERVICE_EMPTY = auto()
+    NEW_POD_READY = auto()
+    UNTIMED = auto()
+    """It is counted over minutes, so any change may be its cause."""
+
+
 class WeaknessFacts(Struct, frozen=True, kw_only=True):
     """What chaosd knows about one kind of weakness."""
 
@@ -59,6 +68,8 @@ class WeaknessFacts(Struct, frozen=True, kw_only=True):
     retest: Retest
     explains: Explains = Explains.NOTHING
     fix_place: FixPlace = FixPlace.SETUP
+    onset: Onset | None = None
+    """None unless somebody else's rollout or scale-down could cause the weakness."""
     ruled_out_with: str | None = None
     """Another weakness whose code in ``Shown.passed`` rules out this one too."""
     hidden_cost: str | None = None
@@ -160,6 +171,7 @@ READY_TOO_EARLY = _add(
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
         explains=Explains.FAILURES,
+        onset=Onset.NEW_POD_READY,
     )
 )
 IGNORES_SIGTERM = _add(
@@ -193,6 +205,7 @@ NO_READY_ENDPOINT = _add(
         page="shutdown.md#other-fixes",
         retest=Retest.RULES_IT_OUT,
         explains=Explains.FAILURES,
+        onset=Onset.SERVICE_EMPTY,
     )
 )
 DROPS_WORK = _add(
@@ -299,6 +312,7 @@ FAILS = _add(
         page="traffic.md",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
+        onset=Onset.UNTIMED,
     )
 )
 KEEPS_FAILING = _add(
@@ -309,6 +323,7 @@ KEEPS_FAILING = _add(
         meaning="Your gateway or mesh counted more errors than this kind of kill has to cost.",
         page="traffic.md#what-each-kind-of-kill-may-cost",
         retest=Retest.RULES_IT_OUT,
+        onset=Onset.UNTIMED,
     )
 )
 LOSES_DATA = _add(
@@ -359,7 +374,7 @@ NOT_RECOVERED = _add(
 NO_CAPACITY = _add(
     WeaknessFacts(
         code="noCapacity",
-        problem="The cluster lacks capacity for its new pod",
+        problem="No node has capacity for its new pod, or suits it",
         fix="Add capacity on nodes that the pod may use",
         meaning="The scheduler had found no node for the new pod by the policy's `deadline`.",
         page="runbooks/ChaosdNotRecovered.md",

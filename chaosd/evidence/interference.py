@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
 from chaosd.evidence.checks.base import Check
-from chaosd.evidence.codes import FAILS, KEEPS_FAILING, NO_READY_ENDPOINT, READY_TOO_EARLY
+from chaosd.evidence.codes import WEAKNESSES, Onset
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.witness import is_too_long
 from chaosd.ledger.changes import Change, ChangeKind
@@ -94,22 +94,19 @@ def _beyond_tolerance_at(witnessed: Witnessed) -> float | None:
 
 
 def doubtful_weaknesses(main: Check) -> frozenset[str]:
-    """Return the codes of the weaknesses that a change may have caused, though the result stands.
-
-    Real traffic is counted over minutes, so its errors can't be put before the change.
-    """
+    """Return the weakness codes that a change may have caused, though the result stands."""
     changes = main.shown.changes.get(main.workload)
     if not changes:
         return frozenset()
     latest = min(change.after for change in changes) - _NOTICEABLE
     moments = main.moments
     began = {
-        NO_READY_ENDPOINT: moments.outage[0] if moments.outage else None,
-        READY_TOO_EARLY: moments.successor,
-        FAILS: None,
-        KEEPS_FAILING: None,
+        Onset.SERVICE_EMPTY: moments.outage[0] if moments.outage else None,
+        Onset.NEW_POD_READY: moments.successor,
+        Onset.UNTIMED: None,
     }
-    return frozenset(code for code, at in began.items() if not _is_by(at, latest))
+    doubtful = {onset for onset, at in began.items() if not _is_by(at, latest)}
+    return frozenset(row.code for row in WEAKNESSES.values() if row.onset in doubtful)
 
 
 def describe_change(change: Change) -> str:
