@@ -57,7 +57,9 @@ def test_a_first_container_with_a_sidecars_name_may_be_the_application() -> None
 def test_an_unknown_proxys_grpc_errors_are_no_successes() -> None:
     pod = Pod(protocol="grpc")
     case = Case("evict", pod, name_honestly(pod), at_service=Burst(2, 3))
-    assert run(case).word == "not measured"
+    result = run(case)
+    assert result.word == "not measured"
+    assert "gRPC status 14" in result.cost
 
 
 @pytest.mark.slow

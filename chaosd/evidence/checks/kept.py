@@ -13,18 +13,13 @@ from chaosd.evidence.checks.base import Check
 from chaosd.evidence.codes import DROPS_CONNECTIONS, PROXY_KEEPS_CONNECTIONS, STOPS_BEFORE_PROXY
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage
 from chaosd.evidence.figures import describe_excused, in_seconds
+from chaosd.evidence.limits import CRASH_LIMIT, EVICTION_LIMIT, STOP_LIMIT
 from chaosd.evidence.steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, Tone, time_span
 from chaosd.ledger.shown import KeptConnection, Method
 from chaosd.text import as_sentence, several
 
-STOP_LIMIT = 2.0
-"""Seconds for which a proxy may outlive its application. Two containers never stop at once."""
-CRASH_LIMIT = 3.0
-"""Seconds for which requests may fail after a crash. The kubelet needs one to notice it."""
-EVICTION_LIMIT = 1.0
-"""Seconds for which requests may fail while new clients are still sent to an evicted pod."""
 _READ_LOGS = "read the logs of the pod's containers for that time"
 _KEPT = "a connection that chaosd kept open"
 

@@ -122,7 +122,7 @@ def judge_answer(at: float, status: int, head: bytes, body: bytes, request: Requ
 def _judge_call(at: float, status: int, grpc_status: int | None, request: Request) -> Sample:
     if not request.is_proxied and grpc_status in GRPC_OF_PROXY:
         # An unknown proxy may have sent it. Like a 503, it accuses nobody, but is no success.
-        return Sample(at, status=HTTPStatus.SERVICE_UNAVAILABLE.value)
+        return Sample(at, status=HTTPStatus.SERVICE_UNAVAILABLE.value, grpc_status=grpc_status)
     if not request.is_proxied or grpc_status in GRPC_OF_APPLICATION:
         return Sample(at, status=status)
     if grpc_status in GRPC_OF_PROXY:

@@ -12,8 +12,8 @@ from itertools import pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.checks.kept import CRASH_LIMIT, EVICTION_LIMIT
 from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.limits import CRASH_LIMIT, EVICTION_LIMIT
 from chaosd.ledger.proxied import Reach
 from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck
 from chaosd.measure.service.containers import HTTP2_ONLY
@@ -245,7 +245,7 @@ def _doubt_answers(observed: Observed) -> Why | None:
     if observed.is_readiness_path and all(map(may_say_unready, odd)):
         got = f"{several(len(odd), 'test request')} for its readiness path got 503"
         return Why(f"{got}, and chaosd can't tell who answered", CheckCause.READINESS_PATH)
-    return _describe_statuses(_odd_statuses(odd))
+    return _describe_answers(odd)
 
 
 def count_other_answers(check: ServiceCheck, observed: Observed) -> ServiceCheck:
@@ -295,14 +295,14 @@ def odd_answers(
     """
     if why := odd_baseline(baseline, method):
         return why
-    statuses = _odd_statuses([tried for tried in later if not tried.error])
-    return _describe_statuses(statuses) if len(statuses) >= MIN_FAILURES else None
+    odd = [tried for tried in later if tried.status and not (tried.error or tried.is_served)]
+    return _describe_answers(odd) if len(odd) >= MIN_FAILURES else None
 
 
-def _describe_statuses(statuses: Sequence[int]) -> Why:
-    if len(statuses) == 1:
-        return Why(f"an answer after the kill was {statuses[0]}, not 2xx")
-    return Why(f"{len(statuses)} answers after the kill were not 2xx, the first {statuses[0]}")
+def _describe_answers(odd: Sequence[Sample]) -> Why:
+    if len(odd) == 1 or odd[0].grpc_status is not None:
+        return Why(f"{several(len(odd), 'test request')} got an error ({odd[0].describe()})")
+    return Why(f"{len(odd)} answers after the kill were not 2xx, the first {odd[0].status}")
 
 
 def _odd_statuses(tries: Sequence[Sample]) -> list[int]:

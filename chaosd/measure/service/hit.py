@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from chaosd.evidence.checks.kept import STOP_LIMIT
+from chaosd.evidence.limits import STOP_LIMIT
 from chaosd.ledger.proxied import Alternative, HitContainer, HitRole
 from chaosd.ledger.shown import Shown
 from chaosd.measure.service.application import is_annotated

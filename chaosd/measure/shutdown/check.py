@@ -52,9 +52,13 @@ class Sample(Struct, frozen=True):
     """Whether the response redirects to the same path with a slash at its end."""
     is_excused: bool = False
     """Whether the response is known to be a stopping application's 503 on its readiness path."""
+    grpc_status: int | None = None
+    """The gRPC error for which ``status`` stands in."""
 
     def describe(self) -> str:
         """Say what a try got that was not served."""
+        if self.grpc_status is not None:
+            return f"gRPC status {self.grpc_status}"
         return self.error or f"status {self.status}"
 
     @property

@@ -10,9 +10,9 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from chaosd.evidence.checks.kept import CRASH_LIMIT
 from chaosd.evidence.codes import PROXY_KEEPS_CONNECTIONS
 from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.limits import CRASH_LIMIT
 from chaosd.ledger.shown import Burst, KeptConnection, Shown, Weakness
 from chaosd.measure.service.check import split_into_runs
 from chaosd.measure.service.readiness_path import may_say_unready

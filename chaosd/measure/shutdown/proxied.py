@@ -12,8 +12,8 @@ from itertools import dropwhile, takewhile
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.checks.kept import STOP_LIMIT
 from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY, STOPS_BEFORE_PROXY
+from chaosd.evidence.limits import STOP_LIMIT
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import (

@@ -1,0 +1,10 @@
+"""For how many seconds test requests may fail in a kill. Samplers and checks share these."""
+
+from __future__ import annotations
+
+EVICTION_LIMIT = 1.0
+"""While new clients are still sent to an evicted pod."""
+CRASH_LIMIT = 3.0
+"""After a crash. The kubelet needs about one to notice it."""
+STOP_LIMIT = 2.0
+"""While a proxy outlives its evicted application. Two containers never stop at the same time."""
