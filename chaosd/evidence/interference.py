@@ -16,13 +16,25 @@ from chaosd.evidence.codes import WEAKNESSES, Onset
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.witness import is_too_long
 from chaosd.ledger.changes import Change, ChangeKind
-from chaosd.ledger.shown import Served
+from chaosd.ledger.shown import CheckCause, Served
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import clipped
 
 _NOTICEABLE = 1.0
 """Seconds for which a Service must be empty, or a new pod fail, to count as a weakness."""
 _MAX_NAME_LENGTH = 100
+_KNOWN_BEFORE_KILL = (
+    CheckCause.NETWORK_POLICY,
+    CheckCause.UNREACHABLE,
+    CheckCause.MESH_REFUSES,
+    CheckCause.OWNERS_PATH,
+    CheckCause.UNPROBED,
+    CheckCause.NOT_OPTED_IN,
+    CheckCause.SIBLING_REFUSES,
+    CheckCause.NO_PORT,
+    CheckCause.SERVICE_FORBIDDEN,
+)
+"""A check would have had no result without the change either, and its owner must learn why."""
 _WHAT_HAPPENED = {
     ChangeKind.DELETED: "somebody deleted the workload",
     ChangeKind.RECREATED: "somebody deleted and recreated the workload",
@@ -51,7 +63,8 @@ def find_interference(
     if scaled_away := next((change for change in changes if change.took_replacement), None):
         return scaled_away
     is_own = all(_is_by(check.over_limit_at, changed_at) for check in suspicions)
-    return cause if measurement.is_invalid or not is_own else None
+    is_spoiled = measurement.is_invalid and measurement.worst.cause not in _KNOWN_BEFORE_KILL
+    return cause if is_spoiled or not is_own else None
 
 
 def _is_by(at: float | None, limit: float) -> bool:

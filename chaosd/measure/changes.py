@@ -54,13 +54,14 @@ class ChangeLog:
         self._deletions: dict[str, Change] = {}  # by UID, including chaosd's own
         self._ready_at: dict[str, float] = {}  # of new pods, by UID
         self._was_new_pod_tested = False
+        self._edited: tuple[float, float] | None = None  # when a Deployment's spec last changed
 
     def note(self, read: Consent, began: float, ended: float) -> None:
         """Add a read. One that another thread has overtaken is ignored."""
         if began < self.read_at:
             return
-        for kind in _compare(self._workload, read.workload) if self._workload else ():
-            self._changes.setdefault(kind, Change(kind, self.read_at, ended))
+        if self._workload:
+            self._note_object(self._workload, read.workload, (self.read_at, ended))
         undeleted = {pod.uid for pod in read.pods if not pod.deleting}
         for uid, pod in self._pods.items():
             is_gone = uid not in undeleted and pod.node != self._emptied
@@ -76,6 +77,16 @@ class ChangeLog:
         longest = began - min(self._ready_at.values(), default=began)
         self._was_new_pod_tested |= longest >= _TESTED_SECONDS
         self.read_at = began
+
+    def _note_object(
+        self, before: Workload, now: Workload | None, span: tuple[float, float]
+    ) -> None:
+        if now and now.kind == "Deployment" and now.generation != before.generation:
+            self._edited = span
+        for kind in _compare(before, now):
+            # With Recreate, a new template may show only once all old pods have stopped.
+            edited = self._edited if kind is ChangeKind.ROLLOUT else None
+            self._changes.setdefault(kind, Change(kind, *(edited or span)))
 
     def changes(self, own: Container[str], zero: float, *, evicts: bool) -> tuple[Change, ...]:
         """List the first change of each kind, in seconds since ``zero``.

@@ -14,7 +14,16 @@ from chaosd.history.records import Piece
 from chaosd.history.shorten import ever_shorter
 from chaosd.ledger.changes import Change, ChangeKind
 from chaosd.ledger.ledger import Intent, Verdict
-from chaosd.ledger.shown import Burst, KeptConnection, Moments, Served, Shown, Weakness
+from chaosd.ledger.shown import (
+    Burst,
+    CheckCause,
+    KeptConnection,
+    Moments,
+    Served,
+    ServiceCheck,
+    Shown,
+    Weakness,
+)
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from tests.evidence.every_kill import GOOD, KILLS
 from tests.evidence.outputs import (
@@ -97,6 +106,15 @@ def test_a_change_that_prevents_the_recovery_undoes_no_failure(at: float, expect
 @pytest.mark.parametrize("name", ["good", "crash", "leader", "endpoints", "loss", "down"])
 def test_passes_losses_and_missed_deadlines_stand(name: str) -> None:
     assert outputs(changed(KILLS[name], 0.5)) == outputs(KILLS[name])
+
+
+@pytest.mark.parametrize(
+    ("cause", "outcome"),
+    [(CheckCause.NETWORK_POLICY, Outcome.UNMEASURED), (None, Outcome.INCONCLUSIVE)],
+)
+def test_a_change_hides_no_older_obstacle(cause: CheckCause | None, outcome: Outcome) -> None:
+    intent = showing(GOOD, checks={WEB: ServiceCheck(why="no answer", cause=cause)})
+    assert assess_intent(changed(intent, 1)).outcome is outcome
 
 
 def test_no_change_excuses_a_caller_that_stays_on_a_frozen_pod() -> None:

@@ -9,6 +9,7 @@ import pytest
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.interference import first_cause
 from chaosd.evidence.outcome import Outcome
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Phase
@@ -50,8 +51,10 @@ def noted(
     return log.changes({"p-1"}, 100, evicts=True)
 
 
-def released(number: int) -> Workload:
-    return workload(annotations={"deployment.kubernetes.io/revision": str(number)})
+def released(number: int, generation: int = 4) -> Workload:
+    return workload(
+        generation=generation, annotations={"deployment.kubernetes.io/revision": str(number)}
+    )
 
 
 @named_rows(
@@ -78,6 +81,12 @@ def test_changes_of_the_workload(
 ) -> None:
     reads = Consent(PODS, workload=before), Consent((*OTHERS, pod(4)), workload=now)
     assert noted(*reads, before=before) == ((Change(kind, 5, 10.5),) if kind else ())
+
+
+def test_a_rollout_that_shows_late_is_dated_by_its_edit() -> None:
+    stopping, released_at_last = (Consent(workload=released(number, 5)) for number in (1, 2))
+    changes = noted(stopping, stopping, released_at_last, before=released(1))
+    assert first_cause(changes) == Change(ChangeKind.ROLLOUT, 0, 5.5)
 
 
 def test_only_a_deletion_by_somebody_else_counts() -> None:
