@@ -91,10 +91,10 @@ e2e-truth e2e-stores e2e-proxies: e2e-%: $(READY)
 	E2E_RELEASES= E2E_EXTRA_IMAGES=$* tools/cluster/run.sh \
 		$(BIN)/pytest -q --e2e --durations 5 -m full tests/e2e/$*
 
-# These tests mostly wait for a freeze to end, so they run at once.
+# These tests mostly wait for a freeze to end, so two run at once.
 e2e-callers: $(READY)
 	E2E_RELEASES= E2E_EXTRA_IMAGES=callers tools/cluster/run.sh \
-		$(BIN)/pytest -q --e2e -n 4 --durations 5 -m full tests/e2e/callers
+		$(BIN)/pytest -q --e2e -n 2 --durations 5 -m full tests/e2e/callers
 
 # The tests that cut Patroni run alone. A starved PostgreSQL is slow to accept connections, which is
 # an outage for the witness, but not for the test's client, which keeps its connection.

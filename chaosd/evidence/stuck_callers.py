@@ -129,6 +129,8 @@ class Stay(Struct, frozen=True):
     confirmed_by: PastFreeze | None = None
     redial: PastFreeze | None = None
     redialing_releases: frozenset[str] = frozenset()
+    was_lucky: bool = False
+    """Whether the last retest confirmed nothing because of :meth:`may_be_luck`."""
 
     def is_fixed_by(self, freeze: PastFreeze) -> bool:
         """Whether a later freeze of the backend confirms the caller's fix."""
@@ -139,22 +141,23 @@ class Stay(Struct, frozen=True):
         return is_same_client and not self.may_be_luck(freeze)
 
     def may_be_luck(self, freeze: PastFreeze) -> bool:
-        """Whether a caller that once redialed has now let go, and may just have got another pod.
+        """Whether the caller let go, but may only have happened to get a healthy pod next.
 
-        A new release rules that out if it gives up a redial in time, or if the frozen pod has left
-        its Service before it lets go.
+        A witness rules that out. So does a caller that gives up a redial in time, or lets go after
+        the frozen pod has left its Service, unless the same release has waited there before.
         """
         seen = freeze.find(self.caller)
-        if (
-            seen is None
-            or not self.redial
-            or freeze.is_witnessed
-            or not freeze.confirms(self.caller)
-        ):
+        if seen is None or freeze.is_witnessed or not freeze.confirms(self.caller):
             return False
-        has_given_up = (seen.queued_until or 0.0) >= (seen.closed or 0.0)
-        was_unreachable = freeze.left_service is not None and freeze.left_service < seen.last
-        return seen.release in self.redialing_releases or not (has_given_up or was_unreachable)
+        if seen.release in self.redialing_releases:
+            return True
+        closed = seen.closed or 0.0
+        # Without a protocol it is a record of 0.2.0, whose fixes stand unless contradicted.
+        if (seen.queued_until or 0.0) >= closed or not (seen.protocol or self.redial):
+            return False
+        if freeze.left_service is None:
+            return freeze.has_service_failed or self.redial is not None
+        return closed < freeze.left_service
 
     def after_redial(self, freeze: PastFreeze) -> Stay | None:
         """Return this stay after a freeze in which its caller redialed; None after any other.
@@ -170,6 +173,7 @@ class Stay(Struct, frozen=True):
             state=StayState.OPEN,
             confirmed_by=None,
             redial=freeze,
+            was_lucky=False,
             redialing_releases=releases,
         )
 
@@ -194,7 +198,12 @@ class Stay(Struct, frozen=True):
         text = f"kept waiting for {pod}, and may have been stuck"
         if self.has_kept_sending:
             text = f"kept sending to {pod}, {describe_sending(self.seen)}"
-        if self.redial:
+        if self.was_lucky:
+            text += (
+                ". In a retest it let go, but may have reached a healthy pod by luck. To confirm"
+                " the fix, repeat the freeze or run a witness"
+            )
+        elif self.redial:
             text += (
                 ". In a retest it let go, but connected to the frozen pod again and waited there."
                 " Only a witness can show whether that is harmless"
@@ -247,7 +256,14 @@ class StuckCallers:
                 del self._by_backend[stay.backend][stay.caller]
                 del self._by_caller[stay.caller][stay.backend]
             else:
-                self._put(replace(stay, retested=retested, tries=stay.tries + 1))
+                self._put(
+                    replace(
+                        stay,
+                        retested=retested,
+                        tries=stay.tries + 1,
+                        was_lucky=stay.may_be_luck(freeze),
+                    )
+                )
         for stay in self.at_backend(freeze.backend, StayState.FIXED):
             # Without a witness, the fix may have been confirmed by a lucky redial.
             is_proven = stay.confirmed_by is not None and stay.confirmed_by.is_witnessed

@@ -155,8 +155,8 @@ def test_the_worst_caller_decides(kill, word):
 def test_the_fix_is_the_callers():
     cost, next_step = tell(freeze(SENDS)).body
     assert cost == (
-        "Caller checkout kept sending to the frozen pod for 44 s, though it left its Service after"
-        " 12 s."
+        "Caller checkout kept sending to the frozen pod for 44 s, though that pod left its Service"
+        " after 12 s."
     )
     assert next_step == (
         "Fix in shop/Deployment/checkout: set keepalive pings and deadlines."
@@ -191,7 +191,7 @@ def test_a_wait_in_the_accept_queue_is_named_and_is_no_pass():
 
 def test_what_a_witness_overrules_is_still_said():
     cost, _ = tell(freeze(REDIALS, witness=WITNESS)).body
-    assert "waited there until 44 s (port 9000); the witness decides" in cost
+    assert "waited there until 44 s (port 9000); chaosd goes by the witness" in cost
 
 
 def test_a_stores_witness_excuses_a_stuck_caller_only_within_its_tolerance():

@@ -77,6 +77,8 @@ class CallersCheck(AdditionalCheck):
     def _is_needed(self) -> bool:
         """Whether the Service check called a port at which its own pass is not enough."""
         result, record = self.main.result, self._record
+        if result.proxied and self.main.shown.callers is None:
+            return False  # 0.2.0 passed such a freeze, and nothing contradicts that
         is_unbalanced = not result.in_mesh if record.is_judged is None else record.is_judged
         has_channels = record.has_channels or (result.grpc and is_unbalanced)
         return has_channels and not self.main.kind.costs_an_outage
@@ -150,7 +152,7 @@ class CallersCheck(AdditionalCheck):
         text = describe_caller(caller, self.main.workload, in_full=not caller.is_stuck)
         left = self.main.shown.freeze.left_service if self.main.shown.freeze else None
         if caller.conduct is Conduct.KEPT_SENDING and left is not None and left < caller.last:
-            text += f", though it left its Service after {in_seconds(left)}"
+            text += f", though that pod left its Service after {in_seconds(left)}"
         if caller.is_stuck and not caller.is_grpc:
             text += " (the connection may be HTTP/2 or a WebSocket)"
         return text
@@ -159,7 +161,7 @@ class CallersCheck(AdditionalCheck):
         if self._harmed:
             others = len(self._harmed) - 1
             more = f"; {several(others, 'other caller')} also stayed on it" if others else ""
-            excuse = "; the witness decides whether that did harm" if self._is_overruled else ""
+            excuse = "; chaosd goes by the witness instead" if self._is_overruled else ""
             return self._describe_harm(self._harmed[0]) + more + excuse
         is_moot = self.main.result.served is not Served.YES
         if is_moot or self.result.effect is Effect.UNCHECKED:

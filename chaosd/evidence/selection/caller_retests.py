@@ -16,6 +16,8 @@ from chaosd.ledger.ledger import workload_hash
 
 _MAX_TRIES_OUT_OF_TURN = 3
 """A caller may use only one of a backend's pods, or none any more."""
+_MAX_REDIALING_RELEASES = 3
+"""Each of their retests may have been an outage, and a caller may be released daily."""
 
 
 class Retest(Enum):
@@ -46,7 +48,8 @@ class CallerRetests(Struct, frozen=True):
         retests = [stay.retested for stay in stays if stay.retested]
         if self._is_forgiven(caller, max([*(stay.last_seen for stay in stays), *retests])):
             return Retest.GRANTED
-        if retests:
+        redialing = {release for stay in stays for release in stay.redialing_releases}
+        if retests or len(redialing) >= _MAX_REDIALING_RELEASES:
             return Retest.USED_UP
         return Retest.NEEDS_RELEASE if newest.seen.release else Retest.RELEASE_UNKNOWN
 

@@ -21,9 +21,9 @@ from tests.support.waiting import until
 _SHARED = {"grace": 1, "cpu": "100m"}
 SHIPPING = Workload("shipping", ("shop", "shipping"), probe="grpc", **_SHARED)
 CHECKOUT = Workload(
-    "checkout", ("python3", "checkout.py", "shipping:80", "default"), probe="grpc", **_SHARED
+    "checkout", ("python3", "checkout.py", "shipping-sticky:80", "default"), probe="grpc", **_SHARED
 )
-FRONTEND = Workload("frontend", ("shop", "frontend", "checkout:80", "default"), 1, **_SHARED)
+FRONTEND = Workload("frontend", ("shop", "frontend", "checkout-sticky:80", "default"), 1, **_SHARED)
 BOOKS = Workload("books", ("shop", "catalog"), port_names=("https",), **_SHARED)
 STOREFRONT = Workload("storefront", ("shop", "storefront", "catalog:80", "default"), 1, **_SHARED)
 CART = Workload("cart", ("node", "cart.js", "shipping-sticky:80", "default"), 1, **_SHARED)

@@ -29,6 +29,8 @@ def test_the_stuck_caller_is_named_and_its_fix_is_confirmed(
     chaosd: Release, caller: Workload, backend: Workload
 ) -> None:
     shop = Shop(chaosd)
+    shop.add_sticky_service(SHIPPING, "shipping-sticky")
+    shop.add_sticky_service(CHECKOUT, "checkout-sticky")
     shop.open(SHIPPING, CHECKOUT, FRONTEND)
     backend_pods = chaosd.cluster.pod_uids(chaosd.shop, backend)
     name = caller.key(chaosd.shop)

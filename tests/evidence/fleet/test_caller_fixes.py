@@ -9,7 +9,7 @@ from chaosd.evidence.selection.caller_retests import CallerRetests, Retest
 from chaosd.evidence.selection.known_failures import open_failures
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.stuck_callers import StuckCallers, summarize_freeze
-from chaosd.ledger.callers import Conduct, RealCallers
+from chaosd.ledger.callers import Conduct, Protocol, RealCallers
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision, workload_hash
 from chaosd.ledger.shown import FrozenPod, Served, Shown
@@ -149,6 +149,25 @@ def test_a_release_that_has_redialed_is_not_fixed_by_luck():
 )
 def test_which_redials_reopen_no_fix(later):
     assert not retests(STUCK[0], froze(2, LETS_GO), later).sparing(WEB)
+
+
+def test_letting_go_of_a_pod_that_is_still_listed_may_be_luck():
+    def retest(left_service, **seen):
+        kill = froze(1, replace(LETS_GO, **{"protocol": Protocol.GRPC, **seen}))
+        pod = FrozenPod(45, 30, left_service=left_service)
+        return fleet(STUCK[0], replace(kill, shown=replace(kill.shown, freeze=pod)))
+
+    assert not retest(14).overview.fixed
+    assert "by luck" in entry(retest(14), FRONTEND).weaknesses[0].said
+    assert retest(8).overview.fixed
+    assert retest(14, queued_until=16).overview.fixed
+    assert retest(14, protocol=None).overview.fixed
+
+
+def test_only_three_redialing_releases_get_a_retest():
+    redials = [froze(days, replace(REDIALS, release=f"r{days}")) for days in (3, 2, 1)]
+    assert retests(*STUCK, *redials[:2]).retest(FRONTEND) is Retest.NEEDS_RELEASE
+    assert retests(*STUCK, *redials).retest(FRONTEND) is Retest.USED_UP
 
 
 def test_a_witness_confirms_the_fix_of_a_caller_that_redials():
