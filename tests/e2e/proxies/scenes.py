@@ -158,9 +158,10 @@ def _tutorial(workload: Deployed) -> Iterator[Mismatch]:
 
 
 _BEHIND_EACH_PROXY: dict[str, tuple[dict[str, object], Script]] = {
-    "slow-probe": ({"readiness_failures": 30}, _slow_probe),
+    # Unless its proxy closes connections, a crash passes only if the restart takes under 3 s.
+    "slow-probe": ({"quirk": "closes", "readiness_failures": 30}, _slow_probe),
     "tcp-probe": ({"readiness": "tcp"}, _tcp_probe),
-    "healthy": ({}, _healthy),
+    "healthy": ({"quirk": "closes"}, _healthy),
     "answers-frozen": ({"quirk": "answers"}, partial(_answers_by_itself, EARLY_FREEZE)),
     "answers-crashed": ({"quirk": "answers"}, partial(_answers_by_itself, "crash")),
     "late-listener": (
