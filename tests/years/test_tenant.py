@@ -46,6 +46,7 @@ DECODED_KINDS: dict[str, tuple[str, ...] | str] = {
     "chaosd.k8s.budgets.Budget": ("PodDisruptionBudget",),
     "chaosd.k8s.custom.CustomObject": ("Rollout",),
     "chaosd.k8s.custom._Spec": "its fields take any JSON",
+    "chaosd.history.revision._Selector": "it parses the selectors of a workload's spread again",
     "chaosd.k8s.endpoints.EndpointSlice": ("EndpointSlice",),
     "chaosd.k8s.leases.Lease": ("Lease",),
     "chaosd.k8s.pods.Pod": ("Pod",),

@@ -14,7 +14,7 @@ import yaml
 
 from chaosd.config.model import Action
 from chaosd.daemon.web import Answers, Web, application
-from chaosd.evidence import codes
+from chaosd.evidence.codes import WEAKNESSES
 from chaosd.kill.log_events import IntentEvent
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.ledger.verbs import verb
@@ -38,6 +38,7 @@ def facts() -> Iterator[str]:
     yield from (f"reason {code}" for code in Code)
     yield from (f"result {result}" for result in Result)
     yield from (f"verdict {verdict.word}" for verdict in Verdict)
+    yield from (f"weakness {code}" for code in WEAKNESSES)
     yield from (f"risk {rule}" for rule in RULES)
     yield from (f"event Chaos{verb(action).did.capitalize()}" for action in Action)
     yield from (f"log {event}" for event in IntentEvent)
@@ -87,21 +88,19 @@ def _named(text: str) -> Iterator[str]:
 
 
 def _calls(function: ast.FunctionDef, module: ast.Module) -> Iterator[str]:
-    """The log events that a function writes, and the weaknesses that it reports."""
+    """The log events that a function writes."""
     for call in ast.walk(function):
         if not isinstance(call, ast.Call) or not call.args:
             continue
         called = ast.unparse(call.func)
         method = called.rpartition(".")[2]
-        if called == "Weakness":
-            yield from (f"weakness {code}" for code in _texts(call.args[0], module, function))
-        elif method in _LOG_CALLS and len(call.args) > _LOG_CALLS[method]:
+        if method in _LOG_CALLS and len(call.args) > _LOG_CALLS[method]:
             events = _texts(call.args[_LOG_CALLS[method]], module, function)
             yield from (f"log {event}" for event in events if "%" not in event)
 
 
 def _texts(node: ast.expr, module: ast.Module, function: ast.AST | None = None) -> list[str]:
-    """The constant strings that an expression can be, as far as its module and the codes tell."""
+    """The constant strings that an expression can be, as far as its module tells."""
     match node:
         case ast.Constant(value=str(text)):
             return [text]
@@ -109,8 +108,6 @@ def _texts(node: ast.expr, module: ast.Module, function: ast.AST | None = None) 
             return _texts(first, module, function) + _texts(second, module, function)
         case ast.BinOp(left=left, op=ast.Add(), right=ast.Constant(value=str(suffix))):
             return [prefix + suffix for prefix in _texts(left, module, function)]
-        case ast.Name(id=name) if name.isupper() and hasattr(codes, name):
-            return [getattr(codes, name)]
         case ast.Name(id=name):
             local = _assigned(name, ast.walk(function)) if function else []
             values = local or _assigned(name, iter(module.body))
