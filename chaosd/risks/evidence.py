@@ -16,7 +16,7 @@ from chaosd.evidence.fleet.judgement import Evidence, Running, judge_workloads
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.placebo import describe_placebos
 from chaosd.findings import Risks
-from chaosd.history.answer import Place, read_known
+from chaosd.history.answer import KnownKills, Place, read_known
 from chaosd.history.store import HistoryStore
 from chaosd.k8s.workloads import Workload
 from chaosd.ledger.failing_checks import recent_errors
@@ -25,7 +25,7 @@ from chaosd.ledger.shown import Weakness
 from chaosd.risks.night import Night
 from chaosd.risks.rules import RULES
 from chaosd.risks.scan import format_remedy
-from chaosd.risks.services import KINDS, read_services
+from chaosd.risks.services import KINDS, Services, read_services
 
 
 def read_evidence(
@@ -72,6 +72,14 @@ def read_evidence(
         find_owners=partial(services.owners.find, noted_kinds=KINDS),
         find_revision=services.find_revision,
     )
+    return _with_limits(evidence, services, known, ledger)
+
+
+def _with_limits(
+    evidence: Evidence, services: Services, known: KnownKills, ledger: Ledger
+) -> Evidence:
+    """Add what limits the evidence: false positives, unread records and the pace of the tests."""
+    now = evidence.now
     return structs.replace(
         evidence,
         placebos=describe_placebos(ledger.placebos),

@@ -144,6 +144,7 @@ def _step(scene: Scene, action: StepAction, victim: Victim, state: StepState) ->
 
 
 _FORGED_FAILURES: dict[str, list[Any]] = {
+    "has_found_no_node": [True],
     "cut": [
         Cut(30, LONG, aim=CutAim("*:443", ("*:443",))),
         Cut(1e9, START, START, aim=CutAim("x")),
@@ -198,7 +199,6 @@ def evil(scene: Scene) -> dict[str, list[Any]]:
         "uids": [{"kube-system/Deployment/keep": "x"}],
         "probes": [{"x": "x"}],
         "stopped_by_probes": [("x",)],
-        "has_found_no_node": [True],
         "generation": [10**9],
         "took": [{"kube-system/Deployment/keep": ("x",)}],
         "shown": [Shown((Weakness("x", "x"),), {"x": "x"}, "x")],

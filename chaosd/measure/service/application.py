@@ -43,7 +43,7 @@ def _has_only_udp(container: Container) -> bool:
 
 def find_application(pod: ServingPod, default: Container, listener: Container | None) -> Container:
     """Choose the application. ``listener`` has the port that is checked, if there is one."""
-    if is_annotated(pod, default.name):
+    if is_annotated(pod, default.name) or len(pod.containers) == 1:
         return default
     if default is listener and not role_in(pod, default).may_forward:
         return default

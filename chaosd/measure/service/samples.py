@@ -83,18 +83,7 @@ class ServiceSamples:
         )
         self._sibling_health = SiblingHealth()
         self._exit_report = ExitReport(self.pod)
-        self._dialer = Dialer(
-            destination.route,
-            self.serving.port,
-            self._clock,
-            start,
-            lambda: destination.is_permitted,
-            sockets=sockets,
-        )
-        if self.route.method is Method.ENDPOINTS or destination.diverted:
-            self._dialer.stop()
-        else:
-            start(self._dialer.run)
+        self._dialer = self._start_dialer(start)
         self._snapshots: list[EndpointSnapshot] = []
         self._last_read = -math.inf
         self._kills: dict[str, KillTimes] = {}  # by the UID of the pod
@@ -111,6 +100,22 @@ class ServiceSamples:
         self.has_given_up = False
         """Whether a try failed before the kill."""
         self.done = False
+
+    def _start_dialer(self, start: Start) -> Dialer:
+        destination = self.destination
+        dialer = Dialer(
+            destination.route,
+            self.serving.port,
+            self._clock,
+            start,
+            lambda: destination.is_permitted,
+            sockets=self.sockets,
+        )
+        if dialer.route.method is Method.ENDPOINTS or destination.diverted:
+            dialer.stop()
+        else:
+            start(dialer.run)
+        return dialer
 
     def expect_fault_in(self, container: str) -> None:
         """Note which container will be crashed or frozen. A proxy must then fail its requests."""

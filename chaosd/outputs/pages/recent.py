@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
 
 from msgspec import Struct
@@ -17,7 +17,7 @@ from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.stuck_callers import StayState, StuckCallers, summarize_freeze
 from chaosd.evidence.timeline.rows import Tone, whole_seconds
 from chaosd.evidence.wording.account import Account, tell
-from chaosd.evidence.workload_assessment import since_last_change
+from chaosd.evidence.workload_assessment import WorkloadAssessment, since_last_change
 from chaosd.history.kinds import nouns
 from chaosd.history.records import TAINT, Kill
 from chaosd.ledger.ledger import Verdict
@@ -120,6 +120,26 @@ def describe_recent(rows: Sequence[Killed]) -> str:
     return f"{when}, chaosd {hit} {who}. {state}.{fixes}"
 
 
+def _list_open_fixes(
+    assessed: WorkloadAssessment,
+    progress: Progress,
+    stuck_callers: Container[str],
+    *,
+    is_over: bool,
+) -> Iterator[str]:
+    """Yield the titles of a kill's fixes that are still due. ``is_over``: its failure isn't."""
+    stored = {weakness.code: weakness for weakness in assessed.stored_weaknesses}
+    for fix in fixes_of(assessed.workload, assessed):
+        is_cleared = is_over
+        if weakness := stored.get(fix.code):
+            standing = progress.standing_of_weakness(weakness.key)
+            is_cleared = not (standing.needs_fix or standing is Standing.UNCONFIRMED)
+        if fix.caller:
+            is_cleared = fix.caller not in stuck_callers
+        if not is_cleared:
+            yield f"{fix.title} in its caller {fix.caller}" if fix.caller else fix.title
+
+
 def _find_stuck_callers(workload: str, kills: Iterable[Kill]) -> set[str]:
     stuck = StuckCallers(filter(None, map(summarize_freeze, kills)))
     return {stay.caller for stay in stuck.at_backend(workload, StayState.OPEN)}
@@ -150,17 +170,8 @@ def _summarize(
         is_over = kill.id not in counted
         if assessed.has_own_failure:
             is_over = not progress.standing_of_failure(assessed.kind, assessed.subject).needs_fix
-        stored = {weakness.code: weakness for weakness in assessed.stored_weaknesses}
-        for fix in fixes_of(workload, assessed):
-            is_cleared = is_over
-            if weakness := stored.get(fix.code):
-                standing = progress.standing_of_weakness(weakness.key)
-                is_cleared = not (standing.needs_fix or standing is Standing.UNCONFIRMED)
-            if fix.caller:
-                is_cleared = fix.caller not in stuck_callers
-            if not is_cleared:
-                whose = f" in its caller {fix.caller}" if fix.caller else ""
-                fixes.setdefault(fix.title + whose, kill.id)
+        for title in _list_open_fixes(assessed, progress, stuck_callers, is_over=is_over):
+            fixes.setdefault(title, kill.id)
         is_measured |= assessed.is_decided
         if failed is None and assessed.failed and not is_over:
             failed = kill

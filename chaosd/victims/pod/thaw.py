@@ -124,15 +124,20 @@ def thaw(
     frozen = Frozen(victim.path, victim.node, victim.identity, _late_until(intent, helpers))
     detail = _send_thaw(reads, intent.helper, helpers, frozen, now)
     _delete_first(reads, helpers)
+    is_stuck = _is_left_frozen(freeze, helpers, container) and now > ending_at + _STUCK_AFTER
+    if helpers.first and helpers.first.phase == Phase.PENDING:
+        freeze = replace(freeze, was_pending=True)
+    return Undone(False, detail, replace(freeze, ending_at=ending_at), is_stuck)
+
+
+def _is_left_frozen(freeze: Freeze, helpers: Helpers, container: _Container) -> bool:
+    """Whether the first helper has died without resuming the container's processes."""
     # Nothing is evicted on a guess, nor while the first helper may still end it by its own clock.
     was_seen = freeze.frozen_at is not None or has_run(helpers.first)
     is_lost = was_seen and not helpers.is_first_alive and container is _Container.RUNNING
     # A helper that chaosd deleted resumed the processes on SIGTERM. Only the proof is missing.
     was_deleted = helpers.first is None and bool(freeze.detail)
-    is_stuck = is_lost and not was_deleted and now > ending_at + _STUCK_AFTER
-    if helpers.first and helpers.first.phase == Phase.PENDING:
-        freeze = replace(freeze, was_pending=True)
-    return Undone(False, detail, replace(freeze, ending_at=ending_at), is_stuck)
+    return is_lost and not was_deleted
 
 
 def _has_never_started(
