@@ -77,8 +77,9 @@ class CallersCheck(AdditionalCheck):
     def _is_needed(self) -> bool:
         """Whether the Service check called a port at which its own pass is not enough."""
         result, record = self.main.result, self._record
-        if result.proxied and self.main.shown.callers is None:
-            return False  # 0.2.0 passed such a freeze, and nothing contradicts that
+        hit = self.main.shown.container
+        if result.proxied and self.main.shown.callers is None and not (hit and hit.role):
+            return False  # 0.2.0, which stored no role, passed it, and nothing contradicts that
         is_unbalanced = not result.in_mesh if record.is_judged is None else record.is_judged
         has_channels = record.has_channels or (result.grpc and is_unbalanced)
         return has_channels and not self.main.kind.costs_an_outage

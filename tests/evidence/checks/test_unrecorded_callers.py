@@ -1,0 +1,23 @@
+"""A freeze of gRPC behind a proxy, whose record of callers is missing."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from chaosd.config.model import Action
+from chaosd.evidence.assessment import assess
+from chaosd.ledger.proxied import HitContainer, HitRole, Proxied, Reach
+from chaosd.ledger.shown import Shown
+from tests.evidence.kills import WEB, kill
+from tests.evidence.stuck import GRPC
+from tests.support.tables import named_rows
+
+
+@named_rows(
+    ("role", "outcome"),
+    {"stored by 0.2.0": (None, "survived"), "new": (HitRole.APPLICATION, "recovered")},
+)
+def test_only_a_pass_of_an_earlier_release_stands(role, outcome):
+    check = replace(GRPC, proxied=Proxied(Reach.SHOWN, "envoy"))
+    shown = Shown(checks={WEB: check}, container=HitContainer("app", "app", role))
+    assert assess(kill(1, action=Action.FREEZE, shown=shown)).outcome == outcome
