@@ -83,9 +83,11 @@ def frozen(_: socket.socket) -> None:
 class Proxy(Listener):
     """Accepts every connection, keeps it open, and speaks HTTP/1 and gRPC."""
 
-    def __init__(self, dialect: Dialect, address: Address | None = None) -> None:
+    def __init__(
+        self, dialect: Dialect, address: Address | None = None, *, is_up: bool = True
+    ) -> None:
         self.address = address or (HOST, free_port())
-        self.application: Application | None = answering(200)
+        self.application: Application | None = answering(200) if is_up else None
         """None if it is dead."""
         self.own_answer: Answer | None = None
         """What it answers without asking the application, such as its dialect's ``denied``."""
@@ -167,7 +169,8 @@ def proxied_pods(dialect: Dialect, own_answer: Answer | None = None) -> type[Htt
                 uid = pod["metadata"]["uid"]
                 start = self._listens_at.setdefault(uid, now + timedelta(seconds=delay))
                 if address not in self._listeners:
-                    self._listeners[address] = Proxy(dialect, address)
+                    # It listens at once, and one early 200 would hide a late application.
+                    self._listeners[address] = Proxy(dialect, address, is_up=False)
                 serve = partial(serve_request, self._cluster, pod, start)
                 self._set_application(pod, serve if start <= now else None)
                 self._proxy.update_ports()

@@ -44,11 +44,19 @@ def meshed(
     return Kills(folder, fill, f"{keys}, serviceCheck: requests", kubelet)
 
 
-def tell(kills: Kills) -> tuple[Account, Shown]:
-    """Kill until a busy machine hasn't spoiled the measurement."""
+def tell(kills: Kills, *, needs_pods: bool = False) -> tuple[Account, Shown]:
+    """Kill until a busy machine hasn't spoiled the measurement.
+
+    ``needs_pods``: a gap in the requests to the old or the new pod spoils it too.
+    """
+
+    def is_spoiled(shown: Shown) -> bool:
+        has_gap = bool(shown.blind) or READY_TOO_EARLY in shown.unknown
+        return shown.checks[WEB].was_slow or (needs_pods and has_gap)
+
     with kills.site, kills.daemon:
         results = (kills.next() for _ in range(4))
-        shown = next(shown for shown in results if not shown.checks[WEB].was_slow)
+        shown = next(shown for shown in results if not is_spoiled(shown))
         kills.site.until(lambda: all(intent.verdict for intent in kills.site.intents()))
         account = tell_intent(max(kills.site.intents(), key=lambda intent: intent.reserved_at))
         return account, shown
@@ -70,8 +78,10 @@ def test_a_healthy_pod_survives_without_an_annotation(tmp_path, sidecar, probe):
 @EACH_MESH
 @EACH_PROTOCOL
 def test_a_dead_application_fails_although_its_proxy_answers(tmp_path, sidecar, probe):
-    account, shown = tell(meshed(tmp_path, sidecar, probe | PRE_STOP, pods={LISTEN_AFTER: "8"}))
-    assert (account.word, codes(shown)) == (Word.NOT_SURVIVED, {READY_TOO_EARLY})
+    account, shown = tell(
+        meshed(tmp_path, sidecar, probe | PRE_STOP, pods={LISTEN_AFTER: "8"}), needs_pods=True
+    )
+    assert (account.word, codes(shown)) == (Word.NOT_SURVIVED, {READY_TOO_EARLY}), shown
     assert "callers inside may see fewer failures" in account.cost
 
 

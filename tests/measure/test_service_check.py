@@ -232,16 +232,43 @@ def test_a_program_that_ignores_sigterm_is_known_by_its_exit_code(
         assert "permission denied" in shown.unknown["ignoresSigterm"]
 
 
+class FailingPods(HttpPods):
+    """A pod with the label ``broken`` stays Ready, but its server is gone."""
+
+    def observe(self, change):
+        super().observe(change)
+        if change.resource == "pods" and change.new and self._is_broken(change.new):
+            self.kill(change.new)
+
+    def ready(self, pod):
+        return self._is_broken(pod) or super().ready(pod)
+
+    def _is_broken(self, pod):
+        return "broken" in pod["metadata"].get("labels", {})
+
+
 def test_a_placebo_run_counts_a_false_accusation_of_the_check(tmp_path: Path) -> None:
-    """Somebody else deletes the only pod meanwhile."""
+    """The only pod breaks by itself meanwhile."""
+    kills = Kills(tmp_path, web(1, PROBED), kubelet=FailingPods)
+    with kills.site, kills.daemon:
+        kills.attempt(placebo=True)
+        (pod,) = kills.site.cluster.all("pods")
+        with kills.site.cluster.edit("pods", "shop", pod["metadata"]["name"]) as edited:
+            edited["metadata"]["labels"]["broken"] = "true"
+        kills.site.until(lambda: kills.site.ledger().placebos.runs)
+    placebos = kills.site.ledger().placebos
+    assert placebos.accused == 1
+    assert placebos.last.startswith(f"{WEB}: Service web failed")
+
+
+def test_a_placebo_run_accuses_nobody_of_a_pod_that_somebody_else_deleted(tmp_path: Path) -> None:
     kills = Kills(tmp_path, web(1, PROBED, {START: "6"}))
     with kills.site, kills.daemon:
         kills.attempt(placebo=True)
         (pod,) = kills.site.cluster.all("pods")
         kills.site.cluster.remove("pods", "shop", pod["metadata"]["name"])
         kills.site.until(lambda: kills.site.ledger().placebos.runs)
-    placebos = kills.site.ledger().placebos
-    assert (placebos.accused, placebos.last[:38]) == (1, f"{WEB}: Service web failed"[:38])
+    assert kills.site.ledger().placebos.accused == 0
 
 
 def test_an_outage_shows_although_the_service_publishes_unready_pods(tmp_path: Path) -> None:
