@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -43,8 +44,15 @@ def firing(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]:
     rules = {"groups": [{"name": "x", "rules": ALERTS}]}
     past = samples(folder, *(n / 2 for n in range(2, 14)))
     with Prometheus(folder, past, rules) as server:
-        until(lambda: "ALERTS_FOR_STATE" in server.metrics(), lambda: "no alert")
+        until(lambda: has_all_alerts(server), lambda: "not all alerts")
         yield server
+
+
+def has_all_alerts(server: Prometheus) -> bool:
+    """Prometheus lists a metric's name before a query can see its first sample."""
+    now = datetime.now(UTC)
+    names = ("ALERTS", "ALERTS_FOR_STATE")
+    return all(len(server.during(name, now, now)) == len(ALERTS) for name in names)
 
 
 def test_a_firing_alert_is_named(firing: Prometheus) -> None:
