@@ -44,7 +44,9 @@ def test_a_drill_takes_what_the_budget_allows_and_stops_when_it_refuses(
     place = real.namespace()
     place.workload("deployments", deployment("web", 5, labels=OPT_IN))
     place.budget(budget("web", minAvailable=2), 5)
-    chaosd = Deployed(real, control_plane, tmp_path, live(policy(place.name, pdb="exercise")))
+    # A pod that was created in the second in which a drill begins counts as a replacement.
+    drills = policy(place.name, pdb="exercise", select={"minAge": "1s"})
+    chaosd = Deployed(real, control_plane, tmp_path, live(drills))
     with Proxy(control_plane.url, control_plane.ca) as proxy:
         second = proxy.hold("POST", EVICTION, 5)
         kubeconfig = chaosd.sign_in_at(proxy.url, control_plane.ca, "proxied")
