@@ -327,8 +327,8 @@ def _notify_losses(situation: Situation) -> Iterator[Notification]:
         text = f"Suggested fix: {weakness.remedy}"
         if witnessed.revised_at:
             text += "\n\nThe loss was found late. This replaces any earlier result of the kill."
-        told = workload, tell_loss(intent, workload, witnessed)
-        yield _about_kill(key, intent, situation.zone, f"{text}\n\n{spared}", told)
+        headline = workload, tell_loss(intent, workload, witnessed)
+        yield _about_kill(key, intent, situation.zone, f"{text}\n\n{spared}", headline)
 
 
 def _notify_unblamed_losses(situation: Situation) -> Iterator[Notification]:
@@ -409,8 +409,8 @@ def _notify_serving(situation: Situation, sent: SentLog) -> Iterator[Notificatio
         else:
             change = _find_pass_after_failure(situation, sent, intent, assessed)
         if change and change.key not in sent.notifications:
-            told = workload, tell(kill, workload, assessment=assessment)
-            notification = _about_kill(change.key, intent, situation.zone, change.text, told)
+            headline = workload, tell(kill, workload, assessment=assessment)
+            notification = _about_kill(change.key, intent, situation.zone, change.text, headline)
             yield replace(notification, ends=change.ends, note=change.note)
 
 
