@@ -154,6 +154,58 @@ PROGRAMS = (
 )
 
 
+class JobRunner(Struct, frozen=True):
+    """One row of :data:`JOB_RUNNERS`: a program that runs or schedules background jobs.
+
+    It shares its image with the application's web server, so only a command shows it.
+    """
+
+    name: str
+    words: str
+    """The words that its command has, in this order. ``start_celery_beat.sh`` has four words."""
+    is_scheduler: bool = False
+    """Whether a second pod may start every periodic job twice."""
+
+
+JOB_RUNNERS = (
+    # The first row that fits wins.
+    JobRunner("Celery beat", "celery beat", is_scheduler=True),
+    JobRunner("Celery beat", "celerybeat", is_scheduler=True),
+    JobRunner("Celery beat", "celery --beat", is_scheduler=True),
+    JobRunner("Celery beat", "celery -B", is_scheduler=True),
+    JobRunner("Clockwork", "exec clockwork", is_scheduler=True),
+    JobRunner("cron", "cron -f", is_scheduler=True),
+    JobRunner("cron", "crond -f", is_scheduler=True),
+    JobRunner("Huey", "huey consumer", is_scheduler=True),
+    JobRunner("Huey", "run huey", is_scheduler=True),
+    JobRunner("Laravel's scheduler", "artisan schedule work", is_scheduler=True),
+    JobRunner("Laravel's scheduler", "artisan schedule run", is_scheduler=True),
+    JobRunner("Supercronic", "supercronic", is_scheduler=True),
+    JobRunner("Taskiq's scheduler", "taskiq scheduler", is_scheduler=True),
+    JobRunner("Celery", "celery"),
+    JobRunner("Celery", "celeryworker"),
+    JobRunner("Delayed Job", "delayed job"),
+    JobRunner("Delayed Job", "rake jobs work"),
+    JobRunner("Django Q", "qcluster"),
+    JobRunner("Dramatiq", "dramatiq"),
+    JobRunner("Dramatiq", "rundramatiq"),
+    JobRunner("GoodJob", "good job start"),
+    JobRunner("Karafka", "karafka"),
+    JobRunner("Laravel Horizon", "artisan horizon"),
+    JobRunner("Laravel's queue worker", "artisan queue work"),
+    JobRunner("Laravel's queue worker", "artisan queue listen"),
+    JobRunner("Resque", "resque"),
+    JobRunner("RQ", "rq worker"),
+    JobRunner("RQ", "rqworker"),
+    JobRunner("Shoryuken", "shoryuken"),
+    JobRunner("Sidekiq", "sidekiq"),
+    JobRunner("Sidekiq", "sidekiqswarm"),
+    JobRunner("Solid Queue", "solid queue start"),
+    JobRunner("Symfony Messenger", "messenger consume"),
+    JobRunner("Taskiq", "taskiq worker"),
+)
+
+
 def names_with(trait: Trait) -> frozenset[str]:
     """Collect all names of the programs that have a trait."""
     return frozenset(name for row in PROGRAMS if trait in row.traits for name in row.all_names)

@@ -1,0 +1,71 @@
+"""Tells a worker, which takes its jobs from a queue or a clock, from a server, which is called.
+
+The checks and ``chaosd risks`` both ask here. Requests to a worker show nothing about its jobs.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+
+from chaosd.k8s.programs import JOB_RUNNERS, PROGRAMS, JobRunner, Role
+
+_MAX_COMMAND_LENGTH = 4096
+_SERVERS = frozenset(
+    {"daphne", "granian", "hypercorn", "octane", "rackup", "runserver", "uvicorn"}
+    | {"apache2", "dashboard", "exporter", "flower", "web"}
+    | {row.names for row in PROGRAMS if row.role in (Role.BACKEND, Role.WEB_SERVER)}
+)
+"""Words of a command that starts a server, even if it names a job runner: ``celery flower``."""
+_MONITORING = frozenset(
+    {"metric", "metrics", "prom", "prometheus", "exporter", "jmx", "pprof"}
+    | {"health", "healthz", "healthcheck", "liveness", "readiness", "probe", "probes"}
+)
+_FILLERS = frozenset({"http", "https", "grpc", "tcp", "port", "check"})
+
+
+def is_worker(command: Sequence[str], ports: Sequence[Sequence[str]], *, is_called: bool) -> bool:
+    """Whether a workload is a worker. ``command`` is the command line of its application.
+
+    ``ports`` has the names of each port that a Service leads to: the Service's and the container's.
+    ``is_called`` is true if a route or the owner's ``check-path`` shows that it has callers.
+    """
+    if is_called:
+        return False
+    is_only_monitored = all(any(map(is_monitoring_port, names)) for names in ports)
+    return is_only_monitored or find_job_runner(command) is not None
+
+
+def is_monitoring_port(name: str) -> bool:
+    """Whether a port's name says metrics or health: ``http-metrics``, but not ``health-api``."""
+    words = [word for word in name.lower().split("-") if word not in _FILLERS]
+    return bool(words) and words[-1] in _MONITORING
+
+
+def find_job_runner(command: Sequence[str]) -> JobRunner | None:
+    """Find a well-known worker or scheduler in a command line that starts no server beside it."""
+    words = list(_split_words(command))
+    if not _SERVERS.isdisjoint(words) or {("rails", "server"), ("rails", "s")} & {*pairwise(words)}:
+        return None
+    return next((row for row in JOB_RUNNERS if _has_in_order(words, row.words.split())), None)
+
+
+def _split_words(command: Sequence[str]) -> Iterator[str]:
+    """Yield a command's flags, and the words in the names of its programs and subcommands."""
+    script = " ".join(command)[:_MAX_COMMAND_LENGTH].replace("\\\n", " ")
+    script = re.sub(r"(?m)(?:^|\s)#.*", "", script)
+    for statement in re.split(r"[;&|\n]", script):
+        for before, part in pairwise(["", *statement.split()]):
+            if part in ("cd", "chown", "echo", "mkdir", "rm"):
+                break
+            is_value = re.fullmatch(r"--[\w-]+|-[ACQnq]", before) or "=" in part or "://" in part
+            if part.startswith("-"):
+                yield part
+            elif not is_value:
+                yield from re.findall(r"[a-z0-9]+", part.rpartition("/")[2].lower())
+
+
+def _has_in_order(words: Sequence[str], wanted: Sequence[str]) -> bool:
+    remaining = iter(words)
+    return all(word in remaining for word in wanted)
