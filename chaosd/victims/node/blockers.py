@@ -43,6 +43,8 @@ class Surroundings(Struct, frozen=True, kw_only=True):
     """By name. Those without a veto may be left out."""
     workloads: Mapping[WorkloadKey, OptInState] = field(default_factory=dict)
     """Those without a veto may be left out."""
+    unreadable: Mapping[WorkloadKey, Reasons] = field(default_factory=dict)
+    """Why a workload's object couldn't be read. It may hold a veto, or name a witness."""
     local_claims: frozenset[str] = frozenset()
     """The claims (``namespace/name``) whose volumes live on one node."""
     members: frozenset[str] = frozenset()
@@ -207,6 +209,7 @@ def _pod_reasons(
     }
     for subject, state in states.items():
         yield from vetoes(surroundings.opt_in, subject, state)
+    yield from surroundings.unreadable.get(workload, ()) if workload else ()
     yield from eviction_opt_outs("the pod", pod.annotations)
     if is_left_by_drain(pod):
         return

@@ -203,6 +203,7 @@ class DrawnNode:
                 for key, workload in workloads.items()
                 if workload
             },
+            unreadable={key: workload.against for key, workload in workloads.items() if workload},
             local_claims=reads.local_claims() if has_claims else frozenset(),
             members=declared_pods(scope.configuration, [pod for pod, _ in owned]),
             own=self._own,

@@ -37,12 +37,6 @@ def standby_reasons(
 
     ``is_available`` says whether the node of that name is in service.
     """
-    if database and database.workload.against:  # so its veto and its witness are unknown
-        detail = (
-            f"the Cluster of the primary {primary} can't be read:"
-            " add clusters.postgresql.cnpg.io to the chart's rbac.customResources"
-        )
-        return (Reason(Code.UNREADABLE, detail),)
     # The other checks skip a pod that a drain leaves.
     if database and _is_healthy(database) and not is_left_by_drain(primary):
         usable = set(filter(is_available, {pod.node for pod in database.pods} - {primary.node, ""}))

@@ -144,6 +144,8 @@ def _read_vetoes(
     if scope.policy.target is TargetKind.POD:
         reasons += unaccepted_reasons(scope, workload_state, namespace, pod)
         return reasons + (workload.against if workload else ())
+    if scope.policy.target is TargetKind.NODE and workload:
+        reasons += workload.against
     # A drain takes pods that never opted in.
     return tuple(reason for reason in reasons if reason.code is not Code.NOT_OPTED_IN)
 

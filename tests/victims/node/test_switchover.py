@@ -162,10 +162,10 @@ def test_without_the_opt_in_a_new_primary_stops_the_taint() -> None:
     assert (only(scene).steps[0].was_not_sent, taints(scene)) == (True, [])
 
 
-@pytest.mark.parametrize("code", [Code.UNREADABLE, Code.DISRUPTION_BUDGET, Code.NO_STANDBY])
+@pytest.mark.parametrize("code", [Code.FORBIDDEN, Code.DISRUPTION_BUDGET, Code.NO_STANDBY])
 def test_no_switchover_begins_that_is_unchecked_or_could_not_finish(code: Code) -> None:
     scene, process = scene_of(WAITS)
-    if code is Code.UNREADABLE:
+    if code is Code.FORBIDDEN:
         scene.fault(do="status", status=403, path="postgresql.cnpg.io")
     elif code is Code.DISRUPTION_BUDGET:
         standbys = {"cnpg.io/instanceRole": "replica"}
