@@ -159,27 +159,22 @@ def test_a_whole_cut(tmp_path, behaviour, outcome, codes, most_requests):
 
 
 @pytest.mark.slow
-def test_a_gap_from_failed_reads_is_not_put_on_chaosds_cpu(tmp_path_factory):
-    checks = (cut_while_reads_fail(tmp_path_factory.mktemp("cut")) for _ in range(4))
-    # A busy machine may end the cut early, and the check then says so.
-    check = next(check for check in checks if "full hold" not in (check.why or ""))
-    assert (check.served, check.was_slow) == (Served.NOT_MEASURED, False)
-    assert check.why.endswith("permission denied")
-
-
-def cut_while_reads_fail(tmp_path):
+def test_a_gap_from_failed_reads_is_not_put_on_chaosds_cpu(tmp_path):
     fill = web(2, PROBED, {WHEN_CUT: "fails"}, PATH | {"chaosd.io/cut": "dns"})
     kills = Kills(tmp_path, fill, EVICT.replace("evict", "cut, hold: 20s"))
     site, clock = kills.site, kills.context.clock
     with site, kills.daemon:
         kills.attempt()
         site.until(lambda: [each for each in site.intents() if each.result])
+        # Otherwise chaosd ends the cut as soon as it can't read vetoes, before there is a gap.
+        site.api.access.deny(Denial(verb="delete", resource="pods", namespace="chaosd"))
         site.api.access.deny(Denial(resource="pods", namespace="shop"))
         denied_at = clock.boot()
         site.until(lambda: clock.boot() > denied_at + 18)
         site.api.access.allow_all()
         (check,) = site.until(lambda: site.intents()[0].shown.checks).values()
-    return check
+    assert (check.served, check.was_slow) == (Served.NOT_MEASURED, False)
+    assert check.why.endswith("permission denied")
 
 
 @pytest.mark.slow
