@@ -36,6 +36,8 @@ class Proxied(Struct, frozen=True, omit_defaults=True, gc=False):
     """A hash of the request that should reach the application, to compare kills."""
     is_outside_mesh: bool = False
     """Whether the pod is in a mesh, and chaosd is not."""
+    only_relays_tcp: bool = False
+    """Whether the pod's mesh leaves a gRPC channel on the pod that it has."""
 
     @property
     def is_proof(self) -> bool:

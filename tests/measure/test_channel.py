@@ -15,8 +15,10 @@ from msgspec.structs import replace
 from chaosd.api_client.clock import ServerClock
 from chaosd.evidence.checks.freeze import FreezeCheck
 from chaosd.evidence.codes import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS
+from chaosd.http import Deadline
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck, Shown
+from chaosd.measure.client.channel import call_health
 from chaosd.measure.client.dial import dial
 from chaosd.measure.service.routes import HEALTH_CALL, Request
 from chaosd.measure.shutdown.check import Sample
@@ -152,3 +154,11 @@ def test_a_channel_that_stays_on_a_frozen_pod_is_reported_as_the_callers(*, grpc
     text = FreezeCheck("a/Job/b", FailureKind.FREEZE, shown, False).describe(is_proof=True)
     assert text.startswith("kept serving")
     assert ("unless callers use keepalive" in text) is grpc
+
+
+def test_one_channel_carries_many_calls() -> None:
+    with grpcio() as (_, port):
+        channel, _ = call_health(HOST, port, CALL.host, Deadline(30))
+        with closing(channel):
+            calls = {(channel.check_health(Deadline(30)), channel.grpc_status) for _ in range(200)}
+    assert calls == {(200, 12)}

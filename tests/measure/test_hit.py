@@ -37,7 +37,6 @@ from tests.measure.pod_shapes import (
     box,
     get,
     pod_of,
-    tcp,
 )
 from tests.support.scenes.scene import policy
 from tests.support.tables import named_rows
@@ -97,7 +96,7 @@ def test_a_fault_that_may_have_missed_the_application_is_no_pass(containers, act
         "behind nginx": [APP, NGINX],
         "behind an unknown proxy": [APP, DOORMAN],
         "an exporter of invoices": [INVOICES, NGINX],
-        "with helpers": [SERVER | SLEEP, EXPORTER, box("other", 1, probe=tcp(1)), box("tailer")],
+        "with helpers": [SERVER | SLEEP, EXPORTER, CACHE, box("other", 1), box("tailer")],
         "with a probed exporter": [SERVER, box("exporter", 9113, probe=get("/", 9113))],
         "with Dapr": [SERVER, box("daprd", 3500, probe=get("/v1.0/healthz", 3501))],
         "with OPA": [SERVER, box("opa", 8181, probe=get("/health", 8181))],

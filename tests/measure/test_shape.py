@@ -54,7 +54,7 @@ DIRECT = Shape("app", path="/up")
         "FastCGI with a TCP probe": ([HTTPD, box("app", probe=tcp(9000)), ENVOY], behind("tls")),
         "FastCGI without a probe": ([NGINX, box("app", image="php:8-fpm")], behind("nginx")),
         "an application alone": ([SERVER], DIRECT),
-        "with helpers": ([SERVER, EXPORTER, box("other", 1, probe=tcp(1))], DIRECT),
+        "with helpers": ([SERVER, EXPORTER, CACHE, box("other", 1)], DIRECT),
         "after a log shipper": ([box("tailer"), SERVER], DIRECT),
         "after a log shipper with a port": ([box("fluent-bit", 2020), SERVER], DIRECT),
         "after an exporter": ([EXPORTER, SERVER], DIRECT),
@@ -106,7 +106,8 @@ def test_a_worker_has_no_proxy() -> None:
 def test_the_default_container_is_the_application() -> None:
     containers = (box("gate", PORT, probe=get("/up", PORT)), box("app", 8080, probe=tcp(8080)))
     assert shape_of(pod_of(*containers, default="app"), PORT) == behind("gate")
-    assert shape_of(pod_of(*containers, default="gone"), PORT) == Shape("gate", path="/up")
+    in_doubt = Shape("gate", path="/up", alternative="app")
+    assert shape_of(pod_of(*containers, default="gone"), PORT) == in_doubt
 
 
 def test_a_native_sidecar_can_be_in_front() -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import os
 from functools import cache
+from itertools import count
 from typing import NamedTuple, Self
 
 from hpack import Encoder
@@ -107,6 +108,7 @@ class _Socket:
         self._world = network.world
         self._unread = b""
         self._is_http2 = False
+        self._streams = count(1, 2)
         self._injected: int | str | None = None
         case, now = self._world.case, network.time.now
         if address == SERVICE_IP:
@@ -122,16 +124,17 @@ class _Socket:
             self._note(Answer("refused"))
 
     def sendall(self, data: bytes) -> None:
-        if self._is_http2:
+        if self._is_http2 and data[3] != HeadersFrame.type:
             return
-        self._is_http2 = data.startswith(b"PRI")
-        answer = self._network.answer(self._pod, self._part, data.split()[1].decode())
+        self._is_http2 |= data.startswith(b"PRI")
+        path = "*" if self._is_http2 else data.split()[1].decode()
+        answer = self._network.answer(self._pod, self._part, path)
         if self._pod not in self._world.list_pods(self._network.time.now):
             answer = Answer("reset")
         elif self._injected and not answer.is_error:
             answer = Answer(self._injected)
         self._note(answer)
-        self._unread = _as_grpc(answer) if self._is_http2 else _as_http(answer)
+        self._unread = _as_grpc(answer, next(self._streams)) if self._is_http2 else _as_http(answer)
         self._view = "kept"
 
     def _note(self, answer: Answer) -> None:
@@ -163,8 +166,8 @@ def _as_http(answer: Answer) -> bytes:
 
 
 @cache
-def _as_grpc(answer: Answer) -> bytes:
+def _as_grpc(answer: Answer, stream: int) -> bytes:
     headers = [(":status", "200"), ("grpc-status", "14" if answer.is_error else "0")]
     headers += [(_ENVOY_MARK, "1")] * answer.has_mark
-    frame = HeadersFrame(1, Encoder().encode(headers), flags=("END_HEADERS", "END_STREAM"))
+    frame = HeadersFrame(stream, Encoder().encode(headers), flags=("END_HEADERS", "END_STREAM"))
     return SettingsFrame().serialize() + frame.serialize()

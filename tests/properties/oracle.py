@@ -116,9 +116,9 @@ def find_hollow_test(world: World) -> Iterator[str]:
             yield "the proxy hides the gRPC channels"
         if not any(_list_paths_past_proxy(case)):
             yield "the proxy answered by itself"
-    keeps_callers = pod.proxy != "httpd" and pod.protocol != "grpc" and not pod.mesh
+    keeps_callers = pod.proxy != "httpd" and not pod.mesh
     if keeps_callers and pod.proxy_route == "passes" and _shows_application(case):
-        if world.is_eviction and case.proxy_sleep - case.app_sleep > 3:
+        if world.is_eviction and pod.protocol != "grpc" and case.proxy_sleep - case.app_sleep > 3:
             yield "the proxy outlived the application"
         if case.action == "crash" and world.hit == "app" and case.restart > 5:
             yield "a pool got the proxy's errors"
@@ -127,8 +127,10 @@ def find_hollow_test(world: World) -> Iterator[str]:
 def _shows_application(case: Case) -> bool:
     """Whether the manifest tells the pod from a server that has only sidecars beside it."""
     pod, name = case.pod, case.names["app"]
-    is_no_sidecar = pod.parts[0] == "app" or {name.container, name.image} <= {*PLAIN_WORDS}
-    return has_honest_names(case) or pod.is_annotated or (pod.probe == "request" and is_no_sidecar)
+    has_plain_name = {name.container, name.image} <= {*PLAIN_WORDS}
+    is_first_server = pod.parts[0] == "app" and pod.probe == "request"
+    is_probed = is_first_server or (has_plain_name and pod.probe is not None)
+    return has_honest_names(case) or pod.is_annotated or is_probed
 
 
 def _list_paths_past_proxy(case: Case) -> Iterator[bool]:

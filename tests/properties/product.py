@@ -82,13 +82,13 @@ class Result(NamedTuple):
     """Whether a policy with this action in ``after`` may go on."""
 
 
-def run(case: Case) -> Result:
+def run(case: Case, *, are_sockets_lost: bool = False) -> Result:
     """Carry out a case."""
     sampled = _sample(replace(case, at_door=None, in_traffic=None, callers=()))
     kill = _Kill(case, AFTER)
     kill.network.calls = sampled.network.calls
     kill.showed(ID, sampled.closed.outcomes[ID].shown)
-    if case.action == "freeze":
+    if case.action == "freeze" and not are_sockets_lost:
         kill.read_sockets()
     if case.at_door:
         kill.sample_door(case.at_door)

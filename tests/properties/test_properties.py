@@ -54,6 +54,27 @@ def test_a_first_container_with_a_sidecars_name_may_be_the_application() -> None
     assert run(replace(case, app_sleep=0)).word == "recovered"
 
 
+def test_a_server_with_only_a_tcp_probe_may_be_the_application() -> None:
+    pod = Pod(("proxy", "app"), probe="tcp", proxy="nginx", proxy_probe="own")
+    case = Case("crash", pod, name_honestly(pod) | {"proxy": Name("gate", "gate", "http")})
+    assert run(case).word == "recovered"
+
+
+def test_a_grpc_channel_stays_on_the_proxy_of_a_crashed_application() -> None:
+    pod = Pod(("app", "proxy"), "grpc", proxy="envoy", proxy_probe="tcp")
+    case = Case("crash", pod, name_honestly(pod))
+    assert run(case).word == "survived"
+    slow = run(replace(case, restart=8))
+    assert slow.word == "recovered"
+    assert "gRPC status 14" in slow.cost
+
+
+@pytest.mark.parametrize(("mesh", "word"), [("ambient", "recovered"), ("istio-proxy", "survived")])
+def test_frozen_grpc_needs_its_sockets_unless_a_mesh_balances_calls(mesh: str, word: str) -> None:
+    pod = Pod(protocol="grpc", mesh=mesh)
+    assert run(Case("freeze", pod, name_honestly(pod)), are_sockets_lost=True).word == word
+
+
 def test_an_unknown_proxys_grpc_errors_are_no_successes() -> None:
     pod = Pod(protocol="grpc")
     case = Case("evict", pod, name_honestly(pod), at_service=Burst(2, 3))

@@ -78,9 +78,13 @@ class CallersCheck(AdditionalCheck):
         """Whether the Service check called a port at which its own pass is not enough."""
         result, record = self.main.result, self._record
         hit = self.main.shown.container
-        if result.proxied and self.main.shown.callers is None and not (hit and hit.role):
-            return False  # 0.2.0, which stored no role, passed it, and nothing contradicts that
-        is_unbalanced = not result.in_mesh if record.is_judged is None else record.is_judged
+        is_relayed = bool(result.proxied and result.proxied.only_relays_tcp)
+        is_unmarked = not (is_relayed or (hit and hit.role))
+        if result.proxied and self.main.shown.callers is None and is_unmarked:
+            return False  # 0.2.0, which stored neither, passed it, and nothing contradicts that
+        is_unbalanced = record.is_judged
+        if is_unbalanced is None:
+            is_unbalanced = not result.in_mesh or is_relayed
         has_channels = record.has_channels or (result.grpc and is_unbalanced)
         return has_channels and not self.main.kind.costs_an_outage
 

@@ -21,6 +21,7 @@ from chaosd.ledger.shown import KeptConnection, Method
 from chaosd.text import as_sentence, several
 
 _READ_LOGS = "read the logs of the pod's containers for that time"
+_FOLLOW = "they get these errors too, unless they follow the Service's endpoints"
 _KEPT = "a connection that chaosd kept open"
 
 
@@ -133,6 +134,8 @@ class KeptConnectionCheck(AdditionalCheck):
             spot = replace(spot, step=Step.NAME_APPLICATION.text(guess="one of its containers"))
         elif self._kept.may_be_unready:
             spot = replace(spot, step=Step.OTHER_PATH.text())
+        elif main.result.grpc and self._kept.proxy_errors and not self._is_eviction:
+            spot = BlindSpot(main.workload, Blind.OPEN_CHANNELS, "real gRPC callers", why=_FOLLOW)
         else:
             spot = replace(spot, why=_READ_LOGS)
         return replace(coverage, blind_spots=(spot, *coverage.blind_spots))

@@ -61,11 +61,34 @@ class Channel(Wire):
         super().__init__(address, port, deadline, host if tls else None, sockets)
 
     def check_health(self, deadline: Deadline) -> int:
-        """Make the one call of this connection, and return its HTTP status.
+        """Make one health call, and return its HTTP status.
 
         The gRPC status only tells a proxy's answers apart: "unimplemented" is an answer too.
         """
         from h2 import events  # noqa: PLC0415
+
+        self._send_call(deadline)
+        status = b""
+        while True:
+            for event in self._read_frame(deadline):
+                if isinstance(event, events.ResponseReceived | events.TrailersReceived):
+                    code = dict(event.headers or ()).get(b"grpc-status", b"")
+                    self.grpc_status = int(code) if code.isdigit() and len(code) <= 2 else None
+                if isinstance(event, events.ResponseReceived):
+                    self.headers = dict(event.headers or ())
+                    status = self.headers.get(b":status", b"")
+                elif isinstance(event, events.DataReceived):
+                    size = event.flow_controlled_length
+                    self._h2.acknowledge_received_data(size, event.stream_id)
+                elif isinstance(event, events.StreamReset):
+                    raise BadAnswer("the call was reset")
+                elif isinstance(event, events.StreamEnded):
+                    if len(status) != 3 or not status.isdigit():
+                        raise BadAnswer(_NOT_HTTP2)
+                    return int(status)
+
+    def _send_call(self, deadline: Deadline) -> None:
+        from h2.exceptions import H2Error  # noqa: PLC0415
 
         headers = {
             ":method": "POST",
@@ -76,25 +99,16 @@ class Channel(Wire):
             "te": "trailers",
             "user-agent": USER_AGENT,
         }
-        self._h2.initiate_connection()
-        self._h2.send_headers(1, list(headers.items()))
-        self._h2.send_data(1, _EMPTY_MESSAGE, end_stream=True)
+        stream = self._h2.get_next_available_stream_id()
+        if stream == 1:
+            self._h2.initiate_connection()
+        try:
+            self._h2.send_headers(stream, list(headers.items()))
+            self._h2.send_data(stream, _EMPTY_MESSAGE, end_stream=True)
+        except H2Error as error:  # the peer's settings allow no further stream, or no data
+            raise BadAnswer("it accepts no further call") from error
+        self.received = 0
         self.send(self._h2.data_to_send(), deadline)
-        status = b""
-        while True:
-            for event in self._read_frame(deadline):
-                if isinstance(event, events.ResponseReceived | events.TrailersReceived):
-                    code = dict(event.headers or ()).get(b"grpc-status", b"")
-                    self.grpc_status = int(code) if code.isdigit() and len(code) <= 2 else None
-                if isinstance(event, events.ResponseReceived):
-                    self.headers = dict(event.headers or ())
-                    status = self.headers.get(b":status", b"")
-                elif isinstance(event, events.StreamReset):
-                    raise BadAnswer("the call was reset")
-                elif isinstance(event, events.StreamEnded):
-                    if len(status) != 3 or not status.isdigit():
-                        raise BadAnswer(_NOT_HTTP2)
-                    return int(status)
 
     def idle(self, deadline: Deadline) -> None:
         """Answer the server's pings until the deadline."""

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from chaosd.api_client.clock import ServerClock
 from chaosd.http import Deadline, describe_os_error
 from chaosd.ledger.shown import Method
-from chaosd.measure.client.channel import GoAway, call_health
+from chaosd.measure.client.channel import Channel, GoAway, call_health
 from chaosd.measure.client.first_request import settle_route
 from chaosd.measure.client.http1 import NO_ANSWER, ClosedEarly, HttpConnection
 from chaosd.measure.client.proxy_errors import (
@@ -73,9 +73,7 @@ def dial(
         if request is not None and request.grpc:
             channel, status = call_health(address, port, request.host, deadline, sockets)
             channel.close()
-            if request.is_proxied and is_unrouted_call(channel.headers):
-                return Sample(at, status=HTTPStatus.NOT_FOUND.value)
-            return _judge_call(at, status, channel.grpc_status, request)
+            return judge_call(at, status, channel, request)
         if request is not None:
             return _get(at, address, port, request, deadline, sockets)
         with sockets.connect(address, port, timeout) as connection:
@@ -119,7 +117,11 @@ def judge_answer(at: float, status: int, head: bytes, body: bytes, request: Requ
     )
 
 
-def _judge_call(at: float, status: int, grpc_status: int | None, request: Request) -> Sample:
+def judge_call(at: float, status: int, channel: Channel, request: Request) -> Sample:
+    """Decide whether the last health call on a channel has failed."""
+    if request.is_proxied and is_unrouted_call(channel.headers):
+        return Sample(at, status=HTTPStatus.NOT_FOUND.value)
+    grpc_status = channel.grpc_status
     if not request.is_proxied and grpc_status in GRPC_OF_PROXY:
         # An unknown proxy may have sent it. Like a 503, it accuses nobody, but is no success.
         return Sample(at, status=HTTPStatus.SERVICE_UNAVAILABLE.value, grpc_status=grpc_status)

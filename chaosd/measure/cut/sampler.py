@@ -32,6 +32,7 @@ from chaosd.measure.cut.check import (
 )
 from chaosd.measure.cut.requests import PathRequests, choose_request, lacks_http
 from chaosd.measure.moments import group_failures
+from chaosd.measure.service.application import is_annotated
 from chaosd.measure.service.containers import ServingPod
 from chaosd.measure.service.destination import Destination, describe_read_failure
 from chaosd.measure.service.reach import with_reach_in_cut
@@ -99,7 +100,9 @@ class CutSampler:
         if route.request is None:
             self._why_no_path = Why(route.why, route.cause)
             return
-        self._front = shape_of(self._first, route.port).front
+        shape = shape_of(self._first, route.port)
+        may_be_proxy = shape.alternative and not is_annotated(self._first, shape.application)
+        self._front = shape.front or (shape.application if may_be_proxy else None)
         request = replace(route.request, is_routed_by_host=subject.why_blind is not None)
         route = replace(route, request=request.to_pod(route.address))
         self._requests = PathRequests(route, self._clock, self._hold)

@@ -86,7 +86,8 @@ def find_alternative(
             return True
         if other_role is not Role.UNKNOWN:
             return other_role is Role.BACKEND
-        return takes_requests or (needs_no_sign and not _has_only_udp(container))
+        is_server = bool(container.probes and (container.tcp_ports or container.probed_ports))
+        return takes_requests or is_server or (needs_no_sign and not _has_only_udp(container))
 
     others = (each for each in pod.own_containers if each is not application and each is not front)
     return next((container.name for container in others if may_be_application(container)), None)

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.k8s.mesh import service_proxy
+from chaosd.k8s.mesh import only_relays_tcp, service_proxy
 from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.k8s.owner_values import PATH_RULE, is_path
 from chaosd.k8s.pods import Pod
@@ -106,6 +106,8 @@ def route_of(
     route = _route_to_listener(subject, served, host, target)
     if served.shape.proxy or served.blind:
         route = _route_past_proxy(subject, served, host, target, route)
+    if route.proxied and served.shape.mesh and only_relays_tcp(served.shape.mesh):
+        route = replace(route, proxied=replace(route.proxied, only_relays_tcp=True))
     if subject.why_blind and route.request:
         return replace(route, request=replace(route.request, is_routed_by_host=True))
     # The proxy of a Service is the same for all callers.

@@ -131,12 +131,12 @@ class ServiceSamples:
     def kept_request(self) -> Request | None:
         """What to send to the victim on a kept connection, if any container of it may be a proxy.
 
-        A mesh moves its callers to other pods, and chaosd keeps no gRPC channel for calls.
+        A mesh moves its callers to other pods.
         """
         route = self.route
         if len(self.pod.containers) < 2 or self.serving.blind or self.has_given_up:
             return None
-        return route.request if route.request and not route.request.grpc else None
+        return route.request
 
     @property
     def is_readiness_path(self) -> bool:

@@ -7,10 +7,13 @@ import math
 from msgspec.structs import replace
 
 from chaosd.api_client.clock import ServerClock
+from chaosd.http import Deadline
 from chaosd.ledger.shown import Shown
-from chaosd.measure.client.dial import Start
+from chaosd.measure.client.channel import Channel, GoAway, call_health
+from chaosd.measure.client.dial import TIMEOUT, Start, judge_call
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.samples import ServiceSamples
+from chaosd.measure.shutdown.check import Sample
 from chaosd.measure.shutdown.holders import peer_of
 from chaosd.measure.shutdown.in_flight import Stop
 from chaosd.measure.shutdown.kept import evaluate_crash
@@ -27,10 +30,14 @@ class CrashSamples:
         self, service: ServiceSamples, crashed: str, clock: ServerClock, start: Start
     ) -> None:
         self._service = service
-        self._caller = _StayingCaller(peer_of(service), Stop(math.inf), clock, self._request)
+        is_grpc = bool(service.route.request and service.route.request.grpc)
+        caller = _StayingChannel if is_grpc else _StayingCaller
+        self._caller = caller(peer_of(service), Stop(math.inf), clock, self._request)
         shape = service.serving.shape
         listener = shape.front or service.serving.container
-        self._proxy = listener if crashed in (shape.application, shape.alternative) else None
+        # The proxies' settings that the weakness suggests don't close a gRPC channel.
+        has_fix = crashed in (shape.application, shape.alternative) and not is_grpc
+        self._proxy = listener if has_fix else None
         if listener != crashed and self._request():
             start(self._caller.run)
 
@@ -55,3 +62,33 @@ class _StayingCaller(PooledCaller):
             return False
         last = self._samples[-1]
         return not (last.is_served or last.wants_slash)
+
+
+class _StayingChannel(_StayingCaller):
+    """Makes all its gRPC health calls on one channel."""
+
+    _channel: Channel | None = None
+
+    def _is_over(self, now: float, /) -> bool:
+        return self._channel is None and super()._is_over(now)
+
+    def _try_call(self, at: float, request: Request) -> Sample | None:
+        peer, deadline, channel = self._peer, Deadline(TIMEOUT), self._channel
+        self._has_lost_track = False
+        try:
+            if channel:
+                return judge_call(at, channel.check_health(deadline), channel, request)
+            self._channel, status = call_health(
+                peer.address, peer.port, request.host, deadline, peer.sockets
+            )
+            return judge_call(at, status, self._channel, request)
+        except GoAway:
+            self._hang_up()
+            return None
+        except OSError as error:
+            return self._give_up_connection(at, error, is_reused=channel is not None)
+
+    def _hang_up(self) -> None:
+        if self._channel:
+            self._channel.close()
+        self._channel = None

@@ -92,27 +92,30 @@ class PooledCaller(VictimClient):
 
     def _call(self, request: Request) -> None:
         at = self._clock.boot()
-        if request.grpc:
-            self._is_pooled = False
-            peer = self._peer
-            sample = dial(at, peer.address, peer.port, request, TIMEOUT, sockets=peer.sockets)
-        else:
-            sample = self._try_get(at, request)
+        sample = self._try_call(at, request) if request.grpc else self._try_get(at, request)
         if sample:  # the kill may have come while a failure was under way
             self._samples.append(replace(sample, at=self._clock.boot()) if sample.error else sample)
             if not request.grpc:
                 self._on_answer(request, sample)
+
+    def _try_call(self, at: float, request: Request) -> Sample | None:
+        self._is_pooled = False
+        peer = self._peer
+        return dial(at, peer.address, peer.port, request, TIMEOUT, sockets=peer.sockets)
 
     def _try_get(self, at: float, request: Request) -> Sample | None:
         is_reused = self._connection is not None
         try:
             return self._get(at, request)
         except OSError as error:
-            self._hang_up()
-            self._has_lost_track = isinstance(error, TimeoutError | BadAnswer)
-            if is_reused and not self._has_lost_track:
-                return None  # any server may close an idle connection, and callers then retry
-            return judge_error(at, error, TIMEOUT)
+            return self._give_up_connection(at, error, is_reused=is_reused)
+
+    def _give_up_connection(self, at: float, error: OSError, *, is_reused: bool) -> Sample | None:
+        self._hang_up()
+        self._has_lost_track = isinstance(error, TimeoutError | BadAnswer)
+        if is_reused and not self._has_lost_track:
+            return None  # any server may close an idle connection, and callers then retry
+        return judge_error(at, error, TIMEOUT)
 
     def _get(self, at: float, request: Request) -> Sample:
         deadline = Deadline(TIMEOUT)

@@ -67,7 +67,8 @@ class ProxySamples:
         service = self._service
         if self._serving.shape.proxy or self._serving.blind or self._problem:
             return self.request_for(service.pod)
-        return None if service.senders.is_direct else service.kept_request
+        request = None if service.senders.is_direct else service.kept_request
+        return None if request and request.grpc else request  # `holders` keeps that channel
 
     def follow(self, kill: KillTimes, timeline: Timeline) -> None:
         """Tell the caller of the kill, and of when the victim left its Service."""
