@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from chaosd.cli.output import Failed
 from chaosd.cli.session import Session, identify_user, poll
+from chaosd.evidence.outages import describe_outages
 from chaosd.kill.attempt import BEGUN, UNKNOWN
 from chaosd.kill.lead import read_spec, seconds_unrenewed
 from chaosd.ledger.ledger import Intent, Request, Result
@@ -44,9 +45,11 @@ class Answer(Struct, frozen=True):
         victim = f" {describe_victim(intent)} (intent {intent.id})" if intent else ""
         past_tense = verb(intent.performed).did if intent else "killed"
         detail = f": {intent.detail}" if intent and intent.detail else ""
+        outages = describe_outages(intent.outages) if intent else None
+        would = "; ".join(filter(None, (f"would have {past_tense}{victim}", outages)))
         summaries = {
             Result.KILLED: f"{past_tense}{victim}; chaosd is watching its recovery",
-            Result.DRY_RUN: f"dry run: would have {past_tense}{victim}; nothing was touched",
+            Result.DRY_RUN: f"dry run: {would}; nothing was touched",
             BEGUN: f"begun:{victim}; `chaosd status` shows its progress",
             NOT_TAKEN: "the request was not picked up: is chaosd running?",
             UNKNOWN: (
@@ -74,6 +77,7 @@ class Answer(Struct, frozen=True):
             "intent": intent.id if intent else None,
             "workload": intent.workload if intent else None,
             "victim": intent.victim.path if intent else None,
+            **({"outages": intent.outages} if intent and intent.outages else {}),
         }
 
 

@@ -212,6 +212,7 @@ def _assess_if_recovered(kill: Kill, workload: str, shown: Shown) -> WorkloadAss
         keeps_data=keeps_data,
         is_forgiven=is_own and kill.verdict == Verdict.FORGIVEN,
         has_found_no_node=is_own and kill.has_found_no_node,
+        last_pods_lost=kill.outages.get(workload, 0),
     )
 
 

@@ -208,6 +208,29 @@ NO_READY_ENDPOINT = _add(
         onset=Onset.SERVICE_EMPTY,
     )
 )
+ONLY_POD_ON_NODE = _add(
+    WeaknessFacts(
+        code="onlyPodOnNode",
+        problem="Goes down with its only pod's node",
+        fix="Run a second replica, if two can run at once",
+        meaning="The workload stopped serving when the node of its only pod was taken down.",
+        page="nodes.md#what-a-drain-would-take-down",
+        retest=Retest.PASSES,
+        explains=Explains.FAILURES,
+        fits_whole_chart=False,
+    )
+)
+ALL_PODS_ON_NODE = _add(
+    WeaknessFacts(
+        code="allPodsOnNode",
+        problem="Has all its pods on one node",
+        fix="Spread its pods over nodes",
+        meaning="The workload stopped serving when the node of all its pods was taken down.",
+        page="nodes.md#what-a-drain-would-take-down",
+        retest=Retest.PASSES,
+        explains=Explains.FAILURES,
+    )
+)
 DROPS_WORK = _add(
     WeaknessFacts(
         code="dropsWork",

@@ -27,6 +27,7 @@ from chaosd.evidence.fixes.stored import with_safe_fix
 from chaosd.evidence.hit import Aim, aim_of
 from chaosd.evidence.interference import doubtful_weaknesses
 from chaosd.evidence.measurement import Measurement
+from chaosd.evidence.outages import explain_outage
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.survival import allows_harsher_kill, has_survived
 from chaosd.evidence.witness import describe_outage, describe_writes, witness_weaknesses
@@ -69,6 +70,8 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
     has_found_no_node: bool = False
     interference: Change | None = None
     """Somebody else's change, because of which nothing that was measured counts."""
+    last_pods_lost: int = 0
+    """How many pods it lost with a node, if it had no other."""
 
     @property
     def checks(self) -> CombinedChecks:
@@ -96,8 +99,18 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
     def failures(self) -> tuple[Weakness, ...]:
         """The reasons for which it failed, as far as they have a fix. These are never stored."""
         if self.failed and self.measurement.is_check_judged:
-            return (*self.witness_failures, *self.checks.failures)
+            of_node = filter(None, [self.node_outage])
+            return (*self.witness_failures, *of_node, *self.checks.failures)
         return self.witness_failures
+
+    @property
+    def node_outage(self) -> Weakness | None:
+        """The weakness of a workload that stopped serving when it lost all its pods with a node."""
+        if not (
+            self.last_pods_lost and self.failed and self.checks.main.result.served is Served.NO
+        ):
+            return None
+        return explain_outage(self.workload, self.last_pods_lost, keeps_data=self.keeps_data)
 
     @property
     def subject(self) -> str | None:

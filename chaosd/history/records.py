@@ -109,6 +109,8 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The name of the probe that ended a freeze or a cut early."""
     has_found_no_node: bool = False
     """Whether the scheduler had found no node for the new pod by the deadline."""
+    outages: dict[str, int] = field(default_factory=dict)
+    """The healthy workloads that lost all their pods with a node, with the number of those."""
 
     @property
     def kind(self) -> FailureKind:
@@ -172,6 +174,7 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
             with_data=intent.with_data,
             ended_by_probe=intent.fault.ended_by_probe if intent.fault else None,
             has_found_no_node=intent.has_found_no_node,
+            outages=_outages_caused(intent, taken),
         )
 
 
@@ -190,6 +193,16 @@ def _why(intent: Intent) -> str:
     has_cause = intent.cause and intent.verdict is Verdict.NOT_RECOVERED
     why = (intent.cause, "" if recovered or has_cause else intent.seen, intent.probes_failed)
     return "; ".join(filter(None, why))
+
+
+def _outages_caused(intent: Intent, taken: Mapping[str, tuple[str, ...]]) -> dict[str, int]:
+    """The foreseen outages whose pods were all taken, of workloads that lacked none before."""
+    return {
+        workload: pods
+        for workload, pods in intent.outages.items()
+        if workload not in intent.incomplete
+        and (intent.machine_struck or len(taken.get(workload, ())) >= pods)
+    }
 
 
 def _steps_in_doubt(intent: Intent) -> list[Step]:

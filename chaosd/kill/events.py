@@ -13,6 +13,7 @@ from chaosd.config.model import TargetKind
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.cascades import describe_bystanders
 from chaosd.evidence.completeness import complete_by
+from chaosd.evidence.outages import describe_outages
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.account import tell_intent, tell_loss
 from chaosd.evidence.wording.conclusion import conclude, has_conclusion
@@ -234,6 +235,8 @@ def build_events(intent: Intent, *, verdict: bool) -> list[KubeEvent]:
     workload = WorkloadKey.parse(intent.workload)
     policy = f"chaosd policy {intent.policy}"
     message = f"{policy} {summary}"
+    if outcome is Result.DRY_RUN and (outages := describe_outages(intent.outages)):
+        message = clipped(f"{message}; {outages}", _MAX_MESSAGE_LENGTH)
     if verdict:
         message = f"{workload.kind} {workload.name} {summary} by {policy}{_describe_costs(intent)}"
     objects = _event_objects(intent, with_victim=not verdict)

@@ -102,6 +102,7 @@ def bound_intent(intent: Intent, most: int = MAX_TEXT_BYTES) -> Intent:
         incomplete=tuple(filter(is_workload_key, intent.incomplete)),
         with_data=tuple(filter(is_workload_key, intent.with_data)),
         switchovers=tuple(filter(is_workload_key, intent.switchovers)),
+        outages=_by_valid_key(intent.outages, intent.workload),
         uids=_by_valid_key(intent.uids, intent.workload),
         took=bound_pods(intent.took, intent.workload),
         shown=bound_shown(intent.shown, intent.workload, most),

@@ -391,6 +391,9 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The probes whose ``onFailure`` has fired for it, although another kill was blamed."""
     has_found_no_node: bool = False
     """Whether the scheduler had found no node for the new pod by the deadline."""
+    outages: dict[str, int] = field(default_factory=dict)
+    """The workloads that the loss of its node was foreseen to leave without a Ready pod, with how
+    many of their pods were there."""
 
     def __post_init__(self) -> None:
         """Reject malformed workload names here, because every reader parses them."""

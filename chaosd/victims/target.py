@@ -138,6 +138,8 @@ class Examined(Struct, frozen=True):
     """The owner's keys on a pod's workload, as they were just read."""
     switchovers: tuple[str, ...] = ()
     """The keys of the databases whose operator moves their primary when the node is tainted."""
+    outages: Mapping[str, int] = field(default_factory=dict)
+    """The workloads that would have no Ready pod, with how many of their pods are on the node."""
 
     @property
     def pods_planned(self) -> int:

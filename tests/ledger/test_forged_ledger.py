@@ -153,6 +153,7 @@ _FORGED_FAILURES: dict[str, list[Any]] = {
     "freeze": [Freeze(30, LONG), Freeze(30, START, START, START)],
     "group": [Group(1000, is_all=True, is_outage=True)],
     "witnesses": [{"safe/Deployment/keep": Baseline("x", Counters(0, 0.0, lost=0))}],
+    "outages": [{"safe/Deployment/keep": -1, "x": 1}],
     "role": [Role(is_leader=True, lease="x")],
     "switchovers": [("safe/Deployment/keep",)],
     "with_data": [("shop/Deployment/web",)],

@@ -16,6 +16,7 @@ from chaosd.evidence.checks.table import checks_of, checks_of_intent
 from chaosd.evidence.coverage import Blind, BlindSpot
 from chaosd.evidence.hit import describe_hit
 from chaosd.evidence.interference import describe_late_change
+from chaosd.evidence.outages import describe_outages
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import KillResult, result_of
 from chaosd.evidence.timeline.rows import Tone, whole_seconds
@@ -143,6 +144,8 @@ def tell_intent(
     if intent.dry_run and intent.result not in (Result.REFUSED, Result.FAILED):
         would = f"It would have {verb(intent.performed).did} {describe_victim(intent)}."
         cost = f"The policy is a dry run. {would}"
+        if outages := describe_outages(intent.outages):
+            cost += f" {as_sentence(outages)}"
         return Account(Word.NOT_KILLED, title, cost, "Next: to kill, set dryRun: false.")
     if intent.result is None:
         return Account(Word.PENDING, title, "Nothing has been killed yet.", WAIT)

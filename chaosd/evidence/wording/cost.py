@@ -95,6 +95,8 @@ def _of_result(
         first, *more = _of_measurement(assessed.measurement)
         yield first if assessed is own else f"{assessed.workload}: {first}"
         yield from more
+        if outage := assessed.node_outage:
+            yield outage.said
     elif not any(cost.reads for cost in kill.etcd.values()):
         yield "callers not checked"
     yield from _of_other_workloads(kill, assessment, assessed)

@@ -8,6 +8,7 @@ from typing import Any
 
 from structlog.types import FilteringBoundLogger
 
+from chaosd.evidence.outages import describe_outages
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.overall import serving_of
 from chaosd.kill.context import Context
@@ -89,7 +90,8 @@ class Reporter:
         """Count and log a result. Only one process is told about each."""
         self._metrics.settled(intent)
         outcome = {"result": str(intent.result), "action": str(intent.performed)}
-        fields = _without_empty({**outcome, "detail": intent.shortfall or intent.detail})
+        outages = describe_outages(intent.outages) if intent.dry_run else None
+        fields = _without_empty({**outcome, "detail": outages or intent.shortfall or intent.detail})
         self._logger.info("result reported", **_intent_fields(intent), **fields)
 
     def judged(self, intent: Intent) -> None:

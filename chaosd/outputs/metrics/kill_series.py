@@ -181,7 +181,7 @@ def _outcome_labels(intent: Intent, kill: Kill, workload: str, now: datetime) ->
         weakness = (
             Weakness(NOT_SERVED, f"it {assessed.result}") if assessed and assessed.failed else None
         )
-        weakness = next(iter(assessed.witness_failures), weakness) if assessed else weakness
+        weakness = next(iter(assessed.failures), weakness) if assessed else weakness
         assessment = assessment.of_workload(workload)
         outcome = assessment.outcome
     if outcome is Outcome.UNMEASURED and may_outcome_change(intent, now):

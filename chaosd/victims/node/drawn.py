@@ -32,6 +32,7 @@ from chaosd.victims.node.capacity import capacity_reasons
 from chaosd.victims.node.cloud import Ec2
 from chaosd.victims.node.eligibility import Fleet, NodeFilter, is_in_service
 from chaosd.victims.node.machine import final_step
+from chaosd.victims.node.outages import foresee_outages
 from chaosd.victims.node.quorum import control_plane_reasons
 from chaosd.victims.node.recovery import pool_lock
 from chaosd.victims.node.switchover import standby_reasons, unplanned_reasons
@@ -90,7 +91,8 @@ class DrawnNode:
         pods = pods_on(self._reads, self._name)
         policy = self._policy
         owned = self.with_workloads(pods)
-        pod_reasons = self._read_pod_reasons(pods, owned)
+        budgets = self._respected_budgets(pods)
+        pod_reasons = self._read_pod_reasons(pods, owned, budgets)
         claims: tuple[Claim, ...] = ()
         if not pod_reasons:
             hits = self.hits(owned, are_evicted=self._drains)
@@ -123,12 +125,14 @@ class DrawnNode:
                 dict.fromkeys(str(key) for pod, key in owned if key and keeps_data(key, [pod]))
             ),
             switchovers=self._switchovers(pods),
+            outages=foresee_outages(owned, self._workloads, budgets),
         )
 
-    def _read_pod_reasons(self, pods: Sequence[Pod], owned: Sequence[Owned]) -> Reasons:
+    def _read_pod_reasons(
+        self, pods: Sequence[Pod], owned: Sequence[Owned], budgets: Sequence[Budget]
+    ) -> Reasons:
         policy = self._policy
         reasons = self.pod_blockers(owned)
-        budgets = self._respected_budgets(pods)
         reasons += budget_reasons_of(
             pods, budgets, policy.action, switchover=policy.node.switchover
         )
