@@ -28,6 +28,7 @@ from urllib.parse import unquote, urlencode, urlsplit
 
 import urllib3
 from msgspec import Struct
+from msgspec.structs import replace
 
 from chaosd.api_client.api import Query
 from chaosd.api_client.exec_credentials import Credential, run_plugin
@@ -55,6 +56,7 @@ from chaosd.http import (
 )
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+_SERVICE_NAME = "kubernetes.default.svc"
 _MIN_CREDENTIAL_AGE = 30.0
 """Seconds for which credentials are kept, even if the server refuses them."""
 MAX_PAGE_BYTES = 32 << 20
@@ -146,6 +148,23 @@ class ApiServer:
         """Return the cluster that requests go to. Raises SignInFailed."""
         entry = self._resolved_context()
         return ClusterAddress(entry.server, entry.context)
+
+    def at(self, address: str) -> ApiServer:
+        """Return a transport to the one API server at ``IP:PORT``. Raises SignInFailed.
+
+        Only a pod's token is sent there, and only if the cluster's CA has certified the server as
+        the Service ``kubernetes``. A certificate for the address won't do: kubelets have those.
+        """
+        if not self.in_cluster:
+            raise SignInFailed("single API servers are called only with a pod's service account")
+        entry = self._resolved_context()
+        with self._as_sign_in_error():
+            if not entry.cluster.authority:
+                raise KubeconfigError("it has no CA certificate")
+        cluster = replace(entry.cluster, tls_server_name=_SERVICE_NAME)
+        server = ApiServer(None, None, self._environ, self._service_account, self._now)
+        server._entry = replace(entry, server=f"https://{address}", cluster=cluster, proxy="")
+        return server
 
     def send(
         self,

@@ -42,6 +42,7 @@ class Basis(OpenEnum):
     READINESS = "readiness"
     URL = "url"
     SOCKETS = "sockets"
+    API_READS = "apiReads"
 
 
 CHECKED_BY: dict[Basis, str] = {
@@ -53,6 +54,7 @@ CHECKED_BY: dict[Basis, str] = {
     Basis.FAILOVER: "the time until there was a leader again",
     Basis.WITNESS: "its witness",
     Basis.READINESS: "the pod's readiness and restarts",
+    Basis.API_READS: "test reads from each API server",
     Basis.URL: "requests for a URL",
     Basis.SOCKETS: "reading the frozen pod's connections",
 }

@@ -21,7 +21,7 @@ NODE_LEASES = "kube-node-lease"
 """The namespace of the Leases that kubelets renew as their heartbeat."""
 ELECTED = ("kube-scheduler", "kube-controller-manager")
 """The components of which only one instance works: the holder of the Lease of the same name."""
-_API_SERVER = "kube-apiserver"
+API_SERVER = "kube-apiserver"
 ETCD = "etcd"
 _WATCHED = (*COMPONENTS, ETCD, "etcd-manager-main", "etcd-manager-events")
 """etcd is never a victim here, but it must be healthy too. kOps runs two, under etcd-manager."""
@@ -64,7 +64,7 @@ class Instance(Struct, frozen=True):
             for container in self.pod.containers
             if container.name == self.container
         )
-        return self.component == _API_SERVER and next(probes, None) is None
+        return self.component == API_SERVER and next(probes, None) is None
 
     @property
     def version(self) -> str:
@@ -103,7 +103,7 @@ class ControlPlane(Struct, frozen=True):
         known = {address for node in self.nodes.values() for address in node.addresses}
         unmatched = [
             other
-            for other in self.of(_API_SERVER)
+            for other in self.of(API_SERVER)
             if self.endpoints.isdisjoint(other.node.addresses)
         ]
         if instance in unmatched and len(self.endpoints - known) != len(unmatched):
