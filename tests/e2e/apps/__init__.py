@@ -1,0 +1,1 @@
+"""Real application frameworks, on real kubelets."""
