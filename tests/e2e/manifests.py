@@ -149,12 +149,17 @@ def on_nodes(*nodes: str) -> Json:
     return {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms}}
 
 
+def preferably_on(node: str) -> Json:
+    """An affinity that puts all pods on this node while it takes pods."""
+    preference = {"weight": 100, "preference": _is_one_of((node,))}
+    return {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [preference]}}
+
+
 def first_pod_on(node: str, workload: Workload) -> Json:
     """An affinity that puts one pod on this node while it takes pods, and never two together."""
-    preference = {"weight": 100, "preference": _is_one_of((node,))}
     apart = {"labelSelector": {"matchLabels": {"app": workload.name}}, "topologyKey": HOSTNAME}
     return {
-        "nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [preference]},
+        **preferably_on(node),
         "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [apart]},
     }
 

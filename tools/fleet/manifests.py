@@ -7,19 +7,20 @@ from chaosd.k8s.owner_keys import ACTIONS, CHECK_PATH
 from chaosd.sandbox import scenarios
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.objects import Json
-from tools.fleet.services import CHARTS, Service, Trait
+from tools.fleet.services import CHARTS, Service, Trait, Volume
 
-REPLICAS = 2
 DEPLOYMENTS = "deployments.apps"
 _REVISION = "deployment.kubernetes.io/revision"
 _PORT = scenarios.HTTP["containerPort"]
 
 
-def install(cluster: Cluster, service: Service) -> None:
+def install(cluster: Cluster, service: Service, *, opt_in: bool | None = True) -> None:
     """Create a service's objects."""
     place = (service.namespace, service.name)
     trait = service.design.trait
-    scenarios.deployment(cluster, *place, REPLICAS, opt_in=True, labels={"team": service.owner})
+    scenarios.deployment(
+        cluster, *place, service.replicas, opt_in=opt_in, labels={"team": service.owner}
+    )
     release(cluster, service)
     if trait is not Trait.WORKER:
         scenarios.service(cluster, *place)
@@ -52,6 +53,11 @@ def _annotations(service: Service) -> dict[str, str]:
 def _pod_spec(service: Service) -> Json:
     main: Json = {"name": "app", "image": f"sandbox/{service.name}:1"}
     spec: Json = {"containers": [main], "terminationGracePeriodSeconds": 30}
+    if volume := service.volume:
+        source = {"emptyDir": {}} if volume is Volume.EMPTY_DIR else {"hostPath": {"path": "/srv"}}
+        spec["volumes"] = [{"name": "local", **source}]
+        is_read_only = volume is Volume.READ_ONLY_HOST_PATH
+        main["volumeMounts"] = [{"name": "local", "mountPath": "/srv", "readOnly": is_read_only}]
     if service.design.trait is Trait.WORKER:
         return spec
     main["ports"] = [dict(scenarios.HTTP)]

@@ -51,6 +51,14 @@ class Trait(Enum):
     TIGHT_BUDGET = auto()
 
 
+class Volume(Enum):
+    """What a service's pods mount from their node."""
+
+    EMPTY_DIR = auto()
+    READ_ONLY_HOST_PATH = auto()
+    WRITABLE_HOST_PATH = auto()
+
+
 @dataclass(frozen=True)
 class Design:
     """How a service is built. ``actions`` is its owner's limit."""
@@ -94,6 +102,8 @@ class Service:
     weaknesses: set[str] = field(default_factory=set)
     setup: int = 0
     """How often its probes or hooks have changed."""
+    replicas: int = 2
+    volume: Volume | None = None
 
     @property
     def key(self) -> str:
@@ -107,7 +117,7 @@ class Service:
 def make_services(size: int, random: Random) -> dict[str, Service]:
     """Make up to 300 services, by key. A smaller fleet has about the same shares."""
     homes = [(owner, name) for owner, names in _NAMESPACES.items() for name in names]
-    drawn = zip(_deal(_DESIGNS, size, random), _deal(_RELEASE_GAPS, size, random), strict=True)
+    drawn = zip(deal(_DESIGNS, size, random), deal(_RELEASE_GAPS, size, random), strict=True)
     services = {}
     for number, (design, gap) in enumerate(drawn):
         owner, namespace = homes[number % len(homes)]
@@ -118,7 +128,7 @@ def make_services(size: int, random: Random) -> dict[str, Service]:
     return services
 
 
-def _deal(counts: Mapping[T, int], size: int, random: Random) -> list[T]:
+def deal(counts: Mapping[T, int], size: int, random: Random) -> list[T]:
     """Pick each value once and the rest in proportion, in random order."""
     rest = [value for value, count in counts.items() for _ in range(count - 1)]
     missing = size - len(counts)

@@ -80,7 +80,7 @@ class Fleet:
         self._fix_every = fix_every
         self.day = 0
         self.services = make_services(size, self._random)
-        self.configuration = _load(file or read_live_file())
+        self.configuration = load_file(file or read_live_file())
         self.scene = scene = Scene(self.configuration, self._fill, start=START)
         self.cluster: Cluster = scene.cluster
         self.teams = Teams(self.cluster, self.services, self._random)
@@ -174,7 +174,8 @@ class Fleet:
         scenarios.pass_time(self.scene.sandbox.controllers, self.scene.clock, seconds)
 
 
-def _load(text: str) -> Configuration:
+def load_file(text: str) -> Configuration:
+    """Load a configuration. Raises ValueError."""
     loaded = load_text(text, {}, START)
     if loaded.configuration is None:
         raise ValueError(f"invalid configuration: {loaded.problems}")
