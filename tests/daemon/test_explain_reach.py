@@ -133,3 +133,16 @@ def test_huge_policies_are_not_kept():
             apply_policy(cluster, {"metadata": {"name": name, "namespace": "shop"}, "spec": spec})
 
     assert "chaosd can't list NetworkPolicies" in Asked(web(2, PROBED), fill).text()
+
+
+def test_the_printed_policy_outlasts_a_rollouts_release():
+    def pin_release(cluster):
+        release = {"rollouts-pod-template-hash": "5d4f"}
+        with cluster.edit("deployments.apps", "shop", "web") as item:
+            item["spec"]["template"]["metadata"]["labels"] |= release
+        with cluster.edit("services", "shop", "web") as item:
+            item["spec"]["selector"] |= release
+
+    printed = Asked(web(2, PROBED), pin_release, isolate).text(WEB)
+    policy = yaml.safe_load(printed[printed.index("# NetworkPolicy") :])
+    assert policy["spec"]["podSelector"] == {"matchLabels": {"app": "web"}}

@@ -55,7 +55,7 @@ def _route():
     yield from _each("spec.rules.matches", "headers queryParams", [[{"name": ODD}]])
     yield from _each("spec.rules", "filters backendRefs.filters", [[{"type": ODD}]])
     yield from _each("spec.rules.backendRefs", "name namespace group kind", _TEXTS)
-    yield Field("spec.rules.backendRefs.port", _NUMBERS)
+    yield from _each("spec.rules.backendRefs", "port weight", _NUMBERS)
     yield Field("spec.rules.sessionPersistence", [{}])
 
 

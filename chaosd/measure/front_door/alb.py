@@ -5,6 +5,7 @@ Each applies to the backend that its key names. See "Ingress annotations" in tha
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import TypeVar
 
@@ -20,6 +21,7 @@ USE_ANNOTATION = "use-annotation"
 _MAX_LENGTH = 4096
 """Of one annotation. A rule of an ALB takes only five values and five target groups."""
 _NARROWING = ("http-header", "http-request-method", "query-string", "source-ip")
+_WILDCARD = re.compile(r"[*?]")
 _T = TypeVar("_T")
 
 
@@ -39,6 +41,7 @@ class _Condition(_Json, frozen=True):
 class _TargetGroup(_Json, frozen=True):
     service_name: str = ""
     service_port: str | int = ""
+    weight: int | None = None
 
 
 class _Forward(_Json, frozen=True):
@@ -82,16 +85,25 @@ def parse_conditions(annotations: Mapping[str, str], backend: str) -> Conditions
     of_hosts = (each for each in conditions if each.field == "host-header")
     hosts = tuple(host for each in of_hosts for host in each.host_header_config.values)
     is_known = fields <= {"host-header", "path-pattern", *_NARROWING}
-    if not is_known or not all(is_host_name(host.removeprefix("*.")) for host in hosts):
+    if not is_known or not all(is_host_name(_WILDCARD.sub("x", host)) for host in hosts):
         return Conditions(is_unknown=True)
     return Conditions(hosts, not fields.isdisjoint(_NARROWING), "path-pattern" in fields)
+
+
+def may_match_host(pattern: str, host: str) -> bool:
+    """Whether a condition's host, with ``*`` or ``?`` anywhere in it, may stand for ``host``.
+
+    A tenant's pattern is never run. Only its plain beginning and end are compared.
+    """
+    first, *others = _WILDCARD.split(pattern)
+    return host.startswith(first) and host.endswith(others[-1]) if others else host == pattern
 
 
 def parse_action(annotations: Mapping[str, str], backend: str) -> Action:
     """The action that a backend with the port ``use-annotation`` stands for."""
     action = _decode(annotations.get(ACTIONS + backend, ""), _Action)
     if action and action.type == "forward":
-        groups = action.forward_config.target_groups
+        groups = (group for group in action.forward_config.target_groups if group.weight != 0)
         return Action(tuple((group.service_name, str(group.service_port)) for group in groups))
     if action and action.type == "redirect":
         changes = (action.redirect_config or {}).items()

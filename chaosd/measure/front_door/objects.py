@@ -97,6 +97,7 @@ class BackendRef(Record, frozen=True):
     group: str = ""
     kind: str = "Service"
     port: int = 0
+    weight: int = 1
     filters: tuple[RouteFilter, ...] | None = None
 
 

@@ -45,7 +45,7 @@ _EVERYTHING = ("", "/", "/*")
 """Whatever its type, whoever writes such a path means all paths, and would have noticed if not."""
 _HARMLESS_FILTERS = ("RequestHeaderModifier", "ResponseHeaderModifier", "CORS")
 _SPLITS = "splits its requests among backends"
-ANY_HOST = "*"
+_ANY_HOST = "*"
 _REGEX_SIGN = re.compile(r"[^\w/~-]")
 
 
@@ -204,7 +204,7 @@ def _with_alb_annotations(rule: Rule) -> Iterator[Rule]:
     yield rule
     if conditions.adds_paths or conditions.is_unknown:
         any_path = replace(rule, path=".*", match=Match.UNCLEAR)
-        yield replace(any_path, added_hosts=(ANY_HOST,)) if conditions.is_unknown else any_path
+        yield replace(any_path, added_hosts=(_ANY_HOST,)) if conditions.is_unknown else any_path
 
 
 def _of_route(route: HttpRoute) -> Iterator[Rule]:
@@ -214,7 +214,7 @@ def _of_route(route: HttpRoute) -> Iterator[Rule]:
         backends = tuple(
             Backend(ref.namespace or route.namespace, ref.name, str(ref.port))
             for ref in rule.backend_refs or ()
-            if (ref.group, ref.kind) == ("", "Service")
+            if (ref.group, ref.kind) == ("", "Service") and ref.weight
         )
         rerouting = _why_rerouted(rule)
         for match in rule.matches or (RouteMatch(),):
@@ -226,7 +226,7 @@ def _of_route(route: HttpRoute) -> Iterator[Rule]:
 
 
 def _why_rerouted(rule: RouteRule) -> str | None:
-    backends = rule.backend_refs or ()
+    backends = [ref for ref in rule.backend_refs or () if ref.weight]
     if len(backends) != 1:
         return _SPLITS
     if rule.session_persistence is not None:

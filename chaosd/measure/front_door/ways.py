@@ -24,7 +24,6 @@ from chaosd.measure.front_door.objects import (
     ParentRef,
 )
 from chaosd.measure.front_door.rules import (
-    ANY_HOST,
     Backend,
     Match,
     Rule,
@@ -204,7 +203,7 @@ def find_rival(
         is_ours = rule.doubt is None and any(backend in ours for backend in rule.backends)
         if is_ours or not rule.may_match(path):
             continue
-        is_added = any(name == ANY_HOST or covers(name, host) for name in rule.added_hosts)
+        is_added = any(alb.may_match_host(name, host) for name in rule.added_hosts)
         # An ALB orders the paths of one host. Hosts come as they are written.
         is_apart = (rule.hosts, rule.lacks_host) != (own.hosts, own.lacks_host)
         is_unordered = is_apart and (is_added or host in own.added_hosts)

@@ -30,7 +30,7 @@ from chaosd.measure.why import Why
 
 _NAME = "app.kubernetes.io/name"
 _CHART_LABELS = {_NAME: "chaosd"}
-_CHANGING_LABELS = ("pod-template-hash", "controller-revision-hash")
+_CHANGING_LABELS = ("pod-template-hash", "controller-revision-hash", "rollouts-pod-template-hash")
 _PER_PAGE = 50
 _MAX_BYTES = 1_000_000
 """Of the policies of one namespace, as far as they are decoded. Anybody there can write more."""
@@ -81,7 +81,8 @@ def read_barrier(api: Api, origin: str, callee: Callee) -> Barrier | None:
     keeps = "keeps" if is_certain else "may keep"
     why = f"NetworkPolicy {policy.name} {keeps} chaosd out of port {callee.port}"
     name = choose_name(f"chaosd-to-{callee.service}-{policy.name}", policies)
-    fix = suggest_policy(policy, client, callee.port, callee.selector, name)
+    # Argo Rollouts writes each release's hash into the selectors of its Services.
+    fix = suggest_policy(policy, client, callee.port, _lasting_labels(callee.selector), name)
     return Barrier(Why(why, CheckCause.NETWORK_POLICY), is_certain, policy.name, fix)
 
 
@@ -123,6 +124,10 @@ def _read_own_pods(api: Api, namespace: str, name: str) -> Iterator[Pod]:
         yield from (pod for pod in page if not pod.finished)
 
 
+def _lasting_labels(labels: Mapping[str, str]) -> dict[str, str]:
+    return {key: value for key, value in labels.items() if key not in _CHANGING_LABELS}
+
+
 def _identity_of(pod: Pod) -> dict[str, str]:
-    labels = {key: value for key, value in pod.labels.items() if key not in _CHANGING_LABELS}
+    labels = _lasting_labels(pod.labels)
     return next(({key: labels[key]} for key in (_NAME, "app") if key in labels), labels)

@@ -25,8 +25,9 @@ def acting(name, **action):
     return ingress(name, service="act", port=USE_ANNOTATION, notes=notes)
 
 
-def forwarding(*services):
+def forwarding(*services, idle=()):
     groups = [{"serviceName": name, "servicePort": PORT} for name in services]
+    groups += [{"serviceName": name, "servicePort": PORT, "weight": 0} for name in idle]
     return acting("shop/web", type="forward", forwardConfig={"targetGroups": groups})
 
 
@@ -47,6 +48,9 @@ def neighbour(notes, **keys):
         "forward": ([forwarding("web")],),
         "redirect to HTTPS": ([ingress(), redirecting()],),
         "a neighbour's hosts": (neighbour(hosts("b.example.com")),),
+        "a canary of weight 0": ([forwarding("web", idle=["canary"])],),
+        "a neighbour's previews": (neighbour(hosts("pr-*.example.com")),),
+        "its own previews": ([ingress(notes=hosts("pr-?.example.com"))],),
         "another balancer": (neighbour(hosts("*"), at="192.0.2.5"),),
     },
 )
@@ -61,6 +65,8 @@ def test_a_route_that_stays_clear_is_checked(objects):
         "redirect": ([ingress(), redirecting(Host=OTHER)], "shop/old may send"),
         "our host": (neighbour(hosts(HOST.upper())), "a/b may send"),
         "a wildcard": (neighbour(hosts("sh?p.*")), "a/b may send"),
+        "a wildcard for no letter": (neighbour(hosts(f"*{HOST}")), "a/b may send"),
+        "only a wildcard": ([ingress(), ingress("a/b", host="", notes=hosts("s*"))], "a/b may"),
         "the host's owner": (
             [ingress(host="", path="/api", notes=hosts(HOST)), ingress("a/b")],
             "a/b may send",

@@ -45,6 +45,7 @@ SECURE = {"name": "https", "port": 443, "protocol": "HTTPS", "hostname": "*.exam
 REDIRECT = {"backendRefs": [], "filters": [{"type": "RequestRedirect"}]}
 WILD = ("*.example.com",)
 VAGUE = "ImplementationSpecific"
+IDLE = {"name": "canary", "port": PORT, "weight": 0}
 PLAIN, TLS = f"http://{HOST}", f"https://{HOST}"
 
 
@@ -73,6 +74,10 @@ PLAIN, TLS = f"http://{HOST}", f"https://{HOST}"
             TLS,
         ),
         "HTTPRoute": ([gateway(), route()], PLAIN),
+        "a canary of weight 0": (
+            [gateway(), route(backendRefs=[IDLE, {"name": "web", "port": PORT}])],
+            PLAIN,
+        ),
         "a wildcard route": ([gateway(), route(), route("a/b", hosts=WILD)], PLAIN),
         "a redirect on port 80": (
             [
@@ -115,6 +120,14 @@ def test_a_clear_and_listed_route_is_found(objects, origin):
         ),
         "port": ([gateway(), route(backendRefs=[{"name": "web", "port": 1}])], "otherService"),
         "half a word": ([ingress(path="/ap")], None),
+        "weight 0 in a longer route": (
+            [
+                gateway(),
+                route(),
+                route("shop/b", "/api", backendRefs=[IDLE | {"name": "web"}, {"name": "b"}]),
+            ],
+            "rivalRoute",
+        ),
         "a tie": ([ingress(), ingress("site/home")], "rivalRoute"),
         "its own": ([ingress(), ingress("shop/out", "/api", service="external")], "rivalRoute"),
         "a pattern": ([ingress(path="/api"), ingress("a/b", "/.*", type=VAGUE)], "rivalRoute"),
