@@ -7,9 +7,11 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 
+from chaosd.evidence.checks.base import STORE_TIME
 from chaosd.evidence.checks.table import check_types
 from chaosd.history.kinds import kind_of_failure
 from chaosd.ledger.ledger import Intent, Ledger, Verdict
+from chaosd.ledger.sampling import Sampling
 from chaosd.ledger.witness_rules import awaited_workloads, read_back_due, revisable_workloads
 
 _AFTERMATH_TIME = timedelta(seconds=45)
@@ -21,12 +23,15 @@ _STORE_TIME = timedelta(seconds=10)
 def complete_by(intent: Intent, *, is_measured: bool = True) -> datetime:
     """When all measurements of an intent with a verdict are stored, or will never be.
 
-    ``is_measured``: its policy has the Service check, so that is worth waiting for.
+    ``is_measured``: its policy has the Service check, so that is worth waiting for. That
+    counts only if the intent doesn't say whether it is sampled.
     """
     judged_at = intent.verdict_at or intent.recover_by
     if intent.is_abridged:
         return intent.reserved_at
     shown = intent.shown
+    if shown.sampling:
+        is_measured = shown.sampling is Sampling.STARTED
     times = [intent.reserved_at]
     if intent.verdict and awaited_workloads(intent):  # a loss counts whatever the verdict is
         times.append(read_back_due(intent) + _STORE_TIME)
@@ -34,6 +39,8 @@ def complete_by(intent: Intent, *, is_measured: bool = True) -> datetime:
         times.append(judged_at + _STORE_TIME)  # it may have failed before anything interfered
     if intent.verdict not in (Verdict.RECOVERED, Verdict.NOT_RECOVERED):
         return max(times)
+    if shown.awaits_sampler:  # it follows a pod that is slow to stop, until the deadline
+        times.append(intent.recover_by + STORE_TIME)
     for check in check_types(kind_of_failure(intent)):
         due = check.stored_by(intent, judged_at, is_sampled=is_measured)
         if due and not check.is_stored(shown):

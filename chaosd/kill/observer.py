@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from chaosd.calls import CallFailed, Forbidden
 from chaosd.config.model import ETCD
 from chaosd.evidence.cascades import may_traffic_come
-from chaosd.evidence.completeness import may_witness_report
+from chaosd.evidence.completeness import may_outcome_change, may_witness_report
 from chaosd.evidence.placebo import end_placebo
 from chaosd.history.records import HistoryUnreadable
 from chaosd.kill.admission import as_configured, call_off_reason
@@ -28,6 +28,7 @@ from chaosd.kill.log_events import IntentEvent, Operation
 from chaosd.kill.probe_blame import ProbeFailure, new_probe_failures, probe_phase
 from chaosd.kill.rescue import Rescue
 from chaosd.kill.retention import are_all_surveyed, longest_retention, needs_of
+from chaosd.kill.sampling import note_lost_samples
 from chaosd.kill.steps import Steps
 from chaosd.kill.thawing import Thawing, is_settling
 from chaosd.kill.verdict import Decision, decide
@@ -116,6 +117,7 @@ class Observer:
             self._context.report.failed("check helper pods that have yet to start", error)
         next_due = self._follow_due(ledger)
         self._watch_probes(ledger)
+        note_lost_samples(self._context, ledger)
         self._publisher.publish_all(ledger)
         self._thawing.sweep()
         self._prune()
@@ -467,6 +469,7 @@ class Observer:
                 if probe_phase(outcome, now) is None or (outcome.closed_at or now) < long_ago
                 if not (has_traffic and may_traffic_come(outcome, now))
                 if not may_witness_report(outcome, now)
+                if not (outcome.shown.awaits_sampler and may_outcome_change(outcome, now))
             ]
             context.history.copy(
                 ledger,

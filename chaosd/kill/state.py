@@ -26,14 +26,25 @@ from chaosd.victims.etcd.drill.status import DrillStatus
 from chaosd.victims.etcd.health import ClusterHealth
 
 
+class NotWatching(Exception):
+    """The check of a kill has not started, so the kill would show nothing. The text says why."""
+
+
+class MeterBusy(NotWatching):
+    """Too many other kills are being measured."""
+
+
 class KillMeter(Protocol):
     """Measures what callers experience during a kill, and how the victim shuts down."""
 
     def begin(self, plan: MeasurementPlan, seconds: float) -> str | None:
-        """Start measuring before the kill. Returns after at most ``seconds``.
+        """Start measuring before the kill. Takes about ``seconds``, and can raise NotWatching.
 
         If the plan needs a good baseline and a try fails, it stops, and returns the error.
         """
+
+    def is_sampling(self, intent: Intent) -> bool:
+        """Whether this process may still store the result of the intent's check."""
 
     def is_watching(self, intent: Intent) -> bool:
         """Whether its front door is being checked, so that the kill must keep its locks."""

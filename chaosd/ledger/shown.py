@@ -10,6 +10,7 @@ from chaosd.ledger.callers import RealCallers
 from chaosd.ledger.changes import Change
 from chaosd.ledger.cut_shown import CutOff, CutPod
 from chaosd.ledger.proxied import Alternative, HitContainer, Proxied
+from chaosd.ledger.sampling import Sampling
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import OpenEnum
 
@@ -77,6 +78,8 @@ class CheckCause(OpenEnum):
     """The reason is in the Service: how it routes, or what became of it."""
     SIBLING_REFUSES = "siblingRefuses"
     """Nothing was sent, because another workload behind the Service doesn't accept the check."""
+    SIBLING_FAILS = "siblingFails"
+    """Tries failed before the kill, and ``why`` names another workload behind the Service."""
     NETWORK_POLICY = "networkPolicy"
     """Tries failed before the kill, and ``why`` names a NetworkPolicy that is in their way."""
     UNREACHABLE = "unreachable"
@@ -450,6 +453,15 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     """By ``namespace/Kind/name``. An earlier release stored only the weakness."""
     changes: dict[str, tuple[Change, ...]] = {}
     """What somebody else did to each workload while it was measured, by ``namespace/Kind/name``."""
+    sampling: Sampling | None = None
+    """Why a check is missing, if one is. None for a kill of an earlier release."""
+    check_settings: str | None = field(default=None, name="checkSettings")
+    """For a crash or freeze, a hash of the policy's keys and the annotations that set its check."""
+
+    @property
+    def awaits_sampler(self) -> bool:
+        """Whether its Service check has begun, and is neither stored nor known to be lost."""
+        return self.sampling is Sampling.STARTED and not self.has_service_check
 
     @property
     def has_service_check(self) -> bool:

@@ -33,6 +33,10 @@ class OutsideMeter:
         self.baseline_error = self._meter.begin(from_outside(plan, self._url), seconds)
         return self.baseline_error
 
+    def is_sampling(self, intent: Intent) -> bool:
+        """Whether the result of the check may still come."""
+        return self._meter.is_sampling(intent)
+
     def is_watching(self, intent: Intent) -> bool:
         """Whether the URL is still being checked."""
         return self._meter.is_watching(intent)

@@ -87,7 +87,9 @@ def test_a_held_recovery_asks_the_server_while_the_time_is_in_doubt() -> None:
     scene = Scene(fill=on.shop)
     process = scene.leader()
     assert process.attempt().result == "killed"
-    process.context.instruments.kill_meter = SimpleNamespace(is_watching=lambda _: True)
+    process.context.instruments.kill_meter = SimpleNamespace(
+        is_watching=lambda _: True, is_sampling=lambda _: True
+    )
     scene.run(20)
     assert only(scene).seen == CHECKING_BALANCER
 

@@ -58,6 +58,9 @@ class Network:
     def __init__(self, scene, seconds):
         self.scene, self.seconds, self.tried = scene, seconds, 0
 
+    def is_sampling(self, _intent):
+        return False
+
     def is_watching(self, _intent):
         return False
 

@@ -100,7 +100,7 @@ def test_a_recovery_is_reported_with_its_service_check() -> None:
     assert message.title == f"NOT SURVIVED  {EVICTION}"
     assert message.text.startswith("Callers failed for 20 s (198 of 240 connections).")
     ((message,), _) = tell(Situation(NOW + HOUR / 2, remembered(kill()), kills=True))
-    assert "or left no result." in message.text
+    assert "stored no result of a Service check." in message.text
     assert "\n\nTimeline: http://localhost:8081/kills/" in message.text
 
 

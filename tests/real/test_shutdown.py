@@ -38,7 +38,7 @@ def serve(place: Place, address: str, port: int) -> None:
 
 def shown_by(chaosd: Deployed) -> Shown | None:
     """What its only kill has shown, once that is known."""
-    return next((kill.shown for kill in chaosd.killed() if kill.shown != Shown()), None)
+    return next((kill.shown for kill in chaosd.killed() if kill.shown.has_service_check), None)
 
 
 def kill_a_hasty_pod(chaosd: Deployed, place: Place, listening: socket.socket) -> Shown:

@@ -59,6 +59,10 @@ class ScriptedMeter:
         else:
             self.results[plan.intent_id] = script.evict() if plan.shutdown else script.crash()
 
+    def is_sampling(self, intent: Intent) -> bool:
+        """Whether a result waits to be stored."""
+        return intent.id in self.results
+
     def is_watching(self, intent: Intent) -> bool:  # noqa: ARG002 - no service has a balancer
         """Whether a front door is being checked."""
         return False

@@ -11,9 +11,9 @@ from typing import ClassVar
 
 from msgspec.structs import replace
 
-from chaosd.actions import ACTIONS, facts_of
 from chaosd.evidence.codes import NOT_SERVED
 from chaosd.evidence.coverage import Blind, BlindSpot, Coverage
+from chaosd.evidence.missing_check import explain_missing_check
 from chaosd.evidence.steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry
@@ -83,12 +83,8 @@ class Check(ABC):
 
     @property
     def why_unmeasured(self) -> str:
-        """Why it has no result. A kill that got no check has stored no reason."""
-        if self.result.why:
-            return self.result.why
-        if self.kind.action not in ACTIONS:
-            return "chaosd doesn't measure a plug-in's action"
-        return "the Service check was off, or left no result"
+        """Why it has no result."""
+        return self.result.why or explain_missing_check(self.kind, self.shown).why
 
     @property
     def subject(self) -> str | None:
@@ -162,11 +158,7 @@ class Check(ABC):
             return CHECK_CPU
         if self.result.why:
             return REPEAT
-        if self.kind.action not in ACTIONS:
-            return "check your own monitoring for that time"
-        if facts_of(self.kind.action).stops_machine:
-            return "drain the node first (not pdb: bypass), with shutdownProbe on"
-        return "check that the policy's shutdownProbe is on, and repeat the test"
+        return explain_missing_check(self.kind, self.shown).step
 
     def first_aid(self, victim: str) -> str | None:
         """What to do at once about the ``namespace/name`` of a pod that failed, if anything."""

@@ -10,11 +10,13 @@ from chaosd.evidence.checks.base import Check, not_measured
 from chaosd.evidence.codes import STAYS_BROKEN
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage
 from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.missing_check import explain_missing_check
 from chaosd.evidence.steps import Step, StepText
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.cut import cut_entries, describe_requests
 from chaosd.evidence.timeline.rows import Entry
 from chaosd.ledger.cut_shown import CutOff, CutPod
+from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import CheckCause, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import several
@@ -23,7 +25,6 @@ _MIN_LATE_OUTAGE = 3.0
 """Seconds. Less can be a slow disk."""
 _NEAR = 2.0
 """Seconds by which the time of an outage can be wrong."""
-_UNWATCHED = "the pod was not watched, as when the shutdown probe is off or chaosd restarts"
 _RECONNECT = (
     "After an error, close the connection to {0} and open a new one, and never stop trying. Give"
     " each call a timeout, and keep the pause between two tries under 10 s. This pod may have to be"
@@ -169,7 +170,8 @@ class CutCheck(Check):
 
 def check_cut(shown: Shown, workload: str) -> ServiceCheck:
     """Judge whether the workload came back after a cut."""
-    check = shown.checks.get(workload, ServiceCheck(why=_UNWATCHED, cause=CheckCause.UNWATCHED))
+    unwatched = explain_missing_check(FailureKind.CUT, shown).why
+    check = shown.checks.get(workload, ServiceCheck(why=unwatched, cause=CheckCause.UNWATCHED))
     cut = shown.cut
     if cut is None:  # an older chaosd has stored the record again
         is_doubted = check.served is Served.YES

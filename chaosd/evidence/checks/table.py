@@ -51,6 +51,7 @@ def build_checks(
             checks=shown.checks,
             failover=shown.failover,
             moments=shown.moments,
+            sampling=shown.sampling,
             changes=shown.changes,
             witnesses=shown.witnesses,
             real_errors=shown.real_errors,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from chaosd.evidence.missing_check import explain_missing_check
 from chaosd.evidence.timeline.rows import Tone, Unmeasured
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Moments
@@ -53,7 +54,7 @@ class TimelineContext(Struct, frozen=True):
             return why or "no times were recorded"
         if self.is_measuring:
             return self.no_result
-        return "no samples were recorded, as when the shutdown probe is off or chaosd restarts"
+        return explain_missing_check(self.kill.kind, self.kill.shown).why
 
     def failure_tone(self, workload: str) -> Tone:
         """Return the tone for a workload's failed check.

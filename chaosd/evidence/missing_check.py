@@ -1,0 +1,58 @@
+"""Why a kill has no stored check of a workload, and what to do about that. Pure."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from chaosd.actions import ACTIONS, facts_of
+from chaosd.k8s.owner_keys import SHUTDOWN_PROBE
+from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.sampling import Sampling
+from chaosd.ledger.shown import Shown
+
+
+class MissingCheck(NamedTuple):
+    """The reason for a missing check, and the next step, as clauses."""
+
+    why: str
+    step: str
+
+
+_LEFT_OUT = MissingCheck(
+    f"a drain checks at most 20 workloads, and none that has turned off {SHUTDOWN_PROBE}",
+    "test this workload with an eviction",
+)
+_BY_SAMPLING: dict[Sampling | None, MissingCheck] = {
+    Sampling.STARTED: MissingCheck("chaosd hasn't finished measuring", "wait for the result"),
+    Sampling.LOST: MissingCheck(
+        "chaosd lost its measurements in a restart, a change of leader or an error",
+        "repeat the test, and read chaosd's log if this happens again",
+    ),
+    Sampling.OFF_IN_POLICY: MissingCheck(
+        "the policy has shutdownProbe: false", "remove that setting, and repeat the test"
+    ),
+    Sampling.OFF_BY_OWNER: MissingCheck(
+        f"its annotation {SHUTDOWN_PROBE} turns the check off",
+        "remove that annotation, and repeat the test",
+    ),
+    Sampling.NO_SUBJECT: _LEFT_OUT,
+}
+_PLUG_IN = MissingCheck(
+    "chaosd doesn't measure a plug-in's action", "check your own monitoring for that time"
+)
+_NO_RECORD = "chaosd stored no result of a Service check"
+
+
+def explain_missing_check(kind: FailureKind, shown: Shown) -> MissingCheck:
+    """Explain why ``shown`` lacks a workload's check. An earlier release stored no reason."""
+    if kind.action not in ACTIONS:
+        return _PLUG_IN
+    if shown.sampling and shown.checks:
+        return _LEFT_OUT
+    if missing := _BY_SAMPLING.get(shown.sampling):
+        return missing
+    if facts_of(kind.action).stops_machine:
+        return MissingCheck(
+            _NO_RECORD, "drain the node first (not pdb: bypass), with shutdownProbe on"
+        )
+    return MissingCheck(_NO_RECORD, "repeat the test")
