@@ -141,6 +141,8 @@ class Code(OpenEnum):
     KEEPS_DATA = "keepsData"
     HAS_WITNESS = "hasWitness"
     NOT_CONFIRMED = "notConfirmed"
+    # only in a command that runs outside chaosd's pod
+    NOT_CHECKED_HERE = "notCheckedHere"
     # the draw
     NO_CANDIDATE = "noCandidate"
 
@@ -200,3 +202,13 @@ class Reason(Struct, frozen=True, order=True):
 
 
 Reasons = tuple[Reason, ...]
+
+
+def not_checked_here(subject: str, error: str) -> Reason:
+    """The reason of a command that lacks the files or the network of chaosd's pod."""
+    return Reason(Code.NOT_CHECKED_HERE, f"{subject} was not checked from here ({error})")
+
+
+def is_only_unchecked(reasons: Reasons) -> bool:
+    """Whether the daemon may kill despite these reasons, because only a command has them."""
+    return {reason.code for reason in reasons} == {Code.NOT_CHECKED_HERE}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from itertools import chain
 
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import listed, several
@@ -22,7 +23,7 @@ _LEFT_OUT_BY = {
     Code.NODE_NOT_SELECTED: "the node",
     Code.MEMBER_NOT_SELECTED: "this member",
 }
-_NEVER_MEANT = {*_LEFT_OUT_BY, Code.NOT_OPTED_IN, Code.OWN_POD}
+_NEVER_MEANT = {*_LEFT_OUT_BY, Code.NOT_OPTED_IN, Code.OWN_POD, Code.ETCD_ROLE}
 """The policy was never meant to kill these, so whatever else is wrong with them is noise."""
 _PLURALS = {"is": "are", "isn't": "aren't", "has": "have", "hasn't": "haven't", "was": "were"}
 _PREDICATES = {
@@ -62,7 +63,6 @@ _PREDICATES = {
     Code.DO_NOT_DISRUPT: "is marked as not to be disrupted",
     Code.UNSCHEDULABLE: "is unschedulable",
     Code.CONTROL_PLANE: "is in the control plane",
-    Code.NO_STATIC_POD: "has no static pod",
 }
 """What follows a count of one. For more, only the first word changes, by ``_PLURALS``."""
 _NEXT_STEPS = {
@@ -76,7 +76,7 @@ _NEXT_STEPS = {
     Code.TOO_YOUNG: "wait, or lower select.minAge",
     Code.TOO_FEW_REPLICAS: "add replicas, or use a policy that needs fewer",
     Code.DEADLINE_TOO_SHORT: "raise the policy's deadline",
-    Code.STATUS_STALE: "try again after the rollout",
+    Code.STATUS_STALE: "try again when its status is up to date",
     Code.ROLLOUT: "try again after the rollout",
     Code.NOT_ALL_READY: "try again when all its pods are Ready",
     Code.TERMINATING: "try again when nothing is terminating",
@@ -98,6 +98,7 @@ _NEXT_STEPS = {
     Code.WITNESS_STALLED: "read the witness's log",
     Code.WITNESS_UNSAFE: "check its replicas, and try again",
     Code.READ_BACK_PENDING: "try again in a minute",
+    Code.ETCD_UNHEALTHY: "check that member and its node, and try again when all are healthy",
 }
 _ASK_EXPLAIN = "run `chaosd explain` to see every reason"
 
@@ -109,19 +110,20 @@ class Exclusions:
         self.by_code = Counter[str]()
         """A candidate with two reasons counts under both, and one with none as ``eligible``."""
         self._by_cause = Counter[Code]()
-        self._last: Reasons = ()
+        self._of_first: list[Reasons] = []
 
     def note(self, reasons: Reasons) -> None:
         """Count one candidate, given all reasons against it."""
         self.by_code.update({str(reason.code) for reason in reasons} or {"eligible"})
         if reasons:
-            self._last = reasons
+            if len(self._of_first) < _MAX_REASONS:
+                self._of_first.append(reasons)
             self._by_cause[min(reasons, key=_selection_first).code] += 1
 
-    def of_named(self, workload: str) -> Reasons:
-        """The reasons of an attempt that was for this workload alone."""
-        own = sorted(dict.fromkeys(self._last), key=_selection_first)
-        words = f"{workload} was {'skipped' if own else 'not found'}"
+    def of_named(self, *workloads: str) -> Reasons:
+        """The reasons of an attempt that was for these few workloads alone."""
+        own = sorted(dict.fromkeys(chain(*self._of_first)), key=_selection_first)
+        words = f"{_with_verb(workloads)} {'skipped' if own else 'not found'}"
         return (self._with_codes(words), *own[:_MAX_REASONS])
 
     def summarize(self, min_replicas: int | None) -> Reason:
@@ -152,6 +154,10 @@ def _is_never_meant(reason: Reason) -> bool:
     return reason.code in _NEVER_MEANT
 
 
+def _with_verb(workloads: Sequence[str]) -> str:
+    return f"{listed(workloads)} {'was' if len(workloads) == 1 else 'were'}"
+
+
 def _counted(count: int, predicate: str) -> str:
     verb, _, rest = predicate.partition(" ")
     return f"{count:,} {verb if count == 1 else _PLURALS.get(verb, verb)} {rest}"
@@ -165,7 +171,7 @@ def main_pod_reason(by_pod: Iterable[Reasons]) -> Reasons:
 
 def drawn_reasons(workloads: Sequence[str], rejections: Iterable[Reason]) -> Reasons:
     """The reasons of an attempt that drew these workloads, and could kill in none."""
-    words = f"{listed(workloads)} {'was' if len(workloads) == 1 else 'were'} skipped"
+    words = f"{_with_verb(workloads)} skipped"
     own = sorted(dict.fromkeys(rejections), key=_is_never_meant)
     return (Reason(Code.NO_CANDIDATE, words), *own[:_MAX_REASONS])
 

@@ -13,7 +13,7 @@ from chaosd.api_client import resources
 from chaosd.api_client.api import Api
 from chaosd.api_client.cluster import Json
 from chaosd.calls import NotFound
-from chaosd.k8s.meta import Record, without_null
+from chaosd.k8s.meta import Object, Record, without_null
 
 T = TypeVar("T")
 _NAME_LABEL = "app.kubernetes.io/name"
@@ -133,6 +133,12 @@ def find_config_map_alone(manifests: Sequence[Json]) -> Installed | None:
     where = f"ConfigMap {_read_field(matches[0], 'metadata', 'name') or 'without a name'}"
     data = _decode(matches[0], _ConfigMap, where).data or {}
     return Installed(where, data[_FILE], {})
+
+
+def read_deployment_name(api: Api, namespace: str) -> str | None:
+    """Read the name of chaosd's Deployment; None if there is none. Raises CallFailed."""
+    pages = api.pages(resources.DEPLOYMENTS, namespace, Object, labels=f"{_NAME_LABEL}=chaosd")
+    return next((deployment.name for page in pages for deployment in page), None)
 
 
 def _require_one(deployments: Sequence[Json], place: str) -> Json:

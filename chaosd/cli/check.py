@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
@@ -35,6 +35,7 @@ from chaosd.outputs.pages.outlook import list_warnings, outlook
 from chaosd.probes.hypothesis import translate
 from chaosd.schedule.windows import opening
 from chaosd.text import local, several
+from chaosd.victims.etcd.health import ClusterHealth
 from chaosd.victims.helper import describe_helper_readiness
 from chaosd.victims.rights import find_missing_permissions
 from chaosd.victims.witness.roll import Roll, call_roll
@@ -75,7 +76,7 @@ def check(session: Session, bare: BareFile = None, cluster: Cluster = False) -> 
     count = several(len(configuration.policies), "policy", "policies")
     summary = f"{session.source} is valid: {count}, {live} live{halted}"
     if uses_cluster:
-        connection = session.connection.for_one_question()
+        connection = session.connection.for_command()
         _check_cluster(session, configuration, connection, summary)
     else:
         limits = limit_warnings(configuration, datetime.now(UTC))
@@ -147,18 +148,29 @@ def _check_cluster(
     )
     if not session.json:
         print_page("etcd.txt", at, "UTC", {"etcd": etcd})
+    if _has_unchecked(etcd, roll):
+        session.point_to_pod("check", "--cluster")
     if lacks_required:
         raise Failed("can't tell what it would do without these permissions")
+
+
+def _has_unchecked(etcd: Iterable[ClusterHealth], roll: Roll) -> bool:
+    has_unasked_witness = any(problem and problem.is_out_of_reach for problem in roll.values())
+    return has_unasked_witness or any(health.has_unchecked for health in etcd)
 
 
 def _describe_witnesses(roll: Roll, total: int) -> Iterator[str]:
     if not roll:
         return
-    problems = [unreadable.why for unreadable in roll.values() if unreadable]
+    problems = [unreadable for unreadable in roll.values() if unreadable]
     unasked = f" {total - len(roll):,} more were not asked." if total > len(roll) else ""
     count = several(len(roll), "witness", "witnesses")
     yield f"{len(roll) - len(problems):,} of {count} answered.{unasked}"
-    yield from (f"WARNING: {why}. The workload is spared until it is fixed." for why in problems)
+    for problem in problems:
+        if problem.is_out_of_reach:
+            yield f"NOTE: {problem.why}."
+        else:
+            yield f"WARNING: {problem.why}. The workload is spared until it is fixed."
 
 
 @command

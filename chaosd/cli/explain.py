@@ -44,7 +44,7 @@ def explain(
         problem = "explain shows one workload or all, and --namespace is where chaosd runs"
         raise OtherCommandMeant(problem, {"namespace": ""})
     configuration = session.configuration
-    connection = session.connection.for_one_question()
+    connection = session.connection.for_command()
     status, ledger = read_status(session)
     forbidden = _find_forbidden_namespaces(connection, configuration)
     try:
@@ -57,6 +57,8 @@ def explain(
     session.print_report(
         explanation, "explain.txt", status.now, explanation=explanation, etcd=explanation.etcd
     )
+    if explanation.has_unchecked:
+        session.point_to_pod("explain", target)
     shown = {health.cluster for health in explanation.etcd}
     if any(cluster.snapshot_check for cluster in configuration.etcd if cluster.name in shown):
         note("only the daemon knows whether etcd's last snapshot check passed: see its metrics")

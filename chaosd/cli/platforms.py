@@ -8,15 +8,18 @@ from contextlib import suppress
 from msgspec import Struct
 
 from chaosd.api_client.api import Api
-from chaosd.api_client.resources import NODES
+from chaosd.api_client.resources import NODES, PODS
 from chaosd.calls import CallFailed
+from chaosd.k8s.meta import Object
 from chaosd.k8s.nodes import Node
+from chaosd.victims.eligibility import SYSTEM_NAMESPACE
 from chaosd.victims.platforms import (
     PLATFORMS,
     SPECIAL_NODES,
     Feature,
     Platform,
     platform_of,
+    platform_of_api_server,
     platform_of_version,
 )
 
@@ -34,7 +37,7 @@ class Recognition(Struct, frozen=True):
 
 
 def recognize_platform(api: Api) -> Recognition:
-    """Read a few nodes of each kind, and the API server's version if they don't tell."""
+    """Read a few nodes of each kind, and the API server's version and pod if they don't tell."""
     seen: list[Platform | None] = []
     problem = None
     try:
@@ -44,9 +47,14 @@ def recognize_platform(api: Api) -> Recognition:
     main = next((row for row in seen if row and row not in SPECIAL_NODES.values()), None)
     if main is None:
         with suppress(CallFailed):
-            main = platform_of_version(api.version())
+            main = platform_of_version(api.version()) or _recognize_api_server(api)
     rows = tuple(row for row in PLATFORMS if row in (main, *seen))
     return Recognition(main.name if main else None, rows, problem)
+
+
+def _recognize_api_server(api: Api) -> Platform | None:
+    pages = api.pages(PODS, SYSTEM_NAMESPACE, Object, labels="component=kube-apiserver", limit=1)
+    return next((platform_of_api_server(pod.annotations) for page in pages for pod in page), None)
 
 
 def _read_some_nodes(api: Api) -> Iterator[Node]:

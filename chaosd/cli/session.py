@@ -10,6 +10,7 @@ import getpass
 import inspect
 import io
 import os
+import shlex
 import socket
 import sys
 import time
@@ -22,7 +23,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.api_client.cluster import ClusterClient
-from chaosd.api_client.installation import NotInstalled, read_installed
+from chaosd.api_client.installation import NotInstalled, read_deployment_name, read_installed
 from chaosd.calls import CallFailed, Forbidden, Invalid, NotFound
 from chaosd.cli.options import (
     FILE_VARIABLE,
@@ -275,6 +276,21 @@ class Session:
         if text not in self._noted:
             self._noted.add(text)
             note(text)
+
+    def point_to_pod(self, *arguments: str) -> None:
+        """Print the command that checks, in chaosd's pod, what could not be checked from here."""
+        namespace = self.access.namespace
+        name = None
+        with suppress(CallFailed):
+            name = read_deployment_name(self.access.api, namespace)
+        options = {"--kubeconfig": self._kubeconfig, "--context": self._context, "-n": namespace}
+        flags = (word for flag, value in options.items() if value for word in (flag, value))
+        in_pod = ("kubectl", *flags, "exec", f"deployment/{name or 'chaosd'}", "--", "chaosd")
+        first = "install this configuration, and " if self.file else ""
+        note(
+            f"Some checks need the files or the network of chaosd's pod. For those, {first}run:\n"
+            + shlex.join((*in_pod, *filter(None, arguments)))
+        )
 
     def print_document(self, document: object) -> None:
         """Print JSON, or the same as YAML with ``--output yaml``."""

@@ -48,7 +48,7 @@ from chaosd.kill.witness_check import WitnessCheck
 from chaosd.ledger.ledger import Ledger
 from chaosd.measure.own_pod import read_why_blind
 from chaosd.measure.service.containers import ServingPod
-from chaosd.reasons import Code, Reason, Reasons
+from chaosd.reasons import Code, Reason, Reasons, is_only_unchecked
 from chaosd.victims.control_plane.instances import component_of
 from chaosd.victims.dependencies import parse_dependencies
 from chaosd.victims.eligibility import SYSTEM_NAMESPACE
@@ -112,6 +112,11 @@ class WorkloadExplained(Struct, frozen=True, rename="camel"):
     def free(self) -> bool:
         """Whether the checks that were run allow a kill in this workload."""
         return bool(self.victims) or not (self.looked or self.reasons)
+
+    @property
+    def is_undecided(self) -> bool:
+        """Whether it passed all checks but those that only chaosd's pod can run."""
+        return is_only_unchecked(self.reasons)
 
     @property
     def worth_a_line(self) -> bool:
@@ -306,7 +311,8 @@ class Explainer:
             explained[candidate.key] = WorkloadExplained(candidate.key, reasons)
             if only or (not reasons and eligible < self.deep):
                 explained[candidate.key] = self._explain_pods(policy, candidate, reasons, only)
-            is_ruled_out = candidate.reasons or explained[candidate.key].reasons != reasons
+            of_pods = _without(explained[candidate.key].reasons, reasons)
+            is_ruled_out = candidate.reasons or (of_pods and not is_only_unchecked(of_pods))
             if policy.target is TargetKind.POD and not is_ruled_out:
                 self._killable.setdefault(candidate.key, (policy, candidate))
             eligible += not explained[candidate.key].reasons
@@ -447,6 +453,8 @@ def _summarize_pod_reasons(pods: Sequence[PodExplained]) -> Reasons:
 
     If a detail differs between pods, it is given for one of them, with a count of the others.
     """
+    # If the daemon may kill one of them, the reasons against the others decide nothing.
+    pods = [pod for pod in pods if is_only_unchecked(pod.reasons)] or pods
     by_code: dict[Code, dict[str, list[str]]] = {}
     for pod in pods:
         for reason in pod.reasons:
@@ -489,6 +497,12 @@ class Explanation(Struct, frozen=True, rename="camel"):
     etcd: Sequence[ClusterHealth] = ()
     part_of: Sequence[str] = ()
     summary: Outlook | None = None
+
+    @property
+    def has_unchecked(self) -> bool:
+        """Whether a part of it can only be checked from chaosd's pod."""
+        in_policies = any(Code.NOT_CHECKED_HERE in policy.counts for policy in self.policies)
+        return in_policies or any(health.has_unchecked for health in self.etcd)
 
 
 def _dependencies(policy: Policy, workload: Candidate) -> tuple[str, ...]:
@@ -627,7 +641,7 @@ def clusters_of(
     """List the declared etcd clusters that have a member in this pod, workload or node."""
     reads = ClusterClient(connection.api)
     pods = list[Pod]()
-    if not configuration.etcd or key.kind == ETCD:
+    if not configuration.etcd or key.kind in (ETCD, CONTROL_PLANE):
         return ()
     if key.kind == NODE and not key.namespace:
         pods += pods_on(reads, key.name)

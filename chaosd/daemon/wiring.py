@@ -57,7 +57,13 @@ class Connection(Access):
     """The clients, stores and targets for one cluster."""
 
     def __init__(
-        self, access: Access, etcd: EtcdClusters, outside: ExternalClients, backups: BackupGate
+        self,
+        access: Access,
+        etcd: EtcdClusters,
+        outside: ExternalClients,
+        backups: BackupGate,
+        *,
+        is_remote: bool = False,
     ) -> None:
         api = access.api
         namespace = access.namespace
@@ -74,13 +80,15 @@ class Connection(Access):
             PodTarget(reads, own_pod),
             NodeTarget(reads, own_pod, outside.cloud),
             EtcdTarget(reads, etcd),
-            ControlPlaneTarget(reads),
+            ControlPlaneTarget(reads, etcd),
         )
         self.targets: Mapping[TargetKind, Target]
         self.targets = Targets({target.kind: target for target in kinds}, reads, own_pod)
         self.guard: Guard = BackupGuard(EtcdGuard(reads, etcd), backups)
-        hint = "" if self.in_cluster else _OUTSIDE_HINT
-        self.witnesses = WitnessReader(reads, api.clock, outside.witnesses, hint)
+        hint = "" if self.in_cluster or is_remote else _OUTSIDE_HINT
+        self.witnesses = WitnessReader(
+            reads, api.clock, outside.witnesses, hint, is_remote=is_remote
+        )
 
     def for_one_question(self, seconds: float = math.inf) -> Connection:
         """Return a connection that reads each object once, and gives up after real ``seconds``."""
@@ -88,6 +96,20 @@ class Connection(Access):
         etcd = self.etcd.for_one_question(ClusterClient(api))
         access = Access(api, self.server, self.namespace, self.pod)
         return Connection(access, etcd, self._outside, self.backups)
+
+    def for_command(self) -> Connection:
+        """Like `for_one_question`, for a command that predicts what the daemon would do.
+
+        Outside a pod, it lacks the daemon's files and network. What it can't reach is then reported
+        as not checked, and not as broken.
+        """
+        if self.in_cluster:
+            return self.for_one_question()
+        api = self.api.for_one_question()
+        etcd = self.etcd.for_one_question(ClusterClient(api), is_remote=True)
+        backups = BackupGate(DrillRecord(api, self.namespace), is_remote=True)
+        access = Access(api, self.server, self.namespace, self.pod)
+        return Connection(access, etcd, self._outside, backups, is_remote=True)
 
     def needs(self, configuration: Configuration) -> list[Right]:
         """List the permissions that a configuration needs in this cluster."""

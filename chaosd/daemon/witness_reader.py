@@ -67,15 +67,25 @@ class _Known:
 
 
 class WitnessReader:
-    """The ``WitnessSource`` of a cluster. Thread-safe. ``hint`` is added to a failed connect."""
+    """The ``WitnessSource`` of a cluster. Thread-safe.
+
+    ``hint`` is added to a failed connect. ``is_remote`` marks a command outside chaosd's pod.
+    """
 
     def __init__(
-        self, reads: ClusterClient, clock: ServerClock, network: WitnessNetwork, hint: str = ""
+        self,
+        reads: ClusterClient,
+        clock: ServerClock,
+        network: WitnessNetwork,
+        hint: str = "",
+        *,
+        is_remote: bool = False,
     ) -> None:
         self._reads = reads
         self._clock = clock
         self._network = network
         self._hint = hint
+        self._is_remote = is_remote
         self._lock = Lock()
         self._known: dict[str, _Known] = {}
 
@@ -176,6 +186,6 @@ class WitnessReader:
                 at, WitnessFault.GARBLED, f"its answer has over {MAX_PAGE_BYTES >> 10} KiB"
             )
         if isinstance(error, NotSent):
-            return NoAnswer(at, WitnessFault.SILENT, f"{error}{self._hint}")
+            return NoAnswer(at, WitnessFault.SILENT, f"{error}{self._hint}", self._is_remote)
         # This error may quote what came instead of HTTP.
         return NoAnswer(at, WitnessFault.SILENT, f"no complete HTTP answer within {TIMEOUT:g} s")

@@ -245,6 +245,8 @@ class Attempt:
         if self._slot.workload != EVERY_WORKLOAD:
             return exclusions.of_named(self._slot.workload)
         policy = self._policy
+        if policy.target is TargetKind.CONTROL_PLANE:  # a count would not say which node failed
+            return exclusions.of_named(*dict.fromkeys(policy.components))
         min_replicas = policy.select.min_replicas if policy.target is TargetKind.POD else None
         return (exclusions.summarize(min_replicas), *self._denials)
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from chaosd.calls import CallFailed
+from chaosd.calls import CallFailed, NotSent
 from chaosd.config.backup import EtcdBackup
 from chaosd.config.model import Prometheus, TlsFiles
 from chaosd.http import Client, Deadline, describe_os_error, printable_line, url_origin
@@ -55,7 +55,7 @@ def _read_modification_time(path: Path) -> float:
                 raise CallFailed(f"there is no backup in the folder {path}")
             return newest
     except (OSError, ValueError) as error:
-        raise CallFailed(f"can't read {path}: {printable_line(describe_os_error(error))}") from None
+        raise NotSent(f"can't read {path}: {printable_line(describe_os_error(error))}") from None
     if not stat.S_ISREG(info.st_mode) or not info.st_size:
         raise CallFailed(f"{path} is empty, or is not a regular file")
     return info.st_mtime

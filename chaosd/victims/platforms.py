@@ -143,6 +143,7 @@ TALOS = _row(
     _needs(Feature.ETCD, "declare its `endpoints`, on Talos 1.14 with the HTTP port 2383"),
 )
 KIND = _row("kind", _CONTAINER, _NOT_EC2, _needs(Feature.ETCD, "three control plane nodes"))
+KUBEADM = _row("kubeadm", _needs(Feature.ETCD, "three control plane nodes"))
 WINDOWS = _row("Windows nodes", *_no_helpers("the helper runs on Linux only"), _NO_ETCD)
 VIRTUAL = _row(
     "Virtual nodes", *_no_helpers("a virtual-kubelet node isn't a machine"), _NOT_EC2, _NO_ETCD
@@ -154,7 +155,7 @@ _TEST_CLUSTER = _row(
     usual=Support.TESTED,
 )
 PLATFORMS = (
-    *(EKS, FARGATE, GKE, AUTOPILOT, AKS, OPENSHIFT, K3S, K3D, RKE2, TALOS, KIND),
+    *(EKS, FARGATE, GKE, AUTOPILOT, AKS, OPENSHIFT, K3S, K3D, RKE2, TALOS, KIND, KUBEADM),
     *(WINDOWS, VIRTUAL, _TEST_CLUSTER),
 )
 
@@ -174,12 +175,18 @@ _LABEL_KEYS = {
     "cloud.google.com/gke-nodepool": GKE,
 }
 _VARIANTS_BY_NAME = ((GKE, "gk3-", AUTOPILOT), (K3S, "k3d-", K3D))
+_KUBEADM_ANNOTATION = "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint"
 _VIRTUAL_TAINT = "virtual-kubelet.io/provider"
 
 
 def platform_of_version(version: str) -> Platform | None:
     """The platform that marks a kubelet's or an API server's version; None for most."""
     return next((platform for mark, platform in _VERSION_MARKS.items() if mark in version), None)
+
+
+def platform_of_api_server(annotations: Mapping[str, str]) -> Platform | None:
+    """The platform that marks an API server's pod. From 1.34 on, kubeadm marks no node."""
+    return KUBEADM if _KUBEADM_ANNOTATION in annotations else None
 
 
 def special_platform(labels: Mapping[str, str]) -> Platform | None:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from chaosd.sandbox.static_pods import control_plane_node
 from tests.cli.shop import WEB, Shop
 from tests.support import scenarios
 from tests.support.platforms import turn_into
@@ -37,6 +38,17 @@ def test_a_variant_needs_both_its_name_and_its_platform(shop: Shop, node, signs,
     scenarios.node(shop.cluster, node)
     turn_into(shop.cluster, signs, node)
     assert platform_of(shop)["name"] == name
+
+
+def test_kubeadm_is_known_by_its_api_server_unless_the_nodes_say_more(shop: Shop) -> None:
+    control_plane_node(shop.cluster, "cp")
+    assert platform_of(shop)["name"] is None
+    with shop.cluster.edit("pods", "kube-system", "kube-apiserver-cp") as pod:
+        key = "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint"
+        pod["metadata"]["annotations"][key] = "192.0.2.1:6443"
+    assert platform_of(shop)["name"] == "kubeadm"
+    turn_into(shop.cluster, "kind")
+    assert [row["name"] for row in platform_of(shop)["rows"]] == ["kind"]
 
 
 def test_rare_nodes_are_found_without_reading_all(shop: Shop) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 
-from chaosd.config.model import COMPONENTS
+from chaosd.config.model import COMPONENTS, NO_NODE, EtcdCluster
 from chaosd.duration import render
 from chaosd.k8s.leases import Lease
 from chaosd.k8s.nodes import Node
@@ -13,12 +13,14 @@ from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped, listed
 from chaosd.victims.control_plane.instances import ETCD, ControlPlane, Instance
 from chaosd.victims.eligibility import SYSTEM_NAMESPACE, describe_mismatch, etcd_signs
+from chaosd.victims.etcd.health import ClusterHealth
 from chaosd.victims.node.eligibility import is_in_service
 from chaosd.victims.opt_in import eviction_opt_outs, label_state, vetoes
 from chaosd.victims.target import Scope
 
 MAX_SILENCE = timedelta(seconds=15)
 """How old a node's heartbeat may be. A kubelet renews its Lease every 10 seconds."""
+_ETCD_FAULTS = (Code.ETCD_UNHEALTHY, Code.ETCD_NO_LEADER, Code.ETCD_DISAGREES, Code.ETCD_ALARM)
 
 
 def absence_reasons(plane: ControlPlane, component: str) -> Reasons:
@@ -68,6 +70,23 @@ def health_reasons(
         versions = sorted({clipped(instance.version) for instance in plane.of(component)})
         if len(versions) > 1:
             yield Reason(Code.ROLLOUT, f"{component} runs mixed versions: {listed(versions)}")
+
+
+def may_be_stacked(cluster: EtcdCluster) -> bool:
+    """Whether a declared etcd cluster may be part of the control plane, beside its API servers."""
+    return cluster.pods.namespace == SYSTEM_NAMESPACE if cluster.pods else cluster.nodes != NO_NODE
+
+
+def stacked_etcd_reasons(
+    plane: ControlPlane, clusters: Sequence[ClusterHealth]
+) -> Iterator[Reason]:
+    """The faults of those etcd clusters that have a member on a control plane node.
+
+    The pod of a member that hangs stays Ready if its kubelet reports through that member.
+    """
+    for health in clusters:
+        if any(member.node in plane.nodes for member in health.members):
+            yield from (reason for reason in health.against if reason.code in _ETCD_FAULTS)
 
 
 def _node_reasons(node: Node, heartbeat: Lease | None, now: datetime) -> Iterator[Reason]:

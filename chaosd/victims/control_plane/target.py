@@ -16,8 +16,10 @@ from chaosd.victims.control_plane.eligibility import (
     absence_reasons,
     health_reasons,
     instance_reasons,
+    may_be_stacked,
     opt_in_reasons,
     redundancy_reasons,
+    stacked_etcd_reasons,
 )
 from chaosd.victims.control_plane.instances import (
     ELECTED,
@@ -28,6 +30,7 @@ from chaosd.victims.control_plane.instances import (
 )
 from chaosd.victims.control_plane.recovery import judge_recovery
 from chaosd.victims.eligibility import SYSTEM_NAMESPACE
+from chaosd.victims.etcd.clusters import EtcdClusters
 from chaosd.victims.helper_reach import room_reasons
 from chaosd.victims.opt_in import opt_in_state, vetoes
 from chaosd.victims.pod.leaders import find_by_named_lease
@@ -53,11 +56,12 @@ class ControlPlaneTarget(Target):
 
     kind = TargetKind.CONTROL_PLANE
 
-    def __init__(self, reads: ClusterClient) -> None:
+    def __init__(self, reads: ClusterClient, etcd: EtcdClusters) -> None:
         self._reads = reads
+        self._etcd = etcd
 
     def candidates(self, scope: Scope, only: WorkloadKey | None) -> Iterable[Candidate]:
-        reading = _Reading(self._reads, scope)
+        reading = _Reading(self._reads, self._etcd, scope)
         for component in dict.fromkeys(scope.policy.components) if only is None else (only.name,):
             key = WorkloadKey("", CONTROL_PLANE, component)
             if only in (None, key):
@@ -70,7 +74,7 @@ class ControlPlaneTarget(Target):
 
     def victims(self, scope: Scope, candidate: Candidate) -> Sequence[Candidate]:
         """One candidate for each instance."""
-        reading = _Reading(self._reads, scope)
+        reading = _Reading(self._reads, self._etcd, scope)
         key = candidate.workload
         return [
             Candidate(str(instance.pod), key, reading.reasons(instance))
@@ -78,7 +82,7 @@ class ControlPlaneTarget(Target):
         ] or [Candidate(str(key), key, reading.component_reasons(key.name))]
 
     def examine(self, scope: Scope, candidate: Candidate) -> Examined:
-        reading = _Reading(self._reads, scope)
+        reading = _Reading(self._reads, self._etcd, scope)
         examined = reading.examine(candidate.workload, candidate.key)
         if examined.victim is None:
             return examined
@@ -91,7 +95,7 @@ class ControlPlaneTarget(Target):
         """Check everything again, and that it is still the same process."""
         victim = step.victim
         key = WorkloadKey.parse(intent.workload)
-        examined = _Reading(self._reads, scope).examine(key, victim.path)
+        examined = _Reading(self._reads, self._etcd, scope).examine(key, victim.path)
         current = examined.victim
         if current is None:
             return examined
@@ -116,8 +120,9 @@ class ControlPlaneTarget(Target):
 class _Reading:
     """The control plane at one moment. Each part is read when a decision first needs it."""
 
-    def __init__(self, reads: ClusterClient, scope: Scope) -> None:
+    def __init__(self, reads: ClusterClient, etcd: EtcdClusters, scope: Scope) -> None:
         self._reads = reads
+        self._etcd = etcd
         self._scope = scope
         self._known_roles: dict[str, Roles] = {}
         self.plane = read_control_plane(reads)
@@ -127,7 +132,16 @@ class _Reading:
         """The reasons against every component."""
         scope = self._scope
         heartbeats = read_heartbeats(self._reads, self.plane.nodes)
-        reasons = tuple(health_reasons(self.plane, heartbeats, scope))
+        clusters = [
+            self._etcd.read_health(cluster, scope.now)
+            for cluster in scope.configuration.etcd
+            if may_be_stacked(cluster)
+        ]
+        # etcd comes first: a member that hangs also silences its node's API server and kubelet.
+        reasons = (
+            *stacked_etcd_reasons(self.plane, clusters),
+            *health_reasons(self.plane, heartbeats, scope),
+        )
         if namespace := self._reads.namespace(SYSTEM_NAMESPACE):
             subject = f"namespace {SYSTEM_NAMESPACE}"
             reasons += vetoes(scope.configuration.opt_in, subject, opt_in_state(namespace, scope))

@@ -6,7 +6,7 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
-from chaosd.calls import CallFailed
+from chaosd.calls import CallFailed, NotSent
 from chaosd.config.backup import RestoreDrill
 from chaosd.config.model import ETCD, Configuration, EtcdCluster
 from chaosd.http import Client
@@ -29,10 +29,12 @@ from chaosd.victims.target import Guard, Guarded, Impact, Recovery
 class BackupGate:
     """What this process knows about the backups of declared clusters. Threads may share it.
 
-    Results are kept by the entire declaration: after a change they say nothing.
+    Results are kept by the entire declaration: after a change they say nothing. ``is_remote``
+    marks a command that runs outside chaosd's pod.
     """
 
-    def __init__(self, drill: DrillRecord | None = None) -> None:
+    def __init__(self, drill: DrillRecord | None = None, *, is_remote: bool = False) -> None:
+        self._is_remote = is_remote
         self._client = Client()
         self._drill = drill
         self.readings: dict[EtcdCluster, BackupReading] = {}
@@ -48,7 +50,8 @@ class BackupGate:
         try:
             reading = BackupReading(now, read_backup_age(self._client, cluster.backup, now))
         except CallFailed as error:
-            reading = BackupReading(now, error=str(error))
+            is_out_of_reach = self._is_remote and isinstance(error, NotSent)
+            reading = BackupReading(now, error=str(error), is_out_of_reach=is_out_of_reach)
         self.readings[cluster] = reading
 
     def read_drill(self, now: datetime) -> DrillReading | None:

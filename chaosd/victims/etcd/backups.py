@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from chaosd.config.model import EtcdCluster
 from chaosd.duration import render
-from chaosd.reasons import Code, Reason, Reasons
+from chaosd.reasons import Code, Reason, Reasons, not_checked_here
 
 MAX_READING_AGE = timedelta(minutes=5)
 """An older reading says nothing: the backup may have been lost since."""
@@ -23,6 +23,8 @@ class BackupReading(Struct, frozen=True):
     at: datetime
     age: timedelta | None = None
     error: str = ""
+    is_out_of_reach: bool = False
+    """Whether the error may only be that of a command outside chaosd's pod."""
 
     def as_of(self, now: datetime) -> BackupReading:
         """What this reading says at a later time."""
@@ -68,6 +70,8 @@ def backup_reasons(cluster: EtcdCluster, reading: BackupReading | None) -> Reaso
     """Why the newest backup isn't good enough. An unknown age counts as too old."""
     if cluster.backup is None:
         return ()
+    if reading and reading.is_out_of_reach:
+        return (not_checked_here(f"the backup of etcd {cluster.name}", reading.error),)
     if reading is None or reading.age is None:
         why = reading.error if reading else "it has not been read yet"
         detail = f"the age of its newest backup is unknown: {why}"

@@ -17,7 +17,7 @@ from chaosd.config.model import ETCD, NO_NODE, Configuration, EtcdCluster, EtcdP
 from chaosd.k8s.nodes import Node
 from chaosd.k8s.pods import Pod
 from chaosd.ledger.ledger import Intent
-from chaosd.reasons import Code, Reason
+from chaosd.reasons import Code, Reason, not_checked_here
 from chaosd.victims.etcd.gateway import HttpGateway
 from chaosd.victims.etcd.health import ClusterHealth, Member, MemberReply, Place, read_health
 from chaosd.victims.etcd.placement import address_of, node_of
@@ -31,6 +31,7 @@ attempt would wait for the timeout."""
 ETCD_CHECK_INTERVAL = timedelta(seconds=15)
 _CHECK_INTERVAL_WHILE_LOCKED = timedelta(seconds=1)
 """How often a cluster is checked while an intent holds its lock."""
+_UNREAD = (Code.ETCD_UNREADABLE, Code.NOT_CHECKED_HERE)
 _NODES_ADVICE = "name the members' nodes under nodes, or write nodes: none if they run on no node"
 
 
@@ -39,7 +40,7 @@ class EtcdClusters:
 
     ``ask_all`` is a ``map`` that may run in parallel, so that several silent members cost only one
     timeout. With ``once``, each cluster is read only once, which is enough for one command or API
-    request.
+    request. ``is_remote`` marks a command that runs outside chaosd's pod.
     """
 
     def __init__(
@@ -49,19 +50,21 @@ class EtcdClusters:
         ask_all: Callable[..., Iterable[Any]] = map,
         *,
         once: bool = False,
+        is_remote: bool = False,
     ) -> None:
         self._ask_all = ask_all
         self._reads = reads
         self._once = once
+        self._is_remote = is_remote
         self.gateway = gateway
         self.declared: dict[str, EtcdCluster] = {}
         """The clusters by name, for calls that have no configuration."""
         self.seen: dict[str, ClusterHealth] = {}
         """The latest health of each, by name."""
 
-    def for_one_question(self, reads: ClusterClient) -> EtcdClusters:
+    def for_one_question(self, reads: ClusterClient, *, is_remote: bool = False) -> EtcdClusters:
         """A copy that reads each cluster only once."""
-        copy = EtcdClusters(reads, self.gateway, self._ask_all, once=True)
+        copy = EtcdClusters(reads, self.gateway, self._ask_all, once=True, is_remote=is_remote)
         copy.declared = self.declared
         return copy
 
@@ -97,7 +100,7 @@ class EtcdClusters:
             self._once or (not previous.known and abs(now - previous.at) < _RETRY_SILENT_AFTER)
         ):
             return previous
-        answers: Sequence[MemberReply | str]
+        answers: Sequence[MemberReply | CallFailed]
         all_nodes: list[Node] = []
         try:
             if nodes and cluster.endpoints and not cluster.nodes:
@@ -106,8 +109,12 @@ class EtcdClusters:
             answers = list(self._ask_all(partial(self._ask, cluster), places))
         except CallFailed as error:
             places = [Place()]
-            answers = [f"its members can't be found: {error}"]
-        health = read_health(cluster.name, now, list(zip(places, answers, strict=True)))
+            answers = [CallFailed(f"its members can't be found: {error}")]
+        replies = map(_reply_or_error, answers)
+        health = read_health(cluster.name, now, list(zip(places, replies, strict=True)))
+        if self._is_remote and all(isinstance(answer, NotSent) for answer in answers):
+            unchecked = not_checked_here(f"etcd {cluster.name}", str(answers[0]))
+            health = replace(health, against=(unchecked,))
         if all_nodes:
             members = tuple(
                 member if member.pod else replace(member, node=node_of(member, all_nodes))
@@ -119,16 +126,14 @@ class EtcdClusters:
         self.seen[cluster.name] = health
         return health
 
-    def _ask(self, cluster: EtcdCluster, place: Place) -> MemberReply | str:
+    def _ask(self, cluster: EtcdCluster, place: Place) -> MemberReply | CallFailed:
         """A member's reply, or why there is none."""
         if not place.endpoint:
-            return f"pod {place.pod} has no address"
+            return CallFailed(f"pod {place.pod} has no address")
         try:
             return self.gateway.read_member(cluster, place.endpoint, _MEMBER_TIMEOUT)
-        except Answered as error:
-            return error.message
         except CallFailed as error:
-            return str(error)
+            return error
 
     def _places(self, cluster: EtcdCluster, *, nodes: bool) -> Sequence[Place]:
         """Where the declared members are, as far as the declaration says."""
@@ -152,6 +157,12 @@ class EtcdClusters:
             if pod is not None:
                 return Place(endpoint, path, pod.node, pod.deleting)
         return Place(endpoint, node=node if node and self._reads.node(node) else "")
+
+
+def _reply_or_error(answer: MemberReply | CallFailed) -> MemberReply | str:
+    if isinstance(answer, MemberReply):
+        return answer
+    return answer.message if isinstance(answer, Answered) else str(answer)
 
 
 def _url(declared: EtcdPods, pod: Pod) -> str:
@@ -189,7 +200,7 @@ class EtcdGuard:
             outside = _members_on_no_known_node(cluster, health) if impact.machines else []
             hit = [member for member in _members_hit(health, impact) if member not in outside]
             # If its members can't be identified, anything that goes down may be one.
-            is_unreadable = any(reason.code is Code.ETCD_UNREADABLE for reason in health.against)
+            is_unreadable = any(reason.code in _UNREAD for reason in health.against)
             if hit or outside or is_unreadable:
                 reasons += [*health.against, *self._loss_reasons(health, hit, outside, impact)]
                 locks.append(cluster.key)

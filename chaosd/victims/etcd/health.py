@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import ETCD, MemberRole
 from chaosd.ledger.ledger import Intent, Verdict
-from chaosd.reasons import Code, Reason, Reasons
+from chaosd.reasons import Code, Reason, Reasons, is_only_unchecked
 
 MAX_LAG = 1_000
 """By how many applied log entries a member may be behind its leader."""
@@ -149,6 +149,16 @@ class ClusterHealth(Struct, frozen=True, rename="camel", kw_only=True):
     def leading(self) -> Member | None:
         """The member that all healthy voters take for the leader; None when they don't agree."""
         return next((member for member in self.members if member.role == LEADER), None)
+
+    @property
+    def has_unchecked(self) -> bool:
+        """Whether its members or its backup can only be checked from chaosd's pod."""
+        return any(reason.code is Code.NOT_CHECKED_HERE for reason in self.against)
+
+    @property
+    def is_undecided(self) -> bool:
+        """Whether it passed all checks but those that only chaosd's pod can run."""
+        return is_only_unchecked(self.against)
 
     def loss_reasons(self, lost: Collection[Member]) -> Reasons:
         """A reason if losing these members together would cost the quorum."""

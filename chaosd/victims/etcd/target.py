@@ -96,7 +96,7 @@ class EtcdTarget(Target):
             Candidate(
                 f"{cluster.name}/{member.key}",
                 key,
-                (*role_reasons(role, health, member), *health.against),
+                (*health.against, *role_reasons(role, health, member)),
             )
             for member in health.members
         ] or [Candidate(cluster.key, key, health.against)]
@@ -112,7 +112,7 @@ class EtcdTarget(Target):
             return Examined(health.against or (gone,))
         node = self._reads.node(member.node) if member.node else None
         pods = self._pods_of(cluster, member, node)
-        against = [*role_reasons(role_of(scope.policy), health, member), *health.against]
+        against = [*health.against, *role_reasons(role_of(scope.policy), health, member)]
         against += [
             reason for pod in pods for reason in read_consent_reasons(self._reads, scope, pod)
         ]

@@ -8,6 +8,7 @@ from datetime import datetime
 
 from msgspec import Struct
 
+from chaosd.reasons import Code
 from chaosd.victims.witness.samples import Answer, WitnessSource, answers_among, sample_reason
 
 MAX_ASKED = 200
@@ -21,6 +22,8 @@ class Unreadable(Struct, frozen=True):
 
     since: datetime
     why: str
+    is_out_of_reach: bool = False
+    """Whether a command outside chaosd's pod asked, and got no connection."""
 
 
 Roll = Mapping[str, Unreadable | None]
@@ -45,7 +48,8 @@ def call_roll(
             sample = samples.get(name)
             if not isinstance(sample, Answer) and (reason := sample_reason(name, sample)):
                 earlier = last.get(name)
-                roll[name] = Unreadable(earlier.since if earlier else now, reason.detail)
+                since = earlier.since if earlier else now
+                roll[name] = Unreadable(since, reason.detail, reason.code is Code.NOT_CHECKED_HERE)
     return roll
 
 

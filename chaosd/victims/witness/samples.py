@@ -9,7 +9,7 @@ from typing import Protocol
 from msgspec import Struct
 
 from chaosd.ledger.witnessed import Baseline, Counters, WitnessFault
-from chaosd.reasons import Code, Reason
+from chaosd.reasons import Code, Reason, not_checked_here
 
 _MAX_PAUSE = timedelta(seconds=3)
 """A witness without a success for this long makes no progress, whatever its outage says."""
@@ -44,6 +44,8 @@ class NoAnswer(Struct, frozen=True):
     at: datetime
     fault: WitnessFault
     detail: str
+    is_out_of_reach: bool = False
+    """Whether the fault may only be that of a command outside chaosd's pod."""
 
 
 Sample = Answer | NoAnswer
@@ -148,6 +150,8 @@ def sample_reason(workload: str, sample: Sample | None) -> Reason | None:
     if sample is None:
         return Reason(Code.WITNESS_UNREACHABLE, f"{witness} can't be read: no answer in time")
     if isinstance(sample, NoAnswer):
+        if sample.is_out_of_reach:
+            return not_checked_here(witness, sample.detail)
         code = _CODES.get(sample.fault, Code.WITNESS_UNREACHABLE)
         problem = "can't be found" if code is Code.WITNESS_MISSING else "can't be read"
         return Reason(code, f"{witness} {problem}: {sample.detail}")
