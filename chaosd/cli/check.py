@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
@@ -37,7 +37,9 @@ from chaosd.schedule.windows import opening
 from chaosd.text import local, several
 from chaosd.victims.etcd.health import ClusterHealth
 from chaosd.victims.helper import describe_helper_readiness
+from chaosd.victims.node.owner_kinds import find_unreadable_kinds, read_owner_kinds
 from chaosd.victims.rights import find_missing_permissions
+from chaosd.victims.target import Right
 from chaosd.victims.witness.roll import Roll, call_roll
 
 Cluster = Annotated[bool, typer.Option("--cluster", help="Also check it against the cluster.")]
@@ -111,6 +113,9 @@ def _check_cluster(
     absent = find_missing_permissions(connection.api, needed)
     at = session.clock.stamp()
     lacks_required = any(need.required for need in absent)
+    kinds = {} if lacks_required else read_owner_kinds(session.reads, configuration, at)
+    unreadable_kinds = find_unreadable_kinds(connection.api, kinds)
+    absent += unreadable_kinds
     survey = TrackRecords(connection.history, connection.clock).with_after(session.store)
     forecast = None if lacks_required else outlook(configuration, connection.targets, at, survey)
     describe_helper = partial(describe_helper_readiness, is_chaosd=connection.in_cluster)
@@ -120,15 +125,10 @@ def _check_cluster(
     roll = call_roll(connection.witnesses, witnessed, at, {})
     platform = recognize_platform(connection.api)
     account = connection.account
-    json_fields = ("verbs", "resource", "namespace", "name", "why", "required")
     session.print_result(
         {
             "mistakes": [],
-            "missing": [
-                {name: getattr(need, name) for name in json_fields}
-                | {"command": need.command(account), **aliases.describe_rule(need)}
-                for need in absent
-            ],
+            "missing": [_describe_permission(need, account) for need in absent],
             "platform": platform,
             "outlook": forecast,
             "helper": helper,
@@ -141,6 +141,8 @@ def _check_cluster(
         summary,
         f"Asked {connection.where()}, with the permissions of the current account.",
         *([need.said(account) for need in absent] or ["It has all the permissions it needs."]),
+        # Outside the cluster, the account that asked is not that of chaosd.
+        *_describe_owner_kinds(kinds if unreadable_kinds or not connection.in_cluster else ()),
         *(forecast.says if forecast else ()),
         *helper,
         *_describe_witnesses(roll, len(witnessed)),
@@ -157,6 +159,20 @@ def _check_cluster(
 def _has_unchecked(etcd: Iterable[ClusterHealth], roll: Roll) -> bool:
     has_unasked_witness = any(problem and problem.is_out_of_reach for problem in roll.values())
     return has_unasked_witness or any(health.has_unchecked for health in etcd)
+
+
+def _describe_permission(need: Right, account: str) -> dict[str, object]:
+    names = ("verbs", "resource", "namespace", "name", "why", "required")
+    fields = {name: getattr(need, name) for name in names}
+    return fields | {"command": need.command(account), **aliases.describe_rule(need)}
+
+
+def _describe_owner_kinds(resources: Collection[str]) -> Iterator[str]:
+    if resources:
+        yield (
+            "Some selected nodes run pods of custom kinds, which may hold a veto. Those nodes are"
+            f" spared unless the chart's rbac.customResources has {', '.join(resources)}."
+        )
 
 
 def _describe_witnesses(roll: Roll, total: int) -> Iterator[str]:

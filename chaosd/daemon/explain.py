@@ -90,6 +90,8 @@ class WorkloadExplained(Struct, frozen=True, rename="camel"):
     ``dependencies`` are those that a cut would draw from. ``notes`` say what chaosd ignores or
     can't see of it. ``at_best`` is what a kill can show, if one of its pods was found killable.
     ``network_policy`` is the YAML that would let chaosd reach it, if it was named and needs one.
+    ``outages`` has the workloads that the loss of an eligible node would leave without a Ready
+    pod, with the number of their pods.
     """
 
     workload: str
@@ -104,6 +106,7 @@ class WorkloadExplained(Struct, frozen=True, rename="camel"):
     notes: tuple[str, ...] = ()
     at_best: BestResult | None = None
     network_policy: str | None = None
+    outages: Mapping[str, int] = {}
 
     def __post_init__(self) -> None:
         msgspec.structs.force_setattr(self, "eligible", not self.reasons)
@@ -363,6 +366,7 @@ class Explainer:
             notes=tuple(self._notes(policy, drawn)) if isinstance(drawn, WorkloadPods) else (),
             at_best=self._at_best(policy, workload, all_pods, killable) if killable else None,
             network_policy=self._network_fix(policy, workload, all_pods) if only else None,
+            outages=killable.outages if killable else {},
         )
 
     def _network_fix(

@@ -566,6 +566,7 @@ class Attempt:
             role=examined.role,
             with_data=examined.with_data,
             switchovers=examined.switchovers,
+            outages=dict(examined.outages),
         )
 
     def _execute(self, intent: Intent) -> AttemptResult:
