@@ -87,6 +87,7 @@ class Code(OpenEnum):
     STUCK_CALLER = "stuckCaller"
     NOT_EARNED = "notEarned"
     CHECK_FAILS = "checkFails"
+    NOTHING_TO_SHOW = "nothingToShow"
     GONE = "gone"
     CHANGED = "changed"
     NO_CONTAINER = "noContainer"

@@ -56,6 +56,7 @@ _PREDICATES = {
     Code.STUCK_CALLER: "had a caller stay on a frozen pod",
     Code.NOT_EARNED: "hasn't survived a prerequisite failure",
     Code.CHECK_FAILS: "has a check that fails without a kill",
+    Code.NOTHING_TO_SHOW: "can't get a verdict from this action",
     Code.DATA_LOST: "lost data",
     Code.BROKEN_POD: "has a pod that stayed broken",
     Code.NO_DEPENDENCY: "has no dependency in chaosd.io/cut",
@@ -89,6 +90,8 @@ _NEXT_STEPS = {
     Code.NOT_SURVIVED: "run `chaosd report` to see what to fix",
     Code.STUCK_CALLER: "run `chaosd report` to see which caller to fix",
     Code.NOT_EARNED: "fix what it failed, if anything, and test it with the failure in `after`",
+    Code.NOTHING_TO_SHOW: "run `chaosd explain WORKLOAD` to see what its check needs",
+    Code.TOO_SLOW: "check chaosd's CPU request and the API server's latency, and try again",
     Code.CHECK_FAILS: (
         "let chaosd reach its Service (see `chaosd explain WORKLOAD`), or correct the checked path"
     ),

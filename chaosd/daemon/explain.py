@@ -298,7 +298,11 @@ class Explainer:
         zone = self.configuration.windows.zone
         if self.failures:
             self._sparing = self.failures.against(policy, self.ledger, zone)
-        record = self.records.of(policy, self.ledger) if self.records and policy.after else None
+        record = (
+            self.records.of(policy, self.ledger)
+            if self.records and policy.goes_by_results
+            else None
+        )
         eligible = 0
         for candidate in self.targets[policy.target].candidates(scope, only.key if only else None):
             # First the workload itself and the ledger; its pods cost further requests.
@@ -307,7 +311,7 @@ class Explainer:
             reasons = _unique(
                 *candidate.reasons,
                 *cooldowns,
-                *(record.reasons(candidate) if record else ()),
+                *(record.reasons(candidate, is_drawn=True) if record else ()),
                 *failing_check_reasons(self.ledger, policy, name, now),
                 *self._spare_reasons(scope, (name,)),
             )

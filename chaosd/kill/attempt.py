@@ -49,7 +49,9 @@ from chaosd.kill.measurement_plan import (
 )
 from chaosd.kill.pretest import Pretest, forget_failing_check
 from chaosd.kill.recent_surveys import refresh
+from chaosd.kill.sampling import describe_sampling
 from chaosd.kill.spare import KnownFailures, Sparing
+from chaosd.kill.state import MeterBusy, NotWatching
 from chaosd.kill.steps import Steps
 from chaosd.kill.track_record import TrackRecord, TrackRecords
 from chaosd.kill.witness_check import WitnessCheck
@@ -57,6 +59,7 @@ from chaosd.kill.witness_losses import store_losses
 from chaosd.ledger.bounds import long_name_reasons
 from chaosd.ledger.ledger import Intent, Ledger, Request, Revision, Step, Undo
 from chaosd.ledger.rules import Refusal, action_id, answer_request, not_leading, reserve
+from chaosd.ledger.shown import Shown
 from chaosd.ledger.store import LedgerUnusable, LedgerVersion, full_reasons
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.refusals import Exclusions, drawn_reasons, main_pod_reason
@@ -309,7 +312,7 @@ class Attempt:
                     ledger, policy, candidate, now, context.preflight.forbidden_namespaces
                 )
                 name = str(candidate.workload)
-                reasons = reasons or self._record.reasons(candidate)
+                reasons = reasons or self._record.reasons(candidate, is_drawn=not named)
                 reasons = reasons or self._pretest.reasons(ledger, name, now)
                 reasons = reasons or self._spare_reasons((name,), candidate.revision)
             exclusions.note(reasons)
@@ -347,16 +350,18 @@ class Attempt:
         eligible = [pod for pod in pods if not pod.reasons]
         for pod in lowest(eligible, seed, self._action_id, _MAX_PODS_EXAMINED):
             examined = self._examine(workload, pod)
+            examined = self._check_ledger_early(workload, examined)
             if plan := self._plan_measurement(workload, pods, examined):
-                if error := self._take_baseline(plan):
-                    rejections.append(self._pretest.note_failure(workload, error))
+                if reason := self._take_baseline(workload, plan):
+                    rejections.append(reason)
                     return None
                 # The baseline took seconds, so read the victim again.
                 examined = self._examine(workload, replace(pod, seen=None))
             if examined.reasons:
                 rejections.append(examined.reasons[0])
                 continue
-            reservation = self._reserve(workload, pod, examined, seed)
+            shown = describe_sampling(self._policy, workload.annotations, has_started=bool(plan))
+            reservation = self._reserve(workload, pod, examined, seed, shown)
             if isinstance(reservation, Intent):
                 return reservation
             rejections.append(reservation[0])
@@ -421,17 +426,27 @@ class Attempt:
         store_losses(self._context, ledger, self._witnesses.answers)
         return examined
 
+    @property
+    def _has_meter(self) -> bool:
+        return self._context.instruments.kill_meter is not None and is_measured(self._policy)
+
+    def _check_ledger_early(self, workload: Candidate, examined: Examined) -> Examined:
+        """Add the ledger's reasons before a baseline, since the next candidate needs the time."""
+        if examined.reasons or not self._has_meter:
+            return examined
+        current = self._context.store.newest()
+        if reasons := self._ledger_reasons(current.ledger, workload, examined):
+            self._admit(current)
+        return replace(examined, reasons=reasons)
+
     def _plan_measurement(
         self, workload: Candidate, pods: Sequence[Candidate], examined: Examined
     ) -> MeasurementPlan | None:
         """Decide what is measured of a kill. None if nothing is, or if it won't happen."""
         context = self._context
         victim = examined.victim
-        has_meter = context.instruments.kill_meter is not None and is_measured(self._policy)
-        if examined.reasons or victim is None or not has_meter:
+        if examined.reasons or victim is None or not self._has_meter:
             return None
-        if self._ledger_reasons(context.store.newest().ledger, workload, examined):
-            return None  # it won't be reserved, and the next candidate needs the time
         if victim.kind == NODE:
             pod_target = context.targets[TargetKind.POD]
             subjects = drained_subjects(pod_target, self._scope(), examined.impact)
@@ -459,10 +474,20 @@ class Attempt:
             front_door=door if shutdown else None,
         )
 
-    def _take_baseline(self, plan: MeasurementPlan) -> str | None:
-        """Measure for up to 5 s how the workloads serve. Returns the error that stops the kill."""
+    def _take_baseline(self, workload: Candidate, plan: MeasurementPlan) -> Reason | None:
+        """Measure for up to 5 s how the workloads serve. Returns a reason to draw another.
+
+        Raises _Skip if the check doesn't start.
+        """
         meter = self._context.instruments.kill_meter
-        return meter.begin(plan, max(BASELINE - plan.late, SHORTEST_BASELINE)) if meter else None
+        seconds = max(BASELINE - plan.late, SHORTEST_BASELINE)
+        try:
+            error = meter.begin(plan, seconds) if meter else None
+        except NotWatching as late:
+            if not isinstance(late, MeterBusy):
+                self._pretest.note_late_start(workload)
+            raise _Skip(Reason(Code.TOO_SLOW, str(late))) from None
+        return self._pretest.note_failure(workload, error) if error else None
 
     def _ledger_reasons(self, ledger: Ledger, pod: Candidate, examined: Examined) -> Reasons:
         """Return the cooldowns, locks and limits against this victim and all that it affects."""
@@ -475,7 +500,7 @@ class Attempt:
         )
 
     def _reserve(
-        self, workload: Candidate, pod: Candidate, examined: Examined, seed: str
+        self, workload: Candidate, pod: Candidate, examined: Examined, seed: str, shown: Shown
     ) -> Intent | Reasons:
         """Write the intent to the ledger, or return the reasons to try another victim.
 
@@ -499,7 +524,9 @@ class Attempt:
             intent = self._build_intent(pod, examined, now, strike_by)
             if facts_of_policy(policy).lasts:
                 intent = with_lasting_fault(intent, policy, examined.aims, seed)
-            intent = note_if_turned_off(intent, policy, workload.annotations)
+            intent = note_if_turned_off(
+                replace(intent, shown=intent.shown.updated(shown)), policy, workload.annotations
+            )
             if self._slot.placebo:
                 intent = as_placebo(intent, ledger)
             elif not policy.dry_run:

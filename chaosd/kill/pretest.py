@@ -69,6 +69,11 @@ class Pretest:
         """Whether its namespace may still take up this attempt's time."""
         return self.failures[workload.workload.namespace] < _MAX_FAILURES_PER_NAMESPACE
 
+    def note_late_start(self, workload: Candidate) -> None:
+        """Let the queue move on, or a namespace that is slow to read would stay at its front."""
+        if self._is_on:
+            self.note_failure(workload, "chaosd couldn't read its pods and Services in time")
+
     def note_failure(self, workload: Candidate, why: str) -> Reason:
         """Remember a failed check, for later attempts and for the report."""
         self.failures[workload.workload.namespace] += 1

@@ -49,7 +49,24 @@ class TrackRecord:
         has_queue = policy.draw == "evidence"
         self._turns = Turns(policy, past, now, long_ago, policies, callers) if has_queue else None
 
-    def reasons(self, candidate: Candidate) -> Reasons:
+    def reasons(self, candidate: Candidate, *, is_drawn: bool = False) -> Reasons:
+        """Why earlier kills speak against this one. ``is_drawn``: nobody has named the workload."""
+        unearned = self._unearned_reasons(candidate)
+        return unearned or (self._dead_end_reasons(candidate) if is_drawn else ())
+
+    def _dead_end_reasons(self, candidate: Candidate) -> Reasons:
+        name = str(candidate.workload)
+        if not (
+            self._turns and self._turns.is_dead_end(name, candidate.revision, candidate.annotations)
+        ):
+            return ()
+        detail = (
+            f"its last {self._policy.action} couldn't show whether it keeps serving,"
+            " and its setup and check are the same"
+        )
+        return (Reason(Code.NOTHING_TO_SHOW, detail),)
+
+    def _unearned_reasons(self, candidate: Candidate) -> Reasons:
         """What the workload has to survive before the policy may take it."""
         if not self._policy.after:
             return ()

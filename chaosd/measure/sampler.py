@@ -13,10 +13,15 @@ from msgspec.structs import replace
 
 from chaosd.actions import CheckName
 from chaosd.api_client.api import Api
+from chaosd.calls import Unanswered
 from chaosd.evidence.completeness import awaits_outage
-from chaosd.kill.measurement_plan import SHORTEST_BASELINE, MeasurementPlan
+from chaosd.k8s.meta import NODE
+from chaosd.kill.admission import MAX_LATE
+from chaosd.kill.measurement_plan import MeasurementPlan
+from chaosd.kill.state import MeterBusy, NotWatching
 from chaosd.ledger.changes import Change
 from chaosd.ledger.ledger import Intent, Result
+from chaosd.ledger.sampling import Sampling
 from chaosd.ledger.shown import Moments, Shown
 from chaosd.measure.changes import ChangeWatch
 from chaosd.measure.client.dial import TIMEOUT, Start
@@ -31,7 +36,11 @@ from chaosd.measure.traffic.watch import HitService, Process, RealTraffic
 
 _MAX_MEASUREMENTS = 20
 _CHANGE_POLL_SECONDS = 1.0
-_MAX_WAIT_FOR_INTENT = 20.0
+_START_TIMEOUT = 20.0
+"""Real seconds for a sampler's first reads. With more, the attempt would be too late anyway."""
+_BASELINE_AFTER_LATE_START = 2.0  # seconds
+_NOT_STARTED = "chaosd's own check didn't start in time, so a kill would show nothing"
+_MAX_WAIT_FOR_INTENT = MAX_LATE.total_seconds()
 """Seconds to wait for an intent after the baseline. Without one by then, no kill is coming."""
 
 
@@ -39,7 +48,10 @@ class Sampler(Protocol):
     """Takes and evaluates the samples of one kill. Its methods are listed in the order of use."""
 
     def begin(self, start: Start, due: float) -> None:
-        """Read what it needs, and begin its traffic. The kill is ``due`` on the boot clock."""
+        """Read what it needs, and begin its traffic. The kill is ``due`` on the boot clock.
+
+        Raises Unanswered if it can't begin because a read got no answer.
+        """
 
     def take_samples(self, *, baseline: bool) -> None:
         """Take one round of samples. With ``baseline``, the kill is still waiting."""
@@ -89,6 +101,16 @@ class _Baseline(Event):
 
     error: str | None = None
     is_complete = False
+    is_sampling = False
+    is_abandoned = False
+
+    def __init__(self, seconds: float, due: float) -> None:
+        super().__init__()
+        self.seconds = seconds
+        self.due = due
+        """When it should be over, on the boot clock."""
+        self.started = Event()
+        """Set after the first round of samples, or when there will be none."""
 
 
 class KillMeter:
@@ -104,7 +126,11 @@ class KillMeter:
         start: Start,
         own_pod: str = "",
         samplers: Samplers = SAMPLERS,
+        *,
+        start_timeout: float = _START_TIMEOUT,
     ) -> None:
+        self._start_timeout = start_timeout
+        self._running: dict[_Baseline, str] = {}  # the ID of the intent that each sampler is for
         self._samplers = samplers
         self._process = process
         self._own_pod = own_pod
@@ -119,19 +145,28 @@ class KillMeter:
 
         Returns earlier if no traffic can be sent, and up to a second later if a sample is slow.
         The trial of a slow path can take longer still. If the plan needs a good baseline and a try
-        fails, it stops at once, and returns the error.
+        fails, it stops at once, and returns the error. Raises NotWatching.
         """
-        ready = _Baseline()
-        if self._slots.acquire(blocking=False):
-            clock = self._api.clock
-            self._start(partial(self._watch, plan, clock.boot() + seconds, ready))
-            first_try = TIMEOUT if plan.needs_good_baseline else 0.0
-            baseline = clock.real(seconds + extra_baseline_seconds(plan))
-            ready.wait(baseline + POD_TIMEOUT + first_try + longest_wait(plan, clock))
-            ready.set()
+        if not self._slots.acquire(blocking=False):
+            raise MeterBusy(f"chaosd is measuring {_MAX_MEASUREMENTS} other kills, its maximum")
+        clock = self._api.clock
+        ready = _Baseline(seconds, clock.boot() + seconds)
+        self._running[ready] = plan.intent_id
+        self._start(partial(self._watch, plan, ready))
+        if not (ready.started.wait(self._start_timeout) and ready.is_sampling):
+            ready.is_abandoned = True
+            raise NotWatching(_NOT_STARTED)
+        first_try = TIMEOUT if plan.needs_good_baseline else 0.0
+        baseline = clock.real(seconds + extra_baseline_seconds(plan))
+        ready.wait(baseline + POD_TIMEOUT + first_try + longest_wait(plan, clock))
+        ready.set()
         if plan.front_door and plan.front_door.url and not ready.is_complete:
             return ready.error or NO_BASELINE  # the URL may be down already
         return ready.error
+
+    def is_sampling(self, intent: Intent) -> bool:
+        """Whether this process may still store the result of the intent's check."""
+        return intent.id in self._running.copy().values()
 
     def is_watching(self, intent: Intent) -> bool:
         """Whether its front door is being checked, so that the kill must keep its locks."""
@@ -147,17 +182,14 @@ class KillMeter:
         sampler = self._doors[plan.victim.uid] = FrontDoorSampler(self._api, plan, plan.front_door)
         return sampler
 
-    def _watch(self, plan: MeasurementPlan, until: float, ready: _Baseline) -> None:
-        """Take the baseline until a time of the boot clock, set ``ready``, and follow the kill."""
+    def _watch(self, plan: MeasurementPlan, ready: _Baseline) -> None:
+        """Take the baseline, set ``ready``, and follow the kill."""
         try:
             watch = ChangeWatch(plan, self._api.clock)
             sampler = self._new_sampler(watch.plan)
             with closing(sampler):
-                sampler.begin(self._start, until)
-                if ready.is_set():
-                    return  # the kill didn't wait: without a baseline it shows nothing
-                until = max(until, self._api.clock.boot() + SHORTEST_BASELINE)
-                intent = self._follow(sampler, watch, until, ready)
+                sampler.begin(self._start, ready.due)
+                intent = self._follow(sampler, watch, ready)
             if intent is not None and (shown := sampler.evaluate(intent)) != Shown():
                 shown = replace(shown, moments=sampler.moments(intent, shown))
                 watch.catch_up(intent)
@@ -165,21 +197,29 @@ class KillMeter:
                 self._process.showed(intent.id, replace(shown, ignored=plan.ignored))
                 self._traffic.count_victims(intent.id, list(sampler.hit_services(intent)))
                 self._follow_changes(watch)
+            elif intent is not None and plan.victim.kind == NODE and not intent.placebo:
+                self._process.showed(intent.id, Shown(sampling=Sampling.NO_SUBJECT))
+        except Unanswered:
+            if ready.is_sampling:  # before that, the attempt reports it
+                raise
         finally:
+            del self._running[ready]
+            ready.started.set()
             ready.set()
             self._slots.release()
 
-    def _follow(
-        self, sampler: Sampler, watch: ChangeWatch, until: float, ready: _Baseline
-    ) -> Intent | None:
+    def _follow(self, sampler: Sampler, watch: ChangeWatch, ready: _Baseline) -> Intent | None:
         """Take samples until the kill is over or past its deadline.
 
         Returns the intent if there is something to record.
         """
         clock, plan = self._api.clock, watch.plan
         intent = None
-        while True:
+        until = max(ready.due, clock.boot() + min(ready.seconds, _BASELINE_AFTER_LATE_START))
+        while not ready.is_abandoned:
             sampler.take_samples(baseline=not ready.is_set())
+            ready.is_sampling = True
+            ready.started.set()
             is_ready = sampler.is_ready  # first, or a try could fail between the two questions
             if plan.needs_good_baseline and not ready.is_set() and sampler.baseline_error:
                 ready.error = sampler.baseline_error
@@ -204,6 +244,7 @@ class KillMeter:
                 watch.note_steps([intent])
                 watch.poll(intent)
             Event().wait(clock.real(sampler.pause))
+        return None
 
     def _follow_changes(self, watch: ChangeWatch) -> None:
         """Go on noting changes while a witness or a failover can still fail the kill."""

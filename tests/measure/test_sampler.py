@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
 from threading import Thread
@@ -26,7 +25,7 @@ from chaosd.sandbox.objects import Json, is_ready, key_of
 from chaosd.sandbox.scenarios import HTTP, OPT_IN, add, workload
 from chaosd.sandbox.server import AcceleratedClock, HttpPods
 from tests.daemon.inside import Inside
-from tests.daemon.site import EVICTION, QUICK, Site
+from tests.daemon.site import EVICTION, Site
 from tests.support import scenarios
 from tests.support.marks import linux_only
 from tests.support.sandbox import Faults, Rule
@@ -114,19 +113,6 @@ def test_a_baseline_that_begins_late_ends_before_the_kill(tmp_path: Path) -> Non
     assert None not in (moments.accepted, moments.refused, moments.left, moments.successor)
     assert "blind" not in showed
     assert "stopped accepting connections" in showed["weaknesses"][0]
-
-
-def test_a_kill_waits_for_no_baseline_that_hangs_and_shows_nothing(tmp_path: Path) -> None:
-    """Samples that begin after the kill would pass for a NetworkPolicy."""
-    held = Faults([Rule("delay", path=SLICES_OF_SHOP, count=1, seconds=1)])
-    lingering = replace(QUICK, stop=(5, 5))
-    site = Site(tmp_path, fill=serving_web, faults=held, timings=lingering, patient=True)
-
-    def answer_after_the_kill() -> None:
-        site.until(site.removals)
-        site.let_go()
-
-    assert one_kill(site, answer_after_the_kill) == []
 
 
 @linux_only

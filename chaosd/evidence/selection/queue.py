@@ -16,6 +16,7 @@ from msgspec import Struct, field
 from chaosd.config.model import Policy
 from chaosd.evidence.outcome import EVIDENCE_SPAN, Outcome
 from chaosd.evidence.selection.caller_retests import CallerRetests
+from chaosd.evidence.selection.dead_ends import hash_check_settings
 from chaosd.evidence.selection.past_kills import PastKill, PastKills
 from chaosd.history.kinds import intended_kind
 from chaosd.history.revision import has_new_setup, releases_since
@@ -196,6 +197,25 @@ class Turns:
         if releases_since(last.revision.release, revision.release):
             age *= _AGING_AFTER_RELEASE
         return _Group.TESTED, -age.total_seconds()
+
+    def is_dead_end(
+        self, workload: str, revision: Revision, annotations: Mapping[str, str]
+    ) -> bool:
+        """Whether the policy would repeat a crash or freeze that can't get a verdict."""
+        kills = self._past.of_workload(workload)
+        settings = hash_check_settings(self._policy, annotations) if kills else None
+        if settings is None:
+            return False
+        same = (
+            kill
+            for kill in reversed(kills)
+            if (kill.kind, kill.check_settings) == (self._kind, settings)
+        )
+        last = next(same, None)
+        if last is None or not last.is_dead_end or self._now - last.at > EVIDENCE_SPAN:
+            return False
+        has_changed = has_new_setup(last.revision, revision)
+        return not has_changed and self.possible_fix(workload, revision) is None
 
     def may_retest(self) -> bool:
         """Whether the next kill may skip the queue: one may in each three of the policy's kills.
