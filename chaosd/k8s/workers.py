@@ -51,6 +51,13 @@ def find_job_runner(command: Sequence[str]) -> JobRunner | None:
     return next((row for row in JOB_RUNNERS if _has_in_order(words, row.words.split())), None)
 
 
+def find_scheduler(command: Sequence[str]) -> JobRunner | None:
+    """Find a well-known scheduler in a command line, even if that also starts a server."""
+    words = list(_split_words(command))
+    schedulers = (row for row in JOB_RUNNERS if row.is_scheduler)
+    return next((row for row in schedulers if _has_in_order(words, row.words.split())), None)
+
+
 def _split_words(command: Sequence[str]) -> Iterator[str]:
     """Yield a command's flags, and the words in the names of its programs and subcommands."""
     script = " ".join(command)[:_MAX_COMMAND_LENGTH].replace("\\\n", " ")

@@ -40,6 +40,10 @@ from chaosd.victims.rights import find_missing_permissions, permissions_for_risk
 _Entry = TypeVar("_Entry", bound=Finding | Blocker)
 _MAX_FIX_BYTES = 4000
 _FIX_TOO_LONG = "The suggested fix is too long to store: run chaosd risks or chaosd blockers."
+_PROBE_RULES = ("no-readiness", "same-probes")
+"""Their earliest patches could reorder containers, or silently make a hang last longer."""
+_HARMED_WORKERS = ("no-readiness", "one-replica")
+"""Their earlier patches could probe a closed port, or double a scheduler."""
 _WINDOW_START = time(1)
 _WINDOW_LENGTH = timedelta(hours=4)
 MAX_LATENESS = timedelta(hours=1)
@@ -135,7 +139,7 @@ class Night(Struct, frozen=True):
     """What is stored in the risks ConfigMap.
 
     ``began`` is when the last scan began. ``found`` and the permanent upgrade ``blockers`` are from
-    the last scan that finished. An older chaosd drops ``statuses`` and ``has_safe_patches``.
+    the last scan that finished. An older chaosd drops the fields that it doesn't know.
     """
 
     began: datetime = LONG_AGO
@@ -143,6 +147,8 @@ class Night(Struct, frozen=True):
     blockers: tuple[Blocker, ...] = ()
     statuses: StatusLog = StatusLog()
     has_safe_patches: bool = False
+    knows_workers: bool = False
+    """Whether the scan withheld the patches that harm workers and schedulers."""
 
     def encode(self) -> str:
         """Encode it for a ConfigMap. Findings stay if they fit, and statuses get the rest."""
@@ -166,7 +172,9 @@ class Night(Struct, frozen=True):
             return cls()
         worst = tuple(map(_with_corrected_proof, night.found.worst))
         if not night.has_safe_patches:
-            worst = tuple(map(_without_probe_patch, worst))
+            worst = tuple(_without_patch(finding, _PROBE_RULES) for finding in worst)
+        if not night.knows_workers:
+            worst = tuple(_without_patch(finding, _HARMED_WORKERS) for finding in worst)
         return replace(night, found=replace(night.found, worst=worst))
 
 
@@ -178,12 +186,12 @@ def _with_corrected_proof(finding: Finding) -> Finding:
     return replace(finding, proof=f"{proof}, serving not measured")
 
 
-def _without_probe_patch(finding: Finding) -> Finding:
-    """Those of earlier releases could reorder containers, or silently make a hang last longer."""
-    if finding.rule not in ("no-readiness", "same-probes") or not finding.change:
+def _without_patch(finding: Finding, rules: Sequence[str]) -> Finding:
+    """Withhold the fix of a finding of these ``rules``."""
+    if finding.rule not in rules or not finding.change:
         return finding
     check = f"An older chaosd stored this. For a safe fix, run chaosd risks --rule {finding.rule}."
-    return replace(finding, change=(), check=check)
+    return replace(finding, change=(), create=(), check=check)
 
 
 _NIGHT_DECODER = msgspec.json.Decoder(Night)
@@ -281,4 +289,5 @@ class NightlyScanner:
         document = self._document.read()
         if document:
             night = replace(night, statuses=Night.read(document.text).statuses)
-        write_document(self._document, document, replace(night, has_safe_patches=True).encode())
+        night = replace(night, has_safe_patches=True, knows_workers=True)
+        write_document(self._document, document, night.encode())

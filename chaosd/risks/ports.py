@@ -10,8 +10,6 @@ from chaosd.k8s.programs import EXPORTER_PORTS, PROGRAMS, Trait, names_with
 from chaosd.risks.objects import is_metrics_name
 from chaosd.risks.pod_template import Container, Mount, TemplateSpec
 
-CONTROLLER_METRICS_PORT = 8080
-"""Where controller-runtime serves metrics by default."""
 _LISTEN_SETTING = re.compile(
     r"(?:(?:admin|api|app|bind|grpc|health|https?|listen|metrics|probe|secure|server|service|tls"
     r"|web|webhook)-?){0,3}(?:port|addr|address|listen|bind)"
@@ -61,7 +59,7 @@ def list_settings(container: Container) -> Iterator[tuple[str, str]]:
 def is_about_ports(name: str) -> bool:
     """Whether anything here reads the setting with this name."""
     endings = (*_PEER_SETTINGS, _OWN_NAMESPACE, "upstream")
-    return name.endswith(endings) or bool(_LISTEN_SETTING.fullmatch(name))
+    return name == "host" or name.endswith(endings) or bool(_LISTEN_SETTING.fullmatch(name))
 
 
 def configured_ports(container: Container) -> dict[str, int]:
@@ -73,19 +71,18 @@ def configured_ports(container: Container) -> dict[str, int]:
     }
 
 
+def shows_a_port(container: Container) -> bool:
+    """Whether a container's ports, probes, settings or image show that it listens at all."""
+    probes = filter(None, (container.readiness_probe, container.liveness_probe))
+    if container.ports or any(probe.http_get or probe.tcp_socket or probe.grpc for probe in probes):
+        return True
+    return is_stock_web_server(container) or bool(configured_ports(container))
+
+
 def loopback_settings(container: Container) -> set[str]:
     """The names of its settings with an address that only its own pod can reach."""
     loopback = ("127.0.0.1:", "localhost:")
     return {name for name, value in list_settings(container) if value.startswith(loopback)}
-
-
-def moves_controller_metrics(container: Container) -> bool:
-    """Whether it takes controller-runtime's metrics off their default port, or turns them off."""
-    return any(
-        value and not value.endswith(f":{CONTROLLER_METRICS_PORT}")
-        for name, value in list_settings(container)
-        if name == "metrics-bind-address"
-    )
 
 
 def peer_names(container: Container) -> set[str]:

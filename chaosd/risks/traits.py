@@ -17,10 +17,17 @@ from chaosd.k8s.owner_keys import IGNORE_RISKS, read_written
 from chaosd.k8s.owner_values import parse_list
 from chaosd.k8s.programs import PROGRAMS, Role, Trait, names_with
 from chaosd.k8s.roles import role_of
+from chaosd.k8s.workers import find_job_runner, find_scheduler
 from chaosd.risks.cluster import HOSTNAME
 from chaosd.risks.objects import Service, Workload, is_metrics_name
 from chaosd.risks.pod_template import Container, Mount, TemplateSpec, Variable
-from chaosd.risks.ports import exports_metrics, is_about_ports, list_settings, setting_name
+from chaosd.risks.ports import (
+    exports_metrics,
+    is_about_ports,
+    list_settings,
+    setting_name,
+    shows_a_port,
+)
 from chaosd.text import clipped
 
 _CLOUD_MANAGED_LABELS = (
@@ -249,7 +256,18 @@ def doubt_about_second_pod(
             return doubt
     servers = (it for it in behind if not _is_named_as_proxy(it) or it in fronts)
     by_name = () if is_autoscaled else (_sign_in_names(workload, it) for it in servers)
-    return next(filter(None, (*map(_sign_in_settings, behind), *by_name)), None)
+    of_worker = None if is_autoscaled else _sign_of_worker(spec, behind)
+    return next(filter(None, (*map(_sign_in_settings, behind), *by_name, of_worker)), None)
+
+
+def _sign_of_worker(spec: TemplateSpec, behind: Sequence[Container]) -> str | None:
+    """What suggests that its Service is only a placeholder, as some charts give every workload."""
+    for container in behind:
+        if runner := find_job_runner(container.command_line):
+            return f"it runs {runner.name}, and one worker may be what limits or orders its jobs"
+    if not any(shows_a_port(container) for _, container in spec.serving_containers()):
+        return "it declares no port, so it may be a worker or a scheduler"
+    return None
 
 
 def _find_fronts(containers: Sequence[Container], behind: Sequence[Container]) -> list[Container]:
@@ -367,6 +385,8 @@ def _names_store(variable: Variable) -> bool:
 
 
 def _doubt_about(container: Container, spec: TemplateSpec) -> str | None:
+    if scheduler := find_scheduler(container.command_line):
+        return f"it runs {scheduler.name}, and a second one may start every periodic job twice"
     # A second pod that stays Pending would make its budget block every drain.
     for device in container.devices:
         return f"each pod needs its own {device}"

@@ -149,11 +149,9 @@ def test_an_image_that_is_never_pulled_keeps_its_name() -> None:
 
 
 @pytest.mark.parametrize(("replicas", "price"), [(1, "may be down"), (2, "quorum"), (3, None)])
-def test_loosening_the_budget_of_a_small_store_comes_with_a_warning(
-    replicas: int, price: str | None
-) -> None:
+def test_the_budget_of_a_small_store_is_not_loosened(replicas: int, price: str | None) -> None:
     (finding,) = judged(CONTAINER | {"image": "etcd:3"}, replicas=replicas, limit=0)
-    assert finding.change
+    assert bool(finding.change) is (price is None)
     assert price in finding.check if price else not finding.check
 
 
@@ -225,6 +223,10 @@ KNOWS_NAMESPACE = {
 }
 
 
+def declares(port: int) -> Json:
+    return {"ports": [{"containerPort": port}]}
+
+
 def listening(name: str, image: str, port: int, *args: str) -> Json:
     return {"name": name, "image": image, "ports": [{"containerPort": port}], "args": args}
 
@@ -232,7 +234,8 @@ def listening(name: str, image: str, port: int, *args: str) -> Json:
 @named_rows(
     ("change", "port", "is_patched"),
     {
-        "HTTP port": ({}, 80, True),
+        "HTTP port": ({}, 80, False),
+        "declared port": (declares(80), 80, True),
         "TLS port": ({}, 8443, False),
         "nginx declares another port": (
             {"image": "nginx:1", "ports": [{"containerPort": 8080}]},
@@ -244,18 +247,15 @@ def listening(name: str, image: str, port: int, *args: str) -> Json:
             80,
             False,
         ),
-        "METRICS_PORT differs": (variable("METRICS_PORT", "9090"), 8080, True),
+        "METRICS_PORT differs": (variable("METRICS_PORT", "9090") | declares(8080), 8080, True),
         "metrics moved": ({"args": ["--metrics-bind-address=:8443"]}, 8080, False),
         "metrics off": ({"args": ["--metrics-bind-address", "0"]}, 8080, False),
         "metrics on the port": ({"args": ["--metrics-bind-address=:8080"]}, 8080, True),
-        "metrics on the pod IP": ({"args": ["--metrics-bind-address=$(POD_IP):8080"]}, 8080, True),
-        "empty metrics address": (variable("METRICS_BIND_ADDRESS", ""), 8080, True),
         "metrics moved, port set": (
             {"args": ["--metrics-bind-address=:8443", "--port=8080"]},
             8080,
             True,
         ),
-        "metrics moved, unrelated port": ({"args": ["--metrics-bind-address=:8443"]}, 3000, True),
         "listens on loopback": (variable("LISTEN_ADDR", "127.0.0.1:8080"), 8080, False),
         "listens everywhere": (variable("LISTEN_ADDR", "0.0.0.0:8080"), 8080, True),
         "client of localhost": (variable("API_ADDR", "localhost:8080"), 8080, True),
@@ -268,7 +268,8 @@ def listening(name: str, image: str, port: int, *args: str) -> Json:
         "nginx ignores PORT": (variable("PORT", "8080") | {"image": "nginx:1"}, 8080, False),
         "nginx with pages": ({"image": "nginx:1", "volumeMounts": [PAGES]}, 8080, False),
         "nginx with pages and config": (
-            {"image": "nginx:1", "volumeMounts": [PAGES, {"name": "a", "mountPath": "/etc/x"}]},
+            {"image": "nginx:1", "volumeMounts": [PAGES, {"name": "a", "mountPath": "/etc/x"}]}
+            | declares(8080),
             8080,
             True,
         ),
@@ -283,22 +284,27 @@ def listening(name: str, image: str, port: int, *args: str) -> Json:
             True,
         ),
         "gossips": (GOSSIPS, 80, True),
-        "knows its namespace": (KNOWS_NAMESPACE, 80, True),
+        "knows its namespace": (KNOWS_NAMESPACE | declares(80), 80, True),
         "gossips and knows its namespace": (GOSSIPS | KNOWS_NAMESPACE, 80, False),
         "nginx on another port": ({"image": "nginx:1"}, 8080, False),
         "nginx with config": (
-            {"image": "nginx:1", "volumeMounts": [{"name": "a", "mountPath": "/etc/x"}]},
+            {"image": "nginx:1", "volumeMounts": [{"name": "a", "mountPath": "/etc/x"}]}
+            | declares(8080),
             8080,
             True,
         ),
-        "unprivileged nginx": ({"image": "nginxinc/nginx-unprivileged:1"}, 8080, True),
-        "InfluxDB default": ({"image": "x/shop-influxdb-amd64:1"}, 8086, True),
+        "unprivileged nginx": (
+            {"image": "nginxinc/nginx-unprivileged:1"} | declares(8080),
+            8080,
+            True,
+        ),
+        "InfluxDB default": ({"image": "x/shop-influxdb-amd64:1"}, 8086, False),
         "unknown port": ({}, 7313, False),
-        "Redis default": ({"image": "redis:7"}, 6379, True),
+        "Redis default": ({"image": "redis:7"}, 6379, False),
         "operator": ({"image": "x/backup-operator"}, 8080, False),
         "listen flag matches": ({"args": ["--listen", ":7313"]}, 7313, True),
         "listen flag differs": ({"args": ["--listen", ":7313"]}, 80, False),
-        "port of a dependency": ({"args": ["--redis-port=6379"]}, 80, True),
+        "port of a dependency": ({"args": ["--redis-port=6379"]} | declares(80), 80, True),
         "port of the liveness probe": ({"livenessProbe": {"httpGet": {"port": 443}}}, 443, True),
         "PORT matches": (variable("PORT", "443"), 443, True),
         "PORT differs": (variable("PORT", "3000"), 80, False),
@@ -307,8 +313,16 @@ def listening(name: str, image: str, port: int, *args: str) -> Json:
             80,
             False,
         ),
-        "quorum through its Service": (variable("QUORUM_VOTERS", "1@web:9093"), 80, False),
-        "quorum on localhost": (variable("QUORUM_VOTERS", "1@localhost:9093"), 80, True),
+        "quorum through its Service": (
+            variable("QUORUM_VOTERS", "1@web:9093") | declares(80),
+            80,
+            False,
+        ),
+        "quorum on localhost": (
+            variable("QUORUM_VOTERS", "1@localhost:9093") | declares(80),
+            80,
+            True,
+        ),
     },
 )
 def test_a_probe_needs_a_port_that_will_open(change: Json, port: int, is_patched: bool) -> None:

@@ -121,7 +121,8 @@ def _explain_budget(case: Case) -> Explanation:
             check=f"{owner.kind} {owner.name} manages the budget, so change it there."
             " First find out whether its operator lifts the budget by itself."
             if (owner := budget.owner)
-            else "Add a replica, or loosen the budget if the workload may be down for a drain.",
+            else "Add a replica if it can run one more, or loosen the budget if the workload may be"
+            " down for a drain.",
         )
     status = budget.status
     return Explanation(

@@ -42,5 +42,7 @@ def _add_fix(blocker: Blocker, subject: Subject) -> Blocker:
         return structs.replace(
             blocker, change=patches, run=overlap.run, check=overlap.check or None
         )
+    if not patches and (doubt := budgets.doubt_about_loosening(subject)):
+        return structs.replace(blocker, check=doubt)
     check = next((entry.check for entry in advice if entry and entry.change and entry.check), None)
     return structs.replace(blocker, change=patches, check=check) if patches else blocker

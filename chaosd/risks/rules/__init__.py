@@ -20,7 +20,7 @@ from chaosd.risks.cluster import Cluster
 from chaosd.risks.objects import Role
 from chaosd.risks.rules import budgets, images, placement, probes, replicas, webhooks
 from chaosd.risks.rules.subject import Plan, Scan, Subject
-from chaosd.risks.traits import ignored_rules, is_ignored
+from chaosd.risks.traits import has_disks, ignored_rules, is_ignored, is_store, node_data
 
 _PODS = "pods"
 _NODES = "nodes"
@@ -152,9 +152,24 @@ def _judge_workload(subject: Subject) -> Iterator[Finding]:
         if _can_run(cluster, rule, subject.key) and (advice := rule.check(subject)):
             if any(patch["kind"] == subject.key.kind for patch in advice.change):
                 advice = note_manager(advice, workload)
+            advice = _note_restart(subject, advice)
             if cluster.places and advice.field is None:
                 advice = advice._replace(field=subject.replicas_field())
             yield finding(cluster, name, workload, about, advice)
+
+
+def _note_restart(subject: Subject, advice: Advice) -> Advice:
+    """Say so if the rollout that a patch of the pod template starts costs data or an outage."""
+    if not any("template" in patch["spec"] for patch in advice.change):
+        return advice
+    workload, spec = subject.workload, subject.spec
+    if any(map(is_store, spec.containers or ())) and not (has_disks(workload) or node_data(spec)):
+        note = "The patch replaces its pods, and no volume keeps their data."
+    elif workload.spec.strategy.type == "Recreate":
+        note = "The patch stops all its pods at once, because its strategy is Recreate."
+    else:
+        return advice
+    return advice._replace(check=f"{advice.check} {note}".lstrip())
 
 
 def judge_webhooks(census: Census) -> Iterator[Finding]:

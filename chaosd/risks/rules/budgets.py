@@ -5,11 +5,12 @@ The arithmetic is that of k8s.io/kubernetes/pkg/controller/disruption.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import datetime
 
 from chaosd.findings import Manifest
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.workers import find_job_runner
 from chaosd.risks.advice import Advice, Field, format_span, kubectl, manifest
 from chaosd.risks.census import BARE_POD, PodSet, count_pods
 from chaosd.risks.cluster import Name
@@ -24,6 +25,7 @@ TWO_BUDGETS = "two-budgets"
 NO_JOBS = {"key": JOB_LABEL, "operator": "DoesNotExist"}
 """The requirement that keeps the pods of Jobs out of a selector."""
 _MANY_PODS = 1_000_000
+_DOWN_IN_DRAINS = "With only one pod, it is then down for a while whenever its node drains."
 _ONE_AT_A_TIME = {"maxUnavailable": 1, "minAvailable": None}
 
 
@@ -37,6 +39,26 @@ def never_allows(subject: Subject) -> Advice | None:
     budgets = [budget for budget in budgets if _is_blocked_by(subject, budget)]
     advice = _advise_blocking(subject, budgets)
     return advice._replace(field=limit_field(budgets[0])) if advice else None
+
+
+def doubt_about_loosening(subject: Subject) -> str | None:
+    """What to check first, if only that keeps :func:`never_allows` from offering its patch."""
+    own = (budget for budget in subject.budgets if budget.owner is None)
+    return _first_doubt(_loosened(subject, own))
+
+
+def _loosened(scan: Scan, budgets: Iterable[Budget]) -> list[Sequence[PodSet]]:
+    """The pods under each of these budgets whose fix raises its limit."""
+    return [
+        scan.census.under(budget)
+        for budget in budgets
+        if (verdict := _verdict(scan, budget)) and "maxUnavailable" in (verdict.fix or {})
+    ]
+
+
+def _first_doubt(loosened: Iterable[Sequence[PodSet]]) -> str | None:
+    doubt = next(filter(None, map(_doubt_about_eviction, loosened)), None)
+    return doubt and f"{doubt} Then replace the budget's limit with maxUnavailable: 1."
 
 
 def limit_field(budget: Budget) -> Field:
@@ -56,19 +78,26 @@ def _advise_blocking(scan: Scan, budgets: Sequence[Budget]) -> Advice | None:
     for budget, verdict in staying:
         if check := _why_patch_is_reverted(budget) or verdict.check:
             return Advice(what, check=check)
+    loosened = _loosened(scan, (budget for budget, _ in staying))
+    if doubt := _first_doubt(loosened):
+        return Advice(what, check=doubt)
     patches = tuple(_patch(budget, verdict.fix or {}) for budget, verdict in staying)
-    prices = (_price_of_eviction(scan.census.under(budget)) for budget, _ in staying)
-    return Advice(what, patches, check=next(filter(None, prices), ""))
+    is_alone = any(count_pods(sets) == 1 for sets in loosened)
+    return Advice(what, patches, check=_DOWN_IN_DRAINS if is_alone else "")
 
 
-def _price_of_eviction(sets: Sequence[PodSet]) -> str | None:
-    """What a drain does to a store that has no pod to spare, whose budget may be deliberate."""
+def _doubt_about_eviction(sets: Sequence[PodSet]) -> str | None:
+    """Why a budget may be closed on purpose: for a store with no pod to spare, or for long jobs."""
     stores = [pods for pods in sets if keeps_data(pods.workload)]
     match count_pods(stores):
         case 1:
             return "Its only pod holds data. Make sure that it may be down while its node drains."
         case 2:
             return "If its two pods form a quorum, add a third first, or each drain stops both."
+    for pods in filter(_is_drained, sets):
+        for container in pods.workload.template.spec.containers or ():
+            if runner := find_job_runner(container.command_line):
+                return f"It runs {runner.name}. Make sure that an eviction loses none of its jobs."
     return None
 
 

@@ -12,6 +12,7 @@ _STILL_AT_BITNAMI = frozenset(
     {"sealed-secrets-controller", "sealed-secrets-kubeseal", "charts-syncer", "minideb"}
 )
 """https://github.com/bitnami/charts/issues/35164"""
+_PULL_FIRST = "Make sure that your nodes can pull the new image: chaosd asks no registry."
 _MOVED = {"gcr.io/kubebuilder/kube-rbac-proxy": "registry.k8s.io/kubebuilder/kube-rbac-proxy"}
 """https://github.com/kubernetes-sigs/kubebuilder/discussions/3907
 
@@ -39,7 +40,7 @@ def image_gone(subject: Subject) -> Advice | None:
         new = list(dict.fromkeys(image for _, _, image in moves))
         return Advice(what, check=f"Use {listed(new)} instead. {reason}", field=field)
     changes = {container.name: {"image": image} for _, container, image in moves}
-    return Advice(what, (subject.container_patch(changes),), field=field)
+    return Advice(what, (subject.container_patch(changes),), check=_PULL_FIRST, field=field)
 
 
 def _new_location(image: str) -> str | None:

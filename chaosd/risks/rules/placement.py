@@ -21,6 +21,7 @@ from chaosd.text import several
 
 FITS_NOWHERE = "fits-nowhere"
 _DEFAULT_MAX_UNAVAILABLE = "25%"
+_UNSEEN_PIN = "Make sure that nothing else needs that node, such as a firewall rule or a license."
 _OLD_PODS_REPEL = "because the anti-affinity of the old pods keeps the new ones Pending"
 
 
@@ -56,7 +57,8 @@ def _advise_relaxation(subject: Subject, what: str) -> Advice:
     """Advise softer constraints, with a rollout that can finish."""
     workload = subject.workload
     change = _relaxation(subject)
-    advice = Advice(what, (subject.pod_patch(change),))
+    check = _UNSEEN_PIN if pinned_node(subject.spec) else ""
+    advice = Advice(what, (subject.pod_patch(change),), check=check)
     shortages = _shortages(subject, _unpinned(subject.spec))
     if not shortages or workload.spec.strategy.type == "Recreate":
         return advice
@@ -304,6 +306,9 @@ def _spread(subject: Subject, keys: tuple[str, ...], where: str) -> Advice:
             " that share a topologyKey."
         )
         return Advice(what, check=check)
+    if not constraints and HOSTNAME not in keys:
+        # Any constraint turns off the scheduler's default ones, which spread pods over nodes.
+        keys = (*keys, HOSTNAME)
     spreads = [
         {
             "maxSkew": 1,

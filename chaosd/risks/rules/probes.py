@@ -7,23 +7,23 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from chaosd.findings import Manifest
+from chaosd.k8s.workers import find_job_runner
 from chaosd.risks.advice import Advice
 from chaosd.risks.objects import Service, ServicePort, StatefulSet
 from chaosd.risks.pod_template import Container, PortCheck, Probe
 from chaosd.risks.ports import (
-    CONTROLLER_METRICS_PORT,
     configured_ports,
     is_stock_web_server,
+    list_settings,
     loopback_settings,
     may_configure_web_server,
     may_look_up_peers,
     monitoring_ports,
-    moves_controller_metrics,
     peer_names,
 )
 from chaosd.risks.rules.proxies import doubt_about_proxy
 from chaosd.risks.rules.subject import Subject
-from chaosd.risks.traits import is_named_as_store, keeps_data, may_be_controller
+from chaosd.risks.traits import is_named_as_store, keeps_data
 from chaosd.text import listed
 
 _DEFAULT_LIVENESS_SECONDS = 30
@@ -39,16 +39,11 @@ _DEBUG_WORDS = frozenset({"debug", "debugger", "jdwp", "jmx", "pprof"})
 _WEB_PORTS = frozenset({80, 8080})
 _GRPC_PORT = 50051
 _MAIN_PORTS = _WEB_PORTS | {_GRPC_PORT}
-_USUAL_PORTS = _MAIN_PORTS | {3000, 4317, 4318, 5000, 8000, 8081, 9000}
-"""The defaults of web and gRPC frameworks, and of OpenTelemetry."""
-_TLS_PORTS = frozenset({443, 8443, 9443})
-"""They are open only with a certificate. Project generators add Services for them in any case."""
+_LOOPBACK_HOSTS = ("127.0.0.1", "localhost", "::1")
 _MAIN_SETTINGS = ("port", "server-port", "app-port", "listen-port")
 _ADDRESS_SETTINGS = ("listen", "listen-addr", "listen-address")
 _WEB_SETTINGS = (*_MAIN_SETTINGS, "http-port", *_ADDRESS_SETTINGS)
 _GRPC_SETTINGS = (*_MAIN_SETTINGS, *_ADDRESS_SETTINGS)
-_SIDE_SETTINGS = ("metrics", "health", "admin", "probe")
-"""These name a further port, and say nothing about the main one."""
 _WEB_WORDS = frozenset({"http", "web", "grpc"})
 
 
@@ -69,7 +64,6 @@ class _Settings(NamedTuple):
     ports: Mapping[str, int]
     reachable: set[int]
     on_loopback: set[int]
-    moves_metrics: bool
 
 
 def no_readiness(subject: Subject) -> Advice | None:
@@ -178,7 +172,6 @@ def _read_settings(container: Container) -> _Settings:
         reachable={port for name, port in ports.items() if name not in local},
         # A setting such as ``api-addr`` may be a client's, which calls its own pod.
         on_loopback={ports[name] for name in local if "listen" in name or "bind" in name},
-        moves_metrics=moves_controller_metrics(container),
     )
 
 
@@ -217,12 +210,21 @@ def _doubt(
     if _is_checked_for_liveness(container, port):
         return None
     number = _number(container, port)
+    # A worker often shares its chart with a web server, and so its ports and variables.
+    if runner := find_job_runner(container.command_line):
+        return (
+            f"It runs {runner.name}, which may not listen on port {port}. A probe of a closed port"
+            f" keeps every new pod unready. If nothing calls Service {service.name}, it needs none."
+        )
     is_one_of_several = len(service.ports) > 1
     has_debug_name = not _DEBUG_WORDS.isdisjoint(_words_for(service, container, port))
     if has_debug_name or (is_one_of_several and number in _DEBUG_PORTS):
         return f"Port {port} seems to be for debugging. Add a probe of a port that is always open."
-    loopback = (f"127.0.0.1:{number}", f"localhost:{number}")
+    loopback = (f"127.0.0.1:{number}", f"localhost:{number}", f"[::1]:{number}")
     is_argument = any(word.rpartition("=")[2] in loopback for word in container.command_line)
+    is_argument |= any(
+        name == "host" and value in _LOOPBACK_HOSTS for name, value in list_settings(container)
+    )
     if is_argument or number in settings.on_loopback:
         return f"It seems to listen on {loopback[0]} only, where a probe can't reach it."
     if container.port(port):
@@ -259,12 +261,7 @@ def _doubt_from(
         grpc = configured.get("grpc-port") if "grpc" in protocols else None
         moved = [other for other in (grpc, main) if other is not None and not container.port(other)]
         return f"It seems to use port {moved[0]}, not {target}. {advice}" if moved else None
-    is_likely = target in _USUAL_PORTS or target != port.port or is_named_as_store(container)
-    is_elsewhere = any(not name.startswith(_SIDE_SETTINGS) for name in configured)
-    is_elsewhere |= settings.moves_metrics and target == CONTROLLER_METRICS_PORT
-    if is_elsewhere or target in _TLS_PORTS or may_be_controller(container) or not is_likely:
-        return f"Only Service {service.name} names port {target}, so it may be closed. {advice}"
-    return None
+    return f"Only Service {service.name} names port {target}, so it may be closed. {advice}"
 
 
 def _is_checked_for_liveness(container: Container, port: int | str) -> bool:

@@ -242,6 +242,8 @@ def _fix(
         return None, "Run two replicas in different zones, if the application can."
     if loss.lost < loss.pods:
         return None, "Find out why its pods in the other zones are not Ready."
+    if key in layout.with_host_paths:
+        return None, "Spread its pods over zones, unless they need the data in their hostPath."
     if (patch := fixes.add_spread(layout, key)) is not None:
         return patch, None
     return None, "Spread its pods over zones. If its rules already ask for that, restart it."

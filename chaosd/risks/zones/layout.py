@@ -123,6 +123,7 @@ class Layout:
         self.nodes = Nodes()
         self.workloads: dict[WorkloadKey, list[Group]] = {}
         self.controllers: dict[WorkloadKey, Controller] = {}
+        self.with_host_paths: set[WorkloadKey] = set()
         self.doubts: dict[Doubt, set[WorkloadKey]] = defaultdict(set)
         self.unscheduled = 0
         self._groups: dict[int, Group] = {}
@@ -159,6 +160,8 @@ class Layout:
             free = self.nodes.free[resource]
             free[node] = free.get(node, unlisted_amount(resource)) - taken
         group = self._group_of(pod, needs)
+        if pod.host_paths:
+            self.with_host_paths.add(group.workload)
         replica = Replica(node, pod.ready, self._volumes_of(pod, group))
         group.replicas.append(replica if replica.volumes else self._share(replica))
 

@@ -150,6 +150,15 @@ def test_workloads_that_share_a_constraint_count_each_other(region: Region) -> N
     assert sum(pending for _, _, pending in region.findings().values()) == 2
 
 
+def test_pods_are_not_spread_away_from_their_data(region: Region) -> None:
+    region.nodes()
+    region.pods("free", "c c")
+    region.pods("local", "c c", volumes=[{"name": "data", "hostPath": {"path": "/srv"}}])
+    free, local = region.outage()["findings"]
+    assert free["change"]
+    assert (local["change"], "hostPath" in local["check"]) == ([], True)
+
+
 def test_a_patch_is_offered_only_if_it_helps(region: Region) -> None:
     region.nodes()
     region.pods("hard", "a b c", **spread("hard", minDomains=3))
