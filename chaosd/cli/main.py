@@ -53,6 +53,12 @@ class Commands(Group):
             raise typer.Exit(EXIT_USAGE if is_usage_error else EXIT_FAILURE) from None
         except KeyboardInterrupt:
             raise typer.Exit(INTERRUPTED) from None
+        except MemoryError:
+            if ctx.invoked_subcommand not in _FINDING_COMMANDS:
+                raise
+        # Only here has the traceback let go of what filled the memory.
+        print_error("the input is too large for the available memory: scan less of it at once")
+        raise typer.Exit(EXIT_USAGE)
 
 
 class _ChaosdCommands(Commands):
