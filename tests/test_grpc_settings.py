@@ -20,3 +20,10 @@ def test_the_docs_quote_the_shop(language: str, file: str) -> None:
     assert snippets
     for settings in snippets:
         assert settings in sources
+
+
+def test_the_docs_quote_the_trial_of_java() -> None:
+    page = (ROOT / "docs/freeze.md").read_text()
+    (snippet,) = re.findall("```java\n(.+?)```", page, re.DOTALL)
+    source = (ROOT / "tools/advice/Peer.java").read_text()
+    assert [line for line in snippet.splitlines() if line.partition(" //")[0] not in source] == []
