@@ -70,6 +70,10 @@ class PodTemplate(Record, frozen=True):
     spec: TemplateSpec = TemplateSpec()
 
 
+class Strategy(Record, frozen=True):
+    type: str = ""
+
+
 class WorkloadSpec(Record, frozen=True):
     """The spec of a workload: what one kind or another has."""
 
@@ -77,6 +81,7 @@ class WorkloadSpec(Record, frozen=True):
     template: PodTemplate = PodTemplate()
     replicas: int | None = None
     min_ready_seconds: int = 0
+    strategy: Strategy = Strategy()
     # Jobs
     parallelism: int | None = None
     completions: int | None = None
@@ -194,6 +199,11 @@ class Workload(Object, frozen=True):
     @property
     def desired(self) -> int | None:
         return self.counts.desired
+
+    @property
+    def is_single_on_purpose(self) -> bool:
+        """Whether it wants one pod, and not even a rollout runs a second."""
+        return self.desired == 1 and self.spec.strategy.type == "Recreate"
 
     @property
     def ended(self) -> Condition | None:

@@ -31,7 +31,7 @@ _STEPS = {
     Code.NOT_CONFIRMED: "run it again, and type the context's name",
     Code.CHECK_FAILS: "give --url an address that answers 2xx, without a login, redirect or cache",
     Code.GONE: "check the name: kubectl get deployments -n {namespace}",
-    Code.TOO_FEW_REPLICAS: "run at least 2 replicas, and try again",
+    Code.TOO_FEW_REPLICAS: "if two of its pods may run at once, scale it up and try again",
     Code.DISRUPTION_BUDGET: "try again when the budget allows it, which may need another replica",
     Code.SEVERAL_BUDGETS: "let only one budget select its pods: kubectl get pdb -n {namespace}",
     Code.BAD_ANNOTATION: "correct the label or annotation",

@@ -341,7 +341,14 @@ def unhealthy_reasons(
         detail = f"{available} of {desired} pods Ready for {min_ready_seconds} s (minReadySeconds)"
         yield Reason(Code.NOT_ALL_READY, detail)
     if ready < min_ready and desired != 0:
-        yield Reason(Code.TOO_FEW_REPLICAS, f"{ready} Ready, minReplicas is {min_ready}")
+        yield _too_few_reason(workload, ready, min_ready)
+
+
+def _too_few_reason(workload: Workload, ready: int, min_ready: int) -> Reason:
+    detail = f"{ready} Ready, minReplicas is {min_ready}"
+    if min_ready > 1 and workload.is_single_on_purpose:
+        detail += "; its strategy Recreate suggests that two pods must never run"
+    return Reason(Code.TOO_FEW_REPLICAS, detail)
 
 
 def job_reasons(job: Workload, lost: int = 1, *, evicted: bool = True) -> Reasons:

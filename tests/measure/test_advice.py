@@ -15,18 +15,24 @@ from chaosd.evidence.codes import (
     NO_READY_ENDPOINT,
     READY_TOO_EARLY,
 )
+from chaosd.evidence.fixes.patches import common_remedy
+from chaosd.evidence.fixes.stored import SECOND_REPLICA, with_safe_fix
 from chaosd.ledger.shown import Shown, Weakness
+from chaosd.measure.freeze.readiness import suggest_probe
 from chaosd.measure.service.containers import Patchable, ServingPod
+from chaosd.measure.service.routes import Request
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.service.templates import read_patchable
 from chaosd.measure.shutdown.advice import fit_advice
 from chaosd.measure.shutdown.check import drops_connections
+from chaosd.measure.shutdown.readiness import delay_readiness
 from tests.measure.pods import META, pod
 from tests.support.scenes.scene import Scene, configured, policy
 
 WEB = Serving("web", 8080, "main")
 DROPS = drops_connections(WEB, "it stopped")
-EARLY = Weakness(READY_TOO_EARLY, "it was early", "the usual fix")
+EARLY = Weakness(READY_TOO_EARLY, "it was early")
+ORDERS = Request("/orders", "web.shop.svc")
 PROBE = {"httpGet": {"path": "/ready", "port": 9090}}
 
 
@@ -53,15 +59,67 @@ def test_a_hook_that_does_something_is_not_replaced() -> None:
 
 
 def test_a_probe_is_not_replaced() -> None:
-    assert fix(EARLY) == EARLY.remedy
+    assert patched(fix(EARLY))["containers"][0]["readinessProbe"] == {"tcpSocket": {"port": 8080}}
     (container,) = patched(fix(EARLY, readinessProbe=PROBE))["containers"]
     assert container.keys() == {"name", "startupProbe"}
     assert container["startupProbe"]["tcpSocket"] == {"port": 8080}
     assert "\n" not in fix(EARLY, readinessProbe=PROBE, startupProbe=PROBE)
 
 
+@pytest.mark.parametrize("has_plain_probe", [False, True])
+def test_a_new_probe_names_the_host_that_was_seen_to_work(has_plain_probe: bool) -> None:
+    server = pod(livenessProbe={"httpGet": {"port": 8080}} if has_plain_probe else None)
+    for remedy in (
+        delay_readiness(server, WEB, ORDERS, Patchable()),
+        suggest_probe(server.own_containers[0], 8080, ORDERS, 30, is_blind=True),
+    ):
+        get = patched(remedy)["containers"][0]["readinessProbe"]["httpGet"]
+        host = {"name": "Host", "value": "web.shop.svc"}
+        assert get.get("httpHeaders") == (None if has_plain_probe else [host])
+
+
+def test_probes_that_differ_only_in_their_service_are_one_fix_for_a_chart() -> None:
+    requests = (ORDERS, Request("/orders", "api.cafe.svc"))
+    web, api = (delay_readiness(pod(), WEB, request, Patchable()) for request in requests)
+    assert common_remedy([web, web]) == web
+    assert common_remedy([web, api]) == web.replace("web.shop", "SERVICE.NAMESPACE")
+
+
+def test_members_that_may_need_each_other_get_no_patch_for_a_probe() -> None:
+    owner = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "web", "uid": "1"}
+    metadata = {**META, "name": "web-1", "ownerReferences": [owner | {"controller": True}]}
+    for remedy in (
+        delay_readiness(convert({"metadata": metadata}, ServingPod), WEB, None, Patchable()),
+        suggest_probe(pod().own_containers[0], 8080, ORDERS, 30, is_blind=True, has_peers=True),
+    ):
+        assert "\n" not in remedy
+        assert "publishNotReadyAddresses" in remedy
+
+
+@pytest.mark.parametrize("code", [CUTS_REQUESTS, IGNORES_SIGTERM])
+@pytest.mark.parametrize(
+    ("container", "advice"),
+    [
+        ({"command": ["npm", "start"]}, "package.json with exec"),
+        ({"args": ["sh", "-c", "migrate && npm run serve"]}, "package.json with exec"),
+        ({"image": "php:8.2-fpm-alpine"}, "process_control_timeout"),
+        ({"command": ["/usr/sbin/php-fpm8.2"]}, "process_control_timeout"),
+        ({"command": ["pnpm", "start"]}, None),
+        ({"image": "php:8.2-apache"}, None),
+    ],
+)
+def test_advice_on_stopping_fits_the_stack(code: str, container: Any, advice: str | None) -> None:
+    remedy = fix(Weakness(code, "it stopped", "Drain."), **container)
+    assert advice in remedy if advice else remedy == "Drain."
+
+
+def test_a_stored_patch_for_a_second_replica_is_put_into_words() -> None:
+    stored = Weakness(NO_READY_ENDPOINT, "no pod", "spec:\n  replicas: 2\n")
+    assert "if two pods may run at once" in with_safe_fix(stored, "shop/Deployment/web").remedy
+
+
 def test_a_store_is_not_told_to_simply_run_twice() -> None:
-    alone = Weakness(NO_READY_ENDPOINT, "no pod", "spec:\n  replicas: 2\n")
+    alone = Weakness(NO_READY_ENDPOINT, "no pod", SECOND_REPLICA)
     assert fix(alone) == alone.remedy
     assert "only if the program replicates its data" in fix(alone, keeps_data=True)
 
@@ -100,7 +158,7 @@ def test_an_injected_container_gets_no_patch_for_its_probe() -> None:
 def test_a_daemon_set_is_given_no_replicas() -> None:
     owner = {"apiVersion": "apps/v1", "kind": "DaemonSet", "name": "web", "uid": "1"}
     metadata = {**META, "name": "web-1", "ownerReferences": [owner | {"controller": True}]}
-    alone = Shown((Weakness(NO_READY_ENDPOINT, "no pod", "spec:\n  replicas: 2\n"),))
+    alone = Shown((Weakness(NO_READY_ENDPOINT, "no pod", SECOND_REPLICA),))
     shown = fit_advice(
         alone, convert({"metadata": metadata}, ServingPod), WEB, None, keeps_data=False
     )

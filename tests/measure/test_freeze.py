@@ -197,7 +197,8 @@ TLS = {"httpGet": {"path": "/alive: {x}", "port": 8443, "scheme": "HTTPS"}}
 ALIVE = {"httpGet": {"path": "/alive", "port": "https", "scheme": "HTTPS"}}
 GRPC = {"grpc": {"port": 9000, "service": "live"}}
 SECRET = {"httpGet": {"port": 80, "httpHeaders": [{"name": "Authorization", "value": "x"}]}}
-ASKED = {"httpGet": {"path": "/", "port": 8080}}
+HOST = {"name": "Host", "value": "web.shop.svc"}
+ASKED = {"httpGet": {"path": "/", "port": 8080, "httpHeaders": [HOST]}}
 
 
 @named_rows(

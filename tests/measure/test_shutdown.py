@@ -8,10 +8,14 @@ import msgspec
 import pytest
 import yaml
 
+from chaosd.evidence.fixes.stored import SECOND_REPLICA
 from chaosd.ledger.shown import Shown, Weakness
+from chaosd.measure.service.containers import Patchable
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import EndpointSnapshot, Sample, Timeline, evaluate_shutdown
+from chaosd.measure.shutdown.readiness import delay_readiness
+from tests.measure.pods import pod
 
 WEB = Serving("web", 8080, "main")
 
@@ -125,7 +129,7 @@ def test_a_fix_is_detected_even_where_connections_are_uninformative() -> None:
     }
 
 
-@pytest.mark.parametrize(("replicas", "remedy"), [(1, "spec:\n  replicas: 2\n"), (2, "")])
+@pytest.mark.parametrize(("replicas", "remedy"), [(1, SECOND_REPLICA), (2, "")])
 def test_the_time_without_any_ready_pod_is_measured(replicas: int, remedy: str) -> None:
     """The longest in one piece; a single check that finds none may be a moment."""
     snapshots = [
@@ -209,8 +213,9 @@ def test_errors_on_the_owners_path_show_a_pod_that_is_ready_too_early() -> None:
         WEB, Timeline((), tries, begun(4, 0)[1]), 2, request=request
     ).weaknesses
     assert weakness.said == "a new pod was Ready 7 s before it answered without an error"
-    (container,) = yaml.safe_load(weakness.remedy)["spec"]["template"]["spec"]["containers"]
-    assert container["readinessProbe"] == {"httpGet": {"path": "/a: {b}#", "port": 8080}}
+    remedy = delay_readiness(pod(), WEB, request, Patchable())
+    (container,) = yaml.safe_load(remedy)["spec"]["template"]["spec"]["containers"]
+    assert container["readinessProbe"]["httpGet"]["path"] == "/a: {b}#"
 
 
 def test_a_service_for_one_pod_of_several_may_be_empty() -> None:

@@ -194,5 +194,6 @@ def test_the_setting_of_a_classic_sidecar_is_named(sleep, sidecar, setting):
 def test_a_late_application_gets_a_probe_and_can_still_be_measured(probes, added, port):
     spec = spec_of(10, 10, **probes)
     fixed = patched(spec, fix(EARLY, spec, Request("/ready", "menu")))
-    assert fixed["containers"][0][added]["httpGet"] == {"path": "/ready", "port": port}
+    to_proxy = {"httpHeaders": [{"name": "Host", "value": "menu"}]} if port == 8080 else {}
+    assert fixed["containers"][0][added]["httpGet"] == {"path": "/ready", "port": port, **to_proxy}
     assert serving_of(fixed).shape == serving_of(spec).shape

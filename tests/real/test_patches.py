@@ -66,7 +66,6 @@ MAY_CHANGE = {
     "preStopUsesGracePeriod": GRACE,
     "readyTooEarly": "readinessProbe|startupProbe",
     "staysInService": "readinessProbe",
-    "noReadyEndpoint": "replicas",
     "one-replica": "replicas",
     "no-readiness": "readinessProbe|livenessProbe/failureThreshold",
     "same-probes": "livenessProbe/failureThreshold",

@@ -13,6 +13,8 @@ from chaosd.text import wrap
 ANY_CONTAINER = "CONTAINER"
 """Stands for names that differ. No container can have it, so such a patch can't add one."""
 _CONTAINER = re.compile(r"(?<=- name: ).*")
+_SERVICE_HOST = re.compile(r'(?<=name: Host, value: ")[a-z0-9-]+\.[a-z0-9-]+\.svc(?=")')
+_ANY_SERVICE = "SERVICE.NAMESPACE.svc"
 _MANIFEST_PATH = ("spec:", "template:")
 _PLAIN_TEXT = re.compile(r"(?!(?i:y|n|yes|no|on|off|true|false|null)$)[A-Za-z][A-Za-z0-9-]*")
 """What YAML reads as text without quotes. A container can be named ``no`` or ``123``."""
@@ -72,15 +74,17 @@ def is_patch(remedy: str | None) -> bool:
 
 
 def for_any_container(remedy: str | None) -> str:
-    """Return a fix without the names of its containers."""
-    return _CONTAINER.sub(ANY_CONTAINER, remedy or "")
+    """Return a fix without the names of its containers, and of the Service in a probe's Host."""
+    return _CONTAINER.sub(ANY_CONTAINER, _SERVICE_HOST.sub(_ANY_SERVICE, remedy or ""))
 
 
 def common_remedy(remedies: Iterable[str | None]) -> str | None:
-    """The fix that all have, if they differ in nothing but the name of one container."""
+    """The fix that all have, if they differ only in their Service and one container's name."""
     distinct = {remedy or "" for remedy in remedies}
     if len(set(map(for_any_container, distinct))) != 1:
         return None
+    if len({host for remedy in distinct for host in _SERVICE_HOST.findall(remedy)}) > 1:
+        distinct = {_SERVICE_HOST.sub(_ANY_SERVICE, remedy) for remedy in distinct}
     by_position = zip(*map(_CONTAINER.findall, distinct), strict=True)
     common = [names[0] if len(set(names)) == 1 else ANY_CONTAINER for names in by_position]
     if common.count(ANY_CONTAINER) > 1:

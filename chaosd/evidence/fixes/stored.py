@@ -13,6 +13,12 @@ from msgspec.structs import replace
 from chaosd.evidence.fixes.patches import is_patch, with_note
 from chaosd.ledger.shown import Weakness
 
+SECOND_REPLICA = (
+    "Run a second replica, if two pods may run at once. `chaosd risks` checks the manifest for"
+    " that, and prints a patch if it finds nothing against it."
+)
+"""A kill shows neither that two pods may run, nor whether an autoscaler sets their number."""
+_OLD_SECOND_REPLICA = "spec:\n  replicas: 2\n"
 _OLD_ENTRY = re.compile(
     r" {8}- name: (\S+)\n {10}lifecycle: \{preStop: \{sleep: \{seconds: (\d+)\}\}\}\n"
 )
@@ -39,6 +45,8 @@ def with_safe_fix(weakness: Weakness, workload: str) -> Weakness:
 
 
 def _correct(remedy: str) -> str:
+    if remedy == _OLD_SECOND_REPLICA:
+        return SECOND_REPLICA
     if remedy.endswith(_OLD_ENDINGS):
         return f"{remedy} Raise terminationGracePeriodSeconds by as much. {_COST}"
     if (patch := _OLD_PATCH.fullmatch(remedy)) is None:

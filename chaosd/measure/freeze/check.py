@@ -79,6 +79,7 @@ class Frozen(Struct, frozen=True):
     replicas: int
     is_serving: bool = True
     is_injected: bool = False
+    has_peers: bool = False
 
 
 class _Listing(Struct, frozen=True):
@@ -290,5 +291,6 @@ def _stays_in_service(frozen: Frozen, pod: FrozenPod, request: Request | None) -
             pod.tolerance,
             is_blind=is_blind,
             is_injected=frozen.is_injected,
+            has_peers=frozen.has_peers,
         ),
     )

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from chaosd.evidence.fixes.patches import write_container_patch
+from chaosd.evidence.fixes.patches import with_note, write_container_patch
 from chaosd.k8s.owner_values import is_path
 from chaosd.k8s.patches import Settings
 from chaosd.measure.service.containers import CheckedPort, Container, HealthCheck
+from chaosd.measure.service.new_probe import NEW_TIMEOUT, PEERS_FIRST, repeat_request
 from chaosd.measure.service.routes import Request
 
 _TIMINGS = ((5, 3), (3, 3), (2, 3), (2, 2), (1, 2))
 """Periods and failure thresholds, the gentlest first. A threshold of 1 would make a pod flap."""
 _SHARE_OF_TOLERANCE = 2 / 3
-_NEW_TIMEOUT = 2
-"""Seconds. The Service check's requests were answered within as long."""
 _NEEDS_AN_ANSWER = (
     "Give container {name} a readiness probe that needs an answer from the program: httpGet, grpc,"
     " or a command that calls it. A frozen server still accepts connections, and its files are"
@@ -38,6 +37,7 @@ def suggest_probe(
     *,
     is_blind: bool,
     is_injected: bool = False,
+    has_peers: bool = False,
 ) -> str:
     """Suggest a readiness probe that notices a freeze well within the tolerance.
 
@@ -55,13 +55,14 @@ def suggest_probe(
         return _with_timing(container, {}, current.timeout_seconds, tolerance)
     if current and not current.tcp_socket:  # it may check more than any other probe would
         return _NEEDS_AN_ANSWER.format(name=container.name)
+    if has_peers:
+        return with_note(_NEEDS_AN_ANSWER.format(name=container.name), PEERS_FIRST)
     liveness = container.liveness_probe
     if liveness and (handler := _copy_handler(liveness)):
         timeout = liveness.timeout_seconds
     elif request:
-        scheme = "HTTPS" if request.tls else "HTTP"
-        handler = _http_get(CheckedPort(port, request.path, scheme))
-        timeout = _NEW_TIMEOUT
+        handler = repeat_request(request, port, container)
+        timeout = NEW_TIMEOUT
     else:
         return _NEEDS_AN_ANSWER.format(name=container.name)
     # A probe has one handler, and a patch removes the old one only when it is set to null.

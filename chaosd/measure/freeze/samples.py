@@ -18,6 +18,7 @@ from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze
 from chaosd.measure.moments import service_moments
 from chaosd.measure.service.check import Observed, count_other_answers, with_ports
 from chaosd.measure.service.containers import Container
+from chaosd.measure.service.new_probe import may_wait_for_peers
 from chaosd.measure.service.samples import SNAPSHOT_INTERVAL, ServiceSamples
 from chaosd.measure.service.templates import read_patchable
 from chaosd.measure.timing import to_boot
@@ -103,6 +104,7 @@ class FreezeSamples(ServiceSamples):
             is_serving=name in (self.serving.container, self.serving.shape.application)
             or self.pod.own_containers == (container,),
             is_injected=self._patchable.is_injected(name),
+            has_peers=may_wait_for_peers(self.pod),
         )
         check, shown = evaluate_freeze(frozen, self._hold, observed)
         check = self._with_other_causes(count_other_answers(check, observed), observed)

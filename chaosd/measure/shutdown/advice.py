@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from chaosd.evidence.codes import (
+    CLOSES_WITHOUT_GOAWAY,
     CUTS_REQUESTS,
     DROPS_CONNECTIONS,
     IGNORES_SIGTERM,
@@ -23,6 +24,7 @@ from chaosd.measure.shutdown.ending import sleep_seconds, suggest_grace
 from chaosd.measure.shutdown.failed_hooks import describe_failed_sleep
 from chaosd.measure.shutdown.readiness import delay_readiness
 from chaosd.measure.shutdown.sleep import suggest_mesh_delay, suggest_pod_sleep
+from chaosd.measure.shutdown.stacks import advise_stack
 from chaosd.measure.shutdown.stop_order import stop_order_of, suggest_same_sleep
 
 _ENOUGH_SLEEP = 4  # seconds: the endpoints change, and then nodes learn of it
@@ -57,9 +59,12 @@ def fit_advice(
         if weakness.code == PRE_STOP_USES_GRACE_PERIOD:
             return suggest_grace(pod, patchable)
         if weakness.code == READY_TOO_EARLY:
-            return delay_readiness(pod, serving, request, patchable) or weakness.remedy
+            return delay_readiness(pod, serving, request, patchable)
         if weakness.code == NO_READY_ENDPOINT and weakness.remedy:
             return _add_pod(pod, keeps_data=keeps_data) or weakness.remedy
+        if weakness.code in (CUTS_REQUESTS, CLOSES_WITHOUT_GOAWAY, IGNORES_SIGTERM):
+            stack = advise_stack(pod, serving.shape.application or container.name)
+            return with_note(stack, weakness.remedy) if stack else weakness.remedy
         return weakness.remedy
 
     def describe(weakness: Weakness) -> str:

@@ -14,9 +14,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.codes import DROPS_CONNECTIONS, NO_READY_ENDPOINT, READY_TOO_EARLY
-from chaosd.evidence.fixes.patches import write_container_patch, write_patch
+from chaosd.evidence.fixes.stored import SECOND_REPLICA
 from chaosd.evidence.steps import Step
-from chaosd.k8s.patches import Settings
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.serving import Serving
@@ -276,7 +275,7 @@ def evaluate_shutdown(
     if not blind:
         if not serving.is_cut_short(grace):
             results += _check_stop(serving, timeline)
-        results += _check_start(serving, timeline, request)
+        results += _check_start(timeline, request)
     results += _check_endpoints(serving, timeline, replicas)
     shown = with_results(Shown(blind=blind), results)
     if serving.unprobed and request is None and READY_TOO_EARLY in shown.passed:
@@ -341,7 +340,7 @@ def drops_connections(serving: Serving, observation: str) -> Weakness:
     return Weakness(DROPS_CONNECTIONS, seen, suggest_sleep(serving))
 
 
-def _check_start(serving: Serving, timeline: Timeline, request: Request | None) -> Iterator[Result]:
+def _check_start(timeline: Timeline, request: Request | None) -> Iterator[Result]:
     """Check whether the successor accepted connections, or the ``request``, once it was Ready."""
     if timeline.successor_ready is None:
         return
@@ -352,22 +351,13 @@ def _check_start(serving: Serving, timeline: Timeline, request: Request | None) 
     # Only a refusal comes from the pod itself: the network may need a while to reach a new one.
     if (early := timeline.seconds_ready_too_early(turned_away=True)) >= _MIN_NOTICEABLE:
         message = f"a new pod was Ready {early:.0f} s before it {serves}"
-        probe = {"readinessProbe": probe_handler(serving, request)}
-        yield Weakness(READY_TOO_EARLY, message, write_container_patch(serving.container, probe))
+        yield Weakness(READY_TOO_EARLY, message)  # its fix depends on the pod: see fit_advice
     elif timeline.seconds_ready_too_early() >= _MIN_NOTICEABLE:
         yield Undecided(READY_TOO_EARLY, "chaosd could not reach its new pod at first")
     elif timeline.has_missed_start or not timeline.has_no_gaps:
         yield Undecided(READY_TOO_EARLY, "chaosd's checks of its new pod had gaps")
     else:
         yield READY_TOO_EARLY, f"its new pod {serves} once it was Ready"
-
-
-def probe_handler(serving: Serving, request: Request | None) -> Settings:
-    """The handler of a probe that would have failed for as long as the pod did."""
-    if request is None:
-        return {"tcpSocket": {"port": serving.port}}
-    scheme = {"scheme": "HTTPS"} if request.tls else {}
-    return {"httpGet": {"path": request.path, "port": serving.port, **scheme}}
 
 
 def _check_endpoints(serving: Serving, timeline: Timeline, replicas: int) -> Iterator[Result]:
@@ -378,9 +368,7 @@ def _check_endpoints(serving: Serving, timeline: Timeline, replicas: int) -> Ite
         message = (
             f"no pod of Service {serving.service} was ready for {timeline.longest_outage:.0f} s"
         )
-        yield Weakness(
-            NO_READY_ENDPOINT, message, write_patch({"replicas": 2}) if replicas == 1 else ""
-        )
+        yield Weakness(NO_READY_ENDPOINT, message, SECOND_REPLICA if replicas == 1 else "")
     elif not timeline.has_no_gaps:
         yield Undecided(NO_READY_ENDPOINT, "its endpoints could not always be read")
     elif replicas > 1 and timeline.successor_ready is not None:

@@ -24,9 +24,10 @@ be the reason why the pod is killed."""
 _FINISH_REQUESTS = (
     "On SIGTERM, stop listening, finish the requests in flight, and only then exit. A preStop sleep"
     " is not enough, because callers on open connections keep sending. Node.js: server.close(),"
-    " and answer with Connection: close. Go: wait until Server.Shutdown returns. nginx: stop it"
-    " with SIGQUIT. gunicorn and uvicorn: a graceful timeout that is longer than the slowest"
-    " request."
+    " answer with Connection: close, and under npm start, use exec node. Go: wait until"
+    " Server.Shutdown returns. nginx: stop it with SIGQUIT. PHP-FPM: SIGQUIT and"
+    " process_control_timeout. gunicorn and uvicorn: a graceful timeout that is longer than the"
+    " slowest request."
 )
 _SEND_GOAWAY = (
     "On SIGTERM, stop the gRPC server gracefully, and exit when its calls have ended. Go:"

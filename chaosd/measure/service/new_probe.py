@@ -1,0 +1,33 @@
+"""What a suggested probe may assume. One that never passes keeps every new pod unready. Pure."""
+
+from __future__ import annotations
+
+from chaosd.k8s.patches import Settings
+from chaosd.measure.service.containers import Container, ServingPod
+from chaosd.measure.service.routes import Request
+
+NEW_TIMEOUT = 2
+"""Seconds. The Service check's requests were answered within as long."""
+PEERS_FIRST = (
+    "If its pods must find each other before they are Ready, first set publishNotReadyAddresses on"
+    " their headless Service."
+)
+
+
+def repeat_request(request: Request, port: int, container: Container) -> Settings:
+    """Build the handler of a probe that sends a request which ``port`` was seen to answer.
+
+    The kubelet's own Host is the pod's address, which a server such as Django may refuse. So the
+    probe names the request's, unless another probe of the container gets by without headers.
+    """
+    get: dict[str, object] = {"path": request.path, "port": port}
+    if request.tls:
+        get["scheme"] = "HTTPS"
+    if all(probe.http_headers for probe in container.http_probes_at({port})):
+        get["httpHeaders"] = [{"name": "Host", "value": request.host}]
+    return {"httpGet": get}
+
+
+def may_wait_for_peers(pod: ServingPod) -> bool:
+    """Whether a new probe could keep all pods from starting, by taking them out of DNS."""
+    return pod.owner is not None and pod.owner.kind == "StatefulSet"
