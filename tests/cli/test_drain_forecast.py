@@ -1,0 +1,56 @@
+"""What the commands say about a drain before it happens."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.cli.shop import Shop, leading
+from tests.support import scenarios
+from tests.support.rollouts import add_rollout
+from tests.support.sandbox import Denial
+
+DRAINS = """
+dryRun: true
+windows: {allow: always}
+policies:
+  - {name: drain, target: node, action: drain, schedule: {every: 1d}, pdb: bypass}
+"""
+SINGLE = "shop/Deployment/single"
+
+
+@pytest.fixture
+def node(shop: Shop) -> str:
+    """The node of a single pod. Both nodes have opted in, and run a Rollout."""
+    cluster = shop.cluster
+    with cluster.lock:
+        add_rollout(cluster)
+        scenarios.deployment(cluster, "shop", "single", 1)
+        for name in ("node-a", "node-b"):
+            with cluster.edit("nodes", "", name) as item:
+                item["metadata"]["labels"]["chaosd.io/enabled"] = "true"
+        scenarios.settle(cluster)
+    shop.file.write_text(DRAINS)
+    return "Node/" + cluster.get("pods", "shop", shop.pods("single")[0])["spec"]["nodeName"]
+
+
+def words(shop: Shop, *args: object) -> str:
+    return " ".join(shop.say(*args).out.split())
+
+
+def test_explain_and_the_dry_run_name_whom_it_takes_down(shop: Shop, node: str) -> None:
+    line = f"would take down {SINGLE}: its only Ready pod is on this node"
+    assert words(shop, "explain", "--file", shop.file).count(line) == 1
+    assert line in words(shop, "explain", node, "--file", shop.file)
+    with leading(shop):
+        assert f"no Ready pod of {SINGLE}" in words(shop, "attempt", "drain", "--target", node)
+
+
+@pytest.mark.usefixtures("node")
+def test_check_names_the_custom_resources_that_a_drain_needs(shop: Shop) -> None:
+    value = "rbac.customResources has rollouts.argoproj.io."
+    assert value in words(shop, "check", shop.file, "--cluster")
+    shop.server.api.access.deny(Denial("get", "argoproj.io", "rollouts"))
+    answer = words(shop, "check", shop.file, "--cluster")
+    assert "chaosd may not get rollouts.argoproj.io" in answer
+    assert value in answer
+    assert "all the permissions" not in answer
