@@ -29,6 +29,8 @@ class ServerReads(Struct, frozen=True, rename="camel", omit_defaults=True):
     """When that stall began, counted from the start of the kill."""
     at_most: float = 0.0
     """The longest possible stall. It includes times when chaosd couldn't send or connect."""
+    is_unfinished: bool = False
+    """Whether the server answered no read after that stall began."""
 
     def __str__(self) -> str:
         return f"the API server {f'on {self.node}' if self.node else f'at {self.address}'}"
