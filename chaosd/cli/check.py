@@ -30,6 +30,8 @@ from chaosd.kill.survey import survey_witnessed
 from chaosd.kill.track_record import TrackRecords
 from chaosd.loading.document import Problem, read, render_path
 from chaosd.loading.load import read_file
+from chaosd.measure.kubernetes_api.foresight import describe_api_readiness
+from chaosd.measure.kubernetes_api.reader import LeaseReader
 from chaosd.notify.send import describe_invalid_addresses, read_addresses
 from chaosd.outputs.pages.outlook import list_warnings, outlook
 from chaosd.probes.hypothesis import translate
@@ -121,6 +123,7 @@ def _check_cluster(
     describe_helper = partial(describe_helper_readiness, is_chaosd=connection.in_cluster)
     helper = () if lacks_required else describe_helper(session.reads, configuration)
     etcd = () if lacks_required else check_etcd_clusters(connection, configuration, at)
+    api = [] if lacks_required else _check_api_servers(session, configuration, etcd)
     witnessed = set() if lacks_required else survey_witnessed(configuration, connection.targets, at)
     roll = call_roll(connection.witnesses, witnessed, at, {})
     platform = recognize_platform(connection.api)
@@ -133,6 +136,7 @@ def _check_cluster(
             "outlook": forecast,
             "helper": helper,
             "etcd": etcd,
+            "kubernetesApi": api,
             "witnesses": [
                 {"workload": name, "problem": unreadable.why if unreadable else None}
                 for name, unreadable in roll.items()
@@ -145,6 +149,7 @@ def _check_cluster(
         *_describe_owner_kinds(kinds if unreadable_kinds or not connection.in_cluster else ()),
         *(forecast.says if forecast else ()),
         *helper,
+        *api,
         *_describe_witnesses(roll, len(witnessed)),
         *describe_platform(platform),
     )
@@ -173,6 +178,14 @@ def _describe_owner_kinds(resources: Collection[str]) -> Iterator[str]:
             "Some selected nodes run pods of custom kinds, which may hold a veto. Those nodes are"
             f" spared unless the chart's rbac.customResources has {', '.join(resources)}."
         )
+
+
+def _check_api_servers(
+    session: Session, configuration: Configuration, etcd: Iterable[ClusterHealth]
+) -> list[str]:
+    access = session.connection
+    reader = LeaseReader(access.server.at, access.namespace) if access.in_cluster else None
+    return describe_api_readiness(session.reads, configuration, etcd, reader)
 
 
 def _describe_witnesses(roll: Roll, total: int) -> Iterator[str]:

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from chaosd.api_client.api import Api
+from chaosd.api_client.cluster import ClusterClient
 from chaosd.api_client.manifest_text import format_manifest
 from chaosd.calls import CallFailed
+from chaosd.config.model import TargetKind
 from chaosd.evidence.best_result import BestResult, judge_best_case
+from chaosd.evidence.outcome import Outcome
 from chaosd.history.kinds import planned_kind
 from chaosd.kill.measurement_plan import (
     Consent,
@@ -23,8 +26,11 @@ from chaosd.kill.measurement_plan import (
 from chaosd.ledger.refusing_hosts import HostRefusals, hosts_to_leave_alone
 from chaosd.ledger.shown import ServiceCheck, Shown
 from chaosd.measure.best_case import BestCase, read_best_case
+from chaosd.measure.kubernetes_api.foresight import imagine_best_case
+from chaosd.measure.kubernetes_api.servers import plan_reads
 from chaosd.measure.service.destination import describe_read_failure
 from chaosd.text import as_sentence
+from chaosd.victims.etcd.health import ClusterHealth
 from chaosd.victims.target import Candidate, Examined, Scope, Target
 
 
@@ -73,6 +79,30 @@ def read_best_result(
     best = judge_best_case(kind, name, case.shown, witness, scope.now, keeps_data=keeps_data)
     barrier = case.barrier
     return replace(best, doubt=barrier.why.text) if barrier and not barrier.is_certain else best
+
+
+def read_best_api_result(
+    api: Api,
+    etcd: Mapping[str, ClusterHealth],
+    scope: Scope,
+    workload: Candidate,
+    examined: Examined,
+) -> BestResult | None:
+    """The best result of a kill of etcd or an API server; None for other victims."""
+    if examined.victim is None:
+        return None
+    try:
+        planned = plan_reads(ClusterClient(api), etcd, workload.workload, examined.victim)
+    except CallFailed as error:
+        return BestResult(None, as_sentence(describe_read_failure("find the API servers", error)))
+    if planned:
+        kind, name = planned_kind(scope.policy, None), str(workload.workload)
+        shown = imagine_best_case(planned)
+        return judge_best_case(kind, name, shown, None, scope.now, keeps_data=False)
+    # The owner of a member's pod may have a witness, which can show more.
+    if scope.policy.target is TargetKind.ETCD and not examined.claims:
+        return BestResult(Outcome.RECOVERED, "chaosd doesn't see the API servers use this etcd.")
+    return None
 
 
 def read_network_fix(

@@ -26,6 +26,8 @@ from chaosd.kill.reload import Reload
 from chaosd.kill.state import NOT_READ
 from chaosd.measure.aftermath.watch import Aftermath
 from chaosd.measure.callers.watch import CallerWatch
+from chaosd.measure.kubernetes_api.meter import ApiMeter
+from chaosd.measure.kubernetes_api.reader import LeaseReader
 from chaosd.measure.sampler import KillMeter
 from chaosd.measure.traffic.watch import RealTraffic
 from chaosd.notify.messenger import Messenger
@@ -181,6 +183,7 @@ def make_process(
         context, connection.api, run_in_background, connection.own_pod
     )
     context.instruments.etcd_meter = EtcdMeter(context, connection.etcd, run_in_background)
+    context.instruments.api_meter = None if sandbox else _make_api_meter(context, connection)
     traffic = RealTraffic(context, connection.api, run_in_background)
     aftermath = Aftermath(context, ClusterClient(connection.api), run_in_background, traffic)
     context.instruments.bystanders = aftermath
@@ -208,6 +211,15 @@ def make_process(
         watchers["statuses"] = partial(_in_turn, large_read, recorder.step)
         watchers["probes"] = ProbeWatch(context, ProbeChecker(), run_in_background).step
     return Process(context, connection, watchers=watchers)
+
+
+def _make_api_meter(context: Context, connection: Connection) -> ApiMeter | None:
+    """Outside the cluster, the address of an endpoint may be another machine's."""
+    if not connection.in_cluster:
+        return None
+    new_reader = partial(LeaseReader, connection.server.at, connection.namespace)
+    reads = ClusterClient(connection.api)
+    return ApiMeter(context, reads, connection.etcd, new_reader, run_in_background)
 
 
 def _in_turn(lock: Lock, step: Callable[[], datetime]) -> datetime:

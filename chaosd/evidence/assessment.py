@@ -138,7 +138,8 @@ class Assessment(Struct, frozen=True):
 def assess(kill: Kill) -> Assessment:
     """Judge a kill. An unclear one proves nothing.
 
-    With the verdict ``inconclusive``, it shows only lost data, or a failure before a change.
+    With the verdict ``inconclusive``, it shows only lost data, a failure before a change, or a
+    stall of the Kubernetes API.
     """
     if kill.unclear:
         return Assessment(_undecided(kill))
@@ -233,7 +234,7 @@ def _assess_each(kill: Kill, undecided: Outcome) -> Iterator[WorkloadAssessment]
             yield from [assessed] if assessed.failed else []
         elif assessed.has_lost_data:  # whatever else happened, those writes are gone
             yield replace(assessed, is_only_loss_known=True)
-        elif failure := _failure_before_change(kill, workload):
+        elif failure := _failure_without_verdict(kill, workload):
             yield failure
         elif workload == kill.workload:
             yield replace(assessed, outcome=undecided)
@@ -246,9 +247,13 @@ def _without_measurements(kill: Kill, assessed: WorkloadAssessment) -> WorkloadA
     return replace(blank, outcome=assessed.outcome, recovered=False, interference=change)
 
 
-def _failure_before_change(kill: Kill, workload: str) -> WorkloadAssessment | None:
-    """A change that keeps a workload from recovering doesn't undo a failure that came before it."""
-    if kill.verdict != Verdict.INCONCLUSIVE.word or workload not in kill.shown.changes:
+def _failure_without_verdict(kill: Kill, workload: str) -> WorkloadAssessment | None:
+    """Return a failure that stands although the recovery could not be judged.
+
+    It came before somebody's change, or it is a stall of the API, which hid the recovery.
+    """
+    has_evidence = workload in kill.shown.changes or _is_judged_by_api(kill, workload)
+    if kill.verdict != Verdict.INCONCLUSIVE.word or not has_evidence:
         return None
     assessed = _assess_if_recovered(kill, workload, kill.shown)
     return assessed if assessed.failed else None
@@ -260,11 +265,17 @@ def _assess_doubted(kill: Kill) -> Iterator[WorkloadAssessment]:
     return (_assess_if_recovered(kill, workload, kill.shown) for workload in doubted)
 
 
+def _is_judged_by_api(kill: Kill, workload: str) -> bool:
+    return workload == kill.workload and kill.shown.kubernetes_api is not None
+
+
 def has_callers(kill: Kill, workload: str) -> bool:
     """Whether chaosd has anything to measure of a workload, besides its recovery.
 
     A node has no Service. Nor has an etcd cluster, or the owner of the member that was killed.
     """
+    if _is_judged_by_api(kill, workload):
+        return True
     if kill.kind.extent is Extent.LEADER or workload in kill.shown.witnesses:
         return True
     is_of_node = kill.planned is not None

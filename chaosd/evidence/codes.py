@@ -384,6 +384,18 @@ SLOW_FAILOVER = _add(
         fix_place=FixPlace.RELEASE,
     )
 )
+API_STALLS = _add(
+    WeaknessFacts(
+        code="apiStalls",
+        problem="Stalls the Kubernetes API",
+        fix="Find out why the Kubernetes API stalled",
+        meaning="After a kill of etcd or an API server, an API server on another node answered no"
+        " read for 10 seconds.",
+        page="control-plane.md#the-kubernetes-api",
+        retest=Retest.PASSES,
+        fix_place=FixPlace.CLUSTER,
+    )
+)
 NOT_RECOVERED = _add(
     WeaknessFacts(
         code="notRecovered",

@@ -37,11 +37,13 @@ def complete_by(intent: Intent, *, is_measured: bool = True) -> datetime:
         times.append(read_back_due(intent) + _STORE_TIME)
     if intent.verdict is Verdict.INCONCLUSIVE and is_measured and not shown.has_service_check:
         times.append(judged_at + _STORE_TIME)  # it may have failed before anything interfered
+    if intent.verdict is Verdict.INCONCLUSIVE and shown.awaits_api_reads:
+        times.append(judged_at + STORE_TIME)  # a stall may be why chaosd missed the recovery
     if intent.verdict not in (Verdict.RECOVERED, Verdict.NOT_RECOVERED):
         return max(times)
     if shown.awaits_sampler:  # it follows a pod that is slow to stop, until the deadline
         times.append(intent.recover_by + STORE_TIME)
-    for check in check_types(kind_of_failure(intent)):
+    for check in check_types(kind_of_failure(intent), intent.shown):
         due = check.stored_by(intent, judged_at, is_sampled=is_measured)
         if due and not check.is_stored(shown):
             times.append(due)
@@ -54,7 +56,7 @@ def has_deciding_measurement(intent: Intent) -> bool:
     """Whether what decides its outcome is stored: its witnesses, and its check."""
     if awaited_workloads(intent):
         return False
-    return check_types(kind_of_failure(intent))[0].is_stored(intent.shown)
+    return check_types(kind_of_failure(intent), intent.shown)[0].is_stored(intent.shown)
 
 
 def awaits_outage(intent: Intent) -> bool:
@@ -68,6 +70,11 @@ def may_witness_report(intent: Intent, now: datetime) -> bool:
     if revisable_workloads(intent, now):
         return True
     return bool(awaited_workloads(intent)) and now < read_back_due(intent) + _STORE_TIME
+
+
+def may_api_reads_come(intent: Intent, now: datetime) -> bool:
+    """Whether the process that measured the Kubernetes API may still store its result."""
+    return intent.shown.awaits_api_reads and now < complete_by(intent)
 
 
 def may_outcome_change(intent: Intent, now: datetime) -> bool:

@@ -135,7 +135,7 @@ class EventPublisher:
             times[intent.verdict] = intent.verdict_at
         if intent.shown.bystanders and intent.shown.bystanders.hurt:
             times[_Stage.BYSTANDERS] = intent.verdict_at or intent.settled_at
-        if intent.verdict in _CLEAR_VERDICTS or _has_failed_before_change(intent):
+        if intent.verdict in _CLEAR_VERDICTS or _has_failed_anyway(intent):
             policy = self._context.policy(intent.policy)
             is_complete = now >= complete_by(intent, is_measured=not policy or is_measured(policy))
             revised_at = _revised_at(intent)
@@ -196,15 +196,16 @@ class EventPublisher:
         return True
 
 
-def _has_failed_before_change(intent: Intent) -> bool:
-    """Whether a kill has a result although a change kept its recovery from being judged."""
-    was_changed = intent.verdict is Verdict.INCONCLUSIVE and bool(intent.shown.changes)
-    return was_changed and assess_intent(intent).outcome is Outcome.FAILED
+def _has_failed_anyway(intent: Intent) -> bool:
+    """Whether a kill has failed, although a change or a stalled API left its recovery unjudged."""
+    has_evidence = bool(intent.shown.changes or intent.shown.kubernetes_api)
+    is_unjudged = intent.verdict is Verdict.INCONCLUSIVE
+    return is_unjudged and has_evidence and assess_intent(intent).outcome is Outcome.FAILED
 
 
 def _is_counted(intent: Intent) -> bool:
     """Whether its conclusion gets a log line and a metric, besides its Event."""
-    return has_conclusion(kind_of_failure(intent)) or bool(hit_workloads(intent))
+    return has_conclusion(kind_of_failure(intent), intent.shown) or bool(hit_workloads(intent))
 
 
 def build_events(intent: Intent, *, verdict: bool) -> list[KubeEvent]:

@@ -20,7 +20,7 @@ from chaosd.ledger.ledger import NOT_SENT, Intent, Ledger, Step, StepState
 from chaosd.ledger.rules import Refusal, settle
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
 from chaosd.reasons import Code, Reason
-from chaosd.victims.helper_steps import call_off_detail, cool_down_if_called_off
+from chaosd.victims.helper_steps import acts_once, call_off_detail, cool_down_if_called_off
 from chaosd.victims.target import Examined, Scope, Struck, Target
 
 MAX_TRIES = 3
@@ -29,6 +29,8 @@ SEND_WITHIN = timedelta(seconds=10)
 _MIN_SECONDS_TO_SEND = 1.0
 _IN_FLIGHT_GRACE = timedelta(seconds=2)
 """How long after a step's ``strike_by`` a command leaves it to the leader."""
+_KUBELET_LAG = timedelta(seconds=30)
+"""How long a kubelet may need to report its pods after the API is back. It tries every 10 s."""
 _MAX_RECHECKS = 2
 _MAX_RECHECK_SECONDS = 2.0
 """The result of a recheck that took longer is too old to act on."""
@@ -70,8 +72,9 @@ class Executor:
             return self._settle(intent, StepState.FAILED, f"{NOT_SENT}its time was up")
         configured = as_configured(intent, context.loaded.configuration)
         fresh_step = replace(step, victim=checked.victim or step.victim)
-        if context.instruments.etcd_meter is not None:
-            context.instruments.etcd_meter.begin(intent)
+        for meter in (context.instruments.etcd_meter, context.instruments.api_meter):
+            if meter is not None:
+                meter.begin(intent)
         try:
             outcome = target.strike(configured, fresh_step, seconds_left)
         except (Unanswered, ServerFault) as error:
@@ -149,8 +152,10 @@ class Executor:
             return intent
         context = self._context
         now = self._context.clock.now()
+        # A helper's silence counts only after `strike_by`.
+        as_of = min(now, step.strike_by) if self._may_kubelet_lag(intent, step, now) else now
         try:
-            fenced = context.targets[intent.target].fence(intent, step, now)
+            fenced = context.targets[intent.target].fence(intent, step, as_of)
         except CallFailed as error:
             context.report.failed(Operation("fence intent", intent.id), error)
             is_overdue = now > intent.recover_by and not context.clock.doubt()
@@ -162,6 +167,15 @@ class Executor:
         context.report.stepped(intent, IntentEvent.FENCED, outcome=str(fenced.state))
         detail = fenced.detail or "its answer was lost; seen after a fence"
         return self._settle(intent, fenced.state, detail, fenced.at)
+
+    def _may_kubelet_lag(self, intent: Intent, step: Step, now: datetime) -> bool:
+        """Whether the helper's kill may have stalled the API, and so held up the report of it."""
+        if intent.shown.kubernetes_api is None or not acts_once(step.action):
+            return False
+        last, meter = self._context.store.last, self._context.instruments.api_meter
+        resumed = last.ledger.resumed if last else None
+        ends = (resumed.at if resumed else None, meter.stalled_until if meter else None)
+        return any(step.reserved_at < end and now < end + _KUBELET_LAG for end in ends if end)
 
     def settle_left_over(self, ledger: Ledger) -> bool:
         """Fence each unsettled step that this process is not executing. True if there was one."""

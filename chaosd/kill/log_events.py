@@ -28,6 +28,7 @@ class IntentEvent(StrEnum):
     PROBE_FAILED = "a probe failed"
     SHOWED = "showed"
     FAILOVER_MEASURED = "failover measured"
+    API_MEASURED = "Kubernetes API measured"
     CALLERS_READ = "real callers read"
     BYSTANDERS_COMPARED = "other workloads compared"
     WITNESSED = "witnesses read"
@@ -42,6 +43,8 @@ def log_line_of(part: Shown) -> tuple[IntentEvent, dict[str, object]]:
     """The event and the fields with which one part of a kill's measurements is logged."""
     if part.failover:
         return IntentEvent.FAILOVER_MEASURED, {"failover": to_builtins(part.failover)}
+    if part.kubernetes_api:
+        return IntentEvent.API_MEASURED, {"kubernetesApi": to_builtins(part.kubernetes_api)}
     if part.callers:
         return IntentEvent.CALLERS_READ, {"callers": to_builtins(part.callers)}
     if part.bystanders:

@@ -187,7 +187,7 @@ def spare_reasons(
 def _advise(workload: str, failure: Failure) -> str:
     """Say how a spared workload gets a retest. Without its old setup, chaosd sees no fix."""
     command = f"chaosd forgive {workload}"
-    if failure.fix_place is FixPlace.CLUSTER:
+    if failure.fix_place is FixPlace.CLUSTER and WorkloadKey.parse(workload).namespace:
         return f"Once a node has room for it, run {command}"
     if failure.fix_place is FixPlace.RELEASE and failure.is_retested:
         return f"The retest of a new release has confirmed no fix. For another, run {command}"

@@ -17,8 +17,10 @@ from msgspec import Struct
 
 from chaosd.findings import Risks
 from chaosd.interfaces import Loaded
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.measurement_plan import MeasurementPlan
-from chaosd.ledger.ledger import EtcdCost, Intent, Leader
+from chaosd.ledger.api_reads import ApiReads
+from chaosd.ledger.ledger import EtcdCost, Intent, Leader, Victim
 from chaosd.reasons import Reason, Reasons
 from chaosd.schedule.times import Rate
 from chaosd.victims.etcd.backups import BackupStates
@@ -65,6 +67,19 @@ class EtcdMeter(Protocol):
 
     def get_costs(self, intent_id: str) -> Mapping[str, EtcdCost]:
         """The cost so far, by cluster; without those that weren't measured."""
+
+
+class ApiMeter(Protocol):
+    """Measures the Kubernetes API during a kill of its etcd, or of an API server."""
+
+    stalled_until: datetime | None
+    """When it last saw a stall that makes a kubelet's requests fail."""
+
+    def prepare(self, workload: WorkloadKey, victim: Victim) -> ApiReads | None:
+        """Plan the reads; None if the API doesn't judge this kill. Raises CallFailed."""
+
+    def begin(self, intent: Intent) -> None:
+        """Begin right before the kill; returns at once."""
 
 
 class LastAttempt(Struct, frozen=True, rename="camel"):
@@ -208,6 +223,7 @@ class Instruments:
 
     kill_meter: KillMeter | None = None
     etcd_meter: EtcdMeter | None = None
+    api_meter: ApiMeter | None = None
     bystanders: BystanderWatch | None = None
     callers: CallerWatch | None = None
 

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 
 from chaosd.k8s.meta import is_workload_key
 from chaosd.ledger.action_state import Cut, CutAim
+from chaosd.ledger.api_reads import MAX_SERVERS
 from chaosd.ledger.callers import MAX_CALLERS, Caller, RealCallers
 from chaosd.ledger.changes import MAX_CHANGES
 from chaosd.ledger.ledger import Intent, Ledger, Placebos, Step, Victim
@@ -148,8 +149,10 @@ def bound_pods(pods: Mapping[str, tuple[str, ...]], own: str) -> dict[str, tuple
 
 def bound_shown(shown: Shown, own: str, most: int = MAX_TEXT_BYTES) -> Shown:
     """Bound what a kill of the workload ``own`` showed. chaosd acts on none of its texts."""
+    api = shown.kubernetes_api
     valid = replace(
         shown,
+        kubernetes_api=api and replace(api, servers=api.servers[:MAX_SERVERS]),
         weaknesses=tuple(_without_long_fix(weakness, most) for weakness in shown.weaknesses),
         checks=_by_valid_key(shown.checks, own),
         moments=_by_valid_key(shown.moments, own),

@@ -6,6 +6,7 @@ from enum import StrEnum
 
 from msgspec import Struct, field, structs
 
+from chaosd.ledger.api_reads import ApiReads
 from chaosd.ledger.callers import RealCallers
 from chaosd.ledger.changes import Change
 from chaosd.ledger.cut_shown import CutOff, CutPod
@@ -462,6 +463,14 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     def awaits_sampler(self) -> bool:
         """Whether its Service check has begun, and is neither stored nor known to be lost."""
         return self.sampling is Sampling.STARTED and not self.has_service_check
+
+    kubernetes_api: ApiReads | None = field(default=None, name="kubernetesApi")
+    """None unless the cluster's own etcd or an API server was hit, and for an earlier release."""
+
+    @property
+    def awaits_api_reads(self) -> bool:
+        """Whether the Kubernetes API judges the kill, and that result isn't stored."""
+        return self.kubernetes_api is not None and not self.kubernetes_api.is_final
 
     @property
     def has_service_check(self) -> bool:

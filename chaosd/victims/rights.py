@@ -194,7 +194,7 @@ TABLE = (
         "apiServers",
         "endpointslices.discovery.k8s.io",
         "list",
-        "seeing that an API server without a readiness probe serves",
+        "finding the API servers, to see that each one serves",
         "controlPlane",
     ),
     _optional(

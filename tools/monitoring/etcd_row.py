@@ -55,6 +55,14 @@ _GAPS = PanelInfo(
     "retries.",
     width=8,
 )
+_API_STALLS = PanelInfo(
+    "Kubernetes API: stall after a kill",
+    "How long the API servers on other nodes answered no read, after a kill of the cluster's own "
+    "etcd or of an API server (average over the last day). At 10 s controllers give up their "
+    "Leases, and the result is NOT SURVIVED. See docs/control-plane.md.",
+    width=24,
+    height=6,
+)
 _CHANGES = PanelInfo(
     "etcd: leader changes",
     "How often the leader changed, for whatever reason. If that happens often without kills, look"
@@ -113,6 +121,13 @@ def _p90(name: str) -> Query:
     return Query(f"histogram_quantile(0.9, {buckets})", "{{etcd}}")
 
 
+def _mean_by_policy(name: str) -> Query:
+    total, count = (
+        f"sum by (policy) (increase({selector(f'{name}_{part}')}[1d]))" for part in ("sum", "count")
+    )
+    return Query(f"{total} / ({count} > 0)", "{{policy}}")
+
+
 def _max_by_cluster(name: str) -> str:
     return aggregate("max", "etcd", name, CLUSTER)
 
@@ -146,6 +161,7 @@ ETCD = Row(
             _CHANGES,
             Query(counter_increase("etcd", selector("etcd_leader_changes_total")), "{{etcd}}"),
         ),
+        line_chart(_API_STALLS, _mean_by_policy("kubernetes_api_stall_seconds"), unit="s"),
         line_chart(
             _DATABASE,
             _by_cluster("max", "etcd_database_bytes", "{{etcd}} {{member}}", "member"),

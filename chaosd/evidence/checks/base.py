@@ -127,6 +127,10 @@ class Check(ABC):
         """Say in one short clause what callers saw. It is called only if there is a result."""
         return f"it {self.describe(is_proof=self.is_proof)}"
 
+    def describe_recovery(self, seconds: str) -> str:
+        """Say how long the recovery took, in a clause that follows its :meth:`cost`."""
+        return f"it was back in {seconds}"
+
     def cost_after_others(self, *, is_covered: bool) -> str | None:
         """Its :meth:`cost` as a sentence after that of additional checks, if it adds anything.
 

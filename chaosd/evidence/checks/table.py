@@ -12,6 +12,7 @@ from chaosd.evidence.checks.failover import FailoverCheck
 from chaosd.evidence.checks.freeze import FreezeCheck
 from chaosd.evidence.checks.front_door import FrontDoorCheck
 from chaosd.evidence.checks.kept import KeptConnectionCheck
+from chaosd.evidence.checks.kubernetes_api import KubernetesApiCheck
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.checks.traffic import RealTrafficCheck
 from chaosd.history.kinds import kind_of_failure
@@ -36,8 +37,13 @@ _BY_EXTENT: dict[Extent, type[Check]] = {Extent.LEADER: FailoverCheck, Extent.AL
 """These failures must cost an outage, so the action's own check is only reported."""
 
 
-def check_types(kind: FailureKind) -> tuple[type[Check], ...]:
-    """Return the check classes for a kind: the main one, then those that are only reported."""
+def check_types(kind: FailureKind, shown: Shown | None = None) -> tuple[type[Check], ...]:
+    """Return the check classes for a kind: the main one, then those that are only reported.
+
+    Only what a kill has ``shown`` says whether it hit something that the Kubernetes API needs.
+    """
+    if shown and shown.kubernetes_api:
+        return (KubernetesApiCheck,)
     own = CHECKS[facts_of(kind.action).check]
     return (_BY_EXTENT[kind.extent], own) if kind.extent in _BY_EXTENT else (own,)
 
@@ -56,7 +62,7 @@ def build_checks(
             witnesses=shown.witnesses,
             real_errors=shown.real_errors,
         )
-    return tuple(check(workload, kind, shown, keeps_data) for check in check_types(kind))
+    return tuple(check(workload, kind, shown, keeps_data) for check in check_types(kind, shown))
 
 
 def additional_checks(main: Check) -> tuple[AdditionalCheck, ...]:

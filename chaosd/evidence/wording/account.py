@@ -113,11 +113,16 @@ def tell(
     if name != kill.workload:
         assessment = assessment.of_workload(name)
     title = _title(name, kill.kind, kill.victim, checks_of(kill)[0].subject)
+    if kill.kind is FailureKind.KILL and (api := kill.shown.kubernetes_api) and api.role:
+        title = f"{name}, kill of the {api.role} {kill.victim.rpartition('/')[2]}"
     if kill.shown.container and name == kill.workload:
         title += f" (container {kill.shown.container.name})"
     warnings = tuple(_warnings(kill, assessment, name))
     if is_measuring and _awaits_measurement(assessment):
         cost = "It has recovered. What callers saw is not measured yet."
+        return Account(Word.PENDING, title, cost, WAIT, Tone.OPEN, warnings)
+    if is_measuring and kill.shown.awaits_api_reads and kill.verdict == Verdict.INCONCLUSIVE.word:
+        cost = "The Kubernetes API is still being measured."
         return Account(Word.PENDING, title, cost, WAIT, Tone.OPEN, warnings)
     word, tone = WORDS[result_of(assessment)]
     cost = describe_cost(kill, assessment, name)
@@ -218,7 +223,7 @@ def details_of(kill: Kill) -> tuple[str, ...]:
     is_judged = kill.verdict in (Verdict.RECOVERED, Verdict.NOT_RECOVERED)
     if kill.seconds is not None:
         texts.append(f"it recovered in {whole_seconds(kill.seconds)}")
-    if is_judged:
+    if is_judged or (kill.shown.kubernetes_api and assessment.outcome is Outcome.FAILED):
         texts += (f"Result: {describe_serving(kill)}", assessment.describe_coverage())
     if is_judged or assessment.weaknesses:
         for workload, weakness in assessment.weaknesses:

@@ -15,6 +15,7 @@ from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import whole_record
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Intent, Result
+from chaosd.ledger.shown import Shown
 
 CONCLUDED_OUTCOMES = (Outcome.SURVIVED, Outcome.FAILED, Outcome.INCONCLUSIVE, Outcome.RECOVERED)
 """Those that a conclusion can have. A caveat or a missing measurement makes it inconclusive."""
@@ -32,9 +33,10 @@ class Conclusion(Struct, frozen=True, rename="camel"):
     assessment: Assessment = Assessment(Outcome.INCONCLUSIVE)
 
 
-def has_conclusion(kind: FailureKind) -> bool:
+def has_conclusion(kind: FailureKind, shown: Shown | None = None) -> bool:
     """Whether the conclusion of such a kill gets a log line and a metric of its own."""
-    return kind.extent is not Extent.ONE or any(check.histogram for check in check_types(kind))
+    checks = check_types(kind, shown)
+    return kind.extent is not Extent.ONE or any(check.histogram for check in checks)
 
 
 def conclude(intent: Intent, now: datetime, *, is_measured: bool = True) -> Conclusion:

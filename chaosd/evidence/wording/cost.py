@@ -87,7 +87,8 @@ def _of_result(
     stayed_down = own is not None and own.stayed_down
     if stayed_down:
         yield _missed_deadline(kill)
-    yield from _of_etcd(kill)
+    if not (kill.shown.kubernetes_api and assessed.checks.is_measured):
+        yield from _of_etcd(kill)
     if stayed_down and assessed is own and not (assessed.witnessed or assessed.checks.is_measured):
         if not kill.etcd and kill.planned is None:
             yield "callers not measured"
@@ -107,7 +108,7 @@ def _of_result(
         and assessed.checks.main.tells_recovery
         and not assessed.witnessed
     ):
-        yield f"it was back in {whole_seconds(assessed.seconds)}"
+        yield assessed.checks.main.describe_recovery(whole_seconds(assessed.seconds))
 
 
 def _missed_deadline(kill: Kill) -> str:

@@ -39,7 +39,9 @@ def _overall(kind: FailureKind, checks: dict[str, tuple[Check, ...]]) -> tuple[S
         workload: weigh(checks[workload])
         for workload in checks
         # A node has no callers. A leader of the control plane is judged by its failover.
-        if WorkloadKey.parse(workload).namespace or kind.extent is Extent.LEADER
+        if WorkloadKey.parse(workload).namespace
+        or kind.extent is Extent.LEADER
+        or checks[workload][0].shown.kubernetes_api
     }
     if not measured:
         return Served.NOT_MEASURED, "has no Service to check"

@@ -28,7 +28,7 @@ from prometheus_client import (
 from prometheus_client.metrics_core import Metric
 
 from chaosd.actions import facts_of
-from chaosd.config.model import Action
+from chaosd.config.model import Action, TargetKind
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.checks.table import check_types, checks_of_intent
 from chaosd.evidence.outcome import Outcome
@@ -37,8 +37,10 @@ from chaosd.evidence.wording.conclusion import CONCLUDED_OUTCOMES, has_conclusio
 from chaosd.history.kinds import intended_kind, kind_of_failure
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.context import Context
+from chaosd.ledger.api_reads import ApiReads
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import EtcdCost, Intent, Ledger, Result, Verdict
+from chaosd.ledger.shown import Shown
 from chaosd.outputs.metrics import evidence_series, kill_series, rows
 from chaosd.outputs.metrics.declared import Declared, Values, by_labels, gauge_family
 from chaosd.outputs.metrics.evidence_series import EvidenceSeries
@@ -470,6 +472,12 @@ COUNTED = (
         buckets=_FAULT_BUCKETS,
     ),
     Declared(
+        "chaosd_kubernetes_api_stall_seconds{policy}",
+        "For each measured kill of the cluster's own etcd or of an API server, the longest"
+        " [stall](control-plane.md#the-kubernetes-api) of an API server on another node.",
+        buckets=_COST_BUCKETS,
+    ),
+    Declared(
         "chaosd_etcd_leaderless_seconds{etcd}",
         "How long the cluster had no leader, from a kill until its verdict. One observation for"
         " each kill that was [measured](logs-and-events.md#etcd).",
@@ -573,8 +581,10 @@ class Metrics(CollectorRegistry):
             self._count_results(*self._leaders_ledger)
         loaded = context.loaded
         for policy in loaded.configuration.policies if loaded.configuration else ():
-            if not policy.dry_run and has_conclusion(kind := intended_kind(policy)):
-                self._initialize_conclusions(policy.name, kind)
+            may_hit_api = policy.target in (TargetKind.ETCD, TargetKind.CONTROL_PLANE)
+            shown = Shown(kubernetes_api=ApiReads() if may_hit_api else None)
+            if not policy.dry_run and has_conclusion(kind := intended_kind(policy), shown):
+                self._initialize_conclusions(policy.name, kind, shown)
         is_valid = loaded.configuration is not None and not loaded.problems
         if is_valid and loaded.fingerprint != self._loaded_fingerprint:
             self._loaded_at = context.clock.now().timestamp()
@@ -603,10 +613,10 @@ class Metrics(CollectorRegistry):
             if intent.freeze and intent.owes_thaw
         }
 
-    def _initialize_conclusions(self, policy: str, kind: FailureKind) -> None:
+    def _initialize_conclusions(self, policy: str, kind: FailureKind, shown: Shown) -> None:
         for outcome in CONCLUDED_OUTCOMES:
             self._instruments["chaosd_conclusions_total"].labels(policy, kind, outcome)
-        for check in check_types(kind):
+        for check in check_types(kind, shown):
             if check.histogram:
                 self._instruments[check.histogram].labels(policy)
 

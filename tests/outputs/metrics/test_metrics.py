@@ -30,6 +30,7 @@ from chaosd.outputs.metrics import evidence_series, kill_series
 from chaosd.outputs.metrics.evidence_series import list_evidence
 from chaosd.outputs.metrics.metrics import DECLARED, Metrics
 from tests.history.kills import frozen_leader
+from tests.measure.kubernetes_api.stacked import with_api_stall
 from tests.outputs.etcd_scene import backed_up, drilled, saw, standing, with_sizes
 from tests.outputs.scene import CART, START, WEB, Scene, configuration, nights, policy
 from tests.outputs.witness_stories import LOST
@@ -66,6 +67,7 @@ def busy(**changes: Any) -> Scene:
     saw(scene, with_sizes(standing()))
     scene.metrics.concluded(frozen_leader(START), Outcome.SURVIVED)
     scene.metrics.concluded(as_cut(frozen_leader(START)), Outcome.SURVIVED)
+    scene.metrics.concluded(with_api_stall(START), Outcome.SURVIVED)
     scene.metrics.record_freezes([frozen_leader(START)])
     kills = list(newest_kills(scene.context.store.newest().ledger).values())
     running = Running({str(WEB): UNKNOWN, str(CART): UNKNOWN}, failing_checks={str(CART): "503"})

@@ -36,6 +36,7 @@ from chaosd.outputs.metrics.evidence_series import list_evidence
 from chaosd.outputs.metrics.metrics import Metrics
 from chaosd.outputs.metrics.rows import MAX_ROWS, Table
 from tests.history.kills import frozen_leader
+from tests.measure.kubernetes_api.stacked import with_api_stall
 from tests.outputs.etcd_scene import backed_up, drilled, standing, with_sizes
 from tests.outputs.metrics.company import judge_company
 from tests.outputs.witness_stories import LOST
@@ -310,6 +311,7 @@ class Day(World):
         daemon.context.etcd.drill = drilled(self.now())
         if self.now().minute == 0:
             self._metrics[daemon.name].observe_cost("main", EtcdCost(1.2, 1.4, reads=80, failed=3))
+            self._metrics[daemon.name].concluded(with_api_stall(self.now()), Outcome.SURVIVED)
 
 
 class HaltedDay(Day):

@@ -1,0 +1,76 @@
+"""Say beforehand what the test reads of the Kubernetes API can show."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from msgspec.structs import replace
+
+from chaosd.api_client.cluster import ClusterClient
+from chaosd.calls import CallFailed
+from chaosd.config.model import CONTROL_PLANE, ETCD, Configuration, TargetKind
+from chaosd.ledger.api_reads import ApiReads
+from chaosd.ledger.shown import Shown
+from chaosd.measure.kubernetes_api.reader import LeaseReader
+from chaosd.measure.kubernetes_api.servers import find_servers, is_own_etcd
+from chaosd.text import as_sentence, several
+from chaosd.victims.control_plane.instances import API_SERVER, read_control_plane
+from chaosd.victims.etcd.health import ClusterHealth
+
+_ADVICE = (
+    "Let chaosd's pod reach that address (networkPolicy.apiServerPorts in the chart), and check"
+    " that the server's certificate has the name kubernetes.default.svc."
+)
+
+
+def imagine_best_case(planned: ApiReads) -> Shown:
+    """Return what a kill would show if every planned read were answered at once."""
+    servers = tuple(replace(server, reads=1) for server in planned.servers)
+    return Shown(kubernetes_api=replace(planned, servers=servers, is_final=True))
+
+
+def describe_api_readiness(
+    reads: ClusterClient,
+    configuration: Configuration,
+    etcd: Iterable[ClusterHealth],
+    reader: LeaseReader | None,
+) -> list[str]:
+    """Say which kills the Kubernetes API judges, and whether each server can be read.
+
+    Without a ``reader``, this process is outside the cluster, and calls no endpoint.
+    """
+    policies = configuration.policies
+    named = {name for policy in policies for name in policy.clusters}
+    clusters = [health for health in etcd if health.cluster in named and health.members]
+    crashes = (policy for policy in policies if policy.target is TargetKind.CONTROL_PLANE)
+    crashes_server = any(API_SERVER in policy.components for policy in crashes)
+    if not (clusters or crashes_server):
+        return []
+    try:
+        plane = read_control_plane(reads)
+        judged = [f"{ETCD}/{health.cluster}" for health in clusters if is_own_etcd(plane, health)]
+        if crashes_server and plane.of(API_SERVER):
+            judged.append(f"{CONTROL_PLANE}/{API_SERVER}")
+        if not judged:
+            return []
+        planned = find_servers(reads, plane)
+    except CallFailed as error:
+        return [as_sentence(f"The API servers could not be listed: {error}")]
+    summary = f"Kills of {' and '.join(judged)} are judged by the Kubernetes API."
+    return [summary, *_describe_servers(planned, reader)]
+
+
+def _describe_servers(planned: ApiReads, reader: LeaseReader | None) -> Iterator[str]:
+    if planned.why:
+        yield f"WARNING: they would be NOT MEASURED, because {planned.why}."
+    elif reader is None:
+        yield (
+            "Whether chaosd can reach each API server is not checked from here."
+            " To check it, run `chaosd check --cluster` in chaosd's pod."
+        )
+    else:
+        servers = reader.try_servers(planned).servers
+        failing = [server for server in servers if server.error]
+        yield f"{len(servers) - len(failing)} of {several(len(servers), 'API server')} answered."
+        for server in failing:
+            yield f"WARNING: chaosd can't read from {server.address} ({server.error}). {_ADVICE}"

@@ -1,0 +1,71 @@
+"""The test read: a GET of chaosd's Lease from one API server.
+
+A GET without a ``resourceVersion`` is answered from etcd, with a quorum, and never from a cache:
+https://kubernetes.io/docs/reference/using-api/api-concepts/#semantics-for-get-and-list
+
+It bypasses :class:`chaosd.api_client.api.Api`, so that it sets no clock, and its expected failures
+raise no alert about chaosd's own requests.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from http import HTTPStatus
+
+from msgspec.structs import replace
+
+from chaosd.api_client.api import JSON, Transport
+from chaosd.api_client.documents import LEASE_NAME
+from chaosd.api_client.errors import error_of
+from chaosd.api_client.resources import LEASES
+from chaosd.calls import CallFailed, ServerFault, TooManyRequests, Unanswered
+from chaosd.ledger.api_reads import MAX_SERVERS, ApiReads, ServerReads
+from chaosd.measure.kubernetes_api.stalls import Answer
+from chaosd.text import clipped
+
+TIMEOUT = 5.0
+"""Seconds for one read. A controller gives each request for its Lease as long."""
+_MAX_ERROR_LENGTH = 200
+
+
+class LeaseReader:
+    """Reads the Lease in ``namespace``. ``connect`` returns the transport to one ``IP:PORT``."""
+
+    def __init__(self, connect: Callable[[str], Transport], namespace: str) -> None:
+        self._connect = connect
+        self._path = LEASES.path(namespace, LEASE_NAME)
+        self._transports: dict[str, Transport] = {}
+
+    def try_servers(self, planned: ApiReads) -> ApiReads:
+        """Read once from each server, and note the errors."""
+        with ThreadPoolExecutor(MAX_SERVERS) as pool:
+            return replace(planned, servers=tuple(pool.map(self._try_server, planned.servers)))
+
+    def _try_server(self, server: ServerReads) -> ServerReads:
+        try:
+            self._send(server.address)
+        except CallFailed as error:
+            text = str(error).removeprefix(f"the API server at https://{server.address}: ")
+            return replace(server, error=clipped(text, _MAX_ERROR_LENGTH))
+        return server
+
+    def read(self, address: str) -> Answer:
+        """Send one read, and never repeat it."""
+        try:
+            self._send(address)
+        except (Unanswered, ServerFault, TooManyRequests):
+            return Answer.FAILED
+        except CallFailed as error:
+            # A refusal comes from the server's machine. Silence may be chaosd's own network.
+            is_refused = isinstance(error.__cause__, ConnectionRefusedError)
+            return Answer.FAILED if is_refused else Answer.UNKNOWN
+        return Answer.OK
+
+    def _send(self, address: str) -> None:
+        if address not in self._transports:
+            self._transports[address] = self._connect(address)
+        transport = self._transports[address]
+        reply = transport.send("GET", self._path, (), {"Accept": JSON}, None, TIMEOUT)
+        if reply.status != HTTPStatus.OK:
+            raise error_of(reply)

@@ -1,0 +1,1 @@
+"""Tests of chaosd/measure/kubernetes_api."""
