@@ -3,6 +3,7 @@
 #
 #   tools/build.sh           the control plane: go.mod beside this file
 #   tools/build.sh node      that, with a kubelet and kube-proxy
+#   tools/build.sh etcd      only etcd
 #   tools/build.sh deploy    what checks the chart and the workflows: deploy/go.mod
 #
 # What is there already, newer than its go.mod, is left alone; so is what KUBEBUILDER_ASSETS has.
@@ -18,12 +19,15 @@ case ${1:-} in
 node)
   wanted="etcd kube-apiserver kube-controller-manager kube-scheduler kubectl kubelet kube-proxy"
   ;;
+etcd)
+  wanted=etcd
+  ;;
 deploy)
   cd deploy
   wanted="actionlint helm"
   ;;
 *)
-  echo "usage: tools/build.sh [node | deploy]" >&2
+  echo "usage: tools/build.sh [node | etcd | deploy]" >&2
   exit 2
   ;;
 esac

@@ -113,6 +113,15 @@ def test_attempt_and_explain_give_the_same_reason(trouble, code: Code) -> None:
     assert [reason.code for reason in explained.policies[0].workloads[0].reasons] == [code]
 
 
+def test_a_command_outside_the_pod_does_not_blame_a_witness_out_of_its_reach() -> None:
+    scene, process, _ = scene_of()
+    scene.cluster.witnesses.clear()
+    assert Code.WITNESS_UNREACHABLE in codes(process.attempt())
+    connection = process.connection.for_command()
+    explained = explain(DB, connection, scene.configuration, scene.ledger(), {"web": ()}, {})
+    assert explained.policies[0].workloads[0].is_undecided
+
+
 def test_the_witness_of_an_etcd_cluster_guards_its_members() -> None:
     scene, process = etcd_scene.scene_of(etcd_scene.POLICIES["etcd"])
     script = witness(scene.cluster, SETS, "shop", "etcd")

@@ -7,11 +7,12 @@
 #   namespaces.sh DIR up                start, and wait until the nodes are Ready
 #   namespaces.sh DIR load IMAGE.tar    import an OCI or Docker archive on each node
 #   namespaces.sh DIR exec COMMAND...   run kubectl, helm or anything else in the cluster's network
-#   namespaces.sh DIR node N COMMAND... run a command on node N (1 to 3)
+#   namespaces.sh DIR node N COMMAND... run a command on node N
 #   namespaces.sh DIR down              end it all, and remove DIR/run
 #
 # With E2E_VM=1, node3 is the virtual machine of vm.sh, and Go builds the newer Kubernetes of tools/go.mod.
 # `namespaces.sh DIR start-vm` starts that node, after the last `load`.
+# With E2E_KUBEADM=1, the control plane is that of kubeadm.sh, on three more nodes.
 #
 # Programs from conda-forge are kept in .tools/cluster; clusters with different DIRs share nothing else.
 #
@@ -29,7 +30,8 @@ SERVICES=10.96.0
 HUB=$NET.1
 PAUSE=localhost/pause:1
 DEBIAN=(containerd runc containernetworking-plugins catatonit iproute2 iptables conntrack openssl)
-CONDA=(kubernetes-{server,node,client}"=1.34.3" kubernetes-helm=4.2.0 etcd=3.4.16 coredns=1.8.4)
+KUBERNETES=1.34.3
+CONDA=(kubernetes-{server,node,client}"=$KUBERNETES" kubernetes-helm=4.2.0 etcd=3.4.16 coredns=1.8.4)
 
 die() { echo "namespaces.sh: $*" >&2; exit 1; }
 (($# >= 2)) || die "usage: namespaces.sh DIR install | up | down | load IMAGE.tar | exec COMMAND... | node N COMMAND..."
@@ -45,6 +47,9 @@ export KUBECONFIG=$PKI/admin.conf
 source "$(dirname "$SELF")/debian.sh"
 # shellcheck source=tools/cluster/vm.sh
 source "$(dirname "$SELF")/vm.sh"
+# shellcheck source=tools/cluster/kubeadm.sh
+source "$(dirname "$SELF")/kubeadm.sh"
+[[ -z ${E2E_KUBEADM:-} ]] || NODES+=("${CONTROL_NODES[@]}")
 
 # ---- machines
 
@@ -74,8 +79,8 @@ boot() {  # NAME: its cgroups lie below our own, so whatever limits us limits th
   (
     for group in "${groups[@]}"; do echo "$BASHPID" >"$group/cgroup.procs"; done
     # In a cgroup namespace each kubelet has a /kubepods of its own, and can't see the others'.
-    exec setsid env -i PATH="$PATH" unshare --fork --pid --mount --net --uts --ipc --cgroup \
-      bash "$SELF" "$DIR" _init "$name"
+    exec setsid env -i PATH="$PATH" E2E_KUBEADM="${E2E_KUBEADM:-}" \
+      unshare --fork --pid --mount --net --uts --ipc --cgroup bash "$SELF" "$DIR" _init "$name"
   ) </dev/null &>"$RUN/$name/init.log" &
   wait_for "$name" pid_of "$name"
 }
@@ -100,7 +105,7 @@ init() {  # the first process of a machine
   mount --bind "$RUN/resolv.conf" /etc/resolv.conf
   echo "${stat[0]} ${stat[21]}" >"$home/pid"
   wait_for "the network" test -e "$RUN/wired"
-  if [[ $name == hub ]]; then control_plane; else node "$name"; fi
+  if [[ $name == hub ]]; then hub; else node "$name"; fi
   wait  # bash also reaps orphans, such as containerd's shims
 }
 
@@ -127,6 +132,10 @@ control_plane() {
     --root-ca-file="$PKI/ca.crt" --service-account-private-key-file="$PKI/api.key" \
     --use-service-account-credentials --flex-volume-plugin-dir="$RUN/hub/flex"
   daemon kube-scheduler --kubeconfig="$KUBECONFIG" --leader-elect=false --secure-port=0
+}
+
+hub() {
+  if [[ -n ${E2E_KUBEADM:-} ]]; then kubeadm_balancer; else control_plane; fi
   printf 'cluster.local {\n kubernetes {\n  kubeconfig %s admin\n }\n}\n' "$KUBECONFIG" >"$RUN/hub/Corefile"
   daemon coredns -conf "$RUN/hub/Corefile"
 }
@@ -190,7 +199,7 @@ END
   daemon containerd --config "$home/containerd.toml"
   wait_for containerd ctr version
   ctr -n k8s.io images import "$RUN/pause.tar"
-  wait_for "the API server" kubectl get --raw /readyz
+  if is_control_node "$n"; then kubeadm_node "$n"; else wait_for "the API server" kubectl get --raw /readyz; fi
   daemon kubelet --config "$home/kubelet.yaml" --kubeconfig "$PKI/$name.conf" --node-ip "$NET.1$n"
   # The size of the conntrack table is the whole kernel's: 0 leaves it alone.
   daemon kube-proxy --kubeconfig "$PKI/proxy.conf" --proxy-mode iptables --cluster-cidr $PODS.0.0/16 \
@@ -212,9 +221,15 @@ install() {
     micromamba create -qy -p "$PROGRAMS" --override-channels -c conda-forge "${CONDA[@]}"
     echo "${CONDA[*]}" >"$PROGRAMS/.pins"
   ) 9>"$PROGRAMS.lock"
+  [[ -z ${E2E_KUBEADM:-} ]] || kubeadm_install
   [[ -n ${E2E_VM:-} ]] || return 0
   vm_install
   KUBEBUILDER_ASSETS='' "$(dirname "$SELF")/../build.sh" node
+}
+
+authority() {  # PATH SUBJECT: writes PATH.crt and PATH.key
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30 -subj "$2" \
+    -addext keyUsage=critical,keyCertSign,digitalSignature -keyout "$1.key" -out "$1.crt" 2>/dev/null
 }
 
 certificate() {  # NAME SUBJECT [ADDRESSES]: also writes NAME.conf, a kubeconfig
@@ -234,8 +249,7 @@ END
 certificates() {
   local n
   mkdir -m 700 "$PKI"
-  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30 -subj /CN=lab \
-    -addext keyUsage=critical,keyCertSign,digitalSignature -keyout "$PKI/ca.key" -out "$PKI/ca.crt" 2>/dev/null
+  authority "$PKI/ca" /CN=lab
   certificate api /CN=kube-apiserver "IP:$HUB,IP:$SERVICES.1,DNS:kubernetes.default.svc"
   certificate admin /O=system:masters/CN=admin
   certificate proxy /CN=system:kube-proxy
@@ -293,6 +307,7 @@ up() {
   done
   certificates
   pause_image
+  [[ -z ${E2E_KUBEADM:-} ]] || kubeadm_prepare
   if [[ -n ${E2E_VM:-} ]]; then
     ln -s "$(realpath "$PROGRAMS/../../bin")"/{etcd,kube*} "$RUN/bin"
     vm_prepare
@@ -312,6 +327,7 @@ up() {
     wait_for "node$n" in_net hub kubectl wait --for=condition=Ready "node/node$n" --timeout=10s
   done
   wait_for "service accounts" in_net hub kubectl get serviceaccount default
+  [[ -z ${E2E_KUBEADM:-} ]] || kubeadm_finish
   in_net hub kubectl get nodes
 }
 
@@ -336,9 +352,9 @@ load() {
 }
 
 down() {
-  local name pid group
-  for name in "${NODES[@]/#/node}" hub; do
-    if pid=$(pid_of "$name"); then kill -KILL "$pid"; fi
+  local home pid group
+  for home in "$RUN"/node* "$RUN/hub"; do
+    if pid=$(pid_of "${home##*/}"); then kill -KILL "$pid"; fi
   done
   if [[ -e $RUN/cgroups ]]; then
     while read -r group; do  # a cgroup can only be removed once its last process has ended

@@ -9,6 +9,7 @@
 # E2E_EXTRA_IMAGES="truth stores" adds the images of tests/e2e/truth/image and so on.
 # With E2E_ARCHIVES=FOLDER it loads those archives, and builds nothing.
 # E2E_VM=1 makes the third node a virtual machine, which only namespaces.sh can do.
+# E2E_KUBEADM=1 gives that script's cluster three control plane nodes, as kubeadm sets them up.
 # The cluster is kind's where Docker runs, else that of namespaces.sh; E2E_CLUSTER=kind or
 # E2E_CLUSTER=namespaces chooses. The command gets the variables that docs/testing.md describes.
 set -euo pipefail
@@ -16,12 +17,12 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 if [[ -z ${E2E_CLUSTER:-} ]]; then
-  if [[ -z ${E2E_VM:-} ]] && docker info &>/dev/null; then
+  if [[ -z ${E2E_VM:-}${E2E_KUBEADM:-} ]] && docker info &>/dev/null; then
     E2E_CLUSTER=kind
   elif [[ $(id -u) == 0 && -d /sys/fs/cgroup/memory && -e /etc/debian_version ]]; then
     E2E_CLUSTER=namespaces
   else
-    echo "NO CLUSTER CAN BE STARTED: that needs Docker (without E2E_VM), or root on Debian with cgroup v1." >&2
+    echo "NO CLUSTER CAN BE STARTED: that needs Docker (without E2E_VM and E2E_KUBEADM), or root on Debian with cgroup v1." >&2
     [[ -z ${CI:-} ]] || exit 1
     echo "THE END-TO-END TESTS ARE SKIPPED." >&2
     exit 0
@@ -30,6 +31,8 @@ fi
 [[ $E2E_CLUSTER =~ ^(kind|namespaces)$ ]] || { echo "E2E_CLUSTER must be kind or namespaces" >&2; exit 2; }
 [[ -z ${E2E_VM:-} || "$E2E_VM $E2E_CLUSTER" == "1 namespaces" ]] ||
   { echo "E2E_VM must be empty, or 1 with E2E_CLUSTER=namespaces" >&2; exit 2; }
+[[ -z ${E2E_KUBEADM:-} || "$E2E_KUBEADM $E2E_CLUSTER${E2E_VM:-}" == "1 namespaces" ]] ||
+  { echo "E2E_KUBEADM must be empty, or 1 with E2E_CLUSTER=namespaces and without E2E_VM" >&2; exit 2; }
 
 export E2E_CLUSTER
 version=$(sed -n 's/^appVersion: *"\{0,1\}\([^"]*\)"\{0,1\}$/\1/p' deploy/chart/Chart.yaml)
