@@ -184,8 +184,10 @@ def control_plane(cluster: Cluster) -> Cluster:
     The liveness probe of shop/ingress calls the API server of the first node.
     """
     with cluster.backdated(AGE):
-        for number, zone in enumerate(ZONES, 1):
+        hosts = [
             control_plane_node(cluster, f"control-{number}", zone=zone, opt_in=True)
+            for number, zone in enumerate(ZONES, 1)
+        ]
         node(cluster, "node-1")
         namespace(cluster, "shop", opt_in=True)
         workload(cluster, "deployments.apps", "shop", "web", replicas=2)
@@ -195,6 +197,10 @@ def control_plane(cluster: Cluster) -> Cluster:
             needs = {LIVENESS_NEEDS: "kube-system/kube-apiserver-control-1"}
             item["spec"]["template"]["metadata"]["annotations"] = needs
         usual(cluster)
+        with cluster.edit("endpointslices.discovery.k8s.io", "default", "kubernetes") as item:
+            ips = (host["status"]["addresses"][0]["address"] for host in hosts)
+            item["endpoints"] = [{"addresses": [ip]} for ip in ips]
+            item["ports"] = [{"name": "https", "port": 6443}]
         settle(cluster)
         slow_down_api_servers(cluster)
     return cluster
