@@ -31,7 +31,6 @@ from chaosd.kill.track_record import TrackRecords
 from chaosd.loading.document import Problem, read, render_path
 from chaosd.loading.load import read_file
 from chaosd.measure.kubernetes_api.foresight import describe_api_readiness
-from chaosd.measure.kubernetes_api.reader import LeaseReader
 from chaosd.notify.send import describe_invalid_addresses, read_addresses
 from chaosd.outputs.pages.outlook import list_warnings, outlook
 from chaosd.probes.hypothesis import translate
@@ -137,10 +136,7 @@ def _check_cluster(
             "helper": helper,
             "etcd": etcd,
             "kubernetesApi": api,
-            "witnesses": [
-                {"workload": name, "problem": unreadable.why if unreadable else None}
-                for name, unreadable in roll.items()
-            ],
+            "witnesses": _list_witnesses(roll),
         },
         summary,
         f"Asked {connection.where()}, with the permissions of the current account.",
@@ -183,9 +179,16 @@ def _describe_owner_kinds(resources: Collection[str]) -> Iterator[str]:
 def _check_api_servers(
     session: Session, configuration: Configuration, etcd: Iterable[ClusterHealth]
 ) -> list[str]:
-    access = session.connection
-    reader = LeaseReader(access.server.at, access.namespace) if access.in_cluster else None
+    connection = session.connection
+    reader = connection.new_lease_reader() if connection.in_cluster else None
     return describe_api_readiness(session.reads, configuration, etcd, reader)
+
+
+def _list_witnesses(roll: Roll) -> list[dict[str, str | None]]:
+    return [
+        {"workload": name, "problem": unreadable.why if unreadable else None}
+        for name, unreadable in roll.items()
+    ]
 
 
 def _describe_witnesses(roll: Roll, total: int) -> Iterator[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Mapping
 from datetime import datetime
 from functools import partial
@@ -27,7 +28,6 @@ from chaosd.kill.state import NOT_READ
 from chaosd.measure.aftermath.watch import Aftermath
 from chaosd.measure.callers.watch import CallerWatch
 from chaosd.measure.kubernetes_api.meter import ApiMeter
-from chaosd.measure.kubernetes_api.reader import LeaseReader
 from chaosd.measure.sampler import KillMeter
 from chaosd.measure.traffic.watch import RealTraffic
 from chaosd.notify.messenger import Messenger
@@ -217,9 +217,9 @@ def _make_api_meter(context: Context, connection: Connection) -> ApiMeter | None
     """Outside the cluster, the address of an endpoint may be another machine's."""
     if not connection.in_cluster:
         return None
-    new_reader = partial(LeaseReader, connection.server.at, connection.namespace)
+    new_reader = connection.new_lease_reader
     reads = ClusterClient(connection.api)
-    return ApiMeter(context, reads, connection.etcd, new_reader, run_in_background)
+    return ApiMeter(context, reads, connection.etcd, new_reader, run_in_background, time.sleep)
 
 
 def _in_turn(lock: Lock, step: Callable[[], datetime]) -> datetime:

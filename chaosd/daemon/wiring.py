@@ -25,6 +25,7 @@ from chaosd.kill.context import Context, Report
 from chaosd.kill.state import ConfigState
 from chaosd.ledger.store import LedgerStore
 from chaosd.loading.kinds import Targets
+from chaosd.measure.kubernetes_api.reader import LeaseReader
 from chaosd.victims.control_plane.target import ControlPlaneTarget
 from chaosd.victims.etcd.backup_gate import BackupGate, BackupGuard
 from chaosd.victims.etcd.clusters import EtcdClusters, EtcdGuard
@@ -110,6 +111,10 @@ class Connection(Access):
         backups = BackupGate(DrillRecord(api, self.namespace), is_remote=True)
         access = Access(api, self.server, self.namespace, self.pod)
         return Connection(access, etcd, self._outside, backups, is_remote=True)
+
+    def new_lease_reader(self) -> LeaseReader:
+        """Return a client for test reads from single API servers. It works only in a pod."""
+        return LeaseReader(self.server.at, self.namespace, parallel_map)
 
     def needs(self, configuration: Configuration) -> list[Right]:
         """List the permissions that a configuration needs in this cluster."""

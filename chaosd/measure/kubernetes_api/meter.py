@@ -6,7 +6,6 @@ asks who leads: the process that sent the kill takes the samples, and stores the
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from datetime import datetime
 from functools import partial
@@ -49,7 +48,7 @@ class ApiMeter:
         etcd: EtcdClusters,
         new_reader: Callable[[], LeaseReader],
         start: Start,
-        sleep: Callable[[float], None] = time.sleep,
+        sleep: Callable[[float], None],
     ) -> None:
         self._context = context
         self._reads = reads

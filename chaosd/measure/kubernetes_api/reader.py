@@ -9,8 +9,7 @@ raise no alert about chaosd's own requests.
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Iterable
 from http import HTTPStatus
 
 from msgspec.structs import replace
@@ -20,7 +19,7 @@ from chaosd.api_client.documents import LEASE_NAME
 from chaosd.api_client.errors import error_of
 from chaosd.api_client.resources import LEASES
 from chaosd.calls import CallFailed, ServerFault, TooManyRequests, Unanswered
-from chaosd.ledger.api_reads import MAX_SERVERS, ApiReads, ServerReads
+from chaosd.ledger.api_reads import ApiReads, ServerReads
 from chaosd.measure.kubernetes_api.stalls import Answer
 from chaosd.text import clipped
 
@@ -30,17 +29,25 @@ _MAX_ERROR_LENGTH = 200
 
 
 class LeaseReader:
-    """Reads the Lease in ``namespace``. ``connect`` returns the transport to one ``IP:PORT``."""
+    """Reads the Lease in ``namespace``. ``connect`` returns the transport to one ``IP:PORT``.
 
-    def __init__(self, connect: Callable[[str], Transport], namespace: str) -> None:
+    ``ask_all`` is a ``map`` that may run in parallel, so that silent servers cost only one timeout.
+    """
+
+    def __init__(
+        self,
+        connect: Callable[[str], Transport],
+        namespace: str,
+        ask_all: Callable[..., Iterable[ServerReads]] = map,
+    ) -> None:
+        self._ask_all = ask_all
         self._connect = connect
         self._path = LEASES.path(namespace, LEASE_NAME)
         self._transports: dict[str, Transport] = {}
 
     def try_servers(self, planned: ApiReads) -> ApiReads:
         """Read once from each server, and note the errors."""
-        with ThreadPoolExecutor(MAX_SERVERS) as pool:
-            return replace(planned, servers=tuple(pool.map(self._try_server, planned.servers)))
+        return replace(planned, servers=tuple(self._ask_all(self._try_server, planned.servers)))
 
     def _try_server(self, server: ServerReads) -> ServerReads:
         try:
