@@ -115,6 +115,8 @@ class Code(OpenEnum):
     LAST_OF_ZONE = "lastOfZone"
     NO_CAPACITY = "noCapacity"
     NEEDS_SWITCHOVER = "needsSwitchover"
+    NOTHING_TO_MOVE = "nothingToMove"
+    PARTIAL_DRAIN = "partialDrain"
     NO_STANDBY = "noStandby"
     DO_NOT_DISRUPT = "doNotDisrupt"
     LOCAL_STORAGE = "localStorage"

@@ -1,10 +1,13 @@
-# Nodes: once a week one is drained in office hours, kept out of service for five minutes, and
-# returned. This starts as a dry run: `chaosd explain --file nodes.yaml` shows which nodes it could
-# drain, and why it skips the others. Label the nodes that may be drained:
+# Nodes: once a week one is partly drained in office hours, kept from new pods for five minutes,
+# and returned. This starts as a dry run: `chaosd explain --file nodes.yaml` shows which nodes it
+# could drain, and why it skips the others. Label the nodes that may be drained, and the namespaces
+# (or workloads) whose pods may move:
 #
 #   kubectl label node worker-1 chaosd.io/enabled=true
+#   kubectl label namespace shop chaosd.io/enabled=true
 #
-# A node's label covers the pods on it. Any other value on a pod, workload or namespace is a veto.
+# Any other value on a pod, workload or namespace is a veto. Without `partial`, a drain evicts pods
+# that have not opted in too, and one veto spares the whole node.
 
 dryRun: true                # false is live; a dry run still returns nodes drained earlier
 timezone: Europe/Berlin     # the time zone of all times below
@@ -34,16 +37,17 @@ policies:
       nodes: "pool=spot"    # node labels, in addition to the opt-in label
       minAge: 1h            # skip anything newer than this
     node:
+      partial: true         # move at most one pod of each workload, and never its only one
       maxUnavailable: 1     # of the selected nodes; one that is not Ready or cordoned counts
       pool: pool            # the label that names a node's pool
       minNodes: 2           # Ready nodes that must remain in the pool
       lastOfZone: false     # never the last Ready node of a zone
       controlPlane: false   # never a node of the control plane
-      emptyDir: false       # never a node with pods that would lose an emptyDir
-    pdb: respect            # don't start a drain that a PodDisruptionBudget would block
-    hold: 5m                # how long the empty node stays out of service
+    pdb: respect            # leave the pods that a PodDisruptionBudget protects
+    spareFailed: true       # and those of workloads that didn't survive an eviction or a drain
+    hold: 5m                # how long the node then takes no new pods
     deadline: 30m           # for the drain, the hold, and the recovery of node and workloads
-    cooldown: 1w            # a node that was drained is skipped for this long
+    cooldown: 1w            # for this long, skip a drained node, and a workload that lost a pod
 
   # - name: reboot          # drained first, then rebooted by the helper pod
   #   target: node

@@ -306,6 +306,9 @@ class NodeRules(Keys):
     switchover: types.Flag = False
     """Drain the node of a CloudNativePG primary, and wait until the operator has
     [switched over](databases.md#rehearse-the-switchover)."""
+    partial: types.Flag = False
+    """With `drain`: [move only the pods that may be evicted](partial-drain.md), at most one of each
+    workload, and leave the rest. Their workloads or namespaces must have opted in."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,6 +23,7 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed
 from chaosd.config.model import COMPONENTS, CONTROL_PLANE, ETCD, Configuration, Policy, TargetKind
 from chaosd.daemon import aliases
+from chaosd.daemon.explain_partial import PartialDrainExplained, explain_partial_drain
 from chaosd.daemon.foresight import OwnSide, read_best_result, read_network_fix
 from chaosd.daemon.names import Names
 from chaosd.daemon.wiring import Connection
@@ -40,6 +41,7 @@ from chaosd.kill.cooldown import cooldown_reasons, impact_cooldown_reasons
 from chaosd.kill.executor import failed_call_reason
 from chaosd.kill.guards import examine
 from chaosd.kill.measurement_plan import Subject
+from chaosd.kill.partial_drain import PodScreen
 from chaosd.kill.pretest import failing_check_reasons
 from chaosd.kill.spare import KnownFailures, Sparing
 from chaosd.kill.survey import ELIGIBLE
@@ -107,6 +109,7 @@ class WorkloadExplained(Struct, frozen=True, rename="camel"):
     at_best: BestResult | None = None
     network_policy: str | None = None
     outages: Mapping[str, int] = {}
+    partial_drain: PartialDrainExplained | None = None
 
     def __post_init__(self) -> None:
         msgspec.structs.force_setattr(self, "eligible", not self.reasons)
@@ -338,7 +341,7 @@ class Explainer:
             chosen = sorted(chosen, key=lambda pod: bool(pod.reasons))[: self.most]
         pods = list[PodExplained]()
         victims = list[str]()
-        killable = None
+        killable, examined = None, Examined()
         for pod in chosen:
             needs_check = pod.key != workload.key and (only or not pod.reasons)
             examined = self._examine(policy, pod) if needs_check else Examined(pod.reasons)
@@ -369,6 +372,7 @@ class Explainer:
             dependencies=_dependencies(policy, workload),
             notes=tuple(self._notes(policy, drawn)) if isinstance(drawn, WorkloadPods) else (),
             at_best=self._at_best(policy, workload, all_pods, killable) if killable else None,
+            partial_drain=explain_partial_drain(examined, is_named=only is not None),
             network_policy=self._network_fix(policy, workload, all_pods) if only else None,
             outages=killable.outages if killable else {},
         )
@@ -431,6 +435,12 @@ class Explainer:
     def _examine(self, policy: Policy, pod: Candidate) -> Examined:
         """Check a pod or node, and collect all reasons against it. Raises CallFailed."""
         scope = self._scope(policy)
+        if policy.node.partial:
+            pods = self.targets[TargetKind.POD]
+            screen = PodScreen(
+                scope, self.ledger, pods, self.guard, self._sparing, self._witness_check
+            )
+            scope = msgspec.structs.replace(scope, screen=screen)
         examined = examine(self.targets[policy.target], self.guard, scope, pod)
         self._with_data.update(examined.with_data)
         examined = self._witness_check.apply(examined, self.ledger)

@@ -40,9 +40,13 @@ class Aim(Struct, frozen=True, gc=False):
 
     tested: Tested = Tested.APPLICATION
     container: str | None = None
+    is_partial_drain: bool = False
+    """Whether it moved one pod of a workload, where a full drain may take several."""
 
     def retests(self, earlier: Aim) -> bool:
         """Whether this kill's pass says anything about what an ``earlier`` kill found."""
+        if self.is_partial_drain and not earlier.is_partial_drain:
+            return False
         if self.container in (None, earlier.container):
             return True
         if self.tested in (Tested.NAMED_SIDECAR, Tested.WRONG_CONTAINER):
@@ -56,6 +60,8 @@ _WHOLE_POD = Aim()
 
 def aim_of(main: Check) -> Aim:
     """Summarize what the kill with this main check has hit, to compare it with others."""
+    if main.shown.partial_drain:
+        return Aim(is_partial_drain=True)
     hit = main.shown.container
     return Aim(judge_hit(main), hit.name) if hit else _WHOLE_POD
 

@@ -69,6 +69,8 @@ def planned_kind(policy: Policy, group: Group | None) -> FailureKind:
 
 def describe_victims(intent: Intent) -> str:
     """Name the victim with its role, and count the other pods of a ``take``."""
+    if intent.is_partial_drain:
+        return f"part of {intent.victim}"
     if intent.role:
         return f"{intent.victim} ({'the leader' if intent.role.is_leader else 'a follower'})"
     if intent.group is None:

@@ -270,7 +270,10 @@ def _configuration_reasons(configuration: Configuration, intent: Intent, now: da
         reasons.append(_changed_reason(f"policy {policy.name} is a dry run now"))
     if intent.pdb is BudgetMode.BYPASS and policy.pdb is not BudgetMode.BYPASS:
         reasons.append(_changed_reason(f"policy {policy.name} respects PodDisruptionBudgets now"))
-    if intent.drill and policy.pdb is not BudgetMode.EXERCISE:
+    if intent.is_partial_drain != policy.node.partial:
+        extent = "partial" if policy.node.partial else "full"
+        reasons.append(_changed_reason(f"policy {policy.name} asks for a {extent} drain now"))
+    if intent.is_budget_drill and policy.pdb is not BudgetMode.EXERCISE:
         reasons.append(_changed_reason(f"policy {policy.name} says pdb: {policy.pdb} now"))
     if intent.group and (policy.take is None or policy.take.of(intent.desired) < intent.group.pods):
         reasons.append(_changed_reason(f"policy {policy.name} takes fewer pods now"))

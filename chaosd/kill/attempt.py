@@ -47,6 +47,7 @@ from chaosd.kill.measurement_plan import (
     measured_subject,
     note_if_turned_off,
 )
+from chaosd.kill.partial_drain import PodScreen
 from chaosd.kill.pretest import Pretest, forget_failing_check
 from chaosd.kill.recent_surveys import refresh
 from chaosd.kill.sampling import describe_sampling
@@ -356,7 +357,7 @@ class Attempt:
                     rejections.append(reason)
                     return None
                 # The baseline took seconds, so read the victim again.
-                examined = self._examine(workload, replace(pod, seen=None))
+                examined = self._examine(workload, replace(pod, seen=None), examined.impact.pods)
             if examined.reasons:
                 rejections.append(examined.reasons[0])
                 continue
@@ -410,9 +411,25 @@ class Attempt:
                 yield left.pop(workload.key)
         yield from lowest(left.values(), seed, self._action_id, _MAX_WORKLOADS_REDRAWN)
 
-    def _examine(self, workload: Candidate, pod: Candidate) -> Examined:
-        """Read a victim in full, and collect the reasons against it. Raises CallFailed."""
-        examined = examine(self._target, self._context.guard, self._scope(), pod)
+    def _examine(
+        self, workload: Candidate, pod: Candidate, measured: Sequence[str] | None = None
+    ) -> Examined:
+        """Read a victim in full, and collect the reasons against it. Raises CallFailed.
+
+        A partial drain chooses only among the pods that were ``measured``, if there are any.
+        """
+        context = self._context
+        scope = self._scope()
+        ledger = context.store.newest().ledger
+        if self._policy.node.partial:
+            pods = context.targets[TargetKind.POD]
+            screen = PodScreen(
+                scope, ledger, pods, context.guard, self._sparing, self._witnesses, measured
+            )
+            scope = replace(scope, screen=screen)
+        examined = examine(self._target, context.guard, scope, pod)
+        if scope.screen:  # it has asked witnesses, even if no pod moves
+            store_losses(context, ledger, self._witnesses.answers)
         if examined.reasons:
             return examined
         # These may have changed since the survey.
@@ -593,6 +610,8 @@ class Attempt:
             role=examined.role,
             with_data=examined.with_data,
             switchovers=examined.switchovers,
+            chosen=dict(examined.chosen),
+            shown=Shown(partial_drain=examined.partial),
             outages=dict(examined.outages),
         )
 

@@ -382,7 +382,9 @@ def _describe_shortfall(intent: Intent) -> str:
 def build_step_events(intent: Intent) -> list[KubeEvent]:
     """Build the Events of later steps, one on each pod that was killed so far."""
     purpose = f"to {verb(intent.action).do} {intent.victim}"
-    if intent.drill:
+    if intent.is_partial_drain:
+        purpose = f"in a partial drain of {intent.victim}"
+    elif intent.is_budget_drill:
         purpose = "as its budget allows"
     elif intent.group:
         purpose = f"as one of {intent.group.pods} pods"

@@ -89,6 +89,7 @@ def _abridged(outcome: Intent) -> Intent:
         incomplete=(),
         with_data=(),
         switchovers=(),
+        chosen={},
         outages={},
         shown=Shown(),
         revision=UNKNOWN,

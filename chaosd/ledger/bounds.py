@@ -23,6 +23,7 @@ from chaosd.ledger.callers import MAX_CALLERS, Caller, RealCallers
 from chaosd.ledger.changes import MAX_CHANGES
 from chaosd.ledger.ledger import Intent, Ledger, Placebos, Step, Victim
 from chaosd.ledger.packing import to_json
+from chaosd.ledger.partial_drain import MAX_CHOSEN, MAX_NAMED, PartialDrain
 from chaosd.ledger.shown import Bystanders, Shown, Weakness
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped
@@ -104,11 +105,27 @@ def bound_intent(intent: Intent, most: int = MAX_TEXT_BYTES) -> Intent:
         with_data=tuple(filter(is_workload_key, intent.with_data)),
         switchovers=tuple(filter(is_workload_key, intent.switchovers)),
         outages=_by_valid_key(intent.outages, intent.workload),
+        chosen=_bound_chosen(intent.chosen),
         uids=_by_valid_key(intent.uids, intent.workload),
         took=bound_pods(intent.took, intent.workload),
         shown=bound_shown(intent.shown, intent.workload, most),
         witnesses=_clip_all(_by_valid_key(intent.witnesses, intent.workload)),
     )
+
+
+def _bound_chosen(chosen: Mapping[str, str]) -> dict[str, str]:
+    valid = _by_valid_key(chosen, "").items()
+    return dict(
+        [(key, uid) for key, uid in valid if key and len(uid) <= _MAX_NAME_LENGTH][:MAX_CHOSEN]
+    )
+
+
+def _bound_partial_drain(drain: PartialDrain) -> PartialDrain:
+    blocking, taken_down = (
+        replace(some, names=tuple(filter(is_workload_key, some.names[:MAX_NAMED])))
+        for some in (drain.blocking, drain.taken_down)
+    )
+    return replace(drain, blocking=blocking, taken_down=taken_down)
 
 
 def _bound_cut(cut: Cut, most: int, *, is_closed: bool) -> Cut:
@@ -168,7 +185,12 @@ def bound_shown(shown: Shown, own: str, most: int = MAX_TEXT_BYTES) -> Shown:
     bystanders = shown.bystanders and _without_odd_keys(shown.bystanders)
     callers = shown.callers and _bound_callers(shown.callers, most)
     # The keys of bystanders and callers are values, which a small ``most`` would clip.
-    return replace(_clip_all(valid, most), bystanders=_clip_all(bystanders), callers=callers)
+    return replace(
+        _clip_all(valid, most),
+        bystanders=_clip_all(bystanders),
+        callers=callers,
+        partial_drain=shown.partial_drain and _bound_partial_drain(shown.partial_drain),
+    )
 
 
 def _bound_callers(callers: RealCallers, most: int) -> RealCallers:

@@ -360,7 +360,8 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Above 0, this is a placebo run: nothing is killed, and the victim counts as replaced after
     this many seconds."""
     drill: _Count = 0
-    """Above 0, this is a budget drill that takes this many pods, one in each step."""
+    """Above 0, this is a budget drill that takes this many pods, one in each step. On a node it
+    marks a partial drain: read :attr:`is_budget_drill` and :attr:`is_partial_drain`."""
     incomplete: tuple[str, ...] = ()
     """Those of ``workloads`` that already lacked Ready pods before, and so can't be judged."""
     etcd: dict[str, EtcdCost] = field(default_factory=dict)
@@ -394,6 +395,9 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     outages: dict[str, int] = field(default_factory=dict)
     """The workloads that the loss of its node was foreseen to leave without a Ready pod, with how
     many of their pods were there."""
+    chosen: dict[str, str] = field(default_factory=dict)
+    """The UIDs of the pods that a partial drain may still evict, by workload. They are chosen
+    before the taint, and each is removed when its step is reserved."""
 
     def __post_init__(self) -> None:
         """Reject malformed workload names here, because every reader parses them."""
@@ -404,6 +408,20 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     def keeps_data(self, workload: str) -> bool:
         """Whether one of the affected workloads keeps data."""
         return workload in self.with_data or keeps_data(WorkloadKey.parse(workload))
+
+    @property
+    def is_partial_drain(self) -> bool:
+        """Whether it drains only the ``chosen`` pods of a node.
+
+        An older chaosd would drop a new field, and go on with a full drain. It keeps ``drill``, and
+        calls such an intent off, because no policy for nodes can say ``pdb: exercise``.
+        """
+        return self.target is TargetKind.NODE and self.drill > 0
+
+    @property
+    def is_budget_drill(self) -> bool:
+        """Whether it evicts as many pods of a workload as its budget allows."""
+        return self.drill > 0 and not self.is_partial_drain
 
     @property
     def is_abridged(self) -> bool:

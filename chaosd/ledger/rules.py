@@ -280,7 +280,8 @@ def add_step(
     # A new step ends the wait that was last seen. A retry doesn't, and a pod stays frozen.
     seen = intent.seen if missed or intent.fault else ""
     changed = replace(intent, steps=(*steps, step), workloads=tuple(touched), left=left, seen=seen)
-    return put_intent(ledger, changed)
+    chosen = {workload: uid for workload, uid in intent.chosen.items() if uid != step.victim.uid}
+    return put_intent(ledger, replace(changed, chosen=chosen))
 
 
 def finish_steps(ledger: Ledger, intent_id: str, now: datetime, why: str = "") -> Ledger:
@@ -479,6 +480,7 @@ def close_intent(ledger: Ledger, intent: Intent, now: datetime) -> Ledger:
         workloads=(),
         steps=(*unclear, *intent.steps[-_STEPS_KEPT:]),
         took=intent.taken,
+        chosen={},
     )
     still_open = {key: other for key, other in ledger.intents.items() if key != intent.id}
     return replace(ledger, intents=still_open, outcomes={**ledger.outcomes, intent.id: closed})

@@ -10,6 +10,7 @@ from chaosd.ledger.api_reads import ApiReads
 from chaosd.ledger.callers import RealCallers
 from chaosd.ledger.changes import Change
 from chaosd.ledger.cut_shown import CutOff, CutPod
+from chaosd.ledger.partial_drain import PartialDrain
 from chaosd.ledger.proxied import Alternative, HitContainer, Proxied
 from chaosd.ledger.sampling import Sampling
 from chaosd.ledger.witnessed import Witnessed
@@ -471,6 +472,9 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     def awaits_api_reads(self) -> bool:
         """Whether the Kubernetes API judges the kill, and that result isn't stored."""
         return self.kubernetes_api is not None and not self.kubernetes_api.is_final
+
+    partial_drain: PartialDrain | None = field(default=None, name="partialDrain")
+    """None unless the kill was a partial drain."""
 
     @property
     def has_service_check(self) -> bool:

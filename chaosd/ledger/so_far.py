@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from chaosd.ledger.action_state import Cut, Thaw
 from chaosd.ledger.cut_shown import CutOff
 from chaosd.ledger.ledger import Intent
+from chaosd.ledger.partial_drain import PartialDrain
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.witness_rules import awaited_workloads
 from chaosd.ledger.witnessed import Witnessed
@@ -17,6 +18,8 @@ def shown_so_far(intent: Intent) -> Shown:
     shown = intent.shown
     if intent.cut:
         shown = replace(shown, cut=cut_off(intent, intent.cut))
+    if intent.is_partial_drain and shown.partial_drain is None:  # an older chaosd has dropped it
+        shown = replace(shown, partial_drain=PartialDrain())
     if awaited := dict.fromkeys(sorted(awaited_workloads(intent)), Witnessed()):
         shown = replace(shown, witnesses=awaited | shown.witnesses)
     return shown

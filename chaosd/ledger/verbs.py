@@ -65,6 +65,8 @@ def _past(word: str) -> str:
 def describe_victim(intent: Intent) -> str:
     """Describe the victim, and its workload unless the victim is the workload itself."""
     victim = intent.victim
+    if intent.is_partial_drain:
+        return f"part of {victim}"
     alone = intent.workload == str(victim.key)
     if intent.role:
         role = "the leader" if intent.role.is_leader else "a follower"

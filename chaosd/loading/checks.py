@@ -234,6 +234,8 @@ def _check_bounds(configuration: Configuration, policy: Policy) -> Mistakes:
         yield ("pdb",), "exercise only works with target: pod and action: evict: write respect"
     if policy.node.switchover and policy.pdb is BudgetMode.BYPASS:
         yield ("node", "switchover"), "doesn't work with pdb: bypass: remove one of them"
+    if policy.node.partial and _has_node_limits(policy):
+        yield from _check_partial_drain(policy)
     if policy.draw == "evidence" and isinstance(policy.schedule, MeanTime):
         yield ("draw",), "only works with every and cron: remove it"
     if policy.limits.unrecovered is not None:
@@ -250,6 +252,16 @@ def _check_bounds(configuration: Configuration, policy: Policy) -> Mistakes:
         reason = f"more than a third of the deadline, {deadline}, in which it also has to recover"
         advice = f"write {render(policy.longest_hold)} or less, or a longer deadline"
         yield ("hold",), f"{reason}: {advice}"
+
+
+def _check_partial_drain(policy: Policy) -> Mistakes:
+    key = ("node", "partial")
+    if policy.action is not Action.DRAIN:
+        yield key, "only works with action: drain, since the other pods stay on the node: remove it"
+    if policy.pdb is BudgetMode.BYPASS:
+        yield key, "doesn't work with pdb: bypass: remove one of them"
+    if policy.node.switchover:
+        yield key, "doesn't work with node.switchover: remove one of them"
 
 
 def _check_times(policy: Policy, written: RawKeys, now: datetime) -> Mistakes:

@@ -468,7 +468,7 @@ def _find_pass_after_failure(
 def _notify_not_recovered(intent: Intent, situation: Situation) -> Iterator[Notification]:
     """Notify the owner, and the platform team, because further kills are now blocked."""
     deadline = round(intent.deadline)
-    if intent.drill:
+    if intent.is_budget_drill:
         failure = "It failed the budget drill"
     elif deadline >= 120:
         failure = f"It had not recovered after {several(round(deadline / 60), 'minute')}"

@@ -57,7 +57,7 @@ def read_recovery(reads: ClusterClient, intent: Intent, name: str, now: datetime
     is_stopping = any(pod.uid == victim.uid and pod.deleting and not pod.finished for pod in pods)
     progress = replace(_after_thaw(progress, intent), is_stopping=is_stopping)
     breach = None
-    if intent.drill and not progress.whole:
+    if intent.is_budget_drill and not progress.whole:
         breach = _budget_breach(pods, reads.budgets(key.namespace))
     is_due = now > intent.recover_by or breach is not None
     if is_due and workload is not None and not (progress.whole or progress.closed):
@@ -70,7 +70,7 @@ def read_recovery(reads: ClusterClient, intent: Intent, name: str, now: datetime
     if intent.group and not (intent.placebo or progress.closed):
         taken = f"after {len(intent.pods_taken)} of {intent.desired} pods were taken"
         return replace(progress, detail=f"{taken}, {progress.detail}")
-    if not intent.drill or progress.closed:
+    if not intent.is_budget_drill or progress.closed:
         return progress
     evicted = sum(step.state is StepState.KILLED for step in intent.steps)
     outcome = "it held" if progress.whole else "; ".join(filter(None, (breach, progress.detail)))

@@ -5,7 +5,7 @@ Plug-ins import most of these through ``base``. Their fields, and the order of f
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any, ClassVar, Protocol
 
@@ -30,6 +30,7 @@ from chaosd.ledger.ledger import (
     StepState,
     Victim,
 )
+from chaosd.ledger.partial_drain import PartialDrain
 from chaosd.ledger.witnessed import Baseline
 from chaosd.reasons import Reason, Reasons
 from chaosd.schedule.windows import Windows
@@ -119,7 +120,7 @@ class Examined(Struct, frozen=True):
     revision: Revision = UNKNOWN
     """The workload's revision, for the history."""
     drill: int = 0
-    """How many pods a budget drill (``pdb: exercise``) evicts; 0 if this is no drill."""
+    """How many pods a budget drill (``pdb: exercise``) evicts; 1 for a partial drain, or else 0."""
     incomplete: tuple[str, ...] = ()
     """The keys of affected workloads that already lack Ready pods."""
     group: Group | None = None
@@ -140,6 +141,12 @@ class Examined(Struct, frozen=True):
     """The keys of the databases whose operator moves their primary when the node is tainted."""
     outages: Mapping[str, int] = field(default_factory=dict)
     """The workloads that would have no Ready pod, with how many of their pods are on the node."""
+    partial: PartialDrain | None = None
+    """How a partial drain compares with a full one; None for other actions."""
+    chosen: Mapping[str, str] = field(default_factory=dict)
+    """The UIDs of the pods that a partial drain moves, by workload key."""
+    staying: Mapping[str, Reasons] = field(default_factory=dict)
+    """Why a partial drain leaves each other pod, by ``namespace/name``, also if none moves."""
 
     @property
     def pods_planned(self) -> int:
@@ -164,6 +171,9 @@ class Scope(Struct, frozen=True):
     """For ``next``: why a workload's witness allows no eviction now, by workload key."""
     broken: BrokenPods = field(default_factory=dict)
     """The pods that stayed broken after an earlier kill, by workload key."""
+    screen: Callable[[Examined], Examined] | None = None
+    """For ``examine`` of a partial drain: adds what cooldowns, locks, known failures and witnesses
+    say against the eviction of one pod. Without it, each of those spares the whole node."""
 
     def with_ledger(self, ledger: Ledger, own_id: str = "") -> Scope:
         """Add what the ledger's kills have taken down. ``own_id`` is the intent that asks."""

@@ -1,5 +1,7 @@
 """Manifests in shapes that real fleets have, and that are easy to misjudge. Each begins with its right answer."""
 
+from __future__ import annotations
+
 from pathlib import Path
 from typing import Any
 

@@ -32,7 +32,7 @@ from tests.measure.aftermath import SELDOM
 from tests.stored import stored
 from tests.support import scenarios
 from tests.support.releases import FIFTH, FIRST, FOURTH, LATEST, SECOND, THIRD, check_out
-from tests.support.scenes import cuts
+from tests.support.scenes import cuts, partial_drains
 from tests.support.scenes.cluster_side import NAMESPACE, cordon
 from tests.support.scenes.drains import drains, held, pods_on, taints
 from tests.support.scenes.helper_side import HELPER, HELPERS, helpers, lost
@@ -357,6 +357,45 @@ def test_the_release_of_format_3_recognizes_a_newer_ledger(tmp_path: Path) -> No
     """So it neither uses nor repairs it."""
     refusal = run_release(FIRST, READER_OF_FORMAT_3, ledger_with_a_held_node(), tmp_path)
     assert "made by a newer chaosd" in refusal
+
+
+DAEMON_THAT_DRAINS = """
+import json, sys
+try:
+    from tests.support.scenes.drains import begun, taints
+except ImportError:
+    from tests.kill.drains import begun, taints
+
+def take_over(text):
+    (drain,) = json.loads(text)["intents"].values()
+    scene, process = begun()
+    process.stop()
+    with scene.cluster.edit("nodes", "", "n1") as node:
+        taint = {"key": "chaosd.io/drain", "value": drain["id"], "effect": "NoSchedule"}
+        node["spec"]["taints"] = [taint]
+        scene.write(text.replace(drain["undo"]["uid"], node["metadata"]["uid"]))
+    scene.process("old", without=["timetable"])
+    scene.run(25)
+    return {"evicted": len(scene.victims()), "taints": len(taints(scene))}
+
+print(json.dumps([take_over(text) for text in json.load(sys.stdin)]))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", [THIRD, FOURTH, FIFTH, LATEST])
+def test_a_release_calls_a_partial_drain_off(release, tmp_path):
+    """Its policy of the same name is a full drain, which it finishes if ``drill`` is missing."""
+    scene, process = partial_drains.scene_of(partial_drains.deploys("web", stop_seconds=20))
+    process.attempt(policy="nodes")
+    tainted = process.context.store.read().document.text
+    scene.run(3)
+    assert scene.victims()
+    evicting = process.context.store.read().document.text
+    texts = json.dumps([tainted, evicting, tainted.replace('"drill"', '"unknown"')])
+    *partial, unmarked = run_release(release, DAEMON_THAT_DRAINS, texts, tmp_path)
+    assert partial == [{"evicted": 0, "taints": 0}] * 2
+    assert unmarked == {"evicted": 3, "taints": 1}
 
 
 READER_OF_FORMAT_4 = """

@@ -9,6 +9,7 @@ import time
 
 from tests.years.failures import YearOfFailures
 from tests.years.outages import YearOfOutages
+from tests.years.partial import YearOfPartialDrains
 from tests.years.tenant import YearWithTenant
 from tests.years.witnessed import YearWithWitness
 from tests.years.world import Broken
@@ -24,12 +25,14 @@ def main() -> int:
     parser.add_argument("--tenant", action="store_true", help="beside a hostile tenant")
     parser.add_argument("--witness", action="store_true", help="a database with a witness")
     parser.add_argument("--outages", action="store_true", help="pods that fail by themselves")
+    parser.add_argument("--partial", action="store_true", help="partial drains")
     asked = parser.parse_args()
     kinds = {
         "tenant": YearWithTenant,
         "failures": YearOfFailures,
         "witness": YearWithWitness,
         "outages": YearOfOutages,
+        "partial": YearOfPartialDrains,
     }
     kind = next((year for flag, year in kinds.items() if getattr(asked, flag)), None)
     until, broken = time.monotonic() + asked.seconds, 0

@@ -12,9 +12,9 @@ from tests.years.world import FAULTS
 
 pytestmark = pytest.mark.slow
 
-LIKE_OTHERS = ("freeze", "cut", "take", "leader", "controlPlane", "witnessed")
-"""These send their requests as a crash or an eviction does. Without `make walks`, they only meet
-the faults that leave the outcome open."""
+LIKE_OTHERS = ("freeze", "cut", "take", "leader", "controlPlane", "witnessed", "partial")
+"""These send their requests as a crash, an eviction or a drain does. Without `make walks`, they
+only meet the faults that leave the outcome open."""
 LEFT_OPEN = ("late", "crash after")
 
 

@@ -10,6 +10,7 @@ import pytest
 
 from tests.years.failures import YearOfFailures
 from tests.years.outages import YearOfOutages
+from tests.years.partial import YearOfPartialDrains
 from tests.years.victims import HELPERS
 from tests.years.witnessed import YearWithWitness
 from tests.years.world import Call
@@ -70,6 +71,19 @@ def test_chaosd_never_causes_the_outage(request: pytest.FixtureRequest) -> None:
     counts = Counter[str]()
     for seed in (2, 3) if is_thorough else (1,):
         counts += lived(seed, 1 if is_thorough else 0.29, YearOfOutages)
+    assert counts.keys() >= wanted, counts
+
+
+def test_a_partial_drain_moves_only_what_may_move(request: pytest.FixtureRequest) -> None:
+    """The same while people change their minds in mid-drain: `python -m tests.years --partial`."""
+    wanted = {"pods moved", "the opt-in was removed", "the owner's list changed"}
+    wanted |= {"the other pods failed", "the policy became a full drain"}
+    is_thorough = request.config.getoption("--walks")
+    counts = Counter[str]()
+    for seed in range(1, 6):
+        counts += lived(seed, 3 if is_thorough else 0.45, YearOfPartialDrains)
+        if counts.keys() >= wanted and not is_thorough:
+            break
     assert counts.keys() >= wanted, counts
 
 

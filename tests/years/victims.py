@@ -59,6 +59,13 @@ KINDS = {
     "leader": Kind(f"{_POD}, action: evict, {_LEADER}", "evicted", etcd=False),
     "controlPlane": Kind(f"{_CONTROL_PLANE}, action: crash", "crashed", ("helper",), etcd=False),
     "witnessed": Kind(f"{_POD}, action: evict", "evicted", etcd=False, has_witness=True),
+    "partial": Kind(
+        f"{_NODE}, action: drain, hold: 6s, node: {{partial: true}}",
+        "tainted",
+        ("drained",),
+        _LONG,
+        False,
+    ),
 }
 
 

@@ -61,6 +61,7 @@ def build_checks(
             changes=shown.changes,
             witnesses=shown.witnesses,
             real_errors=shown.real_errors,
+            partial_drain=shown.partial_drain,
         )
     return tuple(check(workload, kind, shown, keeps_data) for check in check_types(kind, shown))
 

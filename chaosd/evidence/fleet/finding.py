@@ -53,7 +53,9 @@ class Finding(Struct, frozen=True):
 
     @property
     def sort(self) -> object:
-        return self.assessment.kind, self.code, self.assessment.subject
+        assessment = self.assessment
+        # If a partial drain's failure replaced a full one's, a partial pass would clear both.
+        return assessment.kind, self.code, assessment.subject, assessment.aim.is_partial_drain
 
     @property
     def remedy(self) -> str:

@@ -24,6 +24,7 @@ from chaosd.evidence.witness import describe_writes
 from chaosd.evidence.wording.cost import describe_cost
 from chaosd.evidence.wording.next_step import WAIT, describe_next_step, step_to_explain
 from chaosd.evidence.wording.overall import describe_serving
+from chaosd.evidence.wording.partial_drain import count_moved, describe_full_drain
 from chaosd.history.kinds import kind_of_failure, nouns
 from chaosd.history.records import TAINT, Kill, whole_record
 from chaosd.k8s.meta import WorkloadKey
@@ -115,6 +116,10 @@ def tell(
     title = _title(name, kill.kind, kill.victim, checks_of(kill)[0].subject)
     if kill.kind is FailureKind.KILL and (api := kill.shown.kubernetes_api) and api.role:
         title = f"{name}, kill of the {api.role} {kill.victim.rpartition('/')[2]}"
+    if (drain := kill.shown.partial_drain) and kill.action != TAINT:
+        moved = count_moved(drain, 0 if kill.unclear else sum(map(len, kill.others.values())))
+        title = f"{name}, partial drain"
+        title += f": moved {moved}" if name == kill.workload else f" of {kill.victim}"
     if kill.shown.container and name == kill.workload:
         title += f" (container {kill.shown.container.name})"
     warnings = tuple(_warnings(kill, assessment, name))
@@ -146,8 +151,13 @@ def tell_intent(
         return tell(kill, workload, is_measuring=is_measuring, assessment=assessment)
     subject = checks_of_intent(intent, intent.workload)[0].subject
     title = _title(intent.workload, kind_of_failure(intent), intent.victim.path, subject)
+    if intent.is_partial_drain:
+        title = f"{intent.workload}, partial drain"
     if intent.dry_run and intent.result not in (Result.REFUSED, Result.FAILED):
         would = f"It would have {verb(intent.performed).did} {describe_victim(intent)}."
+        if drain := intent.shown.partial_drain:
+            moved = count_moved(drain, len(intent.chosen))
+            would = " ".join((f"It would have moved {moved}.", *describe_full_drain(drain)))
         cost = f"The policy is a dry run. {would}"
         if outages := describe_outages(intent.outages):
             cost += f" {as_sentence(outages)}"
@@ -208,6 +218,8 @@ def _warnings(kill: Kill, assessment: Assessment, workload: str) -> Iterator[str
         yield as_sentence(late)
     if workload != kill.workload:
         return
+    if kill.shown.partial_drain:
+        yield from describe_full_drain(kill.shown.partial_drain)
     if hit := describe_hit(checks_of(kill)[0]):
         yield hit
     bystanders = kill.shown.bystanders

@@ -1,5 +1,6 @@
 """Nodes as victims. Read ``target`` first.
 
 ``eligibility``, ``blockers`` and ``capacity`` say why a node is spared. ``drain`` plans the
-evictions, and ``machine`` the reboot or termination after them.
+evictions, and ``machine`` the reboot or termination after them. ``partial`` and ``moves`` choose
+the pods of a partial drain.
 """

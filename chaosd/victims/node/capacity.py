@@ -7,7 +7,7 @@ to other pods, topology spread, zones of volumes, host ports, GPUs, pending pods
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import islice
 
 from chaosd.k8s.nodes import Node
@@ -23,44 +23,67 @@ _MAX_NODES_PER_POD = 50
 def capacity_reasons(
     pods: Iterable[Pod], others: Sequence[Node], pods_on: Callable[[str], Iterable[Pod]]
 ) -> Reasons:
-    """Why ``pods`` would not all fit on the ``others``.
-
-    The largest pod goes first, each to the first node with room. A node's pods are only read when
-    needed, and each pod tries at most 50 nodes: all pods of a large cluster take hundreds of
-    megabytes.
-    """
-    index = NodeIndex()
-    for node in others:
-        index.add_node(node.name, node.labels, node.taints)
-    free_by_node: dict[str, Resources] = {}
-
-    def try_to_place(node: Node, needs: Resources) -> bool:
-        """Reserve room for a pod if it fits. One without requests fits an overcommitted node."""
-        if node.name not in free_by_node:
-            free_by_node[node.name] = _free_resources(node, pods_on(node.name))
-        free = free_by_node[node.name]
-        if free.pods < 1 or needs.cpu > max(free.cpu, 0) or needs.memory > max(free.memory, 0):
-            return False
-        free_by_node[node.name] = Resources(
-            free.cpu - needs.cpu, free.memory - needs.memory, free.pods - 1
-        )
-        return True
+    """Why ``pods`` would not all fit on the ``others``. The largest pod goes first."""
 
     def largest_first(pod: Pod) -> tuple[int, int, str]:
         return -pod.spec.requests.memory, -pod.spec.requests.cpu, str(pod)
 
+    room = Room(others, pods_on)
     for pod in sorted(pods, key=largest_first):
-        needs = pod.spec.requests
-        numbers = islice(numbers_in(index.allowed(pod.spec)), _MAX_NODES_PER_POD)
-        admitting = [others[number] for number in numbers]
-        if not any(try_to_place(node, needs) for node in admitting):
-            requests = f"{needs.cpu}m CPU and {needs.memory >> 20}Mi of memory"
-            why = "no other node matches its labels and taints"
-            if admitting:
-                why = f"no room on {several(len(admitting), 'other node')}"
-            detail = f"{pod}, which requests {requests}, would not fit elsewhere: {why}"
-            return (Reason(Code.NO_CAPACITY, detail),)
+        destination = room.find(pod)
+        if isinstance(destination, Reason):
+            return (destination,)
+        room.take(pod, destination)
     return ()
+
+
+class Room:
+    """The room that some nodes have left for more pods.
+
+    A node's pods are only read when needed, and each pod tries at most 50 nodes: all pods of a
+    large cluster take hundreds of megabytes.
+    """
+
+    def __init__(self, nodes: Sequence[Node], pods_on: Callable[[str], Iterable[Pod]]) -> None:
+        self._nodes = nodes
+        self._pods_on = pods_on
+        self._free: dict[str, Resources] = {}
+        self._index = NodeIndex()
+        for node in nodes:
+            self._index.add_node(node.name, node.labels, node.taints)
+
+    def find(self, pod: Pod, closed: Collection[tuple[str, str]] = ()) -> Node | Reason:
+        """Find the first node with room for a pod, and without any of the labels in ``closed``."""
+        needs = pod.spec.requests
+        numbers = self._index.allowed(pod.spec)
+        allowed = (self._nodes[number] for number in numbers_in(numbers))
+        open_nodes = (node for node in allowed if node.labels.items().isdisjoint(closed))
+        admitting = [*islice(open_nodes, _MAX_NODES_PER_POD)]
+        if node := next((node for node in admitting if self._has_room(node, needs)), None):
+            return node
+        why = "no other node matches its labels and taints"
+        if admitting:
+            why = f"no room on {several(len(admitting), 'other node')}"
+        elif numbers:
+            why = "its anti-affinity or topology spread keeps it off the other nodes"
+        requests = f"{needs.cpu}m CPU and {needs.memory >> 20}Mi of memory"
+        detail = f"{pod}, which requests {requests}, would not fit elsewhere: {why}"
+        return Reason(Code.NO_CAPACITY, detail)
+
+    def take(self, pod: Pod, node: Node) -> None:
+        """Reserve room for a pod on the node that :meth:`find` returned."""
+        needs, free = pod.spec.requests, self._free[node.name]
+        self._free[node.name] = Resources(
+            free.cpu - needs.cpu, free.memory - needs.memory, free.pods - 1
+        )
+
+    def _has_room(self, node: Node, needs: Resources) -> bool:
+        """A pod without requests fits an overcommitted node."""
+        if node.name not in self._free:
+            self._free[node.name] = _free_resources(node, self._pods_on(node.name))
+        free = self._free[node.name]
+        fits = needs.cpu <= max(free.cpu, 0) and needs.memory <= max(free.memory, 0)
+        return fits and free.pods >= 1
 
 
 def _free_resources(node: Node, pods: Iterable[Pod]) -> Resources:

@@ -81,12 +81,34 @@ class Drain:
             # is not enough to evict anything.
             return Next(why=f"somebody removed the taint from node {node.name}")
         pods = pods_on(self._reads, node.name)
+        if intent.is_partial_drain:
+            return self._plan_moves(pods)
         left = [pod for pod in pods if not is_left_by_drain(pod) and not self._has_come_back(pod)]
         if left:
             return self._plan_evictions(left)
         if switching := self._unfinished_switchovers((), {}):
             return self._wait_or_give_up((), switching)
         return self._finish(node, pods)
+
+    def _plan_moves(self, pods: Sequence[Pod]) -> Next:
+        """Evict the pods that a partial drain has chosen. Each gets one try."""
+        intent = self._intent
+        workloads = {uid: workload for workload, uid in intent.chosen.items()}
+        waiting = [pod for pod in pods if pod.uid in workloads and not pod.deleting]
+        evicted = {step.victim.uid for step in intent.steps if step.state is StepState.KILLED}
+        left = waiting + [pod for pod in pods if pod.uid in evicted and pod.deleting]
+        if waiting and self._now < self._give_up_at:
+            first, *others = (
+                Next(pod_victim(pod), workload=workloads[pod.uid], left=len(left) - number)
+                for number, pod in enumerate(waiting[:_MAX_EVICTIONS_AT_ONCE])
+            )
+            return replace(first, then=tuple(others))
+        if left := [pod for pod in left if not pod.finished]:
+            return self._wait_or_give_up(left, ())
+        if evicted:
+            return Next(left=0)
+        tries = [f"{step.victim.path}: {step.detail}" for step in intent.steps[1:]]
+        return Next(why=f"no pod was seen to move: {listed(tries) or 'the chosen pods are gone'}")
 
     def _plan_evictions(self, left: Sequence[Pod]) -> Next:
         owned = self._drawn.with_workloads(left)

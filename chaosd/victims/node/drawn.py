@@ -307,16 +307,8 @@ class DrawnNode:
         return [budget for namespace in namespaces for budget in self.read_budgets(namespace)]
 
     def _capacity_reasons(self, pods: Sequence[Pod]) -> Reasons:
-        """Why the pods would not fit elsewhere.
-
-        The next nodes by name are tried first. They are often in the same pool, and they differ
-        from one node to the next.
-        """
+        """Why the pods would not fit elsewhere."""
         if not self._drains and self._policy.action is Action.REBOOT:
             return ()  # what it takes down comes back where it was
-        available = self.fleet.left
-        names = sorted(available.keys() - {self._name}, key=lambda name: (name < self._name, name))
         down = [pod for pod in pods if not is_left_by_drain(pod)]
-        return capacity_reasons(
-            down, [available[name] for name in names], partial(pods_on, self._reads)
-        )
+        return capacity_reasons(down, self.fleet.others(self._name), partial(pods_on, self._reads))

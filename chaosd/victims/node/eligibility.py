@@ -145,6 +145,14 @@ class Fleet:
         named = node.labels.get(self._rules.pool, "") if self._rules.pool else ""
         return CONTROL_PLANE_POOL if not named and node.control_plane else named
 
+    def others(self, drained: str) -> list[Node]:
+        """The nodes that could take the pods of a ``drained`` one, the next by name first.
+
+        Those are often in the same pool, and they differ from one node to the next.
+        """
+        names = sorted(self.left.keys() - {drained}, key=lambda name: (name < drained, name))
+        return [self.left[name] for name in names]
+
     def ready_in_pool(self, pool: str) -> int:
         """How many nodes of a pool are in service, including those that open intents hold."""
         return sum(self.pool_of(node) == pool for node in self._serving)

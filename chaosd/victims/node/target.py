@@ -19,6 +19,8 @@ from chaosd.victims.node.drain import Drain
 from chaosd.victims.node.drawn import DrawnNode, read_fleet
 from chaosd.victims.node.eligibility import NodeFilter
 from chaosd.victims.node.machine import FINAL_ACTIONS, hold_reason, was_terminated
+from chaosd.victims.node.moves import primary_reasons, recheck_move
+from chaosd.victims.node.partial import examine_partial_drain
 from chaosd.victims.node.recovery import node_recovery, pool_recovery, with_recovery_time
 from chaosd.victims.pod.eviction import (
     fence_step,
@@ -69,6 +71,8 @@ class NodeTarget(Target):
         return "" if self._reads.node(key.name) else f"there is no node {key.name}"
 
     def examine(self, scope: Scope, candidate: Candidate) -> Examined:
+        if scope.policy.node.partial:
+            return examine_partial_drain(self._reads, scope, self._own, candidate.workload.name)
         return self._draw_node(scope, candidate.workload.name).examine(self._cloud)
 
     def next(self, scope: Scope, intent: Intent) -> Next:
@@ -87,7 +91,9 @@ class NodeTarget(Target):
             return Examined((Reason(Code.GONE, f"node {intent.victim.name} is gone"),))
         drawn = self._draw_node(scope, node.name)
         reasons = drawn.lasting_reasons(node)
-        if step.action is StepAction.TAINT:
+        if step.action is StepAction.TAINT and intent.is_partial_drain:
+            reasons += primary_reasons(pods_on(self._reads, node.name))
+        elif step.action is StepAction.TAINT:
             reasons += drawn.recheck_switchovers(intent.switchovers)
         begins_reboot = step.action is StepAction.TAINT and intent.action is Action.REBOOT
         if begins_reboot and intent.helper and not intent.dry_run:
@@ -101,6 +107,8 @@ class NodeTarget(Target):
             reasons += drawn.read_quorum_reasons(node)
         if reasons or step.victim.kind == NODE:
             return Examined(reasons, replace(step.victim, resource_version=node.resource_version))
+        if intent.is_partial_drain:
+            return Examined(recheck_move(self._reads, scope, self._own, intent, step), step.victim)
         key = WorkloadKey.parse(step.workload) if step.workload else None
         reasons = recheck_pod(self._reads, scope, intent, step)
         reasons = reasons or drawn.read_majority_reasons({step.victim.uid: key})

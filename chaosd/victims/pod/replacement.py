@@ -6,6 +6,7 @@ reads for each are bounded. Beyond the bounds, the replacement is taken to find 
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
@@ -24,7 +25,7 @@ from chaosd.victims.workloads import MAX_SENT_SELECTOR, WorkloadPods, pods_on
 
 _MAX_NODES = 100
 _MAX_NODES_CHECKED_FOR_ROOM = 5
-_MAX_ANTI_AFFINITY_TERMS = 10
+_MAX_TERMS = 10
 
 
 def read_replacement_reasons(
@@ -80,6 +81,48 @@ def _label_selector(pod: Pod) -> str:
     return ""
 
 
+def closed_domains(owner: WorkloadPods, pod: Pod, nodes: Sequence[Node]) -> set[tuple[str, str]]:
+    """The node labels that a workload's other pods rule out, once the pod's node is tainted."""
+    return {*_taken_domains(owner, pod, nodes), *_crowded_domains(owner, pod, nodes)}
+
+
+def _crowded_domains(
+    owner: WorkloadPods, pod: Pod, nodes: Sequence[Node]
+) -> Iterator[tuple[str, str]]:
+    """The node labels at which one more pod would break the workload's required topology spread.
+
+    By default a tainted node still counts, so the emptied node itself can close all others.
+    https://kubernetes.io/docs/concepts/scheduling-eviction/topology-spread-constraints/
+    """
+    spec = owner.workload.template.spec
+    rules = (spec.topology_spread_constraints if isinstance(spec, FullTemplateSpec) else None) or ()
+    required = [rule for rule in rules if rule.get("whenUnsatisfiable") == "DoNotSchedule"]
+    if not required:
+        return
+    index = NodeIndex()
+    for node in nodes:
+        index.add_node(node.name, node.labels, node.taints)
+    selected = index.selected((pod.spec.node_selector or {}).items(), required_terms(pod.spec))
+    others = Counter(each.node for each in owner.pods if each.uid != pod.uid and not each.finished)
+    for rule in required[:_MAX_TERMS]:
+        with suppress(ValueError):
+            selector = from_label_selector(rule.get("labelSelector"))
+            if selector is None or not selector.matches(pod.labels):
+                continue
+            key = rule.get("topologyKey", "")
+            honors_taints = rule.get("nodeTaintsPolicy") == "Honor"
+            counted = index.all if rule.get("nodeAffinityPolicy") == "Ignore" else selected
+            if honors_taints:
+                counted &= index.tolerated(pod.spec.tolerations or ())
+            counts = Counter[str]()
+            for node in (nodes[number] for number in numbers_in(counted)):
+                if key in node.labels and not (honors_taints and node.name == pod.node):
+                    counts[node.labels[key]] += others[node.name]
+            fewest = min(counts.values()) if len(counts) >= (rule.get("minDomains") or 1) else 0
+            most = fewest + rule.get("maxSkew", 1)
+            yield from ((key, domain) for domain, count in counts.items() if count >= most)
+
+
 def _taken_domains(
     owner: WorkloadPods, pod: Pod, nodes: Sequence[Node]
 ) -> Iterator[tuple[str, str]]:
@@ -88,7 +131,7 @@ def _taken_domains(
     affinity = (spec.affinity if isinstance(spec, FullTemplateSpec) else None) or {}
     terms = (affinity.get("podAntiAffinity") or {}).get(REQUIRED) or []
     others = [other for other in owner.pods if other.uid != pod.uid and not other.finished]
-    for term in terms[:_MAX_ANTI_AFFINITY_TERMS]:
+    for term in terms[:_MAX_TERMS]:
         namespaces = term.get("namespaces") or [pod.namespace]
         is_narrowed = term.get("namespaceSelector") or term.get("mismatchLabelKeys")
         if is_narrowed or pod.namespace not in namespaces:

@@ -36,3 +36,19 @@ policies:
     pdb: bypass
     node: {switchover: true}  # ! policies[7].node.switchover | doesn't work with pdb: bypass: remove one of them
     schedule: {every: 1d}
+  - name: i
+    target: node
+    action: drain
+    pdb: bypass
+    node: {partial: true}  # ! policies[8].node.partial | doesn't work with pdb: bypass: remove one of them
+    schedule: {every: 1d}
+  - name: j
+    target: node
+    action: drain
+    node: {partial: true, switchover: true}  # ! policies[9].node.partial | doesn't work with node.switchover: remove one of them
+    schedule: {every: 1d}
+  - name: k
+    target: node
+    action: terminate
+    node: {partial: true}  # ! policies[10].node.partial | only works with action: drain, since the other pods stay on the node: remove it
+    schedule: {every: 1d}

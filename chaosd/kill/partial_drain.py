@@ -1,0 +1,70 @@
+"""What the ledger, the history and witnesses say against one pod of a partial drain.
+
+In a full drain, each of these spares the whole node. Attempts and explanations share this.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass, field
+
+from msgspec.structs import replace
+
+from chaosd.kill.cooldown import gap_reasons
+from chaosd.kill.spare import Sparing
+from chaosd.kill.witness_check import MAX_WITNESSES, WitnessCheck
+from chaosd.ledger.ledger import Ledger
+from chaosd.reasons import Code, Reason, Reasons
+from chaosd.victims.node.moves import eviction_scope
+from chaosd.victims.target import Examined, Guard, Scope, Target
+
+
+@dataclass
+class PodScreen:
+    """The ``Scope.screen`` for one examination of a node.
+
+    ``measured`` are the pods whose baseline was taken, if there is one. No other pod may join them.
+    """
+
+    scope: Scope
+    ledger: Ledger
+    pod_target: Target
+    guard: Guard
+    sparing: Sparing
+    witnesses: WitnessCheck
+    measured: Collection[str] | None = None
+    _witness_uids: set[str] = field(default_factory=set)
+
+    def __call__(self, eviction: Examined) -> Examined:
+        """Add the reasons against a pod's eviction, or its witness's answer. Raises CallFailed."""
+        if reasons := self._read_reasons(eviction):
+            return Examined(reasons)
+        eviction = self.witnesses.apply(eviction, self.ledger)
+        if eviction.reasons:
+            return eviction
+        uids = {baseline.uid for baseline in eviction.witnesses.values()}
+        if uids & self._witness_uids:
+            return _stay("another pod with the same witness moves")
+        if len(uids | self._witness_uids) > MAX_WITNESSES:
+            return _stay(f"at most {MAX_WITNESSES} pods with a witness move")
+        self._witness_uids |= uids
+        # If it were asked again with the others, its objection would spare the whole node.
+        return replace(eviction, claims=())
+
+    def _read_reasons(self, eviction: Examined) -> Reasons:
+        scope = self.scope
+        (pod,), (workload,) = eviction.impact.pods, eviction.impact.workloads
+        if self.measured is not None and pod not in self.measured:
+            return (Reason(Code.CHANGED, "it could not move when the measurement began"),)
+        if reasons := gap_reasons(self.ledger, scope.policy, workload, scope.now):
+            return reasons
+        for asked in (eviction_scope(scope), scope):
+            if known := self.sparing.reasons(self.pod_target, asked, [workload], eviction.revision):
+                return known
+        guarded = self.guard.object_to(scope.configuration, eviction.impact, scope.now)
+        of_members = (f"it may be a member of {cluster}" for cluster in guarded.locks)
+        return guarded.reasons or tuple(Reason(Code.PARTIAL_DRAIN, why) for why in of_members)
+
+
+def _stay(why: str) -> Examined:
+    return Examined((Reason(Code.PARTIAL_DRAIN, why),))

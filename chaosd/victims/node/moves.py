@@ -1,0 +1,243 @@
+"""Choose the pods that a partial drain moves, and check each of them again before its eviction.
+
+A pod moves only if a policy that evicts pods could take it, so the rules are those of
+:class:`PodTarget`. This module adds what matters because the pod can't return to its node.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from datetime import timedelta
+from functools import cached_property, partial
+
+from msgspec.structs import replace
+
+from chaosd.api_client.cluster import ClusterClient
+from chaosd.config.model import Action, NodeRules, Policy, Select, TargetKind
+from chaosd.k8s.budgets import Budget
+from chaosd.k8s.cloudnative_pg import is_primary
+from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.mounts import MountingPod
+from chaosd.k8s.nodes import DRAIN_TAINT, STATUS_DRAIN_TAINT
+from chaosd.k8s.owner_keys import WITNESS_FOR, read_key
+from chaosd.k8s.pods import Pod, Taint
+from chaosd.k8s.scheduling import are_tolerated
+from chaosd.k8s.workloads import Workload
+from chaosd.ledger.ledger import Intent, Step
+from chaosd.ledger.partial_drain import MAX_CHOSEN
+from chaosd.reasons import Code, Reason, Reasons
+from chaosd.schedule.times import Every
+from chaosd.text import several
+from chaosd.victims.budgets import budget_reasons, budgets_after_eviction
+from chaosd.victims.eligibility import Filter
+from chaosd.victims.etcd.placement import declared_pods
+from chaosd.victims.node.capacity import Room
+from chaosd.victims.node.eligibility import Fleet
+from chaosd.victims.opt_in import OptInState
+from chaosd.victims.pod.drawn import DrawnWorkload
+from chaosd.victims.pod.eviction import recheck_pod
+from chaosd.victims.pod.replacement import closed_domains
+from chaosd.victims.pod.target import PodTarget
+from chaosd.victims.serving import outage_reasons
+from chaosd.victims.target import Candidate, Examined, Scope
+from chaosd.victims.unseen import read_budgets
+from chaosd.victims.workloads import pods_on, read_namespace_states
+
+_MAX_TRIES_PER_WORKLOAD = 3
+_ONE_OF_EACH = Reason(Code.PARTIAL_DRAIN, "only one pod of each workload moves")
+_ENOUGH = Reason(Code.PARTIAL_DRAIN, f"at most {MAX_CHOSEN} pods move")
+_GONE = Reason(Code.GONE, "the pod is gone")
+
+
+def eviction_policy(drain: Policy) -> Policy:
+    """Return the policy for pods by which a partial drain judges each pod.
+
+    The drain's ``select`` and schedule are about nodes. Only a ``minAge`` below the default carries
+    over, since no pod is older than its node.
+    """
+    return dataclasses.replace(
+        drain,
+        target=TargetKind.POD,
+        action=Action.EVICT,
+        select=Select(min_age=min(drain.select.min_age, Select().min_age)),
+        schedule=Every(timedelta(days=1)),
+        node=NodeRules(),
+    )
+
+
+def eviction_scope(scope: Scope) -> Scope:
+    """Return the scope of a partial drain, with its :func:`eviction_policy`."""
+    return replace(scope, policy=eviction_policy(scope.policy))
+
+
+def primary_reasons(pods: Sequence[Pod]) -> Reasons:
+    """Return a reason if the taint alone could make an operator move one of a node's pods."""
+    primary = next((pod for pod in pods if is_primary(pod) and not pod.finished), None)
+    if primary is None:
+        return ()
+    detail = (
+        f"{primary} is a CloudNativePG primary, which the taint alone can move."
+        " Only a full drain with node.switchover takes its node"
+    )
+    return (Reason(Code.NEEDS_SWITCHOVER, detail),)
+
+
+class PodChoice:
+    """Divides the pods of one node into those that move and those that stay.
+
+    Its methods read the cluster, and raise CallFailed.
+    """
+
+    def __init__(
+        self, reads: ClusterClient, scope: Scope, own: str, node: str, fleet: Fleet
+    ) -> None:
+        self._reads = reads
+        self._scope = eviction_scope(scope)
+        self._rules = Filter(self._scope, own)
+        self._target = PodTarget(reads, own)
+        self._node = node
+        self._fleet = fleet
+        self._room = Room(fleet.others(node), partial(pods_on, reads))
+        taint_key = STATUS_DRAIN_TAINT if scope.policy.node.status_taint else DRAIN_TAINT
+        self._taint = Taint(taint_key, "an intent", "NoSchedule")
+        self._budgets: dict[str, Sequence[Budget]] = {}
+        self.moving: dict[str, Examined] = {}
+        """The eviction of each chosen pod, by its workload."""
+        self.staying: dict[str, Reasons] = {}
+        """Why each of the other pods stays, by ``namespace/name``."""
+
+    def add(self, key: WorkloadKey, workload: Workload | None, pods: Sequence[Pod]) -> None:
+        """Choose at most one of a workload's ``pods`` on the node."""
+        drawn = self._read_if_eligible(key, workload, pods)
+        if not isinstance(drawn, DrawnWorkload):
+            self.staying |= dict.fromkeys(map(str, pods), drawn)
+            return
+        rejections: list[Reasons] = []
+        for pod in pods:
+            reasons = (_ONE_OF_EACH,) if str(key) in self.moving else drawn.reasons(pod)
+            if not reasons:
+                if len(rejections) < _MAX_TRIES_PER_WORKLOAD:
+                    rejections.append(self._try_to_choose(drawn, pod))
+                reasons = rejections[-1]
+            if reasons:
+                self.staying[str(pod)] = reasons
+
+    def _read_if_eligible(
+        self, key: WorkloadKey, workload: Workload | None, pods: Sequence[Pod]
+    ) -> DrawnWorkload | Reasons:
+        """Read all pods of a workload, unless its own object already rules it out."""
+        rules = self._rules
+        if key.kind not in rules.select.kinds:
+            detail = f"only pods of a {' or '.join(rules.select.kinds)} move"
+            return (Reason(Code.KIND_NOT_SELECTED, detail),)
+        if workload is None:
+            return (Reason(Code.GONE, f"there is no {key}"),)
+        namespace = self._namespaces.get(key.namespace)
+        if reasons := rules.reasons(workload, namespace, pods_opted_in=rules.opted_in(pods)):
+            return reasons
+        if len(self.moving) >= MAX_CHOSEN:
+            return (_ENOUGH,)
+        drawn = self._target.read(self._scope, key)
+        return (drawn,) if isinstance(drawn, Reason) else drawn
+
+    def _try_to_choose(self, drawn: DrawnWorkload, pod: Pod) -> Reasons:
+        """Choose a pod, and charge its budget and its room, or return why it stays."""
+        key = drawn.workload.key
+        eviction = self._target.examine(self._scope, Candidate(str(pod), key, seen=drawn))
+        if eviction.reasons or eviction.victim is None or eviction.victim.uid != pod.uid:
+            return eviction.reasons or (_GONE,)
+        if pod.namespace not in self._budgets:
+            self._budgets[pod.namespace] = read_budgets(self._reads, self._scope, pod.namespace)
+        budgets = self._budgets[pod.namespace]
+        reasons = _role_reasons(self._scope, pod) or self._read_ties(pod)
+        if reasons := reasons or budget_reasons(pod, budgets):
+            return reasons
+        closed = closed_domains(drawn, pod, [*self._fleet.nodes.values()])
+        destination = self._room.find(pod, closed)
+        if isinstance(destination, Reason):
+            return (destination,)
+        eviction = self._scope.screen(eviction) if self._scope.screen else eviction
+        if not eviction.reasons:
+            self._room.take(pod, destination)
+            self._budgets[pod.namespace] = budgets_after_eviction(pod, budgets)
+            self.moving[str(key)] = eviction
+        return eviction.reasons
+
+    def _read_ties(self, pod: Pod) -> Reasons:
+        """Return what ties a pod to its node."""
+        if are_tolerated([self._taint], pod.spec.tolerations or ()):
+            detail = "it tolerates chaosd's taint, so its replacement could start on the same node"
+            return (Reason(Code.PARTIAL_DRAIN, detail),)
+        if any(f"{pod.namespace}/{claim}" in self._local_claims for claim in pod.claims):
+            return (Reason(Code.LOCAL_STORAGE, "a claim bound to a volume of this node"),)
+        if pod.host_paths:
+            mounting = self._reads.pod(pod.namespace, pod.name, into=MountingPod)
+            if not isinstance(mounting, MountingPod):
+                return (_GONE,)
+            if mounting.has_writable_host_path:
+                return (Reason(Code.LOCAL_STORAGE, "it can write to a hostPath volume"),)
+        return ()
+
+    @cached_property
+    def _namespaces(self) -> Mapping[str, OptInState | None]:
+        return read_namespace_states(self._reads, self._scope)
+
+    @cached_property
+    def _local_claims(self) -> frozenset[str]:
+        return self._reads.local_claims()
+
+    def why_nothing_moves(self) -> Reason:
+        """Say why no pod was chosen, with the step that would change that."""
+        node = self._node
+        if not self.staying:
+            return Reason(Code.NOTHING_TO_MOVE, f"node {node} has no pod that a drain would evict")
+        lacking_opt_in = Counter(
+            pod.partition("/")[0]
+            for pod, reasons in self.staying.items()
+            if all(reason.code is Code.NOT_OPTED_IN for reason in reasons)
+        )
+        if lacking_opt_in:
+            namespace, count = lacking_opt_in.most_common(1)[0]
+            opt_in = self._scope.configuration.opt_in
+            step = (
+                f"A partial drain moves only pods that have opted in. For {several(count, 'pod')}"
+                f" here, run: kubectl label namespace {namespace} {opt_in.label}={opt_in.value}"
+            )
+        else:
+            codes = Counter(reasons[0].code for reasons in self.staying.values())
+            pod, reasons = max(self.staying.items(), key=lambda item: codes[item[1][0].code])
+            step = (
+                f"For example, {pod} stays: {reasons[0].clause}."
+                f" To see all reasons, run: chaosd explain Node/{node}"
+            )
+        return Reason(Code.NOTHING_TO_MOVE, f"no pod on node {node} may move. {step}")
+
+
+def _role_reasons(scope: Scope, pod: Pod) -> Reasons:
+    """Return a reason for an etcd member or a witness, whose eviction needs a kill of its own."""
+    if declared_pods(scope.configuration, [pod]):
+        return (Reason(Code.PARTIAL_DRAIN, "it is a member of an etcd cluster"),)
+    if read_key(pod, WITNESS_FOR):
+        return (Reason(Code.WITNESS_POD, "it is a witness"),)
+    return ()
+
+
+def recheck_move(
+    reads: ClusterClient, scope: Scope, own: str, intent: Intent, step: Step
+) -> Reasons:
+    """Return why a chosen pod must stay after all. Raises CallFailed."""
+    scope = eviction_scope(scope)
+    drawn = PodTarget(reads, own).read(scope, WorkloadKey.parse(step.workload or intent.workload))
+    if isinstance(drawn, Reason):
+        return (drawn,)
+    pod = next((pod for pod in drawn.pods if pod.uid == step.victim.uid), None)
+    if pod is None:
+        return (_GONE,)
+    return (
+        outage_reasons(scope, drawn, (), pod.uid, drawn.desired)
+        or (*drawn.shared(), *drawn.reasons(pod), *_role_reasons(scope, pod))
+        or budget_reasons(pod, read_budgets(reads, scope, pod.namespace))
+        or recheck_pod(reads, scope, intent, step, drawn)
+    )
