@@ -1,4 +1,4 @@
-"""Find the custom kinds that own pods on selected nodes, whose vetoes a drain has to read."""
+"""Find the custom kinds that own pods on selected nodes, whose vetoes a full drain must read."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def read_owner_kinds(
     filters = [
         NodeFilter(configuration, policy, now)
         for policy in configuration.policies
-        if policy.target is TargetKind.NODE
+        if policy.target is TargetKind.NODE and not policy.node.partial
     ]
     if not filters:
         return {}
