@@ -14,13 +14,13 @@ from tests.support.scenes.scene import Scene, configured, policy
 
 
 class Asked:
-    def __init__(self, *fills):
+    def __init__(self, *fills, **keys):
         def fill(cluster):
             for each in fills:
                 each(cluster)
             scenarios.settle(cluster)
 
-        evict = policy(select=Select(min_age=timedelta(0), min_replicas=2), draw="evidence")
+        evict = policy(select=Select(min_age=timedelta(0), min_replicas=2), draw="evidence", **keys)
         self.scene = Scene(configured(evict), fill)
         self.connection = self.scene.leader(without=("plan",)).connection
         self.scene.run(2)

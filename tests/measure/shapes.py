@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from chaosd.k8s.pods import ContainerStatus
 from chaosd.ledger.shown import Shown
 from chaosd.measure.freeze.readiness import suggest_probe
-from chaosd.measure.service.containers import Patchable, ServingPod
+from chaosd.measure.service.containers import Patchable, ProbeHeaders, ServingPod
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.service.shape import shape_of
@@ -120,10 +120,12 @@ def _advise_behind_proxy(
     """Let each container be the one at the Service's port."""
     for proxy in pod.containers:
         port = proxy.ports[0].container_port
-        shape = replace(shape_of(pod, port), host="web.example:80")
+        shape = shape_of(pod, port)
         proxied = replace(serving, port=port, container=proxy.name, shape=shape)
         if order := stop_order_of(pod, proxied):
             fixes = {suggest_same_sleep(pod, order, proxied, each) for each in patchables}
             yield from (("stopsBeforeProxy", fix) for fix in sorted(fixes))
-            request = Request(shape.path or "/", "web")
+            request = Request(
+                shape.path or "/", "web", headers=ProbeHeaders("web.example:80", "https")
+            )
             yield "readyTooEarly", delay_readiness(pod, proxied, request, patchables[0])

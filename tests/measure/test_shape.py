@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from chaosd.measure.service.containers import ProbeHeaders
 from chaosd.measure.service.shape import Shape, shape_of
 from tests.measure.pod_shapes import (
     APP,
@@ -26,7 +27,7 @@ from tests.support.tables import named_rows
 
 
 def behind(front: str, path: str | None = None, host: str | None = None) -> Shape:
-    return Shape("app", front, path=path, host=host, passes_grpc=False)
+    return Shape("app", front, path=path, headers=ProbeHeaders(host), passes_grpc=False)
 
 
 DIRECT = Shape("app", path="/up")

@@ -31,6 +31,7 @@ from chaosd.text import listed
 
 _OUTAGE = ServiceCheck(Served.NO, method=Method.ENDPOINTS)
 _ADD_PROBE = "add a readiness probe that sends a request"
+_FIX_SELECTOR = "make the Service select only pods that answer at its port"
 _BEYOND_ENDPOINTS: dict[CheckCause | None, Step] = {
     CheckCause.OWNERS_PATH: Step.FIX_PATH,
     CheckCause.NOT_OPTED_IN: Step.OPT_IN,
@@ -192,6 +193,10 @@ class ServingCheck(Check):
         is_refused = self.result.cause is CheckCause.MESH_REFUSES
         if is_refused or (self.result.stops_at_proxy and self._was_nothing_sent):
             return step_past_proxy(self.result).text()
+        if self.result.cause is CheckCause.SIBLING_FAILS:
+            return _FIX_SELECTOR
+        if self.shown.freeze and self.result.method is Method.ENDPOINTS:
+            return _BEYOND_ENDPOINTS.get(self.result.cause, Step.ADD_PATH).text()
         if self.result.cause is not CheckCause.UNPROBED:
             return super().step_to_measure
         if self.result.method in (Method.CONNECTIONS, Method.PROBE_PATH) and not self.result.grpc:

@@ -142,7 +142,9 @@ def _get(
     tls_host = request.host if request.tls else None
     with closing(HttpConnection(address, port, deadline, tls_host, sockets)) as connection:
         try:
-            status = connection.get(request.host, request.path, deadline)
+            status = connection.get(
+                request.host, request.path, deadline, proto=request.headers.proto
+            )
         except (BadAnswer, ClosedEarly):
             return Sample(at, NO_ANSWER)
         body = connection.discard_rest(deadline)
@@ -200,6 +202,13 @@ class Dialer:
         """The route, with what the answers so far have shown about its proxy."""
         return self._route
 
+    def reroute(self, route: Route) -> None:
+        """Go on with a route that sends less, or stop if it sends nothing."""
+        with self._changed:
+            self._route = route
+        if route.method is Method.ENDPOINTS:
+            self.stop()
+
     def run(self) -> None:
         """Begin tries until it is stopped."""
         try:
@@ -229,6 +238,8 @@ class Dialer:
         number = 0
         while not self._stopped.is_set():
             route = self._route
+            if self._send is None and not route.address:  # it has just been rerouted
+                return
             turn, step = divmod(number, _TRIES_PER_REQUEST)
             if not route.only_requests:
                 request = route.request if route.is_all_requests or step == 0 else None

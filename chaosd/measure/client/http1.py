@@ -63,14 +63,23 @@ class HttpConnection(Wire):
         self._head_reads = 0
         self._response_start = 0  # how many bytes earlier responses had
 
-    def get(self, host: str, path: str, deadline: Deadline, *, keep: bool = False) -> int:
+    def get(
+        self,
+        host: str,
+        path: str,
+        deadline: Deadline,
+        *,
+        keep: bool = False,
+        proto: str | None = None,
+    ) -> int:
         """Send a GET, and return its final status as soon as that arrives.
 
-        Interim responses, such as 103 Early Hints, are skipped.
+        Interim responses, such as 103 Early Hints, are skipped. ``proto`` is ``X-Forwarded-Proto``.
         """
         self.is_kept, self._buffer, self._head_reads = False, b"", 0
         self._response_start = self.received
         head = f"GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: {USER_AGENT}\r\nAccept: */*\r\n"
+        head += f"X-Forwarded-Proto: {proto}\r\n" if proto else ""
         head += "\r\n" if keep else "Connection: close\r\n\r\n"
         self.send(head.encode("ascii"), deadline)
         for _ in range(_MAX_INTERIM_RESPONSES):

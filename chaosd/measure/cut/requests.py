@@ -15,6 +15,7 @@ from chaosd.k8s.owner_values import is_path
 from chaosd.ledger.shown import CheckCause, Method
 from chaosd.measure.client.dial import dial
 from chaosd.measure.cut.check import HANG_SECONDS, Try
+from chaosd.measure.service.check import CLIENT_ERRORS
 from chaosd.measure.service.containers import HTTP2_ONLY, TLS, ServingPod
 from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.service.serving import Serving
@@ -91,6 +92,8 @@ class PathRequests:
             return  # chaosd's own doing
         is_success = answer.status is not None and 200 <= answer.status < 300
         error = None if is_success else answer.error or f"status {answer.status}"
+        if answer.status in CLIENT_ERRORS and not self.tries:
+            self.stop()  # the baseline has failed, and a server may report each such request
         self.tries = (*self.tries, Try(sent, self._clock.boot(), error))
 
     def baseline_problem(self, reserved: float) -> Why | None:

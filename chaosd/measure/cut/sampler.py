@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from chaosd.api_client.api import Api
 from chaosd.api_client.resources import EVENTS, PODS
-from chaosd.calls import CallFailed
+from chaosd.calls import CallFailed, Unanswered
 from chaosd.evidence.checks.cut import with_effect
 from chaosd.k8s.meta import Event
 from chaosd.k8s.owner_keys import CHECK_PATH
@@ -86,6 +86,8 @@ class CutSampler:
                 PODS, victim.namespace, victim.name, ServingPod
             )
             destination = Destination(self._api, subject, self._first, connects=False)
+        except Unanswered:
+            raise
         except CallFailed as error:
             self._why_stopped = describe_read_failure("read the pod and its Service", error)
             return
@@ -103,7 +105,8 @@ class CutSampler:
         shape = shape_of(self._first, route.port)
         may_be_proxy = shape.alternative and not is_annotated(self._first, shape.application)
         self._front = shape.front or (shape.application if may_be_proxy else None)
-        request = replace(route.request, is_routed_by_host=subject.why_blind is not None)
+        request = route.request.with_headers(shape.headers, subject)
+        request = replace(request, is_routed_by_host=subject.why_blind is not None)
         route = replace(route, request=request.to_pod(route.address))
         self._requests = PathRequests(route, self._clock, self._hold)
         start(self._requests.run)

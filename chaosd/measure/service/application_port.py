@@ -59,5 +59,5 @@ class ApplicationPort:
         if probe is None or not self._is_permitted():
             return None
         port, tls = probe
-        direct = Request(request.path, request.host, tls)
+        direct = Request(request.path, request.host, tls, headers=request.headers)
         return dial(at, self._address, port, direct, _TIMEOUT, sockets=self._sockets)

@@ -38,7 +38,7 @@ _MAX_CONTROL_READ = 1.0  # seconds for a read that shows that chaosd's own netwo
 _CONTROL_WINDOW = 2.5  # seconds around a failure in which the control counts
 FAILOVER_SECONDS = 30.0  # a policy's default tolerance
 _REDIRECTS = range(300, 400)
-_CLIENT_ERRORS = range(400, 500)
+CLIENT_ERRORS = range(400, 500)
 
 
 class Limit(Struct, frozen=True):
@@ -238,7 +238,7 @@ def _doubt_answers(observed: Observed) -> Why | None:
     seconds = _measure_failures([tried.at for tried in went_wrong], observed)[0]
     # A rate limit hides what the pod would have answered.
     unexpected = sum(
-        tried.status in _CLIENT_ERRORS or not _is_while_leaving(tried.at, observed) for tried in odd
+        tried.status in CLIENT_ERRORS or not _is_while_leaving(tried.at, observed) for tried in odd
     )
     if not odd or (seconds < observed.limit.near and unexpected < MIN_FAILURES):
         return None
@@ -270,7 +270,7 @@ def without_redirects(tries: Sequence[Sample], serving: Serving) -> list[Sample]
 def baseline_problem(baseline: Sequence[Sample], method: Method | None) -> Why | None:
     """Say why the baseline makes later tries meaningless; None if it is good."""
     if failed := next((tried for tried in baseline if tried.error), None):
-        if method is Method.PATH and failed.status in _CLIENT_ERRORS:
+        if method is Method.PATH and failed.status in CLIENT_ERRORS:
             return odd_baseline([failed], method)
         return Why(f"it failed before the kill, too ({failed.error})")
     if is_too_short(baseline):
@@ -467,7 +467,11 @@ def _pass_if_observed(check: ServiceCheck, serving: Serving, observed: Observed)
     for earlier, later in pairwise(times):  # later, reads come less often on purpose
         if later - earlier > MAX_SNAPSHOT_GAP + (later - observed.kills[0].known) / 10:
             return _too_slow(check, "its endpoints could not always be read")
-    answers_seen = check.method is Method.PATH and observed.recovered_at <= tried_until
+    # Behind a proxy every try is a request, and a new pod that isn't up yet fails it.
+    is_gated = serving.has_http_readiness and check.proxied is not None and check.proxied.is_proof
+    answers_seen = (
+        check.method is Method.PATH or is_gated
+    ) and observed.recovered_at <= tried_until
     if serving.unprobed and not answers_seen:
         if check.cause is CheckCause.OWNERS_PATH:  # a working path can make up for the probe
             return _not_measured(check, f"{check.why}, and {serving.unprobed}", check.cause)

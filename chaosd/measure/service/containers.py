@@ -22,17 +22,32 @@ _FOR_OPERATORS = frozenset(
     | {"monitor", "monitoring", "status"}
 )
 _HOST = re.compile(r"[\w-]{1,63}(\.[\w-]{1,63}){0,9}(:[0-9]{1,5})?", re.ASCII)
+_SAFE_HEADERS = {"host": _HOST, "x-forwarded-proto": re.compile("https?", re.ASCII | re.IGNORECASE)}
 
 
 class Header(Record, frozen=True):
-    """A probe's header. Only a valid ``Host`` keeps its value: the others can be secrets."""
+    """A probe's header. Only those that chaosd sends keep their value: others can be secrets."""
 
     name: str = ""
     value: str = ""
 
     def __post_init__(self) -> None:
-        if self.name.lower() != "host" or not _HOST.fullmatch(self.value):
+        valid = _SAFE_HEADERS.get(self.name.lower())
+        if valid is None or not valid.fullmatch(self.value):
             force_setattr(self, "value", "")
+
+
+class ProbeHeaders(Struct, frozen=True):
+    """A probe's ``Host`` and ``X-Forwarded-Proto``, without which many servers refuse a request."""
+
+    host: str | None = None
+    proto: str | None = None
+
+    def as_settings(self) -> dict[str, list[dict[str, str]]]:
+        """The part of an ``httpGet`` that sets these headers; empty without any."""
+        values = {"Host": self.host, "X-Forwarded-Proto": self.proto}
+        headers = [{"name": name, "value": value} for name, value in values.items() if value]
+        return {"httpHeaders": headers} if headers else {}
 
 
 class CheckedPort(Record, frozen=True):
@@ -56,8 +71,10 @@ class CheckedPort(Record, frozen=True):
         return "/" + self.path.partition("?")[0].strip("/")
 
     @property
-    def host_header(self) -> str | None:
-        return next((header.value for header in self.http_headers or () if header.value), None)
+    def headers(self) -> ProbeHeaders:
+        valid = (header for header in reversed(self.http_headers or ()) if header.value)
+        values = {header.name.lower(): header.value for header in valid}
+        return ProbeHeaders(values.get("host"), values.get("x-forwarded-proto"))
 
 
 class HealthCheck(Record, frozen=True):
@@ -131,6 +148,16 @@ class Container(k8s_pods.Container, frozen=True):
         probes = (self.readiness_probe, self.liveness_probe)
         requests = (probe.http_get for probe in probes if probe and probe.http_get)
         return [get for get in requests if not ports.isdisjoint(self._ports_checked(get))]
+
+    def startup_requests(self) -> dict[int, CheckedPort]:
+        """The HTTP request of its startup probe, by port."""
+        request = self.startup_probe.http_get if self.startup_probe else None
+        return dict.fromkeys(self._ports_checked(request), request) if request else {}
+
+    def requests_at(self, ports: Set[int]) -> list[CheckedPort]:
+        """Like :meth:`http_probes_at`, and last the startup probe's, which may cost more."""
+        at_startup = (get for port, get in self.startup_requests().items() if port in ports)
+        return [*self.http_probes_at(ports), *at_startup]
 
     def _ports_checked(self, check: CheckedPort | None) -> list[int]:
         """The port that a probe refers to, by number or by name; empty if there is none."""

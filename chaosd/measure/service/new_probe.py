@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from chaosd.k8s.patches import Settings
-from chaosd.measure.service.containers import Container, ServingPod
+from chaosd.measure.service.containers import Container, ProbeHeaders, ServingPod
 from chaosd.measure.service.routes import Request
 
 NEW_TIMEOUT = 2
@@ -23,9 +23,10 @@ def repeat_request(request: Request, port: int, container: Container) -> Setting
     get: dict[str, object] = {"path": request.path, "port": port}
     if request.tls:
         get["scheme"] = "HTTPS"
-    if all(probe.http_headers for probe in container.http_probes_at({port})):
-        get["httpHeaders"] = [{"name": "Host", "value": request.host}]
-    return {"httpGet": get}
+    headers = request.headers
+    if not headers.host and all(probe.http_headers for probe in container.http_probes_at({port})):
+        headers = ProbeHeaders(request.host, headers.proto)
+    return {"httpGet": {**get, **headers.as_settings()}}
 
 
 def may_wait_for_peers(pod: ServingPod) -> bool:

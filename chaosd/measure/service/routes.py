@@ -15,7 +15,7 @@ from chaosd.k8s.pods import Pod
 from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.proxied import Proxied, Reach
 from chaosd.ledger.shown import CheckCause, Method
-from chaosd.measure.service.containers import HTTP2_ONLY, TLS
+from chaosd.measure.service.containers import HTTP2_ONLY, TLS, ProbeHeaders
 from chaosd.measure.service.services import Endpoint, Service
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.why import Why, blame_path, blame_service
@@ -40,6 +40,12 @@ class Request(Struct, frozen=True):
     """Whether Envoy has marked earlier answers as passed on, so that an unmarked 503 is its own."""
     is_routed_by_host: bool = False
     """Whether chaosd's own sidecar may choose the pod by ``host``, as Istio's does."""
+    headers: ProbeHeaders = ProbeHeaders()
+    """The headers of the pod's probe, which a suggested probe needs too."""
+
+    def with_headers(self, headers: ProbeHeaders, subject: Subject) -> Request:
+        """The same request with a probe's headers."""
+        return replace(self, host=choose_host(self.host, headers, subject), headers=headers)
 
     def to_pod(self, address: str) -> Request:
         """The same request for one pod. With the Service's name, it might reach any of them."""
@@ -51,6 +57,12 @@ class Request(Struct, frozen=True):
         """The same request, with a slash at the end of its path."""
         path, mark, query = self.path.partition("?")
         return replace(self, path=f"{path}/{mark}{query}")
+
+
+def choose_host(default: str, headers: ProbeHeaders, subject: Subject) -> str:
+    """Return the probe's ``Host``, unless chaosd may be in a mesh."""
+    # chaosd's own sidecar routes by Host, so a tenant's could lead to any Service.
+    return headers.host if headers.host and not subject.why_blind else default
 
 
 class Route(Struct, frozen=True):
@@ -81,6 +93,13 @@ class Route(Struct, frozen=True):
     @property
     def is_all_requests(self) -> bool:
         return self.method is Method.PATH or self.is_aimed_at_application
+
+    def without_request(self, why: Why, *, can_connect: bool) -> Route:
+        """What is left if its request is refused. ``can_connect``: connections show something."""
+        proxied = self.proxied and Proxied(Reach.NO_REQUEST, self.proxied.container)
+        if self.only_requests or not can_connect:
+            return Route(why=why.text, proxied=proxied)
+        return replace(self, why=why.text, request=None, proxied=proxied)
 
     @classmethod
     def unused(cls, why: Why) -> Route:
@@ -150,10 +169,8 @@ def _application_request(subject: Subject, served: Serving, host: str) -> Reques
         return Request(HEALTH_CALL, host, grpc=True, is_proxied=True) if shape.passes_grpc else None
     if shape.path is None:
         return None
-    # chaosd's own sidecar routes by Host, so a tenant's could lead to any Service.
-    if shape.host and not subject.why_blind:
-        host = shape.host
-    return Request(shape.path, host, served.protocol in TLS, is_proxied=True)
+    request = Request(shape.path, host, served.protocol in TLS, is_proxied=True)
+    return request.with_headers(shape.headers, subject)
 
 
 def _trust(subject: Subject, served: Serving, request: Request) -> Proxied:
@@ -239,9 +256,10 @@ def _choose_request(
     tls = served.protocol in TLS
     if subject.path is not None:
         if is_path(subject.path):
-            return Request(subject.path, host, tls, strict=True), None
+            request = Request(subject.path, host, tls, strict=True)
+            return request.with_headers(served.shape.headers, subject), None
         return None, blame_path(f"must {PATH_RULE}")
     path = "/" + (served.probe_path or "").removeprefix("/")
     if served.probe_path is None or not is_path(path):
         return None, Why(f"container {served.container} has no HTTP probe at port {served.port}")
-    return Request(path, host, tls), None
+    return Request(path, host, tls).with_headers(served.probe_headers, subject), None

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from chaosd.actions import CheckName, facts_of
 from chaosd.api_client.api import Api
-from chaosd.calls import CallFailed
+from chaosd.calls import CallFailed, Unanswered
 from chaosd.history.kinds import kind_of_failure
 from chaosd.k8s.data import keeps_data
 from chaosd.kill.measurement_plan import MeasurementPlan, Subject
@@ -55,6 +55,8 @@ class ServiceSampler:
             try:
                 self._services.append(self._begin_service(subject, start))
             except CallFailed as error:
+                if isinstance(error, Unanswered) and len(self._plan.subjects) == 1:
+                    raise
                 self._unread[str(subject.workload)] = describe_read_failure(
                     "find its Service", error
                 )
@@ -92,8 +94,10 @@ class ServiceSampler:
 
     @property
     def is_ready(self) -> bool:
-        """Whether slow requests are in flight, and a try has ended if the kill depends on that."""
+        """Whether slow requests are in flight, and enough tries have ended."""
         if self._plan.needs_good_baseline and any(each.awaits_first_try for each in self._services):
+            return False
+        if any(service.has_short_baseline for service in self._services):
             return False
         return self._in_flight is None or self._in_flight.is_ready
 

@@ -18,13 +18,16 @@ from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
 from chaosd.measure.moments import service_moments
 from chaosd.measure.service.application_port import ApplicationPort
 from chaosd.measure.service.check import (
+    CLIENT_ERRORS,
     FAILOVER_SECONDS,
     MAX_CHECK_SECONDS,
     KillTimes,
     Observed,
     allow_for_failover,
     check_service,
+    is_too_short,
     longest_outage,
+    odd_baseline,
     with_ports,
 )
 from chaosd.measure.service.destination import Destination
@@ -162,6 +165,14 @@ class ServiceSamples:
         return self.is_dialing and not has_ended
 
     @property
+    def has_short_baseline(self) -> bool:
+        """Whether its tries work, but a kill at this moment would have too few before it."""
+        now, tries = self._clock.boot(), self._dialer.tries()
+        if self._kills or not (self.is_dialing and tries):
+            return False
+        return is_too_short(Observed([KillTimes(now, now)], tries).baseline)
+
+    @property
     def first_error(self) -> str | None:
         """The error of the first try that has failed."""
         failure = self._dialer.first_failure
@@ -169,10 +180,24 @@ class ServiceSamples:
 
     @property
     def baseline_error(self) -> str | None:
-        """:attr:`first_error`, with the NetworkPolicy that explains it. It may read the cluster."""
+        """:attr:`first_error`, with its likely cause. It may read the cluster."""
         error = self.first_error
-        why = self._why_kept_out(self._dialer.tries()) if error else None
+        why = self._explain_baseline(self._dialer.tries()) if error else None
         return why.text if why else error
+
+    def _explain_baseline(self, baseline: Sequence[Sample]) -> Why | None:
+        """Name the NetworkPolicy, or the other workload, that may have made tries fail."""
+        kept_out = self._why_kept_out(baseline)
+        if kept_out and kept_out.cause is CheckCause.NETWORK_POLICY:
+            return kept_out
+        error = next((tried.error for tried in baseline if tried.error and not tried.status), None)
+        failing = {uid for uid, tried in self._dialer.control_tries() if tried.error}
+        suspect = self.destination.siblings.find_suspect(self.serving.port, failing)
+        if error is None or suspect is None or not failing.isdisjoint(self._before):
+            return kept_out
+        shared = f"Service {self.serving.service} also leads to {suspect.kind} {suspect.name}"
+        why = f"{shared}, and a test connection failed before the kill ({error})"
+        return Why(why, CheckCause.SIBLING_FAILS)
 
     def _why_kept_out(self, baseline: Sequence[Sample]) -> Why | None:
         """Name the NetworkPolicy, or the suspicion, if tries before the kill got no answer."""
@@ -218,6 +243,16 @@ class ServiceSamples:
         if self.first_error:
             self.has_given_up = True
             self.stop()
+        elif self.route.request and self.route.method is Method.PROBE_PATH:
+            self._drop_refused_request()
+
+    def _drop_refused_request(self) -> None:
+        """A refused request can't pass, and Django may mail its administrators about each one."""
+        refused = [tried for tried in self._dialer.tries() if tried.status in CLIENT_ERRORS]
+        if why := odd_baseline(refused, self.route.method):
+            self._dialer.reroute(
+                self.route.without_request(why, can_connect=not self.serving.blind)
+            )
 
     @property
     def _snapshot_interval(self) -> float:
@@ -423,7 +458,7 @@ class ServiceSamples:
         """Name what else made tries fail: a NetworkPolicy, or another workload of the Service."""
         why = None
         if check.served is not Served.NO:
-            why = self._why_kept_out(observed.baseline)
+            why = self._explain_baseline(observed.baseline)
         elif longest_outage(observed):  # none of its own pods served either
             return check
         elif check.method is not Method.ENDPOINTS and (suspicion := self.why_sibling_suspect):

@@ -20,6 +20,7 @@ from chaosd.measure.service.balancers import balances, has_balancer_gate
 from chaosd.measure.service.containers import (
     HTTP2_ONLY,
     Container,
+    ProbeHeaders,
     ServingPod,
     parse_last_word,
     parse_protocol,
@@ -54,6 +55,7 @@ class Serving(Struct, frozen=True):
     protocol: str = "http"
     unprobed: str | None = None
     probe_path: str | None = None
+    probe_headers: ProbeHeaders = ProbeHeaders()
     has_pre_stop: bool = False
     proxy: str | None = None
     """The proxy of a mesh that accepts the pod's connections."""
@@ -82,6 +84,8 @@ class Serving(Struct, frozen=True):
     """Like ``unprobed``, which is about the port's container, for the application."""
     http_ports: tuple[tuple[int, str], ...] = ()
     """The pod's first few ports for HTTP or gRPC in any Service, with what callers speak there."""
+    has_http_readiness: bool = False
+    """Whether the port's container is Ready only while a request at that port succeeds."""
 
     def is_cut_short(self, grace: float | None) -> bool:
         """Whether ``grace`` is shorter than the grace period that the pod gets in a deploy."""
@@ -104,8 +108,8 @@ class _Port(Struct, frozen=True):
     container: Container
     protocol: str | None
     is_for_callers: bool
-    is_by_last_word: bool = False
-    """Whether only the end of a name gives its protocol. Any other port for HTTP or gRPC wins."""
+    is_second_choice: bool = False
+    """Whether only a startup probe, or the end of a name, gives its protocol."""
     is_said_grpc: bool = False
     """Whether a name or a probe says gRPC. An HTTP probe at the same port sets ``protocol``."""
 
@@ -121,7 +125,8 @@ class _Port(Struct, frozen=True):
 class _PodPorts:
     """An index of a pod's ports. A pod and a slice can each have thousands."""
 
-    def __init__(self, pod: ServingPod) -> None:
+    def __init__(self, pod: ServingPod, workload: str) -> None:
+        self._workload = workload
         containers = pod.own_containers
         self._first = containers[0] if containers else Container()
         self._protocols: dict[int, str] = {}
@@ -132,7 +137,13 @@ class _PodPorts:
             self._protocols |= protocols
             self._containers |= dict.fromkeys(protocols, container)
             declaring |= {port.container_port: container for port in container.ports or ()}
-        self._containers |= declaring
+        starting = {port: own for own in containers for port in own.startup_requests()}
+        self._containers = starting | self._containers | declaring
+        self._at_startup = {
+            port: get.scheme.lower()
+            for own in containers
+            for port, get in own.startup_requests().items()
+        }
         self._names = {
             port.container_port: port.name for own in containers for port in own.ports or ()
         }
@@ -152,23 +163,30 @@ class _PodPorts:
             if service
             else (ServicePort(port.port or 0, name) for name, port in sorted(targets.items()))
         )
-        return [self._describe(port, targets[port.name]) for port in listed if port.name in targets]
+        # In "order-status-https", "status" is no sign of a port for operators.
+        prefix = f"{self._workload}-" if len(targets) == 1 else ""
+        return [
+            self._describe(port, targets[port.name], prefix)
+            for port in listed
+            if port.name in targets
+        ]
 
-    def _describe(self, port: ServicePort, target: EndpointPort) -> _Port:
+    def _describe(self, port: ServicePort, target: EndpointPort, prefix: str) -> _Port:
         # Others may write EndpointSlices, with any number.
         number = target.port if target.port and 0 < target.port <= 65535 else 0
         protocol = self._protocols.get(number) or parse_protocol(target.app_protocol or port.name)
-        last_word = None
+        own_names = [name.removeprefix(prefix) for name in (port.name, self._names.get(number, ""))]
+        hint = None
         if not (protocol or target.app_protocol or number in self._of_helpers):
-            protocol = last_word = parse_last_word(port.name, self._names.get(number, ""))
+            protocol = hint = self._at_startup.get(number) or parse_last_word(*own_names)
         names = (target.app_protocol or port.name, self._names.get(number, ""))
         return _Port(
             port,
             number,
             self._containers.get(number, self._first),
             protocol if number and target.protocol == "TCP" else None,
-            is_for_callers="metrics" not in port.name and number not in self._of_mesh,
-            is_by_last_word=last_word is not None,
+            is_for_callers="metrics" not in own_names[0] and number not in self._of_mesh,
+            is_second_choice=hint is not None,
             is_said_grpc=number in self._probed_by_grpc or any(map(_is_grpc_name, names)),
         )
 
@@ -259,7 +277,7 @@ class _Chooser:
         self, pod: ServingPod, unserved: Serving, subject: Subject | None, named_port: str | None
     ) -> None:
         self._pod = pod
-        self._ports = _PodPorts(pod)
+        self._ports = _PodPorts(pod, subject.workload.name if subject else "")
         self._is_probed = any(container.gates for container in pod.own_containers)
         self._unserved = unserved
         self._replicas = subject.replicas if subject else 1
@@ -294,7 +312,7 @@ class _Chooser:
             listing.is_headless,  # it is mostly for the pods to find each other
             not served.by_role,  # no other pod serves its callers
             port is None,
-            port is not None and port.is_by_last_word,
+            port is not None and port.is_second_choice,
             -listing.pods,
             served.lists_unready,
         )
@@ -355,11 +373,12 @@ class _Chooser:
 def _usable(ports: Sequence[_Port]) -> list[_Port]:
     """The ports for HTTP or gRPC that chaosd chooses from."""
     usable = [port for port in ports if port.protocol and port.is_for_callers]
-    return [port for port in usable if not port.is_by_last_word] or usable
+    return [port for port in usable if not port.is_second_choice] or usable
 
 
 def _at_port(served: Serving, port: _Port, ports: Sequence[_Port]) -> Serving:
-    request = port.container.http_probes().get(port.number)
+    request = next(iter(port.container.requests_at({port.number})), None)
+    readiness = replace(port.container, liveness_probe=None).http_probes()
     checkable_first = sorted(ports, key=lambda other: other.protocol is None)
     others = [each.shown for each in checkable_first if each is not port and each.is_for_callers]
     return replace(
@@ -371,6 +390,8 @@ def _at_port(served: Serving, port: _Port, ports: Sequence[_Port]) -> Serving:
         protocol=port.protocol or "",
         unprobed=_why_unprobed(port.container),
         probe_path=request.path if request else None,
+        probe_headers=request.headers if request else ProbeHeaders(),
+        has_http_readiness=port.number in readiness,
         has_pre_stop=port.container.pre_stop is not None,
         shown_port=port.shown,
         lacks_http=not port.takes_path,

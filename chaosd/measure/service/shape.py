@@ -14,7 +14,7 @@ from chaosd.k8s.mesh import mesh_proxy, mesh_sidecars
 from chaosd.k8s.owner_values import is_path
 from chaosd.k8s.roles import Role
 from chaosd.measure.service.application import find_alternative, find_application, is_guess, role_in
-from chaosd.measure.service.containers import CheckedPort, Container, ServingPod
+from chaosd.measure.service.containers import CheckedPort, Container, ProbeHeaders, ServingPod
 
 
 class Shape(Struct, frozen=True):
@@ -27,8 +27,8 @@ class Shape(Struct, frozen=True):
     """The proxy of a mesh that accepts the pod's connections."""
     path: str | None = None
     """The path of the application's probe, if a GET of it at the port should reach it."""
-    host: str | None = None
-    """The ``Host`` header that this probe sets."""
+    headers: ProbeHeaders = ProbeHeaders()
+    """What a request needs to be accepted, going by the probes of the application and its proxy."""
     passes_grpc: bool = True
     """Whether gRPC's health call should reach the application, if the port speaks gRPC."""
     alternative: str | None = None
@@ -64,7 +64,7 @@ def shape_of(pod: ServingPod, port: int = 0) -> Shape:
         front=front.name if front else None,
         mesh=mesh_proxy(pod),
         path=request.absolute_path if request else None,
-        host=request.host_header if request else None,
+        headers=_choose_headers(request, application, front, behind, port),
         passes_grpc=front is None or _passes_grpc(application, front, port, behind),
         alternative=find_alternative(pod, application, front),
         is_guess=front is not None and is_guess(pod, application, front),
@@ -102,9 +102,22 @@ def _requests_that_reach(
     """Yield the application's HTTP probes that can be sent to the port, the best first."""
     # A proxy often answers its own probe by itself.
     taken = {get.bare_path for get in front.http_probes_at({port})} if front else set()
-    for request in application.http_probes_at(behind):
+    for request in application.requests_at(behind):
         if is_path(request.absolute_path) and request.bare_path not in taken:
             yield request
+
+
+def _choose_headers(
+    chosen: CheckedPort | None,
+    application: Container,
+    front: Container | None,
+    behind: set[int],
+    port: int,
+) -> ProbeHeaders:
+    """Take the first probe that has any. A readiness path is often exempt from such rules."""
+    of_front = front.requests_at({port}) if front and chosen is None else ()
+    probes = filter(None, (chosen, *application.requests_at(behind), *of_front))
+    return next((get.headers for get in probes if get.headers != ProbeHeaders()), ProbeHeaders())
 
 
 def _passes_grpc(application: Container, front: Container, port: int, behind: set[int]) -> bool:

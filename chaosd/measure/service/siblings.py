@@ -70,6 +70,18 @@ class Siblings:
         """One pod of each."""
         return [pod for consent in self._consents.values() for pod in consent.pods[:1]]
 
+    def find_suspect(self, port: int, failing: Collection[str]) -> WorkloadKey | None:
+        """Return a sibling with a ``failing`` pod, or else one that doesn't declare the port."""
+        pods = [
+            (key, pod)
+            for key, consent in self._consents.items()
+            for pod in consent.pods
+            if pod.ready
+        ]
+        failed = (key for key, pod in pods if pod.uid in failing)
+        closed = (key for key, pod in pods if not _declares(pod, port))
+        return next(failed, None) or next(closed, None)
+
     @property
     def objection(self) -> str | None:
         """Why the Service may not be called, in words that follow its name."""
@@ -77,6 +89,12 @@ class Siblings:
             if why := _why_refused(consent, self._subject.path):
                 return f"also leads to {key.kind} {key.name}, which {why}"
         return None
+
+
+def _declares(pod: Pod, number: int) -> bool:
+    return any(
+        port.container_port == number for each in pod.containers for port in each.ports or ()
+    )
 
 
 def _why_refused(consent: Consent, path: str | None) -> str | None:

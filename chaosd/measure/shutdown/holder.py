@@ -27,6 +27,8 @@ class Peer(Struct, frozen=True):
     tls: bool = False
     is_permitted: Callable[[], bool] = lambda: True
     sockets: Sockets = SYSTEM_SOCKETS
+    proto: str | None = None
+    """The ``X-Forwarded-Proto`` of its probe."""
 
 
 class VictimClient:

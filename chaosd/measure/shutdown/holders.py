@@ -12,6 +12,7 @@ from chaosd.kill.measurement_plan import MeasurementPlan
 from chaosd.ledger.shown import Shown
 from chaosd.measure.client.dial import Start
 from chaosd.measure.service.containers import HTTP2_ONLY, TLS
+from chaosd.measure.service.routes import choose_host
 from chaosd.measure.service.samples import ServiceSamples
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.ending import sleep_seconds
@@ -102,10 +103,15 @@ def _choose_holder(
 def peer_of(service: ServiceSamples) -> Peer:
     """Where the victim listens for its Service."""
     pod, serving = service.pod, service.serving
+    headers = serving.shape.headers
     host = f"{serving.service}.{pod.namespace}.svc"
+    if serving.protocol not in HTTP2_ONLY:
+        host = choose_host(host, headers, service.subject)
     is_permitted = partial(service.destination.may_request, pod.uid)
     tls = serving.protocol in TLS
-    return Peer(pod.status.pod_ip, serving.port, host, tls, is_permitted, service.sockets)
+    return Peer(
+        pod.status.pod_ip, serving.port, host, tls, is_permitted, service.sockets, headers.proto
+    )
 
 
 def why_no_slow_requests(serving: Serving, slow_path: str) -> str | None:

@@ -125,7 +125,9 @@ class PooledCaller(VictimClient):
                 self._peer.address, self._peer.port, deadline, tls_host, self._peer.sockets
             )
         connection = self._connection
-        status = connection.get(request.host, request.path, deadline, keep=True)
+        status = connection.get(
+            request.host, request.path, deadline, keep=True, proto=request.headers.proto
+        )
         head = connection.read_head(deadline)
         body = None
         with suppress(BadAnswer, TimeoutError):  # a long body is no failure

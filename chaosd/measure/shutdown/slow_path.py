@@ -54,11 +54,11 @@ class _Connection(HttpConnection):
     def __init__(self, peer: Peer, deadline: Deadline) -> None:
         tls_host = peer.host if peer.tls else None
         super().__init__(peer.address, peer.port, deadline, tls_host, peer.sockets)
-        self._host = peer.host
+        self._peer = peer
 
     def fetch(self, path: str, deadline: Deadline) -> int:
         """Send a GET, and return the status of its complete answer. Raises OSError."""
-        status = self.get(self._host, path, deadline, keep=True)
+        status = self.get(self._peer.host, path, deadline, keep=True, proto=self._peer.proto)
         self.read_to_end(deadline)
         return status
 
