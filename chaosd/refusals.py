@@ -75,7 +75,7 @@ _NEXT_STEPS = {
     Code.FORBIDDEN: "run `chaosd check --cluster` to list the missing permissions",
     Code.GONE: "run `chaosd explain` to see what the policy can kill",
     Code.TOO_YOUNG: "wait, or lower select.minAge",
-    Code.TOO_FEW_REPLICAS: "add replicas, or use a policy that needs fewer",
+    Code.TOO_FEW_REPLICAS: "use a policy that needs fewer, or scale it up if it may run more pods",
     Code.DEADLINE_TOO_SHORT: "raise the policy's deadline",
     Code.STATUS_STALE: "try again when its status is up to date",
     Code.ROLLOUT: "try again after the rollout",

@@ -286,7 +286,7 @@ CALLER_STAYS = _add(
     WeaknessFacts(
         code="callerStaysOnFrozenPod",
         problem="A caller stays on hung pods",
-        fix="Set keepalive pings and deadlines",
+        fix="Once the server permits pings, set keepalive",
         meaning="A real client kept sending to a frozen pod on its open connection.",
         page="report.md#a-callers-fix",
         retest=Retest.FOLLOWS_OWN_RULE,

@@ -159,7 +159,7 @@ def test_the_fix_is_the_callers():
         " after 12 s."
     )
     assert next_step == (
-        "Fix in shop/Deployment/checkout: set keepalive pings and deadlines."
+        "Fix in shop/Deployment/checkout: once the server permits pings, set keepalive."
         " Details: chaosd report shop/Deployment/shipping"
     )
 

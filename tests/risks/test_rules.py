@@ -500,6 +500,13 @@ def test_all_pods_in_one_place(changes: dict[str, Json | None], known: Json, exp
     assert all(expected in one.what for one in found)
 
 
+def test_pods_in_one_zone_stay_spread_over_nodes() -> None:
+    """A first constraint turns off the scheduler's default ones."""
+    (finding,) = findings(live({}, zones=("zone-a",)))
+    constraints = finding.change[0]["spec"]["template"]["spec"]["topologySpreadConstraints"]
+    assert HOST in [spread["topologyKey"] for spread in constraints]
+
+
 def test_pods_on_one_node_are_spread_over_zones_too() -> None:
     """Otherwise the next scan may find them in one zone."""
     (finding,) = findings(live({}, **TOGETHER))

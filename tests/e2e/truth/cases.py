@@ -133,6 +133,8 @@ CASES = (
         "evict",
         "no",
         has=(EMPTY, DROPS),
+        advice=("second replica",),
+        by_hand={"replicas": 2},
         quick=True,
     ),
     # kube-proxy falls back to the terminating pod until the new one is Ready.
@@ -173,6 +175,8 @@ CASES = (
         "evict",
         "no",
         has=(EMPTY, DROPS),
+        advice=("second replica",),
+        by_hand={"replicas": 2},
     ),
     Case(Workload("no-service", has_service=False), "evict", "noService", best="recovered"),
     Case(Workload("crash-probed", replicas=3), "crash", "yes", quick=True),

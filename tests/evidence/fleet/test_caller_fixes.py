@@ -46,11 +46,12 @@ def report(evidence):
 
 def test_the_report_groups_by_caller():
     evidence = fleet(showed(20), *STUCK)
-    assert report(evidence).splitlines()[:7] == [
+    assert report(evidence).splitlines()[:8] == [
         "3 services: 1 needs a fix, 2 can't be judged.",
         "",
         f"1. frontend stays on hung pods of 2 services: {FRONTEND}",
-        "   1 service did not survive a freeze. Set keepalive pings and deadlines.",
+        "   1 service did not survive a freeze. Once the server permits pings, set",
+        "     keepalive.",
         f"   Details: chaosd report {FRONTEND}",
         "",
         "Can't be judged: 2 waiting for a fix in a caller.",
