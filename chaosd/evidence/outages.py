@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from chaosd.evidence.codes import ALL_PODS_ON_NODE, ONLY_POD_ON_NODE
-from chaosd.k8s.meta import WorkloadKey
+from chaosd.evidence.fixes.stored import SECOND_REPLICA
 from chaosd.ledger.shown import Weakness
 from chaosd.text import listed
 
-_ADD_REPLICA = "Set replicas to 2 and add a PodDisruptionBudget, if two pods can run at once."
 _REPLICATE = (
     "It keeps data, so set up replication first: a second pod alone would have other data."
     " To keep chaosd from draining its node, label it chaosd.io/enabled=false."
@@ -17,7 +16,7 @@ _REPLICATE = (
 _SPREAD = (
     "Add a topologySpreadConstraint with the topologyKey kubernetes.io/hostname, unless its pods"
     " share a volume of one node. Also add a PodDisruptionBudget, so that a drain evicts them"
-    " one by one."
+    " one by one. `chaosd risks` prints the patches that it finds safe."
 )
 
 
@@ -26,15 +25,13 @@ def describe_outages(outages: Mapping[str, int]) -> str | None:
     return f"that would leave no Ready pod of {listed(sorted(outages))}" if outages else None
 
 
-def explain_outage(workload: str, pods: int, *, keeps_data: bool) -> Weakness:
+def explain_outage(pods: int, *, keeps_data: bool) -> Weakness:
     """Return the weakness of a workload that failed when all its ``pods`` left one node.
 
     The fix is in words, because only ``chaosd risks`` reads enough to know that a patch is safe.
     """
-    namespace = WorkloadKey.parse(workload).namespace
-    patch = f"If a patch is safe, `chaosd risks --namespace {namespace}` prints it."
     if pods > 1:
         seen = f"{'both of' if pods == 2 else f'all {pods:,} of'} its pods were on this node"
-        return Weakness(ALL_PODS_ON_NODE, seen, f"{_SPREAD} {patch}")
-    remedy = _REPLICATE if keeps_data else f"{_ADD_REPLICA} {patch}"
+        return Weakness(ALL_PODS_ON_NODE, seen, _SPREAD)
+    remedy = _REPLICATE if keeps_data else SECOND_REPLICA
     return Weakness(ONLY_POD_ON_NODE, "its only pod was on this node", remedy)

@@ -110,7 +110,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
             self.last_pods_lost and self.failed and self.checks.main.result.served is Served.NO
         ):
             return None
-        return explain_outage(self.workload, self.last_pods_lost, keeps_data=self.keeps_data)
+        return explain_outage(self.last_pods_lost, keeps_data=self.keeps_data)
 
     @property
     def subject(self) -> str | None:
