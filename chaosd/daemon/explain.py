@@ -24,7 +24,12 @@ from chaosd.calls import CallFailed
 from chaosd.config.model import COMPONENTS, CONTROL_PLANE, ETCD, Configuration, Policy, TargetKind
 from chaosd.daemon import aliases
 from chaosd.daemon.explain_partial import PartialDrainExplained, explain_partial_drain
-from chaosd.daemon.foresight import OwnSide, read_best_result, read_network_fix
+from chaosd.daemon.foresight import (
+    OwnSide,
+    read_best_api_result,
+    read_best_result,
+    read_network_fix,
+)
 from chaosd.daemon.names import Names
 from chaosd.daemon.wiring import Connection
 from chaosd.evidence.best_result import BestResult
@@ -191,6 +196,7 @@ class Explainer:
     api: Api | None = None
     own_pod: str = ""
     own_namespace: str = ""
+    etcd: Mapping[str, ClusterHealth] = field(default_factory=dict)  # filled as clusters are read
     _killable: dict[str, tuple[Policy, Candidate]] = field(default_factory=dict)  # now or later
     _sparing: Sparing = field(default_factory=Sparing)  # of the policy that is being explained
     _with_data: set[str] = field(default_factory=set)  # as far as pods were examined
@@ -400,8 +406,11 @@ class Explainer:
     def _at_best(
         self, policy: Policy, workload: Candidate, pods: Sequence[Candidate], examined: Examined
     ) -> BestResult | None:
-        if self.api is None or policy.target is not TargetKind.POD:
+        if self.api is None:
             return None
+        if policy.target is not TargetKind.POD:
+            scope = self._scope(policy)
+            return read_best_api_result(self.api, self.etcd, scope, workload, examined)
         target = self.targets[policy.target]
         refusals = self.ledger.refusing_hosts
         return read_best_result(
@@ -559,6 +568,7 @@ def explain(
         api=connection.api,
         own_pod=connection.own_pod,
         own_namespace=connection.namespace,
+        etcd=connection.etcd.seen,
     )
     now = connection.clock.now()
     if not target:
@@ -572,12 +582,9 @@ def explain(
         _check_exists(key, connection, configuration)
     part_of = clusters_of(connection, configuration, key, pod)
     clusters = (key.name,) if key.kind == ETCD else part_of
-    return Explanation(
-        target=str(key),
-        policies=tuple(explainer.workload(key, pod, part_of, _component_of(connection, key, pod))),
-        etcd=check_etcd_clusters(connection, configuration, now, clusters),
-        part_of=part_of,
-    )
+    policies = tuple(explainer.workload(key, pod, part_of, _component_of(connection, key, pod)))
+    etcd = check_etcd_clusters(connection, configuration, now, clusters)
+    return Explanation(str(key), policies, etcd, part_of=part_of)
 
 
 def _check_exists(key: WorkloadKey, connection: Connection, configuration: Configuration) -> None:

@@ -362,6 +362,7 @@ class Attempt:
                 rejections.append(examined.reasons[0])
                 continue
             shown = describe_sampling(self._policy, workload.annotations, has_started=bool(plan))
+            shown = shown.updated(self._plan_api_reads(pod, examined))
             reservation = self._reserve(workload, pod, examined, seed, shown)
             if isinstance(reservation, Intent):
                 return reservation
@@ -505,6 +506,13 @@ class Attempt:
                 self._pretest.note_late_start(workload)
             raise _Skip(Reason(Code.TOO_SLOW, str(late))) from None
         return self._pretest.note_failure(workload, error) if error else None
+
+    def _plan_api_reads(self, pod: Candidate, examined: Examined) -> Shown:
+        """Note the API servers to read, if the Kubernetes API judges a kill. Raises CallFailed."""
+        meter = self._context.instruments.api_meter
+        if meter is None or examined.victim is None or self._policy.dry_run or self._slot.placebo:
+            return Shown()
+        return Shown(kubernetes_api=meter.prepare(pod.workload, examined.victim))
 
     def _ledger_reasons(self, ledger: Ledger, pod: Candidate, examined: Examined) -> Reasons:
         """Return the cooldowns, locks and limits against this victim and all that it affects."""

@@ -1,0 +1,180 @@
+"""Kills of the cluster's own etcd and of an API server, from the attempt to every output."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from chaosd.calls import Forbidden, NotSent, ServerFault
+from chaosd.evidence.wording.account import Word, tell_intent
+from chaosd.evidence.wording.conclusion import conclude
+from chaosd.ledger.ledger import Result, Verdict
+from chaosd.outputs.metrics.metrics import Metrics
+from tests.evidence.outputs import FAILED, SURVIVED, UNMEASURED, outputs, texts_of
+from tests.measure.kubernetes_api.stacked import MOVE_LEADER, SLICE, Stacked
+from tests.support.scenes.control_plane import crashes
+
+
+def assert_outputs(intent, expected):
+    """The report lists only workloads of pods."""
+    assert outputs(intent)._replace(report=expected.report) == expected
+    cost = tell_intent(intent).cost
+    texts = {name: " ".join(text.split()) for name, text in texts_of(intent).items()}
+    assert [name for name, text in texts.items() if cost not in text] == ["report"]
+
+
+def test_a_short_stall_is_survived():
+    plane = Stacked()
+    plane.stall(2)
+    intent = plane.kill()
+    account = tell_intent(intent)
+    assert account.headline == "SURVIVED  Etcd/main, kill of the leader etcd-cp-0"
+    assert re.fullmatch(
+        r"The Kubernetes API stalled for 2.0 s. The member was back in \d+ s.", account.cost
+    )
+    assert account.next_step == "Not checked: a member that stays down, and your load balancer."
+    assert_outputs(intent, SURVIVED)
+    # With a resourceVersion, a cache could answer.
+    lease = "/apis/coordination.k8s.io/v1/namespaces/chaosd/leases/chaosd"
+    assert set(plane.sent) == {("GET", lease, ())}
+
+    metrics = Metrics("test")
+    metrics.concluded(intent, conclude(intent, plane.scene.now()).outcome)
+    values = {sample.name: sample.value for each in metrics.collect() for sample in each.samples}
+    assert values["chaosd_kubernetes_api_stall_seconds_sum"] == 2
+
+
+@pytest.mark.parametrize(("seconds", "seen"), [(30, "30"), (90, "at least 82")])
+@pytest.mark.parametrize("successor", ["a", "b"])
+def test_a_stall_that_costs_chaosd_its_lease_is_not_survived(successor, seconds, seen):
+    """The reads end a little after the deadline of 60 s."""
+    plane = Stacked()
+    replicas = {"a": plane.leader, "b": plane.start("b")}
+    plane.stall(seconds)
+    for name in replicas:
+        plane.cut_off(name, seconds if name == successor else seconds + 25)
+    intent = plane.kill()
+    assert replicas[successor].context.leading
+    assert f"API stalled for {seen} s, and controllers give up" in tell_intent(intent).cost
+    assert_outputs(intent, FAILED)
+    assert plane.scene.events("ChaosNotSurvived")
+
+
+def test_a_stall_counts_although_it_hid_the_recovery():
+    plane = Stacked(MOVE_LEADER)
+    plane.leader.awake = False
+    plane.after(30, lambda: setattr(plane.leader, "awake", True))
+    plane.stall(30)
+    intent = plane.kill()
+    assert intent.verdict is Verdict.INCONCLUSIVE
+    assert_outputs(intent, FAILED)
+    assert plane.scene.events("ChaosNotSurvived")
+
+
+def test_a_kubelet_gets_time_to_report_the_kill_after_a_stall():
+    plane = Stacked()
+    plane.leader.attempt()
+    plane.scene.clock.advance(90)  # nothing has run, so no kubelet has reported
+    plane.leader.step("lead", "lead", "observe", "observe")
+    assert plane.intent.unsettled
+    (helper,) = plane.scene.cluster.all("pods", plane.intent.helper.namespace)
+    assert "deletionTimestamp" not in helper["metadata"]
+    plane.scene.run(60)
+    assert not plane.intent.unsettled
+
+
+def test_only_the_server_beside_a_killed_member_is_excused():
+    plane = Stacked()
+    plane.stall(12, "cp-0")
+    account = tell_intent(plane.kill())
+    assert account.word is Word.SURVIVED
+    assert "on cp-0 beside the member stalled for 12 s" in account.cost
+
+
+@pytest.mark.parametrize(
+    ("options", "node"), [((), "cp-1"), ((MOVE_LEADER,), "cp-0"), ((crashes(),), "cp-2")]
+)
+def test_one_stalled_server_fails_the_kill(options, node):
+    plane = Stacked(*options)
+    plane.stall(12, node, error=ServerFault(500))
+    intent = plane.kill()
+    assert tell_intent(intent).cost.startswith(f"The API server on {node} stalled for 12 s")
+    assert_outputs(intent, FAILED)
+
+
+def test_the_crash_of_an_api_server_is_at_best_recovered():
+    plane = Stacked(crashes())
+    plane.stall(12, "cp-0")
+    account = tell_intent(plane.kill())
+    assert account.word is Word.RECOVERED
+    assert account.cost.startswith("The rest of the Kubernetes API kept answering. The crashed")
+    assert account.next_step.startswith("Not checked: your load balancer.")
+
+
+@pytest.mark.parametrize("error", [None, NotSent("no connection in time"), Forbidden(401)])
+def test_trouble_on_chaosds_side_is_no_stall_and_no_pass(error):
+    plane = Stacked()
+    if error:
+        plane.stall(15, error=error)
+    else:
+        plane.pause = 15
+    intent = plane.kill()
+    assert "may itself have been paused or cut off" in tell_intent(intent).cost
+    assert_outputs(intent, UNMEASURED)
+
+
+def test_a_lost_result_is_awaited_and_then_not_measured():
+    plane = Stacked()
+    plane.leader.attempt()
+    plane.leader.stop()
+    plane.start("b")
+    plane.scene.run(60)
+    assert conclude(plane.intent, plane.scene.now()).account.word is Word.PENDING
+    plane.scene.run(60)
+    assert plane.scene.events("ChaosUndecided")
+    assert "no result was stored" in tell_intent(plane.intent).cost
+    assert_outputs(plane.intent, UNMEASURED)
+
+
+def test_a_chaosd_that_is_stopped_passes_nothing():
+    plane = Stacked()
+    plane.start("b")
+    plane.after(1, plane.leader.stop)
+    assert "not measured: chaosd was stopped" in tell_intent(plane.kill()).cost
+
+
+def test_a_server_that_fails_before_the_kill_prevents_a_pass():
+    plane = Stacked()
+    plane.errors["cp-1"] = NotSent("no connection in time")
+    intent = plane.kill()
+    assert "on cp-1 before the kill (no connection in time)" in tell_intent(intent).cost
+    assert_outputs(intent, UNMEASURED)
+
+
+def test_the_victim_is_not_judged_under_an_unknown_address():
+    plane = Stacked(crashes())
+    with plane.scene.cluster.edit(*SLICE) as endpoints:
+        endpoints["endpoints"][0]["addresses"] = ["192.0.2.99"]
+    assert "not measured: chaosd can't tell which endpoint" in tell_intent(plane.kill()).cost
+    assert plane.sent == []
+
+
+@pytest.mark.parametrize(
+    ("etcd_servers", "is_own"),
+    [
+        ("https://localhost:2379", True),
+        ("https://[::1]:2379", True),
+        ("https://192.0.2.50:2379,https://192.0.2.2:2379", True),
+        ("https://127.0.0.1:4001", False),
+        ("https://192.0.2.50:2379", False),
+        ("https://x:1 --etcd-servers-overrides=/events#https://127.0.0.1:2379", False),
+        ("https://[:x", False),
+    ],
+)
+def test_only_the_etcd_of_the_api_servers_is_judged_by_them(etcd_servers, is_own):
+    plane = Stacked(MOVE_LEADER, etcd_servers)
+    intent = plane.kill()
+    assert intent.result is Result.KILLED
+    assert tell_intent(intent).word is (Word.SURVIVED if is_own else Word.RECOVERED)
+    assert bool(plane.sent) is is_own
