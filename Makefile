@@ -21,7 +21,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help find-python venv test compile-tests lint types contracts tests test-slow test-real test-browser test-deploy \
-	test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts e2e-doors e2e-proxies e2e-callers e2e-churn e2e-kubeadm e2e-node truth-table \
+	test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts e2e-doors e2e-proxies e2e-callers e2e-apps e2e-churn e2e-kubeadm e2e-node truth-table \
 	tools tools-go tools-deploy walks planted fmt demo bench bench-fleet bench-page bench-largest bench-real soak-etcd docs site pictures monitoring manifests audit lock clean
 
 help: ## List the targets
@@ -77,17 +77,17 @@ test-e2e: $(READY) ## Install the built image on real kubelets, and test it ther
 	tools/cluster/run.sh $(E2E) -m "not full"
 
 # Each group has a cluster of its own, and takes less than an hour.
-GROUP ?= scenarios truth stores cuts doors proxies callers churn kubeadm node
+GROUP ?= scenarios truth stores cuts doors proxies callers apps churn kubeadm node
 
-test-e2e-full: ## The same, and all that is slow (GROUP=scenarios, truth, stores, cuts, doors, proxies, callers, churn, kubeadm or node runs one part)
+test-e2e-full: ## The same, and all that is slow (GROUP=scenarios, truth, stores, cuts, doors, proxies, callers, apps, churn, kubeadm or node runs one part)
 	$(MAKE) -j1 $(addprefix e2e-,$(GROUP))
 
 e2e-scenarios: $(READY)
 	E2E_RELEASES="8e440519 0b362c58 657edd85 61055ed7 311aa7c9 c37f83af" tools/cluster/run.sh sh -c \
-		'$(E2E) $(addprefix --ignore tests/e2e/,truth stores cuts doors proxies callers churn kubeadm node test_try.py) && \
+		'$(E2E) $(addprefix --ignore tests/e2e/,truth stores cuts doors proxies callers apps churn kubeadm node test_try.py) && \
 		$(BIN)/pytest -q --e2e tests/e2e/test_advice.py tests/e2e/test_zones.py'
 
-e2e-truth e2e-stores e2e-proxies: e2e-%: $(READY)
+e2e-truth e2e-stores e2e-proxies e2e-apps: e2e-%: $(READY)
 	E2E_RELEASES= E2E_EXTRA_IMAGES=$* tools/cluster/run.sh \
 		$(BIN)/pytest -q --e2e --durations 5 -m full tests/e2e/$*
 

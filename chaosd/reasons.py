@@ -85,6 +85,7 @@ class Code(OpenEnum):
     UNRECOVERED = "unrecovered"
     NOT_SURVIVED = "notSurvived"
     STUCK_CALLER = "stuckCaller"
+    UNCLEAN_EXIT = "uncleanExit"
     NOT_EARNED = "notEarned"
     CHECK_FAILS = "checkFails"
     NOTHING_TO_SHOW = "nothingToShow"

@@ -146,6 +146,8 @@ def _describe_forgiving(session: Session, workload: str) -> str | None:
     effects = []
     if any(name == workload for name, _ in failed):
         effects.append(unspared)
+    if workload in failures.unclean_exits(ledger, session.zone):
+        effects.append(f"chaosd may evict {workload} again, although it didn't exit cleanly")
     if callers.sparing(workload):
         effects.append(f"chaosd may freeze {workload} again, although a caller stayed on its pod")
     if callers.is_held_up(workload):

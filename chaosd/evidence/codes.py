@@ -76,6 +76,8 @@ class WeaknessFacts(Struct, frozen=True, kw_only=True):
     """A clause for harm that the figures of the Service check don't show."""
     is_at_front_door: bool = False
     """Such weaknesses are readings of one failure with opposite advice, so the newest one wins."""
+    is_about_exit: bool = False
+    """Whether the weakness is how a pod exits. An idle worker exits cleanly without any fix."""
     fits_whole_chart: bool = True
     """False if the patch would harm the services of a shared chart that lack the weakness."""
 
@@ -180,6 +182,7 @@ IGNORES_SIGTERM = _add(
         problem="Doesn't exit on SIGTERM",
         fix="Drain and exit on SIGTERM",
         meaning="A container was killed when its grace period ended (exit code 137).",
+        is_about_exit=True,
         page="shutdown.md#other-fixes",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
@@ -191,6 +194,7 @@ PRE_STOP_USES_GRACE_PERIOD = _add(
         problem="Sleeps through its grace period",
         fix="Raise the grace period",
         meaning="The `preStop` hook left the program no time to stop.",
+        is_about_exit=True,
         page="shutdown.md#other-fixes",
         retest=Retest.RULES_IT_OUT,
         ruled_out_with=IGNORES_SIGTERM,
@@ -236,9 +240,9 @@ DROPS_WORK = _add(
         code="dropsWork",
         problem="May drop work when it stops",
         fix="Finish or hand back work on SIGTERM",
-        meaning="A worker didn't exit cleanly. This is only a hint, which the report lists as not"
-        " ruled out.",
-        page="shutdown.md#workers",
+        meaning="An evicted worker exited with a code other than 0, which may have cut off jobs.",
+        is_about_exit=True,
+        page="workers.md#how-it-exited",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
     )

@@ -157,7 +157,8 @@ def unchecked_callers(
     elif result.served is Served.NOT_MEASURED:  # its reason says more than a step could
         yield BlindSpot(workload, Blind.CALLERS, "callers")
     else:
-        yield BlindSpot(workload, Blind.CALLERS, "clients", Step.ADD_WITNESS.text())
+        what = "its jobs" if result.worker else "clients"
+        yield BlindSpot(workload, Blind.CALLERS, what, Step.ADD_WITNESS.text())
 
 
 def with_unchecked_data(coverage: Coverage, workload: str) -> Coverage:

@@ -19,6 +19,7 @@ from chaosd.evidence.coverage import (
 )
 from chaosd.evidence.hit import with_untested_application
 from chaosd.evidence.witness import check_witness, describe_witness
+from chaosd.evidence.workers import describe_reaction
 from chaosd.ledger.shown import Served, ServiceCheck
 from chaosd.ledger.witnessed import Witnessed
 
@@ -55,11 +56,17 @@ class Measurement(Struct, frozen=True, gc=False):
         return self.served is Served.NOT_MEASURED and not self.worst.is_failover
 
     @property
+    def worker_reaction(self) -> str | None:
+        """A clause on how a worker exited or hung; None if that wasn't seen."""
+        return describe_reaction(self.checks.main.result.worker)
+
+    @property
     def has_figures(self) -> bool:
         """Whether it is worth reading in the report, even after a pass."""
         checks: tuple[Check | AdditionalCheck, ...]
         checks = (self.checks.main, *self.checks.additional, *self.reported)
-        return self.witnessed is not None or any(check.has_figures for check in checks)
+        has_own = self.witnessed is not None or self.worker_reaction is not None
+        return has_own or any(check.has_figures for check in checks)
 
     @property
     def coverage(self) -> Coverage:
@@ -95,7 +102,7 @@ class Measurement(Struct, frozen=True, gc=False):
         else:
             parts = [describe_witness(self.witnessed, kind), *checks.remarks()]
         parts += (remark for other in self.reported for remark in other.remarks())
-        return "; ".join(parts)
+        return "; ".join(filter(None, (*parts, self.worker_reaction)))
 
 
 def weigh(checks: tuple[Check, ...]) -> Measurement:

@@ -39,6 +39,7 @@ from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import Served, Shown, Weakness
 from chaosd.ledger.verbs import from_dependency
 from chaosd.ledger.witnessed import Witnessed
+from chaosd.ledger.worker import Worker
 
 
 class WorkloadAssessment(Struct, frozen=True, gc=False):
@@ -82,6 +83,11 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
     def witnessed(self) -> Witnessed | None:
         """What its witness showed; None if it had none."""
         return self.measurement.witnessed
+
+    @property
+    def worker(self) -> Worker | None:
+        """What the kill showed of a worker; None for a server, or if a failover is judged."""
+        return self.checks.main.result.worker
 
     @property
     def has_lost_data(self) -> bool:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from chaosd.actions import facts_of
 from chaosd.calls import CallFailed
@@ -18,6 +20,7 @@ from chaosd.evidence.selection.known_failures import (
     failures_among,
     last_results,
 )
+from chaosd.evidence.selection.unclean_exits import PastExit, find_unclean_exits, summarize_exit
 from chaosd.evidence.stuck_callers import PastFreeze, StuckCallers, summarize_freeze
 from chaosd.history.kinds import intended_kind
 from chaosd.history.records import Kill
@@ -33,6 +36,7 @@ from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.target import Scope, Target
 
 Failures = Mapping[tuple[str, FailureKind], Failure]
+_Summary = LastResult | PastFreeze | PastExit
 _EXTENTS_OF_A_TAKE = (Extent.ONE, Extent.SEVERAL, Extent.ALL)
 _ROLLING_OUT = (Code.ROLLOUT, Code.STATUS_STALE)
 _CALLER_ADVICE = {
@@ -47,11 +51,13 @@ class Sparing(Struct, frozen=True):
 
     failures: Failures = {}
     callers: CallerRetests = field(default_factory=CallerRetests)
+    exits: Mapping[str, Failure] = {}
+    """The workers that didn't exit cleanly. They are spared only from evictions."""
     _releases: dict[str, str | None] = field(default_factory=dict)
 
     @property
     def is_empty(self) -> bool:
-        return not (self.failures or self.callers.stuck.callers)
+        return not (self.failures or self.exits or self.callers.stuck.callers)
 
     def reasons(
         self,
@@ -63,6 +69,11 @@ class Sparing(Struct, frozen=True):
         """Return why these workloads are spared. See :func:`spare_reasons`. Raises CallFailed."""
         stays = [stay for name in dict.fromkeys(workloads) for stay in self.callers.sparing(name)]
         reasons = spare_reasons(self.failures, pod_target, scope, workloads, revision)
+        for name in dict.fromkeys(workloads) if _evicts_pods(scope.policy) else ():
+            if (failure := self.exits.get(name)) and not failure.may_be_fixed_in(
+                _read_revision(pod_target, scope, name, failure.revision, revision)
+            ):
+                reasons += (Reason(Code.UNCLEAN_EXIT, _explain(name, failure)),)
         for stay in stays:
             then = stay.freeze.revision
             if has_new_setup(then, _read_revision(pod_target, scope, stay.backend, then, revision)):
@@ -85,6 +96,10 @@ class Sparing(Struct, frozen=True):
         return f"{_CALLER_ADVICE[retest]} chaosd forgive {caller}"
 
 
+def _evicts_pods(policy: Policy) -> bool:
+    return policy.target is TargetKind.POD and facts_of(policy.action).removes_pod
+
+
 def _read_release(pod_target: Target, scope: Scope, caller: str) -> str | None:
     """Read the release that all of a caller's pods run; None if there is none, or it is unknown."""
     try:
@@ -100,19 +115,26 @@ def _read_release(pod_target: Target, scope: Scope, caller: str) -> str | None:
 class _Stored(Struct, frozen=True):
     results: Sequence[LastResult]
     freezes: Sequence[PastFreeze]
+    exits: Sequence[PastExit]
 
 
-def _summarize(kills: Iterable[Kill], zone: str) -> Sequence[LastResult | PastFreeze]:
+def _summarize(kills: Iterable[Kill], zone: str) -> Sequence[_Summary]:
     """Summarize kills, which can be read only once."""
-    freezes = []
+    others: list[_Summary] = []
 
-    def noting_freezes() -> Iterator[Kill]:
+    def noting_others() -> Iterator[Kill]:
         for kill in kills:
-            if freeze := summarize_freeze(kill):
-                freezes.append(freeze)
+            if summary := summarize_freeze(kill) or summarize_exit(kill):
+                others.append(summary)
             yield kill
 
-    return [*last_results(noting_freezes(), zone), *freezes]
+    return [*last_results(noting_others(), zone), *others]
+
+
+def _still_counts(result: LastResult | PastExit, ledger: Ledger, now: datetime) -> bool:
+    """Whether a result is of the last 90 days, and nobody has forgiven it."""
+    forgiven = ledger.forgiven.get(workload_hash(result.workload), 0)
+    return now - result.at < EVIDENCE_SPAN and result.at.timestamp() >= forgiven
 
 
 class KnownFailures:
@@ -122,19 +144,25 @@ class KnownFailures:
         self._history = history
         self._clock = clock
         self._stored = HistoryCache[_Stored](clock)
-        self._pieces: dict[str, PieceCache[LastResult | PastFreeze]] = {}  # by time zone
+        self._pieces: dict[str, PieceCache[_Summary]] = {}  # by time zone
 
     def open(self, ledger: Ledger, zone: str) -> Failures:
         """Return the failures of the last 90 days that nobody has forgiven. Raises CallFailed."""
         stored = self._stored.get(ledger, lambda: self._read(zone)).results
         recent = last_results(filter(None, map(Kill.of, ledger.all_intents())), zone)
-        oldest = self._clock.now() - EVIDENCE_SPAN
-        return failures_among(
-            result
-            for result in (*stored, *recent)
-            if result.at > oldest
-            and result.at.timestamp() >= ledger.forgiven.get(workload_hash(result.workload), 0)
-        )
+        now = self._clock.now()
+        return failures_among(it for it in (*stored, *recent) if _still_counts(it, ledger, now))
+
+    def unclean_exits(self, ledger: Ledger, zone: str) -> Mapping[str, Failure]:
+        """Return the workers that didn't exit cleanly, as far as the history can be read."""
+        try:
+            stored = self._stored.get(ledger, lambda: self._read(zone)).exits
+        except CallFailed:  # `draw: evidence` works without the history
+            stored = self._stored.last.exits if self._stored.last else ()
+        recent = filter(None, map(summarize_exit, filter(None, map(Kill.of, ledger.all_intents()))))
+        now = self._clock.now()
+        exits = (past for past in (*stored, *recent) if _still_counts(past, ledger, now))
+        return find_unclean_exits(exits, zone)
 
     def stuck_callers(self, ledger: Ledger, zone: str) -> CallerRetests:
         """Return the callers that stayed on frozen pods in the last 90 days. Raises CallFailed."""
@@ -153,6 +181,7 @@ class KnownFailures:
         return _Stored(
             [result for result in results if (result.workload, result.kind) in failed],
             [each for each in summaries if isinstance(each, PastFreeze)],
+            [each for each in summaries if isinstance(each, PastExit)],
         )
 
     def against(self, policy: Policy, ledger: Ledger, zone: str) -> Sparing:
@@ -160,7 +189,12 @@ class KnownFailures:
         failures = self.open(ledger, zone) if policy.spare_failed else {}
         if policy.spare_failed and facts_of(policy.action).hangs:
             return Sparing(failures, self.stuck_callers(ledger, zone))
-        return Sparing(failures)
+        if not (policy.spare_failed or policy.draw == "evidence"):
+            return Sparing()
+        exits = self.unclean_exits(ledger, zone)
+        if policy.target is TargetKind.NODE:  # a drain reads no exit code, so it is no retest
+            exits = {name: replace(each, fix_place=FixPlace.SETUP) for name, each in exits.items()}
+        return Sparing(failures, exits=exits)
 
 
 def spare_reasons(
@@ -175,13 +209,17 @@ def spare_reasons(
     A workload is read unless its ``revision`` is given. Raises CallFailed.
     """
     return tuple(
-        Reason(Code.NOT_SURVIVED, f"{name} {failure.summary}. {_advise(name, failure)}")
+        Reason(Code.NOT_SURVIVED, _explain(name, failure))
         for name in dict.fromkeys(workloads)
         for failure in _repeated_by(scope.policy, failures, name)
         if not failure.may_be_fixed_in(
             _read_revision(pod_target, scope, name, failure.revision, revision)
         )
     )
+
+
+def _explain(workload: str, failure: Failure) -> str:
+    return f"{workload} {failure.summary}. {_advise(workload, failure)}"
 
 
 def _advise(workload: str, failure: Failure) -> str:

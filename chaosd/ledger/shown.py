@@ -14,6 +14,7 @@ from chaosd.ledger.partial_drain import PartialDrain
 from chaosd.ledger.proxied import Alternative, HitContainer, Proxied
 from chaosd.ledger.sampling import Sampling
 from chaosd.ledger.witnessed import Witnessed
+from chaosd.ledger.worker import Worker
 from chaosd.text import OpenEnum
 
 MAX_HURT = 10
@@ -170,6 +171,8 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     """How many tries got a 503 from a stopping application's readiness path. That is no failure."""
     unexplained: int = 0
     """How many more tries than ``failed`` went wrong, for a reason that may not be the kill."""
+    worker: Worker | None = None
+    """None for a server, and for a kill of an earlier release."""
 
     @property
     def went_wrong(self) -> int:

@@ -71,7 +71,7 @@ _ENDS_OF_WEAKNESS = {
     Standing.FIXED: ("your fix works", "Your fix works. This time, {seen}."),
     Standing.ABSENT: (
         "weakness not seen again",
-        "This time, {seen}. But chaosd saw no fix, so the earlier weakness may come back.",
+        "This time, {seen}. But that proves no fix, so the earlier weakness may come back.",
     ),
 }
 """The note for the title, and the text."""

@@ -62,7 +62,7 @@ def explained(fill, fields, target="", **fault):
         "both paths": (web(2, PROBED, notes=PATH | {"chaosd.io/slow-path": "/s"}), {}, "survived"),
         "a dry run": (web(2, PROBED), {"dry_run": True}, "survived. To check responses"),
         "no probe": (web(2, {}), {}, "not measured. A new pod may answer with errors"),
-        "no Service": (worker, {}, "recovered. To check clients, run a witness"),
+        "no Service": (worker, {}, "recovered. To check its jobs, run a witness"),
         "data": (store, {}, "recovered. To check data, name a witness"),
         "a witness": (database, {}, "survived"),
         "turned off": (worker, {"shutdown_probe": False}, "not measured. The policy has shutdown"),
@@ -94,7 +94,7 @@ def test_both_forms_print_it():
         printed = text(
             "explain.txt", Scene().now(), "UTC", {"explanation": explanation, "etcd": ()}
         )
-        assert "at best: recovered. To check clients" in printed
+        assert "at best: recovered. To check its jobs" in printed
 
 
 def test_workloads_that_wait_for_a_gentler_failure_are_only_counted():

@@ -11,6 +11,7 @@ from chaosd.config.model import Action
 from chaosd.daemon.explain import explain
 from chaosd.ledger.rules import note_forgiven
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
+from chaosd.ledger.worker import Worker
 from chaosd.reasons import Code
 from chaosd.schedule.times import Every
 from tests.support.scenes import drains
@@ -21,6 +22,7 @@ from tests.support.scenes.scene import Scene, codes, configured, only, policy
 
 SELDOM = Every(timedelta(days=300))
 FAILED = ServiceCheck(Served.NO, "web", Method.CONNECTIONS, 240, 198, 20)
+CUT_OFF = ServiceCheck(Served.NO_SERVICE, worker=Worker("Celery", 137))
 
 
 def killed_once(check: ServiceCheck = FAILED, **keys: Any) -> tuple[Scene, Process]:
@@ -55,8 +57,9 @@ def test_others_are_killed_again(check: ServiceCheck, keys: dict[str, Any]) -> N
     assert process.attempt().result == "killed"
 
 
-def test_another_kind_of_failure_is_still_tried() -> None:
-    scene, process = killed_once()
+@pytest.mark.parametrize("check", [FAILED, CUT_OFF])
+def test_another_kind_of_failure_is_still_tried(check: ServiceCheck) -> None:
+    scene, process = killed_once(check)
     crashes = policy(schedule=SELDOM, spare_failed=True, action=Action.CRASH, dry_run=True)
     scene.file.write(configured(crashes), "second")
     process.step("reload")
@@ -80,15 +83,17 @@ def test_a_workload_is_tried_again_after_a_relevant_change(
     assert process.attempt().result == result
 
 
-def test_it_is_tried_again_once_it_is_forgiven() -> None:
-    scene, process = killed_once()
+@pytest.mark.parametrize("check", [FAILED, CUT_OFF])
+def test_it_is_tried_again_once_it_is_forgiven(check: ServiceCheck) -> None:
+    scene, process = killed_once(check)
     scene.store().change(lambda ledger: note_forgiven(ledger, on.WEB, scene.now()))
     assert process.attempt().result == "killed"
 
 
 @pytest.mark.parametrize(("days", "result"), [(30, "skipped"), (91, "killed")])
-def test_the_history_remembers_it_for_90_days(days: int, result: str) -> None:
-    scene, process = killed_once()
+@pytest.mark.parametrize("check", [FAILED, CUT_OFF])
+def test_the_history_remembers_it_for_90_days(check: ServiceCheck, days: int, result: str) -> None:
+    scene, process = killed_once(check)
     scene.run(700)
     process.stop()
     scene.clock.advance(timedelta(days=days))
@@ -103,6 +108,16 @@ def test_nothing_is_killed_while_the_history_cannot_be_read() -> None:
     process = scene.leader()
     scene.fault(do="status", status=500, path="/configmaps/chaosd-history-")
     assert codes(process.attempt()) == {Code.UNREADABLE}
+
+
+@pytest.mark.parametrize("keys", [{}, {"spare_failed": False, "draw": "evidence"}])
+def test_a_worker_that_was_cut_off_is_spared_until_a_release(keys: dict[str, Any]) -> None:
+    scene, process = killed_once(CUT_OFF, **keys)
+    assert process.attempt().reasons[0].detail.endswith(" [uncleanExit 1]")
+    with scene.cluster.edit("deployments.apps", "shop", "web") as deployment:
+        deployment["spec"]["template"]["spec"]["containers"][0]["image"] = "newer"
+    scene.run(60)
+    assert process.attempt().result == "killed"
 
 
 def test_a_node_is_spared_for_a_workload_that_did_not_survive_a_drain() -> None:

@@ -8,14 +8,15 @@ import yaml
 
 from chaosd.evidence.codes import DROPS_CONNECTIONS, DROPS_WORK
 from chaosd.k8s.pods import ContainerStatus
-from chaosd.ledger.shown import Served
+from chaosd.ledger.shown import Served, Shown
 from chaosd.measure.service.check import KillTimes
 from chaosd.measure.service.containers import Patchable, ServingPod
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.end_samples import EndSamples
-from chaosd.measure.shutdown.ending import PodExit, evaluate_worker
+from chaosd.measure.shutdown.ending import PodExit
 from chaosd.measure.shutdown.failed_hooks import with_failed_sleeps
 from chaosd.measure.shutdown.sleep import suggest_pod_sleep
+from chaosd.measure.shutdown.worker_exit import find_worker_exit, with_worker_exit
 from chaosd.sandbox.pods import ON_SIGTERM
 from chaosd.sandbox.writes import DeleteOptions, delete_pod
 from tests.measure.kills import PROBED, Kills, web
@@ -81,12 +82,11 @@ def exited(code, ran, ended):
         "seen late": ({}, exited(143, 0, 20), "SIGTERM ended container main", False),
         "it took its time": ({}, exited(143, 12, 13), "", True),
         "a clean exit": ({}, exited(0, 0, 2), "", True),
-        "it was killed": ({}, exited(137, 30, 32), "", False),
-        "no exit code": ({}, PodExit(0, 2), "", False),
     },
 )
-def test_the_exit_of_a_worker_is_at_most_a_hint(container, ending, hint, is_cleared):
-    shown = evaluate_worker(pod(**container), ending)
+def test_code_143_of_an_unknown_worker_is_at_most_a_hint(container, ending, hint, is_cleared):
+    worker = pod(**container)
+    shown = with_worker_exit(Shown(), worker, 30, ending, find_worker_exit(worker, "main", ending))
     assert shown.unknown.get(DROPS_WORK, "").partition(" (")[0] == hint
     assert (DROPS_WORK in shown.passed, shown.weaknesses) == (is_cleared, ())
 
@@ -104,7 +104,7 @@ def test_an_old_worker_that_is_gone_before_the_first_read_has_an_exit_code(tmp_p
     with kills.site, kills.daemon:
         pods = cluster.all("pods", "shop")
         oldest = min(pods, key=lambda each: int(each["metadata"]["resourceVersion"]))
-        samples = EndSamples(api, msgspec.convert(oldest, ServingPod), is_worker=True)
+        samples = EndSamples(api, msgspec.convert(oldest, ServingPod), worker="main")
         now = api.clock.boot()
         with cluster.lock:
             delete_pod(cluster, oldest, DeleteOptions())

@@ -51,6 +51,8 @@ class Pod(Struct, frozen=True, repr_omit_defaults=True):
     has_service: bool = True
     keeps_data: bool = False
     fails_readiness_in_stop: bool = False
+    runs_jobs: bool = False
+    """Whether the application is Sidekiq, whose port is only for health checks."""
 
     @property
     def listener(self) -> str:

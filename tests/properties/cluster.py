@@ -57,6 +57,8 @@ def _container(world: World, part: str) -> Json:
         container["ports"] = [port]
     if kind := {"app": pod.probe, "proxy": pod.proxy_probe, "helper": pod.helper_probe}[part]:
         container["readinessProbe"] = _probe(kind, PORTS[part], pod.protocol)
+    if part == "app" and pod.runs_jobs:
+        container["command"] = ["bundle", "exec", "sidekiq"]
     if part == "app" and pod.has_http_liveness:
         container["livenessProbe"] = _probe("live", PORTS[part], pod.protocol)
     if seconds := world.sleep_of(part):

@@ -107,8 +107,8 @@ def find_hollow_test(world: World) -> Iterator[str]:
         yield "the fault missed the application"
     if case.witness:
         return
-    if not pod.has_service:
-        yield "nothing was called"
+    if not pod.has_service or (pod.runs_jobs and is_plain and not pod.check_path):
+        yield "it is a worker, and no request shows a lost job"
     if not pod.proxy:
         return
     if world.hit == "app" and (is_plain or pod.is_annotated):

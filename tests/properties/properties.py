@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from random import Random
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from tests.properties.cases import (
     HOLD,
     draw_case,
@@ -38,7 +40,7 @@ class Trial(NamedTuple):
 
 
 def run_trials(seed: int) -> Iterator[Trial]:
-    """Run a case, then with more failed calls, and then also with other names."""
+    """Run a case, then with more failed calls, and then also with other names or as a worker."""
     random = Random(seed)
     drawn = draw_case(random)
     worse = worsen_pods(drawn, random)
@@ -48,6 +50,9 @@ def run_trials(seed: int) -> Iterator[Trial]:
         yield Trial(result, milder if case is worse else None)
         yield from (Trial(run(other), result) for other in worsen_other_views(case, random))
         milder = result
+    if not drawn.pod.check_path:
+        case = random.choice((drawn, worse))
+        yield Trial(run(replace(case, pod=replace(case.pod, runs_jobs=True))))
 
 
 def find_violations(trial: Trial) -> Iterator[str]:

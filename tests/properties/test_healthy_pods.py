@@ -32,6 +32,7 @@ SHAPES = {
         RECOVERS,
     ),
     "no Service": (Pod(has_service=False, probe=None), RECOVERS),
+    "a worker with a health port": (Pod(runs_jobs=True), RECOVERS),
     "unknown protocol": (Pod(protocol="tcp"), UNASKED),
 }
 

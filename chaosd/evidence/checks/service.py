@@ -22,6 +22,7 @@ from chaosd.evidence.steps import Step, StepText
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry
 from chaosd.evidence.timeline.service import ServiceRows
+from chaosd.evidence.workers import describe_sign
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.old_causes import with_cause
@@ -67,7 +68,7 @@ class ServingCheck(Check):
 
     @property
     def is_proof(self) -> bool:
-        if self.result.stops_at_proxy:
+        if self.result.stops_at_proxy or self.result.worker:
             return False
         basis = self._basis
         if basis is Basis.CONNECTIONS:  # a store accepts them even after it has lost all its data
@@ -103,7 +104,7 @@ class ServingCheck(Check):
     def describe(self, *, is_proof: bool) -> str:
         result = self.result
         if result.served is Served.NO_SERVICE:
-            return "has no Service to check"
+            return "has no callers to check" if result.service else "has no Service to check"
         if result.is_failover:
             return f"failed over: {result.why}"
         if result.served is Served.NOT_MEASURED:
@@ -121,6 +122,8 @@ class ServingCheck(Check):
             return "stayed within tolerance"
         if is_proof:
             return "kept serving"
+        if self.result.worker and self._basis is Basis.PROBE_PATH:
+            return "answered health checks"
         return "accepted connections" if self._basis is Basis.CONNECTIONS else "kept its endpoints"
 
     def _figures(self) -> str:
@@ -134,6 +137,8 @@ class ServingCheck(Check):
 
     def cost(self) -> str:
         result = self.result
+        if (sign := describe_sign(result)) and not self._has_worker_cost:
+            return f"{sign}, so chaosd treats it as a worker"
         if result.served is Served.NO_SERVICE:
             return "callers not checked: it has no Service"
         if result.is_failover:
@@ -146,8 +151,17 @@ class ServingCheck(Check):
             cost = f"{cost}, but {reach}"
         return "; ".join((*self._hidden_costs, with_view(cost, result)))
 
+    @property
+    def _has_worker_cost(self) -> bool:
+        """Whether anything went wrong at a worker's Service. Successes there say nothing."""
+        result = self.result
+        has_passed = result.served in (Served.YES, Served.NO_SERVICE)
+        return not has_passed or bool(result.went_wrong or result.excused or self._hidden_costs)
+
     def cost_after_others(self, *, is_covered: bool) -> str | None:
         has_failed = self.result.went_wrong or self.result.served is Served.NO
+        if self.result.worker and not self._has_worker_cost:
+            return None
         has_cost = has_failed or self.result.excused or self._hidden_costs or not is_covered
         return f"At its Service, {self.cost()}" if self.is_measured and has_cost else None
 
@@ -213,6 +227,9 @@ class ServingCheck(Check):
     @property
     def coverage(self) -> Coverage:
         basis = self._basis
+        if self.result.worker and not self.result.is_failover:
+            spots = unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)
+            return Coverage(basis, self.result.port, tuple(spots), self.result.grpc)
         if basis in (Basis.NOTHING, Basis.ENDPOINTS):
             return Coverage(basis, blind_spots=tuple(self._without_tries()))
         return Coverage(basis, self.result.port, tuple(self._beyond_tries()), self.result.grpc)

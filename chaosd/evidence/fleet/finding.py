@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from chaosd.evidence.codes import (
+    IGNORES_SIGTERM,
     NOT_SERVED,
     READY_TOO_EARLY,
     Explains,
@@ -36,7 +37,18 @@ class Finding(Struct, frozen=True):
         """Whether ``chaosd forgive`` withdraws it. Nothing excuses lost data."""
         if self.is_established:
             return False
-        return self.assessment.has_own_failure and not self.assessment.has_lost_data
+        is_failure = self.assessment.has_own_failure or self.is_unclean_exit
+        return is_failure and not self.assessment.has_lost_data
+
+    @property
+    def is_unclean_exit(self) -> bool:
+        """Whether the finding is that a worker's exit may have cut off its jobs."""
+        worker = self.assessment.worker
+        return self.facts.is_about_exit and worker is not None and worker.has_unclean_exit
+
+    def may_be_hidden_in(self, later: WorkloadAssessment) -> bool:
+        """Whether a later kill may have missed the finding only because a worker was idle."""
+        return self.facts.is_about_exit and later.worker is not None
 
     @property
     def code(self) -> str:
@@ -87,6 +99,10 @@ class Finding(Struct, frozen=True):
             door = later.shown.front_door
             if door is None or door.other:  # the balancer that failed may still be there
                 return False
+        if self.is_unclean_exit:
+            has_changed = _may_differ(self.assessment.revision, later.revision)
+            is_repeated = any(weakness.code == self.code for weakness in later.weaknesses)
+            return has_changed and _has_shown_exit(later) and not is_repeated
         if self.weakness:
             return later.rules_out(self.weakness, self.assessment)
         is_repeat = self.is_repeated_by(later)
@@ -124,8 +140,16 @@ class Finding(Struct, frozen=True):
             return True
         if later.measurement.served is Served.NO_SERVICE:
             return False
+        if later.worker and later.checks.result.method is earlier.checks.result.method:
+            return True  # an earlier release didn't list a worker's jobs as unchecked
         was_blind = _blind_spots(earlier)
         return Blind.CALLERS in was_blind or _blind_spots(later) <= was_blind
+
+
+def _has_shown_exit(assessment: WorkloadAssessment) -> bool:
+    if assessment.worker:
+        return assessment.worker.exit_code is not None
+    return IGNORES_SIGTERM in assessment.shown.passed  # it has become a server
 
 
 def _is_at_same_port(earlier: WorkloadAssessment, later: WorkloadAssessment) -> bool:

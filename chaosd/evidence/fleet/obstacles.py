@@ -23,6 +23,7 @@ class Unjudged(StrEnum):
     FORGIVEN = "forgiven"
     ONLY_RECOVERY = "onlyRecovery"
     STUCK_CALLER = "stuckCaller"
+    WORKER = "worker"
 
 
 class Spared(StrEnum):
@@ -49,6 +50,7 @@ _INTENDED = (Spared.NOT_OPTED_IN, Spared.VETOED, Spared.NOT_SELECTED, Spared.ACT
 
 PHRASES: dict[Unjudged | Spared, str] = {
     Unjudged.NO_SERVICE: "without a Service (run a witness)",
+    Unjudged.WORKER: "with unchecked jobs (run a witness)",
     Unjudged.NO_WITNESS: "with unchecked data (run a witness)",
     Unjudged.ONLY_ENDPOINTS: "that got no request, as in a mesh (set chaosd.io/check-path)",
     Unjudged.ONLY_PROXY: "whose check may have reached only a proxy",
@@ -82,6 +84,8 @@ def why_unjudged(assessment: WorkloadAssessment) -> Unjudged:
     coverage = assessment.coverage
     if not assessment.witnessed and any(spot.code is Blind.DATA for spot in coverage.blind_spots):
         return Unjudged.NO_WITNESS
+    if assessment.worker and assessment.checks.result.service and not assessment.witnessed:
+        return Unjudged.WORKER
     if assessment.measurement.served is Served.NO_SERVICE:
         return Unjudged.NO_SERVICE
     if assessment.aim.tested is not Tested.APPLICATION:

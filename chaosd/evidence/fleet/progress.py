@@ -167,11 +167,17 @@ class Progress:
             Standing.INTERMITTENT: self._open.values(),
             Standing.WITHDRAWN: self._withdrawn.values(),
             Standing.UNCONFIRMED: self._unconfirmed.values(),
-            Standing.FIXED: (finding for finding, _ in self._confirmed.values()),
+            Standing.FIXED: (finding for finding, _ in self._list_fixes()),
         }
         return next(
             (each for each in findings if any(map(is_meant, findings[each]))), Standing.ABSENT
         )
+
+    def _list_fixes(self) -> Iterator[tuple[Finding, WorkloadAssessment]]:
+        """Yield the findings that a retest has closed, unless luck may have done that."""
+        for finding, retest in self._confirmed.values():
+            if not finding.may_be_hidden_in(retest):
+                yield finding, retest
 
     @property
     def has_failure_to_withdraw(self) -> bool:
@@ -211,7 +217,8 @@ class Progress:
             for key, finding in [*findings.items()]:
                 if finding.may_be_withdrawn:
                     self._withdrawn[key] = replace(findings.pop(key), is_intermittent=False)
-                    self.withdrawn_kinds.add(finding.assessment.kind)
+                    if finding.assessment.has_own_failure:
+                        self.withdrawn_kinds.add(finding.assessment.kind)
         if self.changes and self.changes[-1].status is not self.status:
             self.changes.append(StatusChange(at, self.status))
 
@@ -336,7 +343,7 @@ class Progress:
         """
         return tuple(
             Fixed(finding.code, finding.assessment.kind, retest.at, retest.kill_id)
-            for finding, retest in self._confirmed.values()
+            for finding, retest in self._list_fixes()
             if not finding.explained_by
         )
 

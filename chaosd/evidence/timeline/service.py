@@ -49,14 +49,18 @@ class ServiceRows:
         if name == self._kill.workload:
             yield from self._own_entries()
         elif self._result.served is Served.NO_SERVICE:
-            yield Unmeasured(f"requests to {name}", "no Service selects its pods")
+            yield Unmeasured(f"requests to {name}", self._why_uncalled)
         else:
             yield self._requests(f"Failed requests to {name}")
+
+    @property
+    def _why_uncalled(self) -> str:
+        return "it is a worker" if self._result.service else "no Service selects its pods"
 
     def _own_entries(self) -> Iterator[Entry]:
         has_service = self._result.served is not Served.NO_SERVICE
         if not has_service:
-            yield Unmeasured("connections and requests", "no Service selects its pods")
+            yield Unmeasured("connections and requests", self._why_uncalled)
         elif self._facts.removes_pod or self._facts.keeps_pod:
             yield from self._victim()
             yield self._requests("Failed requests")

@@ -124,11 +124,14 @@ def _of_measurement(measurement: Measurement) -> Iterator[str]:
     checks = measurement.checks
     reported: list[Check | CombinedChecks] = [*measurement.reported]
     witnessed = measurement.witnessed
+    reaction = [*filter(None, [measurement.worker_reaction])]
     if witnessed is None:
+        yield from reaction
         yield _of_checks(checks)
         yield from (other.cost() for other in reported if other.is_measured)
         return
     yield cost_to_witness(witnessed, checks.main.kind)
+    yield from reaction
     if not measurement.is_check_judged or checks.result.served is Served.YES:
         reported.insert(0, checks)
     elif checks.is_measured or not witnessed.lost:  # a loss may be all that is known
@@ -182,6 +185,8 @@ def _of_other_workloads(
 
 
 def _were_callers_seen(assessed: WorkloadAssessment) -> bool:
+    if assessed.worker and not assessed.witnessed:
+        return False
     return assessed.coverage.basis not in (Basis.NOTHING, Basis.ENDPOINTS)
 
 

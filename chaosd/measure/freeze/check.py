@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from chaosd.evidence.codes import STAYS_IN_SERVICE
 from chaosd.evidence.figures import in_seconds
 from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck, Shown, Weakness
+from chaosd.ledger.worker import Hang
 from chaosd.measure.freeze.readiness import promised_seconds, suggest_probe
 from chaosd.measure.service.check import (
     MAX_SNAPSHOT_GAP,
@@ -93,9 +94,25 @@ class _Listing(Struct, frozen=True):
 
 def evaluate_freeze(frozen: Frozen, hold: Hold, observed: Observed) -> tuple[ServiceCheck, Shown]:
     """Return the Service check of a freeze, and what else it showed."""
-    if not frozen.serving.service:
-        why = _why_unproven(hold, hold.began, has_spared_callers=True)
-        return ServiceCheck(why=why) if why else ServiceCheck(Served.NO_SERVICE), Shown()
+    serving = frozen.serving
+    if serving.service:
+        check, shown = _evaluate_service(frozen, hold, observed)
+        if serving.worker is None or check.served is Served.NO or frozen.route.request:
+            return check, shown
+    # No request and no readiness probe would show more of a worker.
+    if why := _why_unproven(hold, hold.began, has_spared_callers=True):
+        return ServiceCheck(why=why), Shown()
+    return ServiceCheck(Served.NO_SERVICE, serving.service), Shown()
+
+
+def judge_hang(container: Container, hold: Hold) -> Hang:
+    """Say what the kubelet did about the frozen container of a worker."""
+    if hold.restarted:
+        return Hang.RESTARTED
+    return Hang.UNNOTICED if container.liveness_probe else Hang.NO_PROBE
+
+
+def _evaluate_service(frozen: Frozen, hold: Hold, observed: Observed) -> tuple[ServiceCheck, Shown]:
     hold = start_at_first_failure(hold, observed)
     listing = _listing(hold, observed)
     check, last_failure = _check(frozen, hold, observed, listing)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import math
 
+from msgspec.structs import replace
+
 from chaosd.api_client.api import Api
 from chaosd.api_client.resources import PODS
 from chaosd.calls import CallFailed
@@ -14,13 +16,14 @@ from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Moments, ServiceCheck, Shown
 from chaosd.measure.client.dial import Start
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
-from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze
+from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze, judge_hang
 from chaosd.measure.moments import service_moments
 from chaosd.measure.service.check import Observed, count_other_answers, with_ports
 from chaosd.measure.service.containers import Container
 from chaosd.measure.service.new_probe import may_wait_for_peers
 from chaosd.measure.service.samples import SNAPSHOT_INTERVAL, ServiceSamples
 from chaosd.measure.service.templates import read_patchable
+from chaosd.measure.service.worker import list_job_containers
 from chaosd.measure.timing import to_boot
 
 _AFTER_THAW = 2.0
@@ -108,7 +111,12 @@ class FreezeSamples(ServiceSamples):
         )
         check, shown = evaluate_freeze(frozen, self._hold, observed)
         check = self._with_other_causes(count_other_answers(check, observed), observed)
-        return self._with_interruption(with_ports(check, self.serving)), shown
+        check = with_ports(check, self.serving)
+        application = self.serving.shape.application
+        if check.worker and container in list_job_containers(self.pod, application):
+            hang = judge_hang(container, self._hold)
+            check = replace(check, worker=replace(check.worker, hang=hang))
+        return self._with_interruption(check), shown
 
     def moments(self, observed: Observed, check: ServiceCheck, began: float) -> Moments:
         """Count only the failures during the freeze."""

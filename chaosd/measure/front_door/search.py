@@ -5,15 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from functools import cache, partial
-from http import HTTPStatus
 from itertools import islice
 from typing import TypeVar
 
 from msgspec import Struct
 
 from chaosd.api_client.api import Api
-from chaosd.api_client.resources import GATEWAYS, HTTP_ROUTES, INGRESSES, SERVICES
-from chaosd.calls import Answered, CallFailed, NotFound
+from chaosd.api_client.resources import GATEWAYS, INGRESSES, SERVICES
+from chaosd.calls import CallFailed, NotFound
 from chaosd.config.front_door import FrontDoor
 from chaosd.evidence.coverage import why_path_is_unused
 from chaosd.k8s.owner_keys import CHECK_PATH
@@ -22,13 +21,8 @@ from chaosd.kill.measurement_plan import DoorPlan, Subject
 from chaosd.ledger.shown import DoorCause, Method
 from chaosd.measure.front_door.door import Door, NotChecked, Port, RoutesUnread
 from chaosd.measure.front_door.guard import admit, plain_path
-from chaosd.measure.front_door.objects import (
-    BalancedService,
-    Gateway,
-    HttpRoute,
-    Ingress,
-    ParentRef,
-)
+from chaosd.measure.front_door.listing import MAX_RULES, PER_PAGE, list_routes
+from chaosd.measure.front_door.objects import BalancedService, Gateway, Ingress, ParentRef
 from chaosd.measure.front_door.published_ports import with_published_port
 from chaosd.measure.front_door.rules import Backend, Match, Rule, rules_of
 from chaosd.measure.front_door.ways import (
@@ -43,10 +37,7 @@ from chaosd.measure.service.destination import Destination, describe_read_failur
 
 _MAX_ROUTES = 20
 """That lead to one workload. Anybody in its namespace can add more."""
-_MAX_RULES = 5_000
-"""In one namespace. They are read every few seconds."""
 _MAX_RULES_TRIED = 5
-_PER_PAGE = 100
 _T = TypeVar("_T")
 
 
@@ -163,7 +154,7 @@ class Search:
 
     def _rule_out_rivals(self, way: Way, path: str, namespace: str | None) -> None:
         self._require_all_namespaces()
-        for source in _list_routes(self._api, namespace):
+        for source in list_routes(self._api, namespace):
             if rival := find_rival(way, path.partition("?")[0], self._ours, source):
                 name = f"{rival.kind} {source.namespace}/{source.name}"
                 raise NotChecked(f"{name} may send the request elsewhere", DoorCause.RIVAL)
@@ -214,12 +205,12 @@ def _read_services(api: Api, pod: Pod, checked: str | None = None) -> list[Balan
 def _read_rules(api: Api, namespace: str, services: list[BalancedService]) -> list[Rule]:
     wanted = {(namespace, service.name) for service in services}
     by_route: dict[str, list[Rule]] = {}
-    sources = _list_routes(api, namespace)
+    sources = list_routes(api, namespace)
     for count, rule in enumerate(rule for source in sources for rule in rules_of(source)):
         if any((each.namespace, each.service) in wanted for each in rule.backends):
             by_route.setdefault(rule.route, []).append(rule)
-        if count >= _MAX_RULES:
-            why = f"the routes of its namespace have more than {_MAX_RULES:,} paths"
+        if count >= MAX_RULES:
+            why = f"the routes of its namespace have more than {MAX_RULES:,} paths"
             raise NotChecked(why, DoorCause.UNCLEAR_ROUTE)
         if len(by_route) > _MAX_ROUTES:
             why = f"more than {_MAX_ROUTES} routes lead to it"
@@ -231,18 +222,6 @@ def _read_gateway(api: Api, parent: ParentRef) -> Gateway | None:
     with suppress(NotFound):
         return api.get(GATEWAYS, parent.namespace, parent.name, Gateway)
     return None
-
-
-def _list_routes(api: Api, namespace: str | None) -> Iterator[Ingress | HttpRoute]:
-    for ingresses in api.pages(INGRESSES, namespace, Ingress, limit=_PER_PAGE):
-        yield from ingresses
-    try:
-        for routes in api.pages(HTTP_ROUTES, namespace, HttpRoute, limit=_PER_PAGE):
-            yield from routes
-    except Answered as error:
-        # Without Gateway API, the 404 is plain text, and so no NotFound.
-        if error.status != HTTPStatus.NOT_FOUND:
-            raise
 
 
 def find_hosts_of(api: Api, pod: Pod, hosts: Collection[str]) -> set[str]:
@@ -267,10 +246,10 @@ def suggest_url(
 
     ``is_probed`` knows the readiness paths, which a stopping pod may fail. Users call only ``/``.
     """
-    pages = api.pages(INGRESSES, namespace, Ingress, limit=_PER_PAGE)
+    pages = api.pages(INGRESSES, namespace, Ingress, limit=PER_PAGE)
     every = (rule for page in pages for ingress in page for rule in rules_of(ingress))
     try:
-        rules = [rule for rule in islice(every, _MAX_RULES) if rule.backends[0].service == service]
+        rules = [rule for rule in islice(every, MAX_RULES) if rule.backends[0].service == service]
     except CallFailed:
         return None
     for rule in sorted(rules, key=lambda rule: is_probed(rule.path or "/")):

@@ -316,6 +316,7 @@ def with_ports(check: ServiceCheck, serving: Serving) -> ServiceCheck:
         has_balancer=serving.has_balancer,
         bypasses_balancer=serving.bypasses_balancer,
         lacks_http=serving.lacks_http,
+        worker=serving.worker,
     )
     if check.method in (None, Method.ENDPOINTS):
         return check

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 from contextlib import suppress
-from functools import cached_property
+from functools import cached_property, partial
 
 from msgspec.structs import replace
 
@@ -20,6 +20,7 @@ from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SHUTDOWN_PROBE, SLO
 from chaosd.k8s.pods import Pod
 from chaosd.kill.measurement_plan import Subject, allows_measuring
 from chaosd.ledger.shown import CheckCause, Method
+from chaosd.measure.front_door.listing import has_route
 from chaosd.measure.service.barrier import Barrier, Callee, read_barrier
 from chaosd.measure.service.containers import ServingPod
 from chaosd.measure.service.routes import Route, describe_change, route_of, why_not_dialed
@@ -59,7 +60,10 @@ class Destination:
         self._namespace = pod.namespace
         self._pod = pod
         self.siblings = Siblings(api, subject)
-        self.serving = serving(pod, self._list_slices(""), self._list_services(), subject)
+        is_routed = partial(has_route, api, pod.namespace)
+        self.serving = serving(
+            pod, self._list_slices(""), self._list_services(), subject, is_routed
+        )
         if subject.is_remote:
             self.serving = replace(self.serving, blind=REMOTE.text)
         elif subject.why_blind and not self.serving.blind:

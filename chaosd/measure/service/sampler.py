@@ -70,8 +70,8 @@ class ServiceSampler:
             self._patchable = read_patchable(self._api, self._services[0].pod)
             self._shutdown = ShutdownSamples(self._api, self._services[0], start)
             serving = self._services[0].serving
-            is_worker = not (serving.service or serving.bad_choice)
-            self._end = EndSamples(self._api, self._services[0].pod, is_worker=is_worker)
+            worker = serving.shape.application if serving.worker else None
+            self._end = EndSamples(self._api, self._services[0].pod, worker=worker)
             self._in_flight = InFlight(self._services[0], self._plan, due, self._api.clock, start)
 
     def _begin_service(self, subject: Subject, start: Start) -> ServiceSamples:
@@ -200,6 +200,8 @@ class ServiceSampler:
                 if has_failed and not service.serving.is_cut_short(grace):
                     shown = with_lost_tries(shown, service.serving, count_lost_at_stop(observed))
                 shown = self._fit_advice(shown, service)
+                if self._end and (exited := self._end.worker_exit):
+                    check = replace(check, worker=exited.worker)
                 if self._shutdown:
                     gap = self._shutdown.describe_gap(intent, observed.kills[0])
             was_interrupted = bool(service.destination.unread or service.destination.diverted)

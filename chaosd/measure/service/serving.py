@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -13,8 +13,10 @@ from chaosd.k8s.mesh import mesh_proxy, mesh_sidecars, service_proxy
 from chaosd.k8s.owner_keys import CHECK_SERVICE
 from chaosd.k8s.owner_values import parse_local_service_port, parse_service_port
 from chaosd.k8s.roles import Role
+from chaosd.k8s.workers import is_worker
 from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.shown import MAX_UNCHECKED
+from chaosd.ledger.worker import Worker
 from chaosd.measure.service.application import role_in
 from chaosd.measure.service.balancers import balances, has_balancer_gate
 from chaosd.measure.service.containers import (
@@ -27,6 +29,7 @@ from chaosd.measure.service.containers import (
 )
 from chaosd.measure.service.services import Service, ServicePort, ServiceSlice
 from chaosd.measure.service.shape import Shape, shape_of
+from chaosd.measure.service.worker import describe_worker
 
 _HEADLESS = "service.kubernetes.io/headless"
 _POD_INDEX = "apps.kubernetes.io/pod-index"
@@ -84,6 +87,8 @@ class Serving(Struct, frozen=True):
     """Like ``unprobed``, which is about the port's container, for the application."""
     http_ports: tuple[tuple[int, str], ...] = ()
     """The pod's first few ports for HTTP or gRPC in any Service, with what callers speak there."""
+    worker: Worker | None = None
+    """None for a server."""
     has_http_readiness: bool = False
     """Whether the port's container is Ready only while a request at that port succeeds."""
 
@@ -171,6 +176,13 @@ class _PodPorts:
             if port.name in targets
         ]
 
+    def list_names(self, ports: Sequence[EndpointPort]) -> Iterator[tuple[str, str]]:
+        """Yield the Service's and the container's name of each port, except those of a mesh."""
+        # Through a headless Service without ports, callers can reach any port.
+        for port in ports or (EndpointPort(),):
+            if port.port not in self._of_mesh:
+                yield port.name or "", self._names.get(port.port or 0, "")
+
     def _describe(self, port: ServicePort, target: EndpointPort, prefix: str) -> _Port:
         # Others may write EndpointSlices, with any number.
         number = target.port if target.port and 0 < target.port <= 65535 else 0
@@ -218,12 +230,13 @@ def serving(
     slices: Iterable[ServiceSlice],
     services: Iterable[Service] = (),
     subject: Subject | None = None,
+    has_route: Callable[[Collection[str]], bool] = lambda _: False,
 ) -> Serving:
     """Find the Service that a pod's callers use, and its port for HTTP or gRPC.
 
     chaosd connects to no other kind of port. ``slices`` and ``services`` may be all of a
     namespace, so none is kept. ``services`` is read only if the pod is behind one, and may lack
-    those that couldn't be read.
+    those that couldn't be read. ``has_route`` is asked only about the Services of a likely worker.
     """
     grace = pod.spec.termination_grace_period_seconds
     proxy = mesh_proxy(pod) or (subject.namespace_proxy if subject else None)
@@ -240,8 +253,34 @@ def serving(
         problem = f"names Service {choice.service}, which doesn't list this pod"
         return _with_bad_choice(unserved, problem)
     if not listings:
-        return replace(unserved, blind="it is behind no Service")
+        return _as_worker(pod, replace(unserved, blind="it is behind no Service"))
     chooser = _Chooser(pod, unserved, subject, choice.port if choice else None)
+    served = _choose_service(pod, chooser, listings, services)
+    is_called = served.has_balancer or bool(subject and subject.path is not None)
+    commands = (
+        each.command_line for each in pod.containers if each.name == served.shape.application
+    )
+    ports = chooser.name_ports(listings.values())
+    if served.bad_choice or not is_worker(next(commands, ()), ports, is_called=is_called):
+        return served
+    return served if has_route(listings) else _as_worker(pod, served)
+
+
+def _as_worker(pod: ServingPod, served: Serving) -> Serving:
+    """A worker needs no readiness probe, and its Service may lead to a port that is closed."""
+    worker = describe_worker(pod, served.shape.application)
+    served = replace(served, worker=worker, unprobed=None, unprobed_application=None)
+    containers = (*(pod.spec.containers or ()), *(pod.spec.init_containers or ()))
+    if not served.port or any(
+        served.port in it.port_numbers | it.probed_ports for it in containers
+    ):
+        return served
+    return replace(served, port=0, blind=f"no container declares port {served.port}")
+
+
+def _choose_service(
+    pod: ServingPod, chooser: _Chooser, listings: dict[str, _Listing], services: Iterable[Service]
+) -> Serving:
     options = {}
     has_balancer = is_reachable = has_balancer_gate(pod)
     for service in services:
@@ -317,6 +356,10 @@ class _Chooser:
             served.lists_unready,
         )
         return _Option(rank, served)
+
+    def name_ports(self, listings: Iterable[_Listing]) -> list[tuple[str, str]]:
+        """List both names of each port that these Services lead to."""
+        return [names for listing in listings for names in self._ports.list_names(listing.ports)]
 
     def find_http_ports(self, listings: Iterable[_Listing]) -> tuple[tuple[int, str], ...]:
         """List the ports for callers, those that speak only HTTP/2 first."""

@@ -13,11 +13,11 @@ from chaosd.api_client.resources import PODS
 from chaosd.calls import CallFailed
 from chaosd.k8s.pods import ContainerStatus, Pod
 from chaosd.ledger.shown import Shown
-from chaosd.measure.results import merge
 from chaosd.measure.service.check import KillTimes
 from chaosd.measure.service.containers import ServingPod
 from chaosd.measure.service.destination import describe_read_failure
-from chaosd.measure.shutdown.ending import PodExit, evaluate_ending, evaluate_worker
+from chaosd.measure.shutdown.ending import PodExit, evaluate_ending
+from chaosd.measure.shutdown.worker_exit import WorkerExit, find_worker_exit, with_worker_exit
 from chaosd.measure.timing import pause_after
 
 
@@ -25,17 +25,17 @@ class EndSamples:
     """Reads an evicted pod until it has ended, and then its exit codes.
 
     The API server shows these for under a second. A watch from a resourceVersion before the end
-    has them all the same, for some minutes. ``is_worker``: the pod is behind no Service.
+    has them all the same, for some minutes. ``worker`` names the application of a worker.
     """
 
-    def __init__(self, api: Api, pod: ServingPod, *, is_worker: bool = False) -> None:
-        self._is_worker = is_worker
+    def __init__(self, api: Api, pod: ServingPod, *, worker: str | None = None) -> None:
+        self._worker = worker
         self._api = api
         self._pod = pod
         self._version = pod.resource_version
         self._last_read = -math.inf
         self._ending = PodExit()
-        if is_worker:  # it may be gone before the first read
+        if worker:  # it may be gone before the first read
             with suppress(CallFailed):
                 self._version, _ = api.find(PODS, pod.namespace, pod.name, Pod)
 
@@ -60,7 +60,7 @@ class EndSamples:
             return
         ended = clock.boot() - kill.sent
         self._ending = replace(self._ending, ended=ended, statuses=self._terminated_statuses([pod]))
-        if (ended >= grace or self._is_worker) and not self._ending.statuses:
+        if (ended >= grace or self._worker) and not self._ending.statuses:
             self._watch()
 
     def _watch(self) -> None:
@@ -94,4 +94,10 @@ class EndSamples:
     def evaluate(self, grace: float, closed: str | None = None) -> Shown:
         """Evaluate how the pod ended. ``closed`` is a container that stopped listening in time."""
         shown = evaluate_ending(self._pod, grace, replace(self._ending, closed=closed))
-        return merge(shown, evaluate_worker(self._pod, self._ending)) if self._is_worker else shown
+        exited = self.worker_exit
+        return with_worker_exit(shown, self._pod, grace, self._ending, exited) if exited else shown
+
+    @property
+    def worker_exit(self) -> WorkerExit | None:
+        """How the pod's application exited; None unless it is a worker, and that was seen."""
+        return find_worker_exit(self._pod, self._worker, self._ending) if self._worker else None

@@ -7,17 +7,14 @@ import re
 
 from msgspec import Struct
 
-from chaosd.evidence.codes import DROPS_WORK, IGNORES_SIGTERM, PRE_STOP_USES_GRACE_PERIOD
+from chaosd.evidence.codes import IGNORES_SIGTERM, PRE_STOP_USES_GRACE_PERIOD
 from chaosd.evidence.fixes.patches import with_note
 from chaosd.k8s.pods import ContainerStatus
 from chaosd.ledger.shown import Shown, Weakness
+from chaosd.ledger.worker import SIGKILLED
 from chaosd.measure.service.containers import Hook, Patchable, ServingPod
 from chaosd.measure.shutdown.sleep import PRE_STOP_SLEEP, describe_cost, write_shutdown_patch
 
-_SIGKILL = 137
-_SIGTERM = 143
-_AT_ONCE = 5
-"""Seconds after SIGTERM. The kubelet's report and chaosd's next read each take a moment."""
 _NOT_THE_KUBELET = frozenset({"OOMKilled", "ContainerStatusUnknown"})
 """Reasons that come with exit code 137 although no grace period has ended."""
 _TIME_TO_STOP = 5
@@ -62,7 +59,7 @@ def evaluate_ending(pod: ServingPod, grace: float, ending: PodExit) -> Shown:
         for name, end in ends.items()
         if end is not None and end.reason not in _NOT_THE_KUBELET
     }
-    killed = [name for name, code in codes.items() if code == _SIGKILL]
+    killed = [name for name, code in codes.items() if code == SIGKILLED]
     hooks = {container.name: container.pre_stop for container in pod.spec.containers or ()}
     by_itself = not killed and codes.keys() >= hooks.keys()
     passed = {IGNORES_SIGTERM: "it ended before it had to be killed"} if by_itself else {}
@@ -81,29 +78,6 @@ def evaluate_ending(pod: ServingPod, grace: float, ending: PodExit) -> Shown:
     if by_itself and any((sleep_seconds(hook) or 0) >= max(grace, 1) for hook in hooks.values()):
         return Shown(unknown={IGNORES_SIGTERM: "chaosd did not see how long its preStop hook ran"})
     return Shown(passed=passed, unknown={} if by_itself else {IGNORES_SIGTERM: ending.why})
-
-
-def evaluate_worker(pod: ServingPod, ending: PodExit) -> Shown:
-    """Hint at lost work if SIGTERM ended a container. Nothing else shows how a worker stops."""
-    ends = {status.name: status.state.terminated for status in ending.statuses}
-    codes = {name: end.exit_code for name, end in ends.items() if end is not None}
-    containers = pod.own_containers
-    if ending.ended is None or not any(container.name in codes for container in containers):
-        return Shown()
-    for container in containers:
-        if codes.get(container.name) != _SIGTERM:
-            continue
-        limit = (sleep_seconds(container.pre_stop) or 0) + _AT_ONCE
-        if ending.ran > limit and len(pod.containers) == 1:  # or another one took that time
-            return Shown(passed={DROPS_WORK: f"it took over {math.floor(ending.ran)} s to stop"})
-        hint = (
-            f"SIGTERM ended container {container.name}{' at once' if ending.ended <= limit else ''}"
-            f" (exit code {_SIGTERM}), so work in progress may be lost. Check that it handles"
-            " SIGTERM: some runtimes, like Java, also exit 143 after a clean shutdown"
-        )
-        return Shown(unknown={DROPS_WORK: hint})
-    is_clean = all(codes.get(container.name) == 0 for container in containers)
-    return Shown(passed={DROPS_WORK: "it exited with code 0"} if is_clean else {})
 
 
 def sleep_seconds(hook: Hook | None) -> int | None:
@@ -135,14 +109,14 @@ def _hook_weakness(pod: ServingPod, container: str, sleep: int, grace: float) ->
 def _held_open_weakness(container: str, grace: float) -> Weakness:
     message = (
         f"container {container} stopped listening, but was killed at the end of its {grace:g} s"
-        f" (exit code {_SIGKILL}), so open connections or unfinished work seem to keep it running"
+        f" (exit code {SIGKILLED}), so open connections or unfinished work seem to keep it running"
     )
     return Weakness(IGNORES_SIGTERM, message, _CLOSE_CONNECTIONS)
 
 
 def _killed_weakness(pod: ServingPod, container: str, hook: Hook | None, grace: float) -> Weakness:
     message = (
-        f"container {container} was killed at the end of its {grace:g} s (exit code {_SIGKILL})"
+        f"container {container} was killed at the end of its {grace:g} s (exit code {SIGKILLED})"
     )
     remedy = _HANDLE_SIGTERM
     if (sleep_seconds(hook) or 0) < PRE_STOP_SLEEP:

@@ -1,0 +1,40 @@
+"""Says in clauses what a kill showed of a worker."""
+
+from __future__ import annotations
+
+from chaosd.ledger.shown import ServiceCheck
+from chaosd.ledger.worker import SIGKILLED, Hang, Worker
+
+_HANGS: dict[Hang | None, str] = {
+    Hang.RESTARTED: "the frozen container was restarted",
+    Hang.NO_PROBE: "it has no liveness probe, so Kubernetes would leave it hanging forever",
+    Hang.UNNOTICED: "its liveness probe didn't restart it before the freeze ended",
+}
+
+
+def describe_reaction(worker: Worker | None) -> str | None:
+    """Say how a worker exited, or whether its hang was noticed; None if neither was seen."""
+    if worker is None:
+        return None
+    if worker.exit_code is None:
+        return _HANGS.get(worker.hang)
+    exited = f"the application {describe_exit(worker)}"
+    if worker.has_unclean_exit:
+        return f"{exited}, which may have cut off its jobs"
+    return f"{exited}, which can be a clean shutdown, as in Java" if worker.exit_code else exited
+
+
+def describe_exit(worker: Worker) -> str:
+    """Say how a worker exited, in a phrase that follows its name."""
+    if worker.exit_code == SIGKILLED:
+        return f"was killed before it had stopped (exit code {SIGKILLED})"
+    return f"exited with code {worker.exit_code}"
+
+
+def describe_sign(check: ServiceCheck) -> str | None:
+    """Say why a workload counts as a worker; None for a server, or if it only lacks a Service."""
+    if check.worker is None:
+        return None
+    if check.worker.program:
+        return f"it runs {check.worker.program}"
+    return "its Service has only ports for metrics and health" if check.service else None
