@@ -63,7 +63,9 @@ class Forecast(Struct, frozen=True, rename="camel"):
 
 
 def describe_failure(policy: Policy) -> str | None:
-    """Describe a policy's freeze, role or ``take`` in a few words; None if it has none."""
+    """Describe a policy's freeze, role, ``take`` or partial drain briefly; None if it has none."""
+    if policy.node.partial:
+        return "partial drain"
     if policy.take:
         return f"take {policy.take}"
     whom = " the leader" if policy.member == "leader" else " a follower"

@@ -303,7 +303,7 @@ class _Writer:
             [[], Add([port]), self.many(lambda n: {"containerPort": n + 1, "name": f"http-{n}"})],
             refused=[[{"containerPort": -1, "name": ODD, "protocol": ODD, "hostPort": -1}]],
         )
-        mounts = [[{"name": "data", "mountPath": text}] for text in self.filled]
+        mounts = [[{"name": "data", "mountPath": text, "readOnly": True}] for text in self.filled]
         yield Field(
             "volumeMounts", [*mounts, self.many(lambda n: {"name": "data", "mountPath": f"/{n}"})]
         )

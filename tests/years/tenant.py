@@ -47,6 +47,8 @@ POLICIES = """policies:
      select: {{minAge: 0s, kinds: [Deployment, StatefulSet, Job]}}}}
   - {{name: nodes, target: node, action: drain, hold: 10s, schedule: {{cron: "5,10 10 * * *"}},
      deadline: 1m, cooldown: 0s, spareFailed: false, select: {{minAge: 0s}}}}
+  - {{name: some, target: node, action: drain, node: {{partial: true}}, dryRun: true,
+     schedule: {{cron: "5 10 * * *"}}, deadline: 1m, cooldown: 0s, select: {{minAge: 0s}}}}
   - {{name: vote, target: pod, action: evict, member: leader, schedule: {{cron: "15 10 * * *"}},
      deadline: 1m, cooldown: 0s, spareFailed: false, select: {{minAge: 0s}}}}
   - {{name: ice, target: pod, action: freeze, hold: 10s, schedule: {{cron: "20 10 * * *"}},

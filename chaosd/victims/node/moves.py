@@ -34,7 +34,7 @@ from chaosd.victims.budgets import budget_reasons, budgets_after_eviction
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.node.capacity import Room
-from chaosd.victims.node.eligibility import Fleet
+from chaosd.victims.node.drawn import DrawnNode
 from chaosd.victims.opt_in import OptInState
 from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.pod.eviction import recheck_pod
@@ -91,15 +91,14 @@ class PodChoice:
     """
 
     def __init__(
-        self, reads: ClusterClient, scope: Scope, own: str, node: str, fleet: Fleet
+        self, reads: ClusterClient, scope: Scope, own: str, node: str, drawn_node: DrawnNode
     ) -> None:
         self._reads = reads
         self._scope = eviction_scope(scope)
         self._rules = Filter(self._scope, own)
         self._target = PodTarget(reads, own)
         self._node = node
-        self._fleet = fleet
-        self._room = Room(fleet.others(node), partial(pods_on, reads))
+        self._drawn_node = drawn_node
         taint_key = STATUS_DRAIN_TAINT if scope.policy.node.status_taint else DRAIN_TAINT
         self._taint = Taint(taint_key, "an intent", "NoSchedule")
         self._budgets: dict[str, Sequence[Budget]] = {}
@@ -154,7 +153,7 @@ class PodChoice:
         reasons = _role_reasons(self._scope, pod) or self._read_ties(pod)
         if reasons := reasons or budget_reasons(pod, budgets):
             return reasons
-        closed = closed_domains(drawn, pod, [*self._fleet.nodes.values()])
+        closed = closed_domains(drawn, pod, [*self._drawn_node.fleet.nodes.values()])
         destination = self._room.find(pod, closed)
         if isinstance(destination, Reason):
             return (destination,)
@@ -179,6 +178,10 @@ class PodChoice:
             if mounting.has_writable_host_path:
                 return (Reason(Code.LOCAL_STORAGE, "it can write to a hostPath volume"),)
         return ()
+
+    @cached_property
+    def _room(self) -> Room:
+        return Room(self._drawn_node.fleet.others(self._node), partial(pods_on, self._reads))
 
     @cached_property
     def _namespaces(self) -> Mapping[str, OptInState | None]:

@@ -35,7 +35,7 @@ def examine_partial_drain(reads: ClusterClient, scope: Scope, own: str, name: st
     drawn = DrawnNode(reads, scope, own, name)
     pods = pods_on(reads, name)
     rules = NodeFilter(scope.configuration, scope.policy, scope.now)
-    if reasons := (*rules.reasons(node), *(primary_reasons(pods) or drawn.fleet.reasons(node))):
+    if reasons := (*rules.reasons(node), *primary_reasons(pods)):
         return Examined(reasons)
     evictable = sorted((pod for pod in pods if not is_left_by_drain(pod)), key=str)
     by_workload: dict[WorkloadKey, list[Pod]] = {}
@@ -43,11 +43,14 @@ def examine_partial_drain(reads: ClusterClient, scope: Scope, own: str, name: st
         if key:
             by_workload.setdefault(key, []).append(pod)
     workloads = {key: reads.workload(key) for key in by_workload if key.kind in reads.kinds}
-    choice = PodChoice(reads, scope, own, name, drawn.fleet)
+    choice = PodChoice(reads, scope, own, name, drawn)
     for key, own_pods in by_workload.items():
         choice.add(key, workloads.get(key), own_pods)
     if not choice.moving:
         return Examined((choice.why_nothing_moves(),), staying=choice.staying)
+    # Only now, because an attempt may examine 50 nodes, and this lists all of them.
+    if reasons := drawn.fleet.reasons(node):
+        return Examined(reasons)
     for key in by_workload.keys() - workloads.keys():
         with suppress(CallFailed):  # its pods stay, so it must not spare the node
             workloads[key] = read_workload_object(reads, key, by_workload[key][0])

@@ -13,6 +13,7 @@ from chaosd.ledger import store
 from chaosd.ledger.ledger import Result
 from tests.support import scenarios
 from tests.support.scenes.drains import drains, taints
+from tests.support.scenes.silent_meter import SilentMeter
 from tests.support.scenes.partial_drains import deploys, drains_partly, evicted, on_n1, scene_of
 from tests.support.scenes.scene import Scene, configured, only
 
@@ -84,6 +85,19 @@ def test_no_pod_joins_after_the_taint():
     marks(labels={"chaosd.io/enabled": "true"})(scene)
     scene.run(20)
     assert evicted(scene) == ["web"]
+
+
+def test_no_pod_joins_during_the_baseline():
+    """Nothing would measure its eviction."""
+    scene, process = scene_of(deploys("web"), deploys("cart", opt_in=None))
+
+    class OptsInMeanwhile(SilentMeter):
+        def begin(self, plan, seconds):
+            marks(labels={"chaosd.io/enabled": "true"})(scene)
+
+    process.context.instruments.kill_meter = OptsInMeanwhile()
+    process.attempt(policy="nodes")
+    assert [*only(scene).chosen] == [WEB]
 
 
 def test_a_pod_that_was_left_is_not_tried_again():

@@ -12,11 +12,12 @@ from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.k8s.selector import from_label_selector
 from chaosd.ledger.ledger import Verdict
+from chaosd.outputs.pages.page import text
 from chaosd.reasons import Code
 from chaosd.sandbox.scenarios import add, witness
 from tests.support import scenarios
 from tests.support.scenes import cloudnative_pg
-from tests.support.scenes.cluster_side import connection
+from tests.support.scenes.cluster_side import connection, cordon
 from tests.support.scenes.drains import taints
 from tests.support.scenes.partial_drains import deploys, drains_partly, evicted, on_n1, scene_of
 from tests.support.scenes.scene import Scene, codes, configured, only, policy
@@ -29,11 +30,14 @@ OF_CART = {"labelSelector": {"matchLabels": {"app": "cart"}}}
 SPREAD = {**OF_CART, "topologyKey": HOST, "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}
 
 
-def explained(scene):
+def explanation_of(scene, target="Node/n1"):
     link = connection(scene.sandbox, scene.clock)
     against = {each.name: () for each in scene.configuration.policies}
-    explanation = explain("Node/n1", link, scene.configuration, scene.ledger(), against, {})
-    return explanation.policies[0].workloads[0]
+    return explain(target, link, scene.configuration, scene.ledger(), against, {})
+
+
+def explained(scene):
+    return explanation_of(scene).policies[0].workloads[0]
 
 
 def why_cart_stays(scene):
@@ -224,6 +228,13 @@ def test_a_witness_decides_only_about_its_own_workload(is_safe):
     assert (CART in only(scene).witnesses) is is_safe
 
 
+def test_the_rules_about_the_node_still_apply():
+    scene, process = scene_of(deploys("web"))
+    cordon(scene.cluster, "n2")
+    cordon(scene.cluster, "node-0", on=False)
+    assert Code.LAST_OF_ZONE in codes(process.attempt(policy="nodes", workload="Node/n1"))
+
+
 def test_a_primary_spares_the_node():
     _, process = cloudnative_pg.scene_of(drains_partly())
     assert Code.NEEDS_SWITCHOVER in codes(process.attempt(policy="nodes"))
@@ -272,6 +283,22 @@ def test_only_what_moved_gets_a_result_and_a_cooldown():
     to_owner = tell_intent(intent, WEB)
     assert (to_owner.title, to_owner.warnings) == (f"{WEB}, partial drain of n1", ())
     assert "in a partial drain of node n1" in scene.events("ChaosKilled")[0]["message"]
+
+
+def test_explain_lists_pods_only_for_a_named_node():
+    scene, _ = scene_of(*MIXED)
+    named, everything = (
+        text(
+            "explain.txt",
+            scene.now(),
+            "UTC",
+            {"explanation": explanation_of(scene, target), "etcd": ()},
+        )
+        for target in ("Node/n1", "")
+    )
+    assert (named.count(" would move\n"), named.count(" stays: ")) == (1, 5)
+    assert "A partial drain would move 1 of 6 pods." in everything
+    assert " stays: " not in everything
 
 
 def test_a_dry_run_says_what_would_move():
