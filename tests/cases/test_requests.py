@@ -106,7 +106,9 @@ def test_a_request_that_was_refused_is_not_sent_during_the_kill(tmp_path, keys, 
     kills = Kills(tmp_path, install("probe-needs-host"), keys, pods_served_by(server))
     check, conclusion = kill_until(kills, lambda check: check.method is method)
     assert check.why == "the probe's path answers 401, not 2xx"
-    assert "chaosd.io/check-path" in conclusion.account.next_step
+    assessed = conclusion.assessment.deciding
+    step = assessed.checks.step_to_measure if keys == FREEZE else conclusion.account.next_step
+    assert "chaosd.io/check-path" in step
     # Tries overlap, so a few may be on their way. A whole check sends over fifty.
     assert 0 < len(server.refused) < 25 * len(kills.site.intents())
 
