@@ -91,6 +91,8 @@ class Subject(Struct, frozen=True):
     """Whether the policy names the container to crash or freeze."""
     as_drawn: Consent = Consent()
     """The workload and its pods when the victim was chosen. Later reads are compared with it."""
+    is_only_victim: bool = False
+    """Whether its other pods stay, even on the node that is drained."""
 
 
 class DoorPlan(Struct, frozen=True):
@@ -218,6 +220,7 @@ def measured_subject(
         workload.workload,
         pod,
         replicas=len(pods),
+        is_only_victim=policy.node.partial,
         silent=not all(map(_has_consented, pods)),
         path=settings.get(CHECK_PATH),
         service=settings.get(CHECK_SERVICE),

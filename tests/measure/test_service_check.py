@@ -32,6 +32,7 @@ from tests.measure.kills import (
 from tests.support import scenarios
 from tests.support.marks import linux_only
 from tests.support.sandbox import Denial
+from tests.support.scenes.partial_drains import on_n1
 
 pytestmark = [pytest.mark.slow, linux_only]
 
@@ -105,6 +106,14 @@ def test_a_drain_sends_traffic_only_to_what_opted_in(
     assert check.setup
     assert (check.why == "not all of its pods have opted in") is not opt_in
     assert check.method in (method, Method.ENDPOINTS)
+
+
+def test_a_partial_drain_is_survived_with_both_pods_on_its_node(tmp_path: Path) -> None:
+    fill = on_n1(web(2, PROBED | PRE_STOP))
+    kills = Kills(tmp_path, fill, f"{DRAIN}, node: {{partial: true}}")
+    with kills.site, kills.daemon:
+        check = kills.next().checks[WEB]
+    assert check.served is Served.YES or check.was_slow
 
 
 def test_without_the_permission_for_services_the_endpoints_still_tell(tmp_path: Path) -> None:

@@ -328,8 +328,13 @@ class ServiceSamples:
         self.endpoints = _pods_of(self.destination.endpoints)
         return True
 
+    def _is_drained(self, endpoint: Endpoint) -> bool:
+        if self.subject.is_only_victim:
+            return endpoint.uid == self.pod.uid
+        return self._node is not None and endpoint.node_name == self._node
+
     def _is_doomed(self, endpoint: Endpoint) -> bool:
-        drained = self._node is not None and endpoint.node_name == self._node
+        drained = self._is_drained(endpoint)
         return drained or endpoint.uid == self.pod.uid or endpoint.uid in self._touched
 
     def follow(self, intent: Intent) -> None:
@@ -386,7 +391,7 @@ class ServiceSamples:
         on_node = (
             endpoint
             for endpoint in self.endpoints
-            if endpoint.node_name == self._node and not endpoint.is_terminating
+            if self._is_drained(endpoint) and not endpoint.is_terminating
         )
         return not self._kills or any(endpoint.uid not in self._kills for endpoint in on_node)
 
