@@ -13,9 +13,9 @@ from chaosd.ledger import store
 from chaosd.ledger.ledger import Result
 from tests.support import scenarios
 from tests.support.scenes.drains import drains, taints
-from tests.support.scenes.silent_meter import SilentMeter
 from tests.support.scenes.partial_drains import deploys, drains_partly, evicted, on_n1, scene_of
 from tests.support.scenes.scene import Scene, configured, only
+from tests.support.scenes.silent_meter import SilentMeter
 
 WEB, CART = "shop/Deployment/web", "shop/Deployment/cart"
 
