@@ -12,6 +12,8 @@ from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.k8s.selector import from_label_selector
 from chaosd.ledger.ledger import Verdict
+from chaosd.ledger.shown import Served, ServiceCheck, Shown
+from chaosd.ledger.worker import Worker
 from chaosd.outputs.pages.page import text
 from chaosd.reasons import Code
 from chaosd.sandbox.scenarios import add, witness
@@ -206,6 +208,19 @@ def test_a_cooldown_leaves_its_pod():
     scene, process = after_an_eviction_of_cart(cooldown=timedelta(hours=1))
     scene.run(20)
     assert why_cart_stays(scene) == {Code.COOLDOWN}
+    assert drain(scene, process) == ["web"]
+
+
+def test_a_worker_that_was_cut_off_stays_even_after_a_release():
+    scene, process = after_an_eviction_of_cart(1, spare_failed=True)
+    scene.run(20)
+    check = ServiceCheck(Served.NO_SERVICE, worker=Worker("Celery", 137))
+    process.context.showed(only(scene).id, Shown(checks={CART: check}))
+    assert why_cart_stays(scene) == {Code.UNCLEAN_EXIT}
+    with scene.cluster.edit("deployments.apps", "shop", "cart") as deployment:
+        deployment["spec"]["template"]["spec"]["containers"][0]["image"] = "newer"
+    scene.run(60)
+    assert why_cart_stays(scene) == {Code.UNCLEAN_EXIT}
     assert drain(scene, process) == ["web"]
 
 
