@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import datetime
 
+from chaosd.config.model import ETCD
 from chaosd.evidence.checks.base import REPEAT, STORE_TIME, Check
 from chaosd.evidence.codes import API_STALLS
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage
 from chaosd.evidence.figures import in_seconds
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, Tone, Unmeasured, time_span
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.api_reads import STALL_LIMIT, ApiReads, ServerReads
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Intent
@@ -49,7 +51,7 @@ class KubernetesApiCheck(Check):
 
     @property
     def _is_of_etcd(self) -> bool:
-        return self.kind is not FailureKind.CRASH
+        return WorkloadKey.parse(self.workload).kind == ETCD
 
     def judge(self) -> ServiceCheck:
         stall = max((server.stall for server in self._judged), default=0.0)
