@@ -57,6 +57,8 @@ from chaosd.http import (
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 _SERVICE_NAME = "kubernetes.default.svc"
+_MAX_OVERLAP = 32
+"""Connections that are kept to a single API server. Test reads pile up while it stalls."""
 _MIN_CREDENTIAL_AGE = 30.0
 """Seconds for which credentials are kept, even if the server refuses them."""
 MAX_PAGE_BYTES = 32 << 20
@@ -116,6 +118,7 @@ class ApiServer:
         self._connections: urllib3.PoolManager | None = None
         self._credential: Credential | None = None
         self._token = ""
+        self._pool_size: int | None = None
         self._oidc: OidcConfig | None = None
         self._signed_in_at = 0.0
         self._rejected = False
@@ -164,6 +167,7 @@ class ApiServer:
         cluster = replace(entry.cluster, tls_server_name=_SERVICE_NAME)
         server = ApiServer(None, None, self._environ, self._service_account, self._now)
         server._entry = replace(entry, server=f"https://{address}", cluster=cluster, proxy="")
+        server._pool_size = _MAX_OVERLAP
         return server
 
     def send(
@@ -355,6 +359,8 @@ class ApiServer:
             urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
         pool: Any = client.rest.RESTClientObject(configuration).pool_manager
         pool.connection_pool_kw["ssl_context"] = context
+        if self._pool_size:
+            pool.connection_pool_kw["maxsize"] = self._pool_size
         return enforce_deadlines(pool)
 
     def _tls_context(self, entry: ResolvedContext) -> ssl.SSLContext:

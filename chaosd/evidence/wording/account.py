@@ -241,5 +241,7 @@ def details_of(kill: Kill) -> tuple[str, ...]:
         for workload, weakness in assessment.weaknesses:
             whose = "" if workload == kill.workload else f" of {workload}"
             texts.append(f"Weakness{whose}: {weakness.said}")
+            if kill.shown.kubernetes_api:  # other fixes are in the report, which lists no etcd
+                texts.append(weakness.remedy)
         texts.append(describe_bystanders(kill.shown.bystanders))
     return tuple(as_sentence(text) for text in texts if text)

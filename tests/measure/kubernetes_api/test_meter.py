@@ -57,6 +57,7 @@ def test_a_stall_that_costs_chaosd_its_lease_is_not_survived(successor, seconds,
     intent = plane.kill()
     assert replicas[successor].context.leading
     assert f"API stalled for {seen} s, and controllers give up" in tell_intent(intent).cost
+    assert "--election-timeout" in texts_of(intent)["pipeline"]
     assert_outputs(intent, FAILED)
     assert plane.scene.events("ChaosNotSurvived")
 
