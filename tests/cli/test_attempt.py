@@ -8,8 +8,9 @@ import pytest
 
 from chaosd.config.model import Action
 from chaosd.ledger.ledger import Ledger, Result, Verdict, workload_hash
-from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
+from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.witnessed import Loss
+from chaosd.ledger.worker import Worker
 from tests.cli.shop import WEB, Shop, leading
 from tests.evidence.stuck import FRONTEND, WAITS, froze
 
@@ -72,6 +73,19 @@ def test_forgive_unblocks_a_workload(shop: Shop) -> None:
     assert shop.ledger().intents == {}
     (closed,) = shop.ledger().outcomes.values()
     assert "ann@laptop" in closed.seen
+
+
+def test_forgiving_a_worker_that_did_not_exit_cleanly(shop: Shop) -> None:
+    at = shop.now - timedelta(seconds=30)
+    check = ServiceCheck(Served.NO_SERVICE, worker=Worker(exit_code=1))
+    shown = Shown((Weakness("dropsWork", "it exited with code 1"),), checks={WEB: check})
+    ended = {"settled_at": at, "verdict_at": at, "closed_at": at, "steps": ()}
+    kill = shop.intent(-50, result=Result.KILLED, verdict=Verdict.RECOVERED, shown=shown, **ended)
+    shop.write(Ledger(outcomes={kill.id: kill}))
+    assert "1 needs a fix" in shop.say("report").out
+    assert f"may evict {WEB} again" in shop.say("forgive", WEB).out
+    assert "1 awaits a retest" in shop.say("report").out
+    assert shop.say("forgive", WEB).code == 1
 
 
 def test_forgiving_a_workload_that_recovered_and_did_not_survive(shop: Shop) -> None:

@@ -11,6 +11,7 @@ from msgspec import convert
 from chaosd.evidence.codes import (
     CUTS_REQUESTS,
     DROPS_CONNECTIONS,
+    DROPS_WORK,
     IGNORES_SIGTERM,
     NO_READY_ENDPOINT,
     READY_TOO_EARLY,
@@ -96,7 +97,7 @@ def test_members_that_may_need_each_other_get_no_patch_for_a_probe() -> None:
         assert "publishNotReadyAddresses" in remedy
 
 
-@pytest.mark.parametrize("code", [CUTS_REQUESTS, IGNORES_SIGTERM])
+@pytest.mark.parametrize("code", [CUTS_REQUESTS, IGNORES_SIGTERM, DROPS_WORK])
 @pytest.mark.parametrize(
     ("container", "advice"),
     [

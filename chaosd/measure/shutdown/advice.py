@@ -8,6 +8,7 @@ from chaosd.evidence.codes import (
     CLOSES_WITHOUT_GOAWAY,
     CUTS_REQUESTS,
     DROPS_CONNECTIONS,
+    DROPS_WORK,
     IGNORES_SIGTERM,
     NO_READY_ENDPOINT,
     PRE_STOP_USES_GRACE_PERIOD,
@@ -62,7 +63,7 @@ def fit_advice(
             return delay_readiness(pod, serving, request, patchable)
         if weakness.code == NO_READY_ENDPOINT and weakness.remedy:
             return _add_pod(pod, keeps_data=keeps_data) or weakness.remedy
-        if weakness.code in (CUTS_REQUESTS, CLOSES_WITHOUT_GOAWAY, IGNORES_SIGTERM):
+        if weakness.code in (CUTS_REQUESTS, CLOSES_WITHOUT_GOAWAY, IGNORES_SIGTERM, DROPS_WORK):
             stack = advise_stack(pod, serving.shape.application or container.name)
             return with_note(stack, weakness.remedy) if stack else weakness.remedy
         return weakness.remedy
