@@ -231,11 +231,14 @@ class _Connection(H11Protocol):
         self._silent = silent
         self._seconds = seconds
         self._opened = self.loop.time()
+        self._timers: list[asyncio.TimerHandle] = []
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
         super().connection_made(transport)
-        self.loop.call_later(self._silent, self._close_if_silent)
-        self.loop.call_later(self._seconds, transport.abort)
+        self._timers = [
+            self.loop.call_later(self._silent, self._close_if_silent),
+            self.loop.call_later(self._seconds, transport.abort),
+        ]
         connections = cast(set[_Connection], self.connections)
         if len(connections) > _MAX_CONNECTIONS:
             _logger.warning(
@@ -244,6 +247,12 @@ class _Connection(H11Protocol):
             oldest = min(connections, key=lambda connection: connection._opened)
             connections.discard(oldest)
             oldest.transport.abort()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        # On Python 3.11, `abort` raises if the transport was closed with data left to send.
+        for timer in self._timers:
+            timer.cancel()
+        super().connection_lost(exc)
 
     def _close_if_silent(self) -> None:
         if getattr(self, "cycle", None) is None:  # there is one from the first request on

@@ -205,3 +205,20 @@ def test_localhost_means_ipv4_and_ipv6_loopback(told: Told) -> None:
         assert plain_http.get(f"{other}/readyz").text == "ok\n"
     with serving(told, host="::1") as server:
         assert server.address.startswith("http://[::1]:")
+
+
+@pytest.mark.slow
+def test_the_deadline_of_a_finished_scrape_logs_nothing(
+    told: Told, caplog: pytest.LogCaptureFixture
+) -> None:
+    told.more = b"x" * 20_000_000  # so that the server closes with data left to send
+    with serving(told, seconds=2) as server:
+        with socket.create_connection(where(server), timeout=60) as scraper:
+            scraper.sendall(
+                b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
+            )
+            while scraper.recv(1 << 20):
+                pass
+        with socket.create_connection(where(server), timeout=60) as later:
+            assert later.recv(1) == b""  # its deadline comes after the scraper's
+    assert [record.message for record in caplog.records if record.exc_info] == []
