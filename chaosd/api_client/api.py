@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections import Counter
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import copy
@@ -50,6 +51,10 @@ _MAX_DELAY = 2.0  # seconds
 _MAX_LIST_RESTARTS = 3
 _PAGE_SHRINKAGE = 32  # so that the next page fits, even if each object has 1.5 MiB
 _MAX_CACHED_OBJECTS = 2_000  # a workload takes 3.5 KB
+_CACHED_APART = frozenset(
+    {"services", "endpointslices", "networkpolicies", "ingresses", "httproutes"}
+)
+"""Lists that all workloads of a namespace need, and that come after the long list of workloads."""
 _SOCKET_MARGIN = 1.0
 """Seconds that the socket waits beyond the timeout that the server is given."""
 
@@ -115,7 +120,8 @@ class Api:
     def for_one_question(self, seconds: float = math.inf, most: int = _MAX_CACHED_OBJECTS) -> Self:
         """Return a copy that caches its reads, and fails them after ``seconds`` real seconds.
 
-        It caches up to ``most`` objects. Any others are read again each time.
+        It caches up to ``most`` objects, and as many of each resource in ``_CACHED_APART``. Any
+        others are read again each time.
         """
         api = copy(self)
         api._cache = _ReadCache(seconds, self.clock.boot(), most)
@@ -332,7 +338,8 @@ class Api:
                 lambda: self._send_and_decode(bounded_call, into), bounded_retry, self.clock
             )
 
-        return cache.get_or_read((call.path, call.query, call.accept, cast(Hashable, into)), read)
+        key = call.path, call.query, call.accept, cast(Hashable, into)
+        return cache.get_or_read(call.resource, key, read)
 
     def _write(
         self,
@@ -471,16 +478,16 @@ def _cached_decoder(into: Hashable) -> msgspec.json.Decoder[Any]:
 
 
 class _ReadCache:
-    """The results of reads, including errors, for up to ``max_objects`` objects."""
+    """The results of reads, including errors, for up to ``max_objects`` objects in each part."""
 
     def __init__(self, seconds: float, began: float, max_objects: int) -> None:
         self._max_objects = max_objects
         self.seconds = seconds
         self.began = began
         self._results: dict[Hashable, object] = {}
-        self._objects = 0
+        self._objects = Counter[str | None]()
 
-    def get_or_read(self, key: Hashable, read: Callable[[], T]) -> T:
+    def get_or_read(self, resource: str, key: Hashable, read: Callable[[], T]) -> T:
         """Return or raise the cached result for ``key``; call ``read`` if there is none."""
         result = self._results.get(key)
         if result is None:
@@ -491,8 +498,9 @@ class _ReadCache:
                 raise
             except CallFailed as error:
                 result = copy(error)
-            self._objects += len(result.items or ()) if isinstance(result, _Page) else 1
-            if self._objects <= self._max_objects:
+            part = resource if resource in _CACHED_APART else None
+            self._objects[part] += len(result.items or ()) if isinstance(result, _Page) else 1
+            if self._objects[part] <= self._max_objects:
                 self._results[key] = result
         if isinstance(result, CallFailed):
             raise copy(result)

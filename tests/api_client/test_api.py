@@ -11,7 +11,15 @@ from contextlib import suppress
 import pytest
 
 from chaosd.api_client.api import Api
-from chaosd.api_client.resources import DEPLOYMENTS, NAMESPACES, NODES, PODS
+from chaosd.api_client.resources import (
+    DEPLOYMENTS,
+    ENDPOINT_SLICES,
+    NAMESPACES,
+    NODES,
+    PODS,
+    SERVICES,
+    Resource,
+)
 from chaosd.api_client.retries import RetryPolicy
 from chaosd.calls import (
     Answered,
@@ -280,3 +288,12 @@ def test_without_retries_nothing_waits() -> None:
     with pytest.raises(ServerFault):
         api.get(PODS, "shop", "web", Pod)
     assert threading.active_count() == threads
+
+
+@pytest.mark.parametrize("resource", [SERVICES, ENDPOINT_SLICES], ids=lambda it: it.plural)
+def test_a_long_list_leaves_room_for_what_workloads_share(lab: Lab, resource: Resource) -> None:
+    api = lab.api.for_one_question(most=3)
+    for _ in range(3):
+        list(api.pages(NAMESPACES, None, Object))
+        list(api.pages(resource, "ns-0", Object))
+    assert len(lab.requests()) == 3 + 1
