@@ -8,7 +8,7 @@ import typer
 
 from chaosd.cli import aliases
 from chaosd.cli.names import resolve_workload
-from chaosd.cli.options import not_empty
+from chaosd.cli.options import not_empty, parse_seconds
 from chaosd.cli.output import Failed, UsageError, note
 from chaosd.cli.requests import Answer, new_request, post, require_leader, wait_for_answer
 from chaosd.cli.session import Session, command
@@ -32,7 +32,9 @@ TargetOption = Annotated[
 VerdictOption = Annotated[bool, typer.Option("--verdict", help=_VERDICT)]
 StrictOption = Annotated[bool, typer.Option("--strict", help=_STRICT)]
 VerboseOption = Annotated[bool, typer.Option("--verbose", help=_VERBOSE)]
-TimeoutOption = Annotated[float | None, typer.Option(min=1, metavar="SECONDS", help=_TIMEOUT)]
+TimeoutOption = Annotated[
+    float | None, typer.Option(parser=parse_seconds, metavar="DURATION", help=_TIMEOUT)
+]
 OutputOption = Annotated[
     Literal["text", "json", "yaml", "junit"], typer.Option("--output", "-o", help=_OUTPUT)
 ]

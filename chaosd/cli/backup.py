@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
@@ -12,7 +13,7 @@ import typer
 
 from chaosd import duration
 from chaosd.calls import CallFailed, SignInFailed
-from chaosd.cli.options import Context, Kubeconfig, OutputFormat, not_empty
+from chaosd.cli.options import Context, Kubeconfig, OutputFormat, not_empty, parse_seconds
 from chaosd.cli.output import EXIT_FAILURE, UsageError, describe_error, note
 from chaosd.cli.session import Session
 from chaosd.restore.stored import UID
@@ -20,6 +21,15 @@ from chaosd.victims.etcd.drill.result import CheckFailed, DrillResult, Outcome
 
 _INTERRUPTED = 130
 _ASK_CLUSTER_SECONDS = 10.0
+_MAX_TIMEOUT_SECONDS = 86_400
+
+
+def _parse_timeout(text: str) -> int:
+    seconds = parse_seconds(text)
+    if seconds > _MAX_TIMEOUT_SECONDS:
+        raise typer.BadParameter("it must be at most one day")
+    return math.ceil(seconds)
+
 
 Backup = Annotated[
     Path,
@@ -60,7 +70,12 @@ WorkDir = Annotated[
     ),
 ]
 Timeout = Annotated[
-    int, typer.Option(min=1, max=86_400, metavar="SECONDS", help="How long the check may take.")
+    int,
+    typer.Option(
+        parser=_parse_timeout,
+        metavar="DURATION",
+        help="How long the check may take: seconds, or like 4m.",
+    ),
 ]
 
 

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import math
 from pathlib import Path
 from typing import Annotated, Literal, TypeVar
 
 import typer
+
+from chaosd import duration
 
 T = TypeVar("T")
 
@@ -37,6 +40,20 @@ def _require_file(context: typer.Context, file: Path | None) -> Path | None:
     return file
 
 
+def parse_seconds(text: str | float) -> float:
+    """Parse a timeout: a number of seconds, or a duration such as ``4m``."""
+    try:
+        seconds = float(text)
+    except ValueError:
+        try:
+            seconds = duration.parse(str(text)).total_seconds()
+        except ValueError as error:
+            raise typer.BadParameter(str(error)) from None
+    if math.isnan(seconds) or seconds < 1:
+        raise typer.BadParameter("it must be at least 1 second")
+    return seconds
+
+
 _FILE = f"The configuration file. Default: {FILE_VARIABLE}, or the one in the cluster."
 _KUBECONFIG = "A kubeconfig. Default: KUBECONFIG, ~/.kube/config, or the pod's service account."
 _CONTEXT = "A kubeconfig context. Default: the current one."
@@ -64,7 +81,12 @@ PolicyName = Annotated[
 ]
 
 
-Timeout = Annotated[float, typer.Option(min=1, metavar="SECONDS", help="How long to wait.")]
+Timeout = Annotated[
+    float,
+    typer.Option(
+        parser=parse_seconds, metavar="DURATION", help="How long to wait: seconds, or like 4m."
+    ),
+]
 HaltReason = Annotated[str, typer.Option("--reason", "-r", help="The reason, shown in status.")]
 TargetArgument = Annotated[
     str,

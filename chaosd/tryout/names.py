@@ -17,14 +17,16 @@ def parse_deployment(
 ) -> WorkloadKey:
     """Parse a name, with the ``namespace`` of ``-n``, or else the default one. Raises ValueError.
 
-    Other kinds are kept, to be refused with a reason.
+    A name without a kind is a Deployment's. Other kinds are kept, to be refused with a reason.
     """
     try:
         parsed = parse_name(text)
     except ValueError:
         parsed = Name()
+    if parsed.namespace and not parsed.name:  # one word, which is a namespace to other commands
+        parsed = Name(kind=KIND, name=parsed.namespace)
     if not parsed.name:
-        example = f"deployment/{parsed.namespace or 'web'} -n {namespace or 'shop'}"
+        example = f"deployment/web -n {namespace or 'shop'}"
         raise ValueError(f"{text!r} is not a workload: write it like {example}")
     parsed = parsed.as_kind() or parsed
     if not parsed.kind and namespace not in (None, parsed.namespace):

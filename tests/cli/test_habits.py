@@ -6,9 +6,11 @@ import re
 import shlex
 
 import pytest
+import typer
 import yaml
 
 from chaosd.api_client.manifest_text import format_manifest
+from chaosd.cli.main import app
 from chaosd.cli.yaml_output import print_yaml
 from chaosd.daemon.access import open_access
 from chaosd.ledger import store
@@ -268,3 +270,18 @@ def test_help_has_all_exit_codes_and_the_manual():
     text = " ".join(chaosd("--help").out.split())
     assert "exit 3 if the workload failed, and 4 if" in text
     assert text.endswith(str(ROOT / "docs"))
+
+
+def parse_timeout(command: str, text: str) -> float:
+    name, *arguments = command.split()
+    group = typer.main.get_command(app)
+    parser = group.get_command(typer.Context(group), name)
+    return parser.make_context(name, [*arguments, "--timeout", text]).params["timeout"]
+
+
+@pytest.mark.parametrize("command", ["halt", "undo", "attempt web", "check-backup snapshot.db"])
+def test_a_timeout_is_seconds_or_a_duration(command):
+    assert [parse_timeout(command, text) for text in ("240", "4m", "1m30s")] == [240, 240, 90]
+    for text in ("0", "0s", "-1", "nan", "soon", ""):
+        with pytest.raises(typer.BadParameter):
+            parse_timeout(command, text)

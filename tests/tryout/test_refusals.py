@@ -47,6 +47,11 @@ def test_no_name_leads_to_the_pods_of_a_vetoed_rollout(laptop: Laptop) -> None:
     assert refusal(laptop, "rollout/pay") == "kindNotSelected"
 
 
+def test_a_bare_name_means_the_deployment(laptop: Laptop) -> None:
+    laptop.mark("labels", "chaosd.io/enabled", "false")
+    assert refusal(laptop, "web") == "vetoed"
+
+
 def test_a_budget_holds(laptop: Laptop) -> None:
     scenarios.pdb(laptop.cluster, "shop", "web", min_available=2)
     scenarios.settle(laptop.cluster)
@@ -124,7 +129,7 @@ def test_a_failed_search_for_an_installed_chaosd_stops_it(laptop: Laptop) -> Non
         ((*WEB, "--url", "ann:secret@localhost"), "such as https://shop.example.com"),
         ((*WEB, "--url", "/healthz"), "such as https://shop.example.com"),
         ((*WEB, "--url", ""), "it is empty"),
-        (("try", "web", "-n", "shop"), "write it like deployment/web"),
+        (("try", "", "-n", "shop"), "write it like deployment/web"),
         (("try", "deployment/a,b", "-n", "shop"), "is not a workload"),
         (("try", "deployment/web", "-n", ""), "is not a namespace"),
         (("try", "deployment/web", "-n", "*"), "is not a namespace"),
