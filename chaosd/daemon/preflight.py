@@ -113,7 +113,12 @@ class Preflight:
         if self._last_check is None or self._last_check.denied != denied:
             for permission in denied:
                 why = permission.said(account)
-                report.noted("a permission is missing", required=permission.required, why=why)
+                report.noted(
+                    "a permission is missing",
+                    required=permission.required,
+                    why=why,
+                    problems=[why] if permission.required else [],
+                )
             if self._last_check and missing_before and not context.preflight.missing_permissions:
                 report.noted("nothing that it needs is missing any more")
         self._last_check = _Check(configuration, denied)

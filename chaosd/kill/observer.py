@@ -475,7 +475,7 @@ class Observer:
                 ledger,
                 outcomes,
                 now,
-                lambda why: context.report.noted("history is lost", why=why),
+                lambda why: context.report.noted("history is lost", why=why, problems=[why]),
                 configuration.windows.zone if configuration else "UTC",
             )
         except (CallFailed, LedgerUnusable, HistoryUnreadable) as error:

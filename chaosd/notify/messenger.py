@@ -141,7 +141,11 @@ class Messenger:
         for number, why in enumerate(failures, 1):
             if why:
                 self._context.report.noted(
-                    "a message could not be sent", to=message.to, address=number, why=why
+                    "a message could not be sent",
+                    to=message.to,
+                    address=number,
+                    why=why,
+                    problems=[why],
                 )
         return not all(failures)
 

@@ -133,6 +133,7 @@ def test_a_missing_permission(tmp_path: Path) -> None:
             site.api.access.allow_all()
             child.ready()
             child.says("nothing that it needs is missing any more")
+    assert not child.said("a permission is missing", required=True, level="info")
     [ledger, evict] = [line["why"] for line in child.said("a permission is missing", required=True)]
     assert "chaosd may not create pods/eviction in the whole cluster" in evict
     assert "chaosd may not patch configmaps in namespace chaosd" in ledger

@@ -61,5 +61,5 @@ def test_the_owner_is_notified_once_whoever_leads(tmp_path: Path) -> None:
         headline = f"NOT RECOVERED  {bad.workload}, eviction of web-1"
         assert post["title"] == f"chaosd in test <b>eu</b>: {headline}"
         failed = result.daemon.said("a message could not be sent")
-        assert {line["to"] for line in failed} == {"platform"}
+        assert {(line["to"], line["level"]) for line in failed} == {("platform", "warning")}
         assert "secret-path" not in str(result.daemon.lines)
