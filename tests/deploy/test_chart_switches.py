@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 
 import pytest
 import yaml
@@ -80,7 +81,7 @@ def test_a_monitor_finds_the_pods(helm: Helm, name: str) -> None:
     """It selects the labels and the port that are there, and carries what Prometheus looks for."""
     relabelings = [{"action": "drop", "regex": "x", "sourceLabels": ["z"]}]
     given = {"enabled": True, "labels": {"release": "prom"}, "interval": "1m"}
-    values = {name: {**given, "relabelings": relabelings}}
+    values = {name: {**given, "relabelings": relabelings, "metricRelabelings": relabelings}}
     kind = name[0].upper() + name[1:]
     monitor = helm.one(kind, values)
     wanted = monitor["spec"]["selector"]["matchLabels"]
@@ -88,6 +89,7 @@ def test_a_monitor_finds_the_pods(helm: Helm, name: str) -> None:
     assert wanted.items() <= source["metadata"]["labels"].items()
     assert monitor["metadata"]["labels"]["release"] == "prom"
     (endpoint,) = monitor["spec"].get("podMetricsEndpoints") or monitor["spec"]["endpoints"]
+    assert endpoint.pop("metricRelabelings")[:-2] == relabelings
     assert endpoint == {
         "port": "http",
         "path": "/metrics",
@@ -95,6 +97,19 @@ def test_a_monitor_finds_the_pods(helm: Helm, name: str) -> None:
         "honorLabels": True,
         "relabelings": relabelings,
     }
+
+
+def test_every_metric_stays_below_the_label_limit_of_mimir(helm: Helm) -> None:
+    monitor = helm.one("ServiceMonitor", {"serviceMonitor": {"enabled": True}})
+    rules = monitor["spec"]["endpoints"][0]["metricRelabelings"]
+    of_target = {"job", "instance", "namespace", "pod", "container", "endpoint", "service"}
+    added = {"__name__", "cluster", "prometheus", "prometheus_replica", *of_target}
+    counts = []
+    for name, labels in re.findall(r"`(\w+)\{([\w,]+)\}`", (ROOT / "docs/metrics.md").read_text()):
+        removed = {rule["targetLabel"] for rule in rules if re.fullmatch(rule["regex"], name)}
+        assert removed.isdisjoint(labels.split(","))
+        counts.append(len({*labels.split(","), *added} - removed))
+    assert max(counts) == 29  # as docs/monitoring.md says; the limit is 30
 
 
 def test_the_alerts_survive_helm(helm: Helm) -> None:

@@ -23,9 +23,17 @@ spec:
       relabelings:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with $values.metricRelabelings }}
       metricRelabelings:
+        {{- with $values.metricRelabelings }}
         {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- end }}
+        # Mimir drops a series with over 30 labels. Remove two constant ones from the widest metric:
+        # the regex has no group, so the default replacement is empty.
+        {{- range list "container" "endpoint" }}
+        - action: replace
+          sourceLabels: [__name__]
+          regex: chaosd_kill_outcome_timestamp_seconds
+          targetLabel: {{ . }}
+        {{- end }}
 {{- end }}
 {{- end }}
