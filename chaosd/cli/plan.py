@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import nullcontext, suppress
 from datetime import datetime, timedelta
 from pathlib import Path
@@ -12,7 +12,7 @@ from typing import Annotated
 
 import typer
 
-from chaosd.calls import NotSent
+from chaosd.calls import CallFailed, NotSent
 from chaosd.cli.options import BareFile, not_empty
 from chaosd.cli.output import InvalidConfigError, UsageError, note
 from chaosd.cli.session import Session, command
@@ -20,19 +20,23 @@ from chaosd.cli.times import TIME_HELP, parse_time
 from chaosd.config.model import Configuration
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.names import parse_workload
+from chaosd.kill.expectation import kills_left_by_cooldown
 from chaosd.kill.forecast import forecast
 from chaosd.kill.named_rates import rates_by_name
-from chaosd.kill.survey import survey_rates
+from chaosd.kill.survey import survey, survey_rates
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
 from chaosd.loading.document import Problem
+from chaosd.outputs.pages.outlook import describe_shortage
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.text import clipped, listed
+from chaosd.victims.target import Scope
 
 _MAX_WORKLOADS_BYTES = 4 * 1024 * 1024
 _MAX_BAD_LINES = 20
 _SEED = "The seed, if the file has none. Default: the UID of the namespace kube-system."
 _WORKLOADS = "A file with one namespace/Kind/name per line, or - for stdin. Default: the cluster's."
+_UNCOUNTED = "With few candidates, its cooldown allows fewer kills. See: chaosd check --cluster"
 
 Days = Annotated[int, typer.Option(min=1, max=3660, help="How many days to look ahead.")]
 From = Annotated[str | None, typer.Option("--from", metavar="TIME", help=TIME_HELP)]
@@ -68,22 +72,58 @@ def plan(
     has_options = bool(seed or workloads)
     seed = seed or configuration.seed
     rates = _read_rates(configuration, workloads, after)
-    ledger = Ledger()
+    ledger = None
     if not has_options or seed is None or rates is None:
         seed, rates, ledger = _ask_cluster(session, seed, rates, after)
     kills = list(forecast(configuration, seed, rates, after, after + timedelta(days=days), ledger))
     if configuration.halted:
         note("the configuration says halted: true, so nothing is planned")
-    per_policy = Counter(kill.policy for kill in kills).most_common()
-    session.print_report(kills, "plan.txt", after, kills=kills, each=per_policy, days=days)
+    counts = Counter(kill.policy for kill in kills)
+    uses_cluster = ledger is not None and not session.json
+    shortages = _find_shortages(session, counts, after, uses_cluster=uses_cluster)
+    session.print_report(
+        kills,
+        "plan.txt",
+        after,
+        kills=kills,
+        each=counts.most_common(),
+        days=days,
+        shortages=shortages,
+    )
+
+
+def _find_shortages(
+    session: Session, planned: Collection[str], now: datetime, *, uses_cluster: bool
+) -> dict[str, str]:
+    """Say, by policy, why some of its planned attempts may find no victim.
+
+    They stay in the plan: which ones kill depends on the draw, and on how long recoveries take.
+    """
+    configuration = session.configuration
+    targets = session.connection.for_one_question().targets if uses_cluster else None
+    shortages = {}
+    for policy in configuration.policies:
+        if policy.name not in planned or isinstance(policy.schedule, MeanTime):
+            continue
+        scope = Scope(configuration, policy, now)
+        selected = None
+        if targets:
+            with suppress(CallFailed):  # the times need no permission to list workloads
+                selected = survey(scope, targets[policy.target]).selected
+        if selected is None:
+            if kills_left_by_cooldown(configuration, policy, 1, now) is not None:
+                shortages[policy.name] = _UNCOUNTED
+        elif shortage := describe_shortage(scope, selected):
+            shortages[policy.name] = shortage
+    return shortages
 
 
 def _ask_cluster(
     session: Session, seed: str | None, rates: Rates | None, after: datetime
-) -> tuple[str, Rates, Ledger]:
+) -> tuple[str, Rates, Ledger | None]:
     """Read the ledger from the cluster, and the seed and the rates if they are None.
 
-    Raises UsageError if one of those two is missing and the cluster can't be reached.
+    If the cluster can't be reached, the ledger is None. Raises UsageError if more is missing then.
     """
     ledger = Ledger()
     try:
@@ -100,6 +140,7 @@ def _ask_cluster(
             lacks = "; and ".join(needs)
             raise UsageError(f"without a cluster, a plan lacks {lacks} ({error})") from None
         note(f"planned without the cluster's ledger: {error}")
+        return seed, rates, None
     return seed, rates, ledger
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import math
+from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from functools import lru_cache
@@ -31,12 +32,19 @@ def _span_to_count(schedule: Schedule) -> timedelta:
 
 
 @lru_cache(maxsize=1024)  # more than a configuration has policies
-def _scheduled_per_week(policy: Policy, now: datetime) -> float:
-    """Count the kills that `every` or `cron` schedules in an average week, over up to a year."""
+def _scheduled_per_week(policy: Policy, now: datetime, workloads: int | None = None) -> float:
+    """Count the kills that `every` or `cron` schedules in an average week, over up to a year.
+
+    Given a number of ``workloads``, it leaves out the times at which all are in their cooldown.
+    """
     schedule = policy.schedule
     kills_per_slot = policy.count * 1.0
     if isinstance(schedule, Every) and weekly_share(policy.windows, policy.deadline) == 1:
-        return kills_per_slot * (WEEK / schedule.every)  # no window drops a slot
+        # No window drops a slot.
+        if workloads and not schedule.jitter:
+            slots_per_cooldown = math.ceil(policy.cooldown / schedule.every)
+            kills_per_slot = min(kills_per_slot, workloads / slots_per_cooldown)
+        return kills_per_slot * (WEEK / schedule.every)
     if isinstance(schedule, Every) and schedule.every < _MINUTE:
         kills_per_slot *= _MINUTE / schedule.every
         schedule = Every(_MINUTE)
@@ -47,7 +55,22 @@ def _scheduled_per_week(policy: Policy, now: datetime) -> float:
     if len(times) == _MAX_SLOTS_COUNTED:  # at least a week; count full weeks, to avoid bias
         until = now + (times[-1] - now) // WEEK * WEEK
         times = [at for at in times if at <= until]
-    return kills_per_slot * len(times) / ((until - now) / WEEK)
+    kills = kills_per_slot * len(times)
+    if workloads and policy.cooldown >= _MINUTE:  # the times are no finer than that
+        repeated = (at for at in times for _ in range(math.ceil(kills_per_slot)))
+        kills = min(kills, _count_with_victim(repeated, workloads, policy.cooldown))
+    return kills / ((until - now) / WEEK)
+
+
+def _count_with_victim(times: Iterable[datetime], workloads: int, cooldown: timedelta) -> int:
+    """Count the attempts that find a workload outside its cooldown, if each recovers at once."""
+    last_kills = deque[datetime](maxlen=workloads)
+    count = 0
+    for at in times:
+        if len(last_kills) < workloads or at - last_kills[0] >= cooldown:
+            last_kills.append(at)
+            count += 1
+    return count
 
 
 class Expectation(Struct, frozen=True):
@@ -87,7 +110,19 @@ def expect(policy: Policy, eligible: float, rates: Iterable[Rate], now: datetime
         if policy.cooldown:
             # Each workload can be killed only once per cooldown.
             bounds.append(eligible * (WEEK / policy.cooldown))
+            if 0 < eligible < asked:
+                with_victim = _scheduled_per_week(policy, now, int(eligible))
+                bounds += [with_victim] if with_victim < asked else []
     return Expectation(asked, min(bounds, default=None) if eligible else 0.0)
+
+
+def kills_left_by_cooldown(
+    configuration: Configuration, policy: Policy, workloads: int, now: datetime
+) -> float | None:
+    """A policy's weekly kills, if it has too few workloads for its schedule and the limits."""
+    kills = expectation(policy, workloads, (), now)
+    with_enough = cap_by_global_limits(configuration, expectation(policy, math.inf, (), now))
+    return kills if kills < with_enough else None
 
 
 def cap_by_global_limits(configuration: Configuration, asked: float) -> float:

@@ -60,7 +60,9 @@ policies:
 """
     answer = chaosd("plan", config(tmp_path, text), "--from", FROM, "--days", 10)
     assert answer.code == 0
-    assert "1,450 kills in 10 days" in answer.out
+    assert "1,450 attempts in 10 days" in answer.out
+    assert "often: With few candidates, its cooldown allows fewer kills." in answer.out
+    assert "daily: " not in answer.out
     assert "by policy: often 1440, daily 10" in answer.out
     assert answer.out.count(" any") == 100
 
@@ -149,3 +151,28 @@ def test_wrong_workloads_and_seeds(tmp_path: Path, options: tuple[str, str], wor
     answer = chaosd("plan", config(tmp_path, MEAN), *options, stdin=f"{WEB}\nweb\n")
     assert (answer.code, answer.out) == (2, "")
     assert words in answer.err
+
+
+OFTEN = FILE.replace('{cron: "0 10 * * TUE"}', "{every: 10m}") + "limits: {perDay: 99}\n"
+
+
+def test_plan_and_check_agree_on_what_the_cooldown_leaves(shop: Shop) -> None:
+    """Two workloads, once in each of 40 open hours."""
+    file = config(shop.folder, OFTEN)
+    plan = " ".join(shop.say("plan", file).out.split())
+    check = " ".join(shop.say("check", file, "--cluster").out.split())
+    sentence = "its cooldown spares each for 1h after a kill. That leaves about 80 kills a week."
+    assert "attempts in 7 days" in plan
+    assert sentence in plan
+    assert sentence in check
+    assert "Expect about 80 kills a week" in check
+
+
+def test_without_a_cooldown_every_attempt_is_a_kill(shop: Shop) -> None:
+    file = config(shop.folder, OFTEN.replace("limits:", "    cooldown: 0s\nlimits:"))
+    assert "kills in 7 days" in shop.say("plan", file).out
+
+
+def test_the_plan_says_if_a_policy_selects_nothing(shop: Shop) -> None:
+    file = config(shop.folder, FILE + "    select: {names: absent}\n")
+    assert "tuesdays: It selects no workload now" in shop.say("plan", file).out

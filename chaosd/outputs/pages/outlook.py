@@ -11,9 +11,14 @@ from chaosd.config.kinds import find_problem
 from chaosd.config.model import BudgetMode, Configuration, Policy, TargetKind
 from chaosd.duration import render
 from chaosd.evidence.selection.prerequisites import unreachable_kinds
-from chaosd.kill.expectation import Expectation, cap_by_global_limits, expect
+from chaosd.kill.expectation import (
+    Expectation,
+    cap_by_global_limits,
+    expect,
+    kills_left_by_cooldown,
+)
 from chaosd.kill.forecast import describe_failure
-from chaosd.kill.survey import ELIGIBLE, ReadCandidates, read_candidates, survey
+from chaosd.kill.survey import ELIGIBLE, ReadCandidates, Surveyed, read_candidates, survey
 from chaosd.ledger.verbs import verb
 from chaosd.reasons import Code
 from chaosd.schedule.times import Cron, Every, MeanTime
@@ -60,14 +65,18 @@ def outlook(
     read: ReadCandidates = read_candidates,
 ) -> Outlook:
     """Survey the cluster once for each policy, and say what to expect. Raises CallFailed."""
-    outlooks = [
-        _survey_policy(Scope(configuration, policy, now), targets[policy.target], read)
-        for policy in configuration.policies
-    ]
+    outlooks = []
+    shortages = {}
+    for policy in configuration.policies:
+        scope = Scope(configuration, policy, now)
+        surveyed = survey(scope, targets[policy.target], read)
+        outlooks.append(_build_policy_outlook(scope, surveyed))
+        if surveyed.selected and (shortage := describe_shortage(scope, surveyed.selected)):
+            shortages[policy.name] = shortage
     total = cap_by_global_limits(
         configuration, sum(entry.a_week for entry in outlooks if not entry.dry_run)
     )
-    says = (*_sentences(configuration, outlooks, total), *list_warnings(configuration))
+    says = (*_sentences(configuration, outlooks, total, shortages), *list_warnings(configuration))
     return Outlook(tuple(outlooks), total, says)
 
 
@@ -86,9 +95,23 @@ def list_warnings(configuration: Configuration) -> Iterator[str]:
     yield from etcd_advice(configuration)
 
 
-def _survey_policy(scope: Scope, target: Target, read: ReadCandidates) -> PolicyOutlook:
+def describe_shortage(scope: Scope, selected: int) -> str | None:
+    """Say that a policy selects too few candidates for its schedule; None if it has enough."""
     policy = scope.policy
-    surveyed = survey(scope, target, read)
+    kills = kills_left_by_cooldown(scope.configuration, policy, selected, scope.now)
+    if kills is None:
+        return None
+    noun = kind_of(policy.target).candidate
+    if not selected:
+        return f"It selects no {noun} now, so it will kill nothing."
+    return (
+        f"It selects {several(selected, noun)}, and its cooldown spares each for"
+        f" {render(policy.cooldown)} after a kill. That leaves {_weekly(kills, 'kill')}."
+    )
+
+
+def _build_policy_outlook(scope: Scope, surveyed: Surveyed) -> PolicyOutlook:
+    policy = scope.policy
     counts = dict(surveyed.counts)
     not_opted_in = counts.pop(str(Code.NOT_OPTED_IN), 0)  # nodes are all surveyed, opted in or not
     # A workload that is unhealthy now will recover soon, so it counts towards a week's kills.
@@ -107,7 +130,10 @@ def _survey_policy(scope: Scope, target: Target, read: ReadCandidates) -> Policy
 
 
 def _sentences(
-    configuration: Configuration, outlooks: Sequence[PolicyOutlook], total: float
+    configuration: Configuration,
+    outlooks: Sequence[PolicyOutlook],
+    total: float,
+    shortages: Mapping[str, str],
 ) -> Iterator[str]:
     if configuration.halted:
         yield "The configuration says halted: true, so nothing is killed until you remove that."
@@ -123,6 +149,8 @@ def _sentences(
         frequency = _weekly(entry.a_week, "time") or "but currently never"
         yield f"{policy.name}: {_describe_policy(policy)}, {frequency}."
         yield f"  {_describe_candidates(policy, entry)}."
+        if policy.name in shortages:
+            yield f"  {shortages[policy.name]}"
         if entry.other_value:
             opt_in = configuration.opt_in
             yield (
