@@ -47,7 +47,10 @@ def test_which_workloads_survive_failure(shop: Shop) -> None:
         "not measured",
         "0 of 1",
     ]
-    assert "  it stopped too soon\n    lifecycle:\n      preStop: {}\n" in answer.out
+    caption = "Fix for what the eviction showed:"
+    assert (
+        f"  it stopped too soon\n  {caption}\n    lifecycle:\n      preStop: {{}}\n" in answer.out
+    )
     for words in (
         "3 services: 1 needs a fix, 1 can't be judged, 1 is untested.",
         "Evictions: 1 service survived, 1 recovered (serving not measured), 1 untested.",

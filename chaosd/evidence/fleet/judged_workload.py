@@ -104,6 +104,14 @@ class Judgement(Struct, frozen=True, rename="camel"):
             findings.append(weakness.said)
         return list(groups.values())
 
+    def caption_of(self, remedy: str) -> str | None:
+        """Say which kind of failure a fix is for, if the workload has findings of other kinds."""
+        own = dict.fromkeys(each.action for each in self.to_fix if each.remedy == remedy)
+        names = [nouns(kind)[0] for kind in own if kind]
+        if not (remedy and names) or all(each.action in own for each in self.to_fix):
+            return None
+        return f"Fix for what the {' and the '.join(names)} showed:"
+
     @property
     def owner_or_namespace(self) -> str:
         """Its owner, or else its namespace. Risks and messages name this as the owner."""

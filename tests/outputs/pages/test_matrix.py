@@ -8,12 +8,15 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
+from chaosd.evidence.codes import NOT_SERVED
 from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus
 from chaosd.evidence.fleet.judged_workload import NO_OWNER, Judgement
 from chaosd.evidence.fleet.judgement import Evidence, Running, judge_workloads
+from chaosd.evidence.fleet.progress import ToFix
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
+from chaosd.ledger.shown import Weakness
 from chaosd.outputs.metrics.evidence_series import list_evidence
 from chaosd.outputs.pages.matrix import MAX_OWNERS_OFFERED, Rows, Selection, lay_out
 from chaosd.outputs.pages.page import text
@@ -211,3 +214,17 @@ def test_owners_that_could_not_be_read_are_not_called_missing() -> None:
 def test_the_page_names_what_it_leaves_out_as_a_witness() -> None:
     evidence = evidence_of().only([Judgement(WEB), Judgement(API, is_witness=True)])
     assert f"chaosd.io/witness-for: {API}." in view(evidence).words
+
+
+def test_a_patch_is_kept_apart_from_a_failure_of_another_kind() -> None:
+    patch = "preStop: {sleep: {seconds: 5}}"
+    of_eviction = ToFix("dropsConnections", FailureKind.EVICT, remedy=patch)
+    judged = Judgement(
+        WEB,
+        weaknesses=(Weakness(NOT_SERVED, "it hung"), Weakness(of_eviction.code, "it quit", patch)),
+        to_fix=(ToFix(NOT_SERVED, FailureKind.FREEZE, has_failed=True), of_eviction),
+    )
+    page = view(evidence_of().only([judged]), Selection(target=WEB))
+    assert f"it hung it quit Fix for what the eviction showed: {patch}" in page.words
+    assert len(page.all("hr")) == 1
+    assert replace(judged, to_fix=(of_eviction,)).caption_of(patch) is None
