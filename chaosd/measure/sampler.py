@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from contextlib import closing
 from functools import partial
-from threading import Event, Semaphore
+from threading import Event
 from typing import Protocol
 from weakref import WeakValueDictionary
 
@@ -137,25 +137,18 @@ class KillMeter:
         self._api = api
         self._start = start
         self._traffic = RealTraffic(process, api, start)
-        self._slots = Semaphore(_MAX_MEASUREMENTS)
         self._doors: WeakValueDictionary[str, FrontDoorSampler] = WeakValueDictionary()
 
     def begin(self, plan: MeasurementPlan, seconds: float) -> str | None:
         """Start measuring, and block for ``seconds`` while the baseline is taken.
 
-        Returns earlier if no traffic can be sent, and up to a second later if a sample is slow.
-        The trial of a slow path can take longer still. If the plan needs a good baseline and a try
+        Returns earlier if no traffic can be sent, and later if the first reads, a sample or
+        the trial of a slow path take their time. If the plan needs a good baseline and a try
         fails, it stops at once, and returns the error. Raises NotWatching.
         """
-        if not self._slots.acquire(blocking=False):
-            raise MeterBusy(f"chaosd is measuring {_MAX_MEASUREMENTS} other kills, its maximum")
         clock = self._api.clock
         ready = _Baseline(seconds, clock.boot() + seconds)
-        self._running[ready] = plan.intent_id
-        self._start(partial(self._watch, plan, ready))
-        if not (ready.started.wait(self._start_timeout) and ready.is_sampling):
-            ready.is_abandoned = True
-            raise NotWatching(_NOT_STARTED)
+        self._start_sampler(plan, ready)
         first_try = TIMEOUT if plan.needs_good_baseline else 0.0
         baseline = clock.real(seconds + extra_baseline_seconds(plan))
         ready.wait(baseline + POD_TIMEOUT + first_try + longest_wait(plan, clock))
@@ -163,6 +156,24 @@ class KillMeter:
         if plan.front_door and plan.front_door.url and not ready.is_complete:
             return ready.error or NO_BASELINE  # the URL may be down already
         return ready.error
+
+    def _start_sampler(self, plan: MeasurementPlan, ready: _Baseline) -> None:
+        """Start a sampler's thread, and wait for its first samples. Raises NotWatching."""
+        running = self._running.copy()
+        for earlier, intent_id in running.items():
+            if intent_id == plan.intent_id:  # its victim was spared
+                earlier.is_abandoned = True
+        if len(running) >= _MAX_MEASUREMENTS:
+            raise MeterBusy(f"chaosd is measuring {_MAX_MEASUREMENTS} other kills, its maximum")
+        self._running[ready] = plan.intent_id
+        try:
+            self._start(partial(self._watch, plan, ready))
+        except RuntimeError as error:
+            self._running.pop(ready, None)
+            raise MeterBusy("chaosd could start no thread for its check") from error
+        if not (ready.started.wait(self._start_timeout) and ready.is_sampling):
+            ready.is_abandoned = True
+            raise NotWatching(_NOT_STARTED)
 
     def is_sampling(self, intent: Intent) -> bool:
         """Whether this process may still store the result of the intent's check."""
@@ -206,7 +217,6 @@ class KillMeter:
             del self._running[ready]
             ready.started.set()
             ready.set()
-            self._slots.release()
 
     def _follow(self, sampler: Sampler, watch: ChangeWatch, ready: _Baseline) -> Intent | None:
         """Take samples until the kill is over or past its deadline.

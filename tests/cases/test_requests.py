@@ -115,6 +115,19 @@ def test_a_request_that_was_refused_is_not_sent_during_the_kill(tmp_path, keys, 
 
 @linux_only
 @pytest.mark.slow
+def test_a_rate_limit_before_the_kill_ends_the_requests_for_the_owners_path(tmp_path):
+    def edit(workload):
+        workload["metadata"]["annotations"] = {"chaosd.io/check-path": "/menu"}
+
+    server = StrictServer("Authorization: hunter2", 429)
+    kills = Kills(tmp_path, install("probe-needs-host", edit), REQUESTS, pods_served_by(server))
+    check, _ = kill_until(kills, lambda check: check.cause is CheckCause.OWNERS_PATH)
+    assert (check.why.endswith("answers 429, not 2xx"), check.tries) == (True, 0)
+    assert len(server.refused) < 25 * len(kills.site.intents())
+
+
+@linux_only
+@pytest.mark.slow
 def test_the_result_names_a_stranger_behind_the_service(tmp_path):
     fill = install("stranger-behind-service")
     kills = Kills(tmp_path, fill, REQUESTS, pods_served_by(StrictServer()))

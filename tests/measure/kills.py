@@ -95,7 +95,8 @@ class Kills:
             slot = Slot("web", EVERY_WORKLOAD, self.context.clock.now(), placebo=placebo)
             ended = self.daemon.process.timetable.attempts.run(slot, slot.action_id(0))
             skipped[:] = ended.reasons
-            return ended.result != "skipped"
+            # On a stalled machine, the last recheck takes too long, and nothing is sent.
+            return ended.result not in ("skipped", "refused")
 
         def all_ready() -> bool:
             return all(map(is_ready, self.site.cluster.all("pods", "shop")))

@@ -45,6 +45,17 @@ def test_no_kill_begins_before_its_sampler():
     assert (scene.victims(), scene.ledger().failing_checks) == ([], {})
 
 
+def test_a_lack_of_threads_uses_up_no_place():
+    def refuse(_):
+        raise RuntimeError("can't start new thread")
+
+    scene, process = leading()
+    measure(process, refuse)
+    for _ in range(21):
+        scene.run(1)
+        assert "no thread" in process.attempt().reasons[0].detail
+
+
 def test_a_read_without_an_answer_skips_the_kill():
     scene, process = leading()
     measure(process, run_in_background)

@@ -267,11 +267,16 @@ def without_redirects(tries: Sequence[Sample], serving: Serving) -> list[Sample]
     return [tried for tried in tries if has_proxy or tried.status not in _REDIRECTS]
 
 
+def refusals(tries: Sequence[Sample]) -> list[Sample]:
+    """List the requests that the server refused with a 4xx, which includes its rate limit."""
+    return [tried for tried in tries if tried.status in CLIENT_ERRORS]
+
+
 def baseline_problem(baseline: Sequence[Sample], method: Method | None) -> Why | None:
     """Say why the baseline makes later tries meaningless; None if it is good."""
+    if method is Method.PATH and (refused := refusals(baseline)):
+        return odd_baseline(refused, method)
     if failed := next((tried for tried in baseline if tried.error), None):
-        if method is Method.PATH and failed.status in CLIENT_ERRORS:
-            return odd_baseline([failed], method)
         return Why(f"it failed before the kill, too ({failed.error})")
     if is_too_short(baseline):
         return Why("there was no time to try it before the kill")

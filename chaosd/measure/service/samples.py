@@ -18,7 +18,6 @@ from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
 from chaosd.measure.moments import service_moments
 from chaosd.measure.service.application_port import ApplicationPort
 from chaosd.measure.service.check import (
-    CLIENT_ERRORS,
     FAILOVER_SECONDS,
     MAX_CHECK_SECONDS,
     KillTimes,
@@ -28,6 +27,7 @@ from chaosd.measure.service.check import (
     is_too_short,
     longest_outage,
     odd_baseline,
+    refusals,
     with_ports,
 )
 from chaosd.measure.service.destination import Destination
@@ -240,7 +240,8 @@ class ServiceSamples:
 
     def give_up_if_failing(self) -> None:
         """Stop if a try has failed before the kill: later failures would prove nothing."""
-        if self.first_error:
+        is_owners = self.route.method is Method.PATH
+        if self.first_error or (is_owners and refusals(self._dialer.tries())):
             self.has_given_up = True
             self.stop()
         elif self.route.request and self.route.method is Method.PROBE_PATH:
@@ -248,7 +249,7 @@ class ServiceSamples:
 
     def _drop_refused_request(self) -> None:
         """A refused request can't pass, and Django may mail its administrators about each one."""
-        refused = [tried for tried in self._dialer.tries() if tried.status in CLIENT_ERRORS]
+        refused = refusals(self._dialer.tries())
         if why := odd_baseline(refused, self.route.method):
             self._dialer.reroute(
                 self.route.without_request(why, can_connect=not self.serving.blind)
