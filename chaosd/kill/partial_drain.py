@@ -15,7 +15,7 @@ from chaosd.kill.spare import Sparing
 from chaosd.kill.witness_check import MAX_WITNESSES, WitnessCheck
 from chaosd.ledger.ledger import Ledger
 from chaosd.reasons import Code, Reason, Reasons
-from chaosd.victims.node.moves import eviction_scope
+from chaosd.victims.node.eviction_scope import eviction_scope
 from chaosd.victims.target import Examined, Guard, Scope, Target
 
 

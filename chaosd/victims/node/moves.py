@@ -6,16 +6,11 @@ A pod moves only if a policy that evicts pods could take it, so the rules are th
 
 from __future__ import annotations
 
-import dataclasses
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from datetime import timedelta
 from functools import cached_property, partial
 
-from msgspec.structs import replace
-
 from chaosd.api_client.cluster import ClusterClient
-from chaosd.config.model import Action, NodeRules, Policy, Select, TargetKind
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.cloudnative_pg import is_primary
 from chaosd.k8s.meta import WorkloadKey
@@ -28,13 +23,13 @@ from chaosd.k8s.workloads import Workload
 from chaosd.ledger.ledger import Intent, Step
 from chaosd.ledger.partial_drain import MAX_CHOSEN
 from chaosd.reasons import Code, Reason, Reasons
-from chaosd.schedule.times import Every
 from chaosd.text import several
 from chaosd.victims.budgets import budget_reasons, budgets_after_eviction
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.node.capacity import Room
 from chaosd.victims.node.drawn import DrawnNode
+from chaosd.victims.node.eviction_scope import eviction_scope
 from chaosd.victims.opt_in import OptInState
 from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.pod.eviction import recheck_pod
@@ -49,27 +44,6 @@ _MAX_TRIES_PER_WORKLOAD = 3
 _ONE_OF_EACH = Reason(Code.PARTIAL_DRAIN, "only one pod of each workload moves")
 _ENOUGH = Reason(Code.PARTIAL_DRAIN, f"at most {MAX_CHOSEN} pods move")
 _GONE = Reason(Code.GONE, "the pod is gone")
-
-
-def eviction_policy(drain: Policy) -> Policy:
-    """Return the policy for pods by which a partial drain judges each pod.
-
-    The drain's ``select`` and schedule are about nodes. Only a ``minAge`` below the default carries
-    over, since no pod is older than its node.
-    """
-    return dataclasses.replace(
-        drain,
-        target=TargetKind.POD,
-        action=Action.EVICT,
-        select=Select(min_age=min(drain.select.min_age, Select().min_age)),
-        schedule=Every(timedelta(days=1)),
-        node=NodeRules(),
-    )
-
-
-def eviction_scope(scope: Scope) -> Scope:
-    """Return the scope of a partial drain, with its :func:`eviction_policy`."""
-    return replace(scope, policy=eviction_policy(scope.policy))
 
 
 def primary_reasons(pods: Sequence[Pod]) -> Reasons:
