@@ -33,6 +33,8 @@ class Kind:
     etcd: bool = True
     pods: int = 1
     has_witness: bool = False
+    is_partial: bool = False
+    """Its eviction is the kill. That gets one try, and a failed one counts in no limit."""
 
 
 _POD = "target: pod, deadline: 1m, select: {namespaces: [shop], minAge: 0s}"
@@ -61,10 +63,11 @@ KINDS = {
     "witnessed": Kind(f"{_POD}, action: evict", "evicted", etcd=False, has_witness=True),
     "partial": Kind(
         f"{_NODE}, action: drain, hold: 6s, node: {{partial: true}}",
-        "tainted",
-        ("drained",),
+        "evicted",
+        ("tainted",),
         _LONG,
-        False,
+        etcd=False,
+        is_partial=True,
     ),
 }
 

@@ -132,7 +132,8 @@ class Walk(World):
             node = self.cluster.get("nodes", "", old["spec"].get("nodeName", "")) or {}
             if self.sending and going(new) and not going(old):
                 by = "evicted" if "/eviction" in self.sending.what else "deleted"
-                self.did("drained" if tainted(node) and by == "evicted" else by, name)
+                is_drained = tainted(node) and not self.kind.is_partial
+                self.did("drained" if is_drained and by == "evicted" else by, name)
                 if old["metadata"]["labels"].get("role") == "replica":
                     self.fail(f"{name} is {by}, and did not lead")
                 left = [pod for pod in self.cluster.all("pods", "db") if serves(pod)]
@@ -170,7 +171,8 @@ class Walk(World):
             self.fail(f"{victim} is {what} after its time")
         if sum(when >= slot for when in before) >= self.kind.pods:
             self.fail(f"{victim} is {what}, one too many in its slot")
-        if len(before) >= PER_HOUR * self.kind.pods:
+        is_counted = what == self.kind.deed or not self.kind.is_partial
+        if is_counted and len(before) >= PER_HOUR * self.kind.pods:
             self.fail(f"{victim} is {what}, one too many in an hour")
 
     def live(self) -> Walk:
@@ -216,7 +218,8 @@ class Walk(World):
         twice."""
         events = [(item["involvedObject"], item["reason"]) for item in self.cluster.all("events")]
         about = {(item["name"], reason) for item, reason in events if item["kind"] in VICTIMS}
-        victims = {victim for _, what, victim in self.deeds if what == self.kind.deed}
+        told = "tainted" if self.kind.is_partial else self.kind.deed  # the node, as in any drain
+        victims = {victim for _, what, victim in self.deeds if what == told}
         if self.kind.deed != "moved" and (left := victims - {name for name, _ in about}):
             self.fail(f"no Event tells of {left}")
         struck = {victim for _, _, victim in self.deeds}
