@@ -28,6 +28,6 @@ def test_manifests_and_examples_name_the_image_of_this_version():
     tags = {
         tag: file.name
         for file in files
-        for tag in re.findall(r"\bchaosd:(\d+\.\d+\.\d+)", file.read_text())
+        for tag in re.findall(r"\bchaosd(?::| --version )(\d+\.\d+\.\d+)", file.read_text())
     }
     assert list(tags) == [VERSION], tags
