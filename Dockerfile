@@ -13,7 +13,7 @@ RUN python -m pip install --require-hashes --only-binary=:all: -r requirements-b
  && python -m venv --without-pip /opt/chaosd \
  && python -m pip --python /opt/chaosd/bin/python install \
         --require-hashes --only-binary=:all: -r "${REQUIREMENTS}"
-COPY pyproject.toml LICENSE README.md ./
+COPY pyproject.toml hatch_build.py LICENSE README.md ./
 COPY chaosd ./chaosd
 COPY docs ./docs
 RUN python -m pip wheel --no-index --no-deps --no-build-isolation --wheel-dir /wheels . \

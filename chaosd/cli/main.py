@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from pathlib import Path
 from typing import Annotated, Any
 
 import typer
@@ -14,6 +13,7 @@ from chaosd.cli.commands import COMMANDS, LazyCommands, outline_commands
 from chaosd.cli.habits import respell
 from chaosd.cli.help import INSPECT, Group
 from chaosd.cli.interpreter import tune_interpreter
+from chaosd.cli.manual import find_manual
 from chaosd.cli.output import (
     EXIT_FAILURE,
     EXIT_USAGE,
@@ -86,11 +86,7 @@ class _ChaosdCommands(Commands):
         """Print the help, without loading the commands that it lists."""
         with self._outlined():
             super().format_help(ctx, formatter)
-        package = Path(__file__).parent.parent
-        for folder in (package / "docs", package.parent / "docs"):  # installed, or a checkout
-            if (folder / "cli.md").is_file():
-                typer.echo(f" The manual, which messages cite as docs/, is in {folder}")
-                break
+        typer.echo(f" The manual, which messages cite as docs/, is in {find_manual()}")
 
     def shell_complete(self, ctx: Any, incomplete: str) -> list[Any]:
         """Complete a command's name, without loading the commands."""

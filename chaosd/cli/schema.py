@@ -8,19 +8,14 @@ from importlib import resources
 import typer
 
 from chaosd.cli import aliases
+from chaosd.cli.manual import find_manual
 from chaosd.cli.output import Failed, say
 from chaosd.loading.schema import json_schema
 
-PAGE_FILES = {
-    "configuration": "configuration.md",
-    "metrics": "metrics.md",
-    "values": "values.schema.json",
-}
-"""Copies in the folder ``pages``, which `make docs` writes."""
 _WRITTEN_FILES = {
     "json": "chaosd.schema.json",
-    "configuration": PAGE_FILES["configuration"],
-    "metrics": PAGE_FILES["metrics"],
+    "configuration": "configuration.md",
+    "metrics": "metrics.md",
 }
 
 
@@ -42,4 +37,6 @@ def schema(page: aliases.Page = "json", write: aliases.Write = None) -> None:
 def _read_page(page: str) -> str:
     if page == "json":
         return json.dumps(json_schema(), indent=2, ensure_ascii=False) + "\n"
-    return (resources.files("chaosd.cli") / "pages" / PAGE_FILES[page]).read_text(encoding="utf-8")
+    if page == "values":
+        return (resources.files("chaosd.cli") / "pages" / "values.schema.json").read_text("utf-8")
+    return (find_manual() / _WRITTEN_FILES[page]).read_text("utf-8")

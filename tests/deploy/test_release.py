@@ -9,6 +9,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import zipfile
 from pathlib import Path
 
@@ -20,6 +21,7 @@ from tests.support.missing import find_program
 from tests.support.ports import steady_ports
 from tests.support.waiting import until
 from tests.witness.servers import is_listening
+from tools.site.build import LINK
 
 WORKFLOWS = sorted((ROOT / ".github" / "workflows").glob("*.yml"))
 PUBLISHED = "ghcr.io/acme/chaosd"
@@ -79,7 +81,7 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """What a release is made from, with a section for its version in the changelog."""
     folder = tmp_path_factory.mktemp("release") / "chaosd"
     files = ("chaosd", "deploy", "tools", "pyproject.toml", "LICENSE", "requirements-build.txt")
-    for name in (*files, "README.md", "docs"):
+    for name in (*files, "README.md", "docs", "hatch_build.py"):
         source = ROOT / name
         if source.is_dir():
             shutil.copytree(source, folder / name, ignore=shutil.ignore_patterns("__pycache__"))
@@ -139,6 +141,21 @@ def test_the_wheel_has_the_pages_that_it_cites(released):
     assert cited
     assert cited - names == set()
     assert "chaosd/docs/runbooks/ChaosdSilent.md" in names
+
+
+def test_the_manual_of_the_wheel_has_each_page_once_and_no_dead_link(released, tmp_path):
+    (file,) = released.glob("*.whl")
+    shutil.unpack_archive(file, tmp_path, "zip")
+    pages = list(tmp_path.rglob("*.md"))
+    assert len(pages) == len(list(ROOT.glob("docs/**/*.md")))
+    links = [page.parent / link for page in pages for link in LINK.findall(page.read_text())]
+    assert links
+    assert [link for link in links if not link.exists()] == []
+
+    start = "from chaosd.cli.start import main; main()"
+    command = [sys.executable, "-c", start, "schema", "configuration"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
+    assert done.stdout == (tmp_path / "chaosd/docs/configuration.md").read_text()
 
 
 def render_released(helm, released, values):

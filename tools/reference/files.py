@@ -8,7 +8,6 @@ from typing import Any
 
 import msgspec
 
-from chaosd.cli.schema import PAGE_FILES
 from chaosd.loading.schema import json_schema
 from chaosd.victims.rights import TABLE
 from tools.reference import configuration, metrics, owner_keys, platforms, surface, weaknesses
@@ -23,27 +22,20 @@ PAGES = ROOT / "chaosd" / "cli" / "pages"
 def wanted() -> dict[Path, str]:
     """Return the text that each generated file should have."""
     permissions = ",\n".join(msgspec.json.encode(row).decode() for row in TABLE)
-    pages = {
+    chart_schema = _json(values_schema())
+    return {
         DOCS / "annotations.md": owner_keys.markdown(),
         DOCS / "chaosd.schema.json": _json(json_schema()),
         DOCS / "configuration.md": configuration.markdown(),
         DOCS / "metrics.md": metrics.markdown(),
         DOCS / "platforms.md": platforms.with_table((DOCS / "platforms.md").read_text("utf-8")),
         DOCS / "weaknesses.md": weaknesses.markdown(),
-        CHART / "values.schema.json": _json(values_schema()),
+        CHART / "values.schema.json": chart_schema,
+        # An installed chaosd has no deploy/, and `chaosd schema values` prints this.
+        PAGES / "values.schema.json": chart_schema,
+        CHART / "files" / "rights.json": f"[\n{permissions}\n]\n",
+        surface.FILE: surface.extended(surface.offered()),
     }
-    # An installed chaosd has neither docs/ nor deploy/, and `chaosd schema` prints these.
-    copies = {
-        PAGES / path.name: text for path, text in pages.items() if path.name in PAGE_FILES.values()
-    }
-    return (
-        pages
-        | copies
-        | {
-            CHART / "files" / "rights.json": f"[\n{permissions}\n]\n",
-            surface.FILE: surface.extended(surface.offered()),
-        }
-    )
 
 
 def _json(schema: dict[str, Any]) -> str:
