@@ -59,7 +59,8 @@ class Application:
         )
         common = {
             "image": image,
-            "resources": {"requests": {"cpu": "50m"}},
+            # With less, a busy node can hold up Envoy's TLS handshakes for seconds.
+            "resources": {"requests": {"cpu": "100m" if self.scheme == "https" else "50m"}},
             "volumeMounts": [{"name": "scripts", "mountPath": "/scripts"}],
         }
         sleep = {"lifecycle": {"preStop": {"sleep": {"seconds": _SLEEP}}}}
