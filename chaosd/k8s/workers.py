@@ -18,6 +18,7 @@ _SERVERS = frozenset(
     | {row.names for row in PROGRAMS if row.role in (Role.BACKEND, Role.WEB_SERVER)}
 )
 """Words of a command that starts a server, even if it names a job runner: ``celery flower``."""
+_WORKER_WORDS = frozenset({"beat", "consumer", "cron", "scheduler", "worker"})
 _MONITORING = frozenset(
     {"metric", "metrics", "prom", "prometheus", "exporter", "jmx", "pprof"}
     | {"health", "healthz", "healthcheck", "liveness", "readiness", "probe", "probes"}
@@ -46,7 +47,7 @@ def is_monitoring_port(name: str) -> bool:
 def find_job_runner(command: Sequence[str]) -> JobRunner | None:
     """Find a well-known worker or scheduler in a command line that starts no server beside it."""
     words = list(_split_words(command))
-    if not _SERVERS.isdisjoint(words) or {("rails", "server"), ("rails", "s")} & {*pairwise(words)}:
+    if _starts_server(words):
         return None
     return next((row for row in JOB_RUNNERS if _has_in_order(words, row.words.split())), None)
 
@@ -56,6 +57,23 @@ def find_scheduler(command: Sequence[str]) -> JobRunner | None:
     words = list(_split_words(command))
     schedulers = (row for row in JOB_RUNNERS if row.is_scheduler)
     return next((row for row in schedulers if _has_in_order(words, row.words.split())), None)
+
+
+def find_worker_hint(command: Sequence[str], *names: str) -> str | None:
+    """Find a word such as ``consumer`` in a command line or in names, unless a server is started.
+
+    It is enough to withhold a patch, but not to judge a kill.
+    """
+    words = list(_split_words(command))
+    if _starts_server(words):
+        return None
+    words += (word for name in names for word in name.split("-"))
+    return next((word for word in words if word.removesuffix("s") in _WORKER_WORDS), None)
+
+
+def _starts_server(words: Sequence[str]) -> bool:
+    is_rails = not {("rails", "server"), ("rails", "s")}.isdisjoint(pairwise(words))
+    return is_rails or not _SERVERS.isdisjoint(words)
 
 
 def _split_words(command: Sequence[str]) -> Iterator[str]:

@@ -17,7 +17,7 @@ from chaosd.k8s.owner_keys import IGNORE_RISKS, read_written
 from chaosd.k8s.owner_values import parse_list
 from chaosd.k8s.programs import PROGRAMS, Role, Trait, names_with
 from chaosd.k8s.roles import role_of
-from chaosd.k8s.workers import find_job_runner, find_scheduler
+from chaosd.k8s.workers import find_job_runner, find_scheduler, find_worker_hint
 from chaosd.risks.cluster import HOSTNAME
 from chaosd.risks.objects import Service, Workload, is_metrics_name
 from chaosd.risks.pod_template import Container, Mount, TemplateSpec, Variable
@@ -256,15 +256,24 @@ def doubt_about_second_pod(
             return doubt
     servers = (it for it in behind if not _is_named_as_proxy(it) or it in fronts)
     by_name = () if is_autoscaled else (_sign_in_names(workload, it) for it in servers)
-    of_worker = None if is_autoscaled else _sign_of_worker(spec, behind)
+    of_worker = None if is_autoscaled else _sign_of_worker(workload, behind)
     return next(filter(None, (*map(_sign_in_settings, behind), *by_name, of_worker)), None)
 
 
-def _sign_of_worker(spec: TemplateSpec, behind: Sequence[Container]) -> str | None:
+def describe_worker(workload: Workload, container: Container) -> str | None:
+    """Say why a container seems to be a worker, in words that follow "it"."""
+    if runner := find_job_runner(container.command_line):
+        return f"runs {runner.name}"
+    word = find_worker_hint(container.command_line, workload.name, container.name)
+    return word and f'has "{word}" in its name or command'
+
+
+def _sign_of_worker(workload: Workload, behind: Sequence[Container]) -> str | None:
     """What suggests that its Service is only a placeholder, as some charts give every workload."""
     for container in behind:
-        if runner := find_job_runner(container.command_line):
-            return f"it runs {runner.name}, and one worker may be what limits or orders its jobs"
+        if sign := describe_worker(workload, container):
+            return f"it {sign}, and one worker may be what limits or orders its jobs"
+    spec = workload.template.spec
     if not any(shows_a_port(container) for _, container in spec.serving_containers()):
         return "it declares no port, so it may be a worker or a scheduler"
     return None

@@ -61,6 +61,7 @@ def install(cluster, case: str) -> None:
         ),
         "known worker": (PORT | {"command": ["sidekiq"]}, "limits or orders its jobs"),
         "unknown worker": (UNKNOWN, "declares no port"),
+        "unknown, with a port": (PORT | {"command": ["node", "scheduler.js"]}, '"scheduler"'),
     },
 )
 def test_a_scheduler_or_a_single_worker_is_not_doubled(container: Json, doubt: str) -> None:
@@ -76,6 +77,8 @@ def test_a_scheduler_or_a_single_worker_is_not_doubled(container: Json, doubt: s
         "with its chart's port": (PORT, "It runs Celery"),
         "with its chart's variable": ({"env": [{"name": "PORT", "value": "80"}]}, "It runs Celery"),
         "unknown worker": (UNKNOWN, "Only Service receipts names port 80"),
+        "a worker by its command": (PORT | {"command": ["node", "dist/worker.js"]}, '"worker"'),
+        "a worker by its name": (PORT | UNKNOWN | {"name": "mail-consumer"}, '"consumer"'),
         "on loopback": (PORT | {"command": ["uvicorn", "--host", "127.0.0.1"]}, "can't reach it"),
     },
 )
@@ -87,7 +90,14 @@ def test_a_port_that_may_be_closed_gets_no_probe(container: Json, doubt: str) ->
 
 @pytest.mark.parametrize("rule", ["one-replica", "no-readiness"])
 @pytest.mark.parametrize(
-    "sign", [PORT, {"args": ["--port=80"]}, {"livenessProbe": {"httpGet": {"port": 80}}}]
+    "sign",
+    [
+        PORT,
+        {"args": ["--port=80"]},
+        {"livenessProbe": {"httpGet": {"port": 80}}},
+        PORT | {"args": ["--workers", "4"]},
+        PORT | {"name": "consumer", "command": ["gunicorn"]},
+    ],
 )
 def test_a_server_that_shows_its_port_gets_its_patch(rule: str, sign: Json) -> None:
     assert find(rule, changed("second-scheduler", UNKNOWN | sign)).change

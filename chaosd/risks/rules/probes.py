@@ -7,7 +7,6 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from chaosd.findings import Manifest
-from chaosd.k8s.workers import find_job_runner
 from chaosd.risks.advice import Advice
 from chaosd.risks.objects import Service, ServicePort, StatefulSet
 from chaosd.risks.pod_template import Container, PortCheck, Probe
@@ -23,7 +22,7 @@ from chaosd.risks.ports import (
 )
 from chaosd.risks.rules.proxies import doubt_about_proxy
 from chaosd.risks.rules.subject import Subject
-from chaosd.risks.traits import is_named_as_store, keeps_data
+from chaosd.risks.traits import describe_worker, is_named_as_store, keeps_data
 from chaosd.text import listed
 
 _DEFAULT_LIVENESS_SECONDS = 30
@@ -211,9 +210,9 @@ def _doubt(
         return None
     number = _number(container, port)
     # A worker often shares its chart with a web server, and so its ports and variables.
-    if runner := find_job_runner(container.command_line):
+    if sign := describe_worker(subject.workload, container):
         return (
-            f"It runs {runner.name}, which may not listen on port {port}. A probe of a closed port"
+            f"It {sign}, so it may not listen on port {port}. A probe of a closed port"
             f" keeps every new pod unready. If nothing calls Service {service.name}, it needs none."
         )
     is_one_of_several = len(service.ports) > 1
