@@ -180,6 +180,8 @@ _CLAUSES = {
     Code.LOCAL_STORAGE: "data could be lost ({})",
 }
 """How to say the reasons whose detail is no clause by itself."""
+SINGLE_ON_PURPOSE = "its strategy Recreate suggests that two pods must never run"
+"""It can end the detail of ``tooFewReplicas``. A stored reason has no other place for that."""
 
 
 class Reason(Struct, frozen=True, order=True):
@@ -198,6 +200,11 @@ class Reason(Struct, frozen=True, order=True):
         if not self.detail:
             return _WORD_START.sub(" ", self.code).lower()
         return _CLAUSES.get(self.code, "{}").format(self.detail)
+
+    @property
+    def is_single_on_purpose(self) -> bool:
+        """Whether a workload has too few replicas, and must not be told to add one."""
+        return self.code is Code.TOO_FEW_REPLICAS and self.detail.endswith(SINGLE_ON_PURPOSE)
 
     @property
     def text(self) -> str:

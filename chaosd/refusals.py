@@ -105,6 +105,7 @@ _NEXT_STEPS = {
     Code.READ_BACK_PENDING: "try again in a minute",
     Code.ETCD_UNHEALTHY: "check that member and its node, and try again when all are healthy",
 }
+_ACCEPT_OUTAGE = "if it may be down for a while, use a policy with select.minReplicas: 1"
 _ASK_EXPLAIN = "run `chaosd explain` to see every reason"
 
 
@@ -200,6 +201,8 @@ def next_step(reasons: Reasons) -> str | None:
     if summary_of(reasons) is None:
         return None
     own = real_reasons(reasons)
+    if own and own[0].is_single_on_purpose:
+        return _ACCEPT_OUTAGE
     return _NEXT_STEPS.get(own[0].code, _ASK_EXPLAIN) if own else _ASK_EXPLAIN
 
 

@@ -67,7 +67,7 @@ _CLAUSES = {
 def tell_refusal(workload: WorkloadKey, reason: Reason) -> Account:
     """The account of an attempt that reserved nothing."""
     cost = as_sentence(f"{_CLAUSES.get(reason.code, reason.clause)} [{reason.code}]")
-    step = _STEPS.get(reason.code, "try again")
+    step = _ANOTHER if reason.is_single_on_purpose else _STEPS.get(reason.code, "try again")
     return Account(Word.NOT_KILLED, str(workload), cost, _as_next_step(step, workload))
 
 

@@ -12,9 +12,12 @@ import pytest
 from chaosd.config.model import Select
 from chaosd.daemon.explain import explain
 from chaosd.findings import Finding, Risks
+from chaosd.k8s.meta import WorkloadKey
+from chaosd.reasons import SINGLE_ON_PURPOSE, Code, Reason
 from chaosd.risks.files.manifests import judge_manifests
 from chaosd.risks.night import Night
 from chaosd.sandbox import scenarios
+from chaosd.tryout.advice import tell_refusal
 from tests.cases import case_path, load_case
 from tests.cli.shop import Shop, leading
 from tests.risks.sandboxed import lab_with
@@ -151,8 +154,15 @@ def test_a_pod_that_is_single_on_purpose_is_spared_as_such(tmp_path) -> None:
             answer = shop.say("attempt", "mean", "--target", "cafe-23/Deployment/rota")
     assert answer.code == 1
     assert "Recreate suggests that two pods must never run" in answer.err
-    assert "next step: use a policy that needs fewer" in answer.err
+    assert "next step: if it may be down for a while" in answer.err
     assert "add replicas" not in answer.err
+    assert "scale it up" not in answer.err
+
+
+def test_try_asks_for_no_second_pod_of_it() -> None:
+    reason = Reason(Code.TOO_FEW_REPLICAS, f"1 Ready; {SINGLE_ON_PURPOSE}")
+    account = tell_refusal(WorkloadKey.parse("cafe-23/Deployment/rota"), reason)
+    assert account.next_step == "Next: try another Deployment."
 
 
 @pytest.mark.slow
