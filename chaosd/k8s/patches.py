@@ -7,6 +7,7 @@ from typing import Any
 
 Settings = Mapping[str, Any]
 """Fields as in a manifest. None removes one."""
+STOPS_ALL_PODS = "The patch stops all its pods at once, because its strategy is Recreate."
 
 
 def change_containers(

@@ -73,6 +73,11 @@ class PodTemplate(Record, frozen=True):
 class Strategy(Record, frozen=True):
     type: str = ""
 
+    @property
+    def is_recreate(self) -> bool:
+        """Whether a rollout stops all old pods before it starts a new one."""
+        return self.type == "Recreate"
+
 
 class WorkloadSpec(Record, frozen=True):
     """The spec of a workload: what one kind or another has."""
@@ -203,7 +208,7 @@ class Workload(Object, frozen=True):
     @property
     def is_single_on_purpose(self) -> bool:
         """Whether it wants one pod, and not even a rollout runs a second."""
-        return self.desired == 1 and self.spec.strategy.type == "Recreate"
+        return self.desired == 1 and self.spec.strategy.is_recreate
 
     @property
     def ended(self) -> Condition | None:

@@ -29,6 +29,7 @@ from chaosd.measure.cut.sampler import CutSampler
 from chaosd.measure.freeze.sampler import FreezeSampler
 from chaosd.measure.front_door.sampler import NO_BASELINE, FrontDoorSampler, extra_baseline_seconds
 from chaosd.measure.own_pod import read_why_blind
+from chaosd.measure.rollout_cost import with_rollout_cost
 from chaosd.measure.service.sampler import ServiceSampler
 from chaosd.measure.shutdown.holders import longest_wait
 from chaosd.measure.shutdown.samples import POD_TIMEOUT
@@ -202,6 +203,7 @@ class KillMeter:
                 sampler.begin(self._start, ready.due)
                 intent = self._follow(sampler, watch, ready)
             if intent is not None and (shown := sampler.evaluate(intent)) != Shown():
+                shown = with_rollout_cost(shown, intent.workload, plan.subjects)
                 shown = replace(shown, moments=sampler.moments(intent, shown))
                 watch.catch_up(intent)
                 shown = replace(shown, changes=self._find_changes(watch, intent))

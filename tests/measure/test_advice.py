@@ -27,6 +27,7 @@ from chaosd.measure.service.templates import read_patchable
 from chaosd.measure.shutdown.advice import fit_advice
 from chaosd.measure.shutdown.check import drops_connections
 from chaosd.measure.shutdown.readiness import delay_readiness
+from tests.measure.kills import EVICT, PROBED, Kills, web
 from tests.measure.pods import META, pod
 from tests.support.scenes.scene import Scene, configured, policy
 
@@ -112,6 +113,23 @@ def test_members_that_may_need_each_other_get_no_patch_for_a_probe() -> None:
 def test_advice_on_stopping_fits_the_stack(code: str, container: Any, advice: str | None) -> None:
     remedy = fix(Weakness(code, "it stopped", "Drain."), **container)
     assert advice in remedy if advice else remedy == "Drain."
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("strategy", ["Recreate", "RollingUpdate"])
+def test_a_patch_warns_if_its_rollout_stops_all_pods(tmp_path, strategy: str) -> None:
+    def fill(cluster) -> None:
+        web(2, PROBED)(cluster)
+        with cluster.edit("deployments.apps", "shop", "web") as deployment:
+            deployment["spec"]["strategy"] = {"type": strategy}
+
+    kills = Kills(tmp_path, fill, f"{EVICT}, spareFailed: false")
+    with kills.site, kills.daemon:
+        # A busy machine can hide the weakness.
+        weaknesses = (weakness for _ in range(6) for weakness in kills.next().weaknesses)
+        remedy = next(each.remedy for each in weaknesses if each.code == DROPS_CONNECTIONS)
+    assert patched(remedy)["containers"]
+    assert ("# The patch stops all its pods" in remedy) is (strategy == "Recreate")
 
 
 def test_a_stored_patch_for_a_second_replica_is_put_into_words() -> None:

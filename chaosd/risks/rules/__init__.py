@@ -14,6 +14,7 @@ from msgspec import structs
 
 from chaosd.findings import Finding
 from chaosd.k8s.meta import Object, WorkloadKey
+from chaosd.k8s.patches import STOPS_ALL_PODS
 from chaosd.risks.advice import Advice, FieldFinding, FieldPlace, note_manager
 from chaosd.risks.census import Census
 from chaosd.risks.cluster import Cluster
@@ -166,7 +167,7 @@ def _note_restart(subject: Subject, advice: Advice) -> Advice:
     if any(map(is_store, spec.containers or ())) and not (has_disks(workload) or node_data(spec)):
         note = "The patch replaces its pods, and no volume keeps their data."
     elif workload.spec.strategy.type == "Recreate":
-        note = "The patch stops all its pods at once, because its strategy is Recreate."
+        note = STOPS_ALL_PODS
     else:
         return advice
     return advice._replace(check=f"{advice.check} {note}".lstrip())

@@ -9,10 +9,11 @@ from typing import NamedTuple
 
 from chaosd.findings import Manifest, Quorum, ZoneFinding, ZoneForecast, ZoneOutage
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.patches import STOPS_ALL_PODS
 from chaosd.risks.zones import fixes
 from chaosd.risks.zones.demands import MAX_TERMS
 from chaosd.risks.zones.etcd import Etcd, control_plane_nodes, quorum_without
-from chaosd.risks.zones.layout import Doubt, Group, Layout
+from chaosd.risks.zones.layout import Controller, Doubt, Group, Layout
 from chaosd.risks.zones.outage import Cause, Obstacle, Outage, Stuck
 from chaosd.text import listed, several
 
@@ -191,8 +192,8 @@ def _workload_findings(
         if rule is None or (controller is not None and rule in controller.accepted):
             continue
         patch, check = _fix(layout, key, loss, patches.get(key), still_stuck.get(key))
-        if patch and controller is not None and controller.managed_by is not None:
-            check = f"{controller.managed_by} manages it, so change it there."
+        if patch and controller is not None:
+            check = " ".join(_list_patch_warnings(controller))
         owner, owner_from = layout.owner_of(key)
         yield ZoneFinding(
             rule=rule,
@@ -208,6 +209,13 @@ def _workload_findings(
             lost=loss.lost,
             pending=loss.pending,
         )
+
+
+def _list_patch_warnings(controller: Controller) -> Iterator[str]:
+    if controller.managed_by is not None:
+        yield f"{controller.managed_by} manages it, so change it there."
+    if controller.spec.strategy.is_recreate:
+        yield STOPS_ALL_PODS
 
 
 def _try_spread_patches(

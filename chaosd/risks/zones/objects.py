@@ -10,6 +10,7 @@ from chaosd.k8s import pods
 from chaosd.k8s.meta import Object, Record
 from chaosd.k8s.nodes import NodeSpec
 from chaosd.k8s.pods import NodeTerms
+from chaosd.k8s.workloads import Strategy
 from chaosd.risks.pod_template import REQUIRED, Verbatim
 
 DEFAULT_SCHEDULER = "default-scheduler"
@@ -124,6 +125,7 @@ class Template(Record, frozen=True, omit_defaults=True):
 class WorkloadSpec(Record, frozen=True, omit_defaults=True):
     selector: Verbatim | None = None
     template: Template = Template()
+    strategy: Strategy = Strategy()
 
 
 class Workload(Object, frozen=True):

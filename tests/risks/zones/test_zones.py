@@ -159,6 +159,18 @@ def test_pods_are_not_spread_away_from_their_data(region: Region) -> None:
     assert (local["change"], "hostPath" in local["check"]) == ([], True)
 
 
+def test_a_patch_warns_if_its_rollout_stops_all_pods(region: Region) -> None:
+    region.nodes()
+    region.pods("recreated", "c c")
+    region.pods("rolling", "c c")
+    with region.cluster.edit("deployments.apps", "shop", "recreated") as edited:
+        edited["spec"]["strategy"] = {"type": "Recreate"}
+    recreated, rolling = region.outage()["findings"]
+    assert recreated["change"]
+    assert "stops all its pods at once" in recreated["check"]
+    assert not rolling["check"]
+
+
 def test_a_patch_is_offered_only_if_it_helps(region: Region) -> None:
     region.nodes()
     region.pods("hard", "a b c", **spread("hard", minDomains=3))
