@@ -6,6 +6,7 @@ import pytest
 
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.outcome import Outcome
+from chaosd.k8s.default_container import DEFAULT_CONTAINER
 from chaosd.ledger.shown import CheckCause, Served
 from chaosd.measure.cut.check import (
     PodState,
@@ -21,6 +22,7 @@ from chaosd.measure.service.reach import with_reach_in_cut
 from chaosd.sandbox.cuts import WHEN_CUT
 from chaosd.sandbox.scenarios import HTTP
 from tests.measure.kills import EVICT, PATH, PROBED, Kills, web
+from tests.measure.pod_shapes import box, tcp
 from tests.support.sandbox import Denial
 from tests.support.tables import named_rows
 
@@ -156,6 +158,23 @@ def test_a_whole_cut(tmp_path, behaviour, outcome, codes, most_requests):
     assert [weakness.code for _, weakness in assessment.weaknesses] == codes
     assert shown.checks[intent.workload] == assessment.workloads[intent.workload].checks.result
     assert 0 < shown.cut_pod.requests <= most_requests
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_annotated", [False, True])
+def test_a_cut_doubts_a_container_that_may_be_an_unknown_proxy(tmp_path, is_annotated):
+    notes = {WHEN_CUT: "unused"} | ({DEFAULT_CONTAINER: "gate"} if is_annotated else {})
+
+    def fill(cluster):
+        web(2, PROBED | {"name": "gate"}, notes, PATH | {"chaosd.io/cut": "dns"})(cluster)
+        with cluster.edit("deployments.apps", "shop", "web") as deployment:
+            other = box("orders", 9000, probe=tcp(9000), image="orders:1")
+            deployment["spec"]["template"]["spec"]["containers"].append(other)
+
+    kills = Kills(tmp_path, fill, EVICT.replace("evict", "cut, hold: 12s"))
+    with kills.site, kills.daemon:
+        (check,) = kills.next().checks.values()
+    assert (check.proxied and check.proxied.container) == (None if is_annotated else "gate")
 
 
 @pytest.mark.slow
