@@ -84,7 +84,9 @@ def test_probes_that_differ_only_in_their_service_are_one_fix_for_a_chart() -> N
     requests = (ORDERS, Request("/orders", "api.cafe.svc"))
     web, api = (delay_readiness(pod(), WEB, request, Patchable()) for request in requests)
     assert common_remedy([web, web]) == web
-    assert common_remedy([web, api]) == web.replace("web.shop", "SERVICE.NAMESPACE")
+    patch, note = common_remedy([web, api]).split("# ")
+    assert patch == web.replace("web.shop", "SERVICE.NAMESPACE")
+    assert note.startswith("Replace SERVICE and NAMESPACE")
 
 
 def test_members_that_may_need_each_other_get_no_patch_for_a_probe() -> None:

@@ -15,6 +15,8 @@ ANY_CONTAINER = "CONTAINER"
 _CONTAINER = re.compile(r"(?<=- name: ).*")
 _SERVICE_HOST = re.compile(r'(?<=name: Host, value: ")[a-z0-9-]+\.[a-z0-9-]+\.svc(?=")')
 _ANY_SERVICE = "SERVICE.NAMESPACE.svc"
+_NAME_SERVICE = "Replace SERVICE and NAMESPACE, or the server may refuse the probe."
+"""Unlike ``CONTAINER``, the API server accepts this placeholder."""
 _MANIFEST_PATH = ("spec:", "template:")
 _PLAIN_TEXT = re.compile(r"(?!(?i:y|n|yes|no|on|off|true|false|null)$)[A-Za-z][A-Za-z0-9-]*")
 """What YAML reads as text without quotes. A container can be named ``no`` or ``123``."""
@@ -84,7 +86,8 @@ def common_remedy(remedies: Iterable[str | None]) -> str | None:
     if len(set(map(for_any_container, distinct))) != 1:
         return None
     if len({host for remedy in distinct for host in _SERVICE_HOST.findall(remedy)}) > 1:
-        distinct = {_SERVICE_HOST.sub(_ANY_SERVICE, remedy) for remedy in distinct}
+        general = (_SERVICE_HOST.sub(_ANY_SERVICE, remedy) for remedy in distinct)
+        distinct = {with_note(remedy, _NAME_SERVICE) for remedy in general}
     by_position = zip(*map(_CONTAINER.findall, distinct), strict=True)
     common = [names[0] if len(set(names)) == 1 else ANY_CONTAINER for names in by_position]
     if common.count(ANY_CONTAINER) > 1:
