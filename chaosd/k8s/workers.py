@@ -14,11 +14,16 @@ from chaosd.k8s.programs import JOB_RUNNERS, PROGRAMS, JobRunner, Role
 _MAX_COMMAND_LENGTH = 4096
 _SERVERS = frozenset(
     {"daphne", "granian", "hypercorn", "octane", "rackup", "runserver", "uvicorn"}
-    | {"apache2", "dashboard", "exporter", "flower", "web"}
+    | {"apache2", "dashboard", "exporter", "flower"}
     | {row.names for row in PROGRAMS if row.role in (Role.BACKEND, Role.WEB_SERVER)}
 )
 """Words of a command that starts a server, even if it names a job runner: ``celery flower``."""
 _WORKER_WORDS = frozenset({"beat", "consumer", "cron", "scheduler", "worker"})
+_SERVER_PHRASES = frozenset(
+    {("rails", "server"), ("rails", "s"), ("karafka", "web"), ("resque", "web"), ("sidekiq", "web")}
+)
+_WRAPPER_SWITCHES = re.compile(r"--(frozen|locked|offline|quiet|verbose|single-child|no-[\w-]+)")
+"""Flags without a value, which stand right before a program: ``uv run --frozen celery``."""
 _MONITORING = frozenset(
     {"metric", "metrics", "prom", "prometheus", "exporter", "jmx", "pprof"}
     | {"health", "healthz", "healthcheck", "liveness", "readiness", "probe", "probes"}
@@ -72,8 +77,7 @@ def find_worker_hint(command: Sequence[str], *names: str) -> str | None:
 
 
 def _starts_server(words: Sequence[str]) -> bool:
-    is_rails = not {("rails", "server"), ("rails", "s")}.isdisjoint(pairwise(words))
-    return is_rails or not _SERVERS.isdisjoint(words)
+    return not (_SERVERS.isdisjoint(words) and _SERVER_PHRASES.isdisjoint(pairwise(words)))
 
 
 def _split_words(command: Sequence[str]) -> Iterator[str]:
@@ -84,11 +88,15 @@ def _split_words(command: Sequence[str]) -> Iterator[str]:
         for before, part in pairwise(["", *statement.split()]):
             if part in ("cd", "chown", "echo", "mkdir", "rm"):
                 break
-            is_value = re.fullmatch(r"--[\w-]+|-[ACQnq]", before) or "=" in part or "://" in part
+            is_value = _takes_value(before) or "=" in part or "://" in part
             if part.startswith("-"):
                 yield part
             elif not is_value:
                 yield from re.findall(r"[a-z0-9]+", part.rpartition("/")[2].lower())
+
+
+def _takes_value(flag: str) -> bool:
+    return bool(re.fullmatch(r"--[\w-]+|-[ACQnq]", flag)) and not _WRAPPER_SWITCHES.fullmatch(flag)
 
 
 def _has_in_order(words: Sequence[str], wanted: Sequence[str]) -> bool:
