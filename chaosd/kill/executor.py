@@ -152,8 +152,10 @@ class Executor:
             return intent
         context = self._context
         now = self._context.clock.now()
-        # A helper's silence counts only after `strike_by`.
-        as_of = min(now, step.strike_by) if self._may_kubelet_lag(intent, step, now) else now
+        meter = context.instruments.api_meter
+        as_of = _fence_time(
+            context.store, intent, step, now, meter.stalled_until if meter else None
+        )
         try:
             fenced = context.targets[intent.target].fence(intent, step, as_of)
         except CallFailed as error:
@@ -167,15 +169,6 @@ class Executor:
         context.report.stepped(intent, IntentEvent.FENCED, outcome=str(fenced.state))
         detail = fenced.detail or "its answer was lost; seen after a fence"
         return self._settle(intent, fenced.state, detail, fenced.at)
-
-    def _may_kubelet_lag(self, intent: Intent, step: Step, now: datetime) -> bool:
-        """Whether the helper's kill may have stalled the API, and so held up the report of it."""
-        if intent.shown.kubernetes_api is None or not acts_once(step.action):
-            return False
-        last, meter = self._context.store.last, self._context.instruments.api_meter
-        resumed = last.ledger.resumed if last else None
-        ends = (resumed.at if resumed else None, meter.stalled_until if meter else None)
-        return any(step.reserved_at < end and now < end + _KUBELET_LAG for end in ends if end)
 
     def settle_left_over(self, ledger: Ledger) -> bool:
         """Fence each unsettled step that this process is not executing. True if there was one."""
@@ -210,6 +203,25 @@ class Executor:
         return settled
 
 
+def _fence_time(
+    store: LedgerStore,
+    intent: Intent,
+    step: Step,
+    now: datetime,
+    stalled_until: datetime | None = None,
+) -> datetime:
+    """Return ``now``, unless a helper's kill may have stalled the API and held up its own report.
+
+    Then return a time at which the helper's silence doesn't count yet.
+    """
+    if intent.shown.kubernetes_api is None or not acts_once(step.action):
+        return now
+    resumed = store.last.ledger.resumed if store.last else None
+    ends = filter(None, (resumed.at if resumed else None, stalled_until))
+    may_lag = any(step.reserved_at < end and now < end + _KUBELET_LAG for end in ends)
+    return min(now, step.strike_by) if may_lag else now
+
+
 def settle_without_leader(
     store: LedgerStore, clock: Clock, target: Target, intent: Intent
 ) -> str | None:
@@ -223,7 +235,7 @@ def settle_without_leader(
         return None
     if now <= step.strike_by + _IN_FLIGHT_GRACE and not call_off_detail(step):
         return f"its {step.action} may still be pending"
-    fenced = target.fence(intent, step, now)
+    fenced = target.fence(intent, step, _fence_time(store, intent, step, now))
     if fenced.state is None:
         return fenced.detail or f"the outcome of its {step.action} is unknown"
     state = fenced.state

@@ -19,7 +19,7 @@ from chaosd.kill.context import Context
 from chaosd.kill.log_events import Operation, log_line_of
 from chaosd.ledger.api_reads import STALL_LIMIT, ApiReads
 from chaosd.ledger.ledger import KEEP, Intent, Victim
-from chaosd.ledger.rules import note_shown
+from chaosd.ledger.rules import Refusal, note_shown
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.store import LedgerUnusable
 from chaosd.measure.client.dial import Start
@@ -35,6 +35,9 @@ _MAX_TAIL = _MIN_TAIL + STALL_LIMIT + 2 * TIMEOUT
 """The same while a server is silent: long enough for its stall to pass the limit."""
 _MAX_QUIET = 1.0
 """A server counts as silent if it has answered no read of the last so many seconds."""
+_MAX_LONE_STALL = 60.0
+"""For so many seconds, one silent server can explain a silent kubelet. By then its node is marked
+as not Ready, and a victim that stays down must be reported."""
 _STORE_EVERY = 2.0
 
 
@@ -58,14 +61,15 @@ class ApiMeter:
         self._sleep = sleep
         self._running: set[str] = set()
         self.stalled_until: datetime | None = None
-        """The last time at which a server had been silent for as long as a read may take."""
+        """The last time at which the API had been silent for as long as a read may take."""
 
     def prepare(self, workload: WorkloadKey, victim: Victim) -> ApiReads | None:
         """Find and try the servers; None if the API doesn't judge this kill. Raises CallFailed."""
         planned = plan_reads(self._reads, self._etcd.seen, workload, victim)
         if planned is None:
             return None
-        tried = self._new_reader().try_servers(planned)
+        # The pod of a failing server stays Ready if its kubelet reports through that server.
+        tried = self._new_reader().try_servers(planned, must_work=True)
         return replace(tried, is_final=all(server.error for server in tried.servers))
 
     def begin(self, intent: Intent) -> None:
@@ -94,8 +98,8 @@ class ApiMeter:
             for address in samples.addresses:
                 self._start(partial(samples.take, address))
             self._sleep(_INTERVAL)
-            now, silence = samples.now(), samples.silence
-            if silence >= TIMEOUT:
+            now, silence = samples.now(), max(samples.silences)
+            if (silence if now < _MAX_LONE_STALL else min(samples.silences)) >= TIMEOUT:
                 self.stalled_until = context.clock.now()
             stored = context.open_intents().get(intent.id)
             if stored and stored.verdict is None and now < intent.deadline:
@@ -111,7 +115,7 @@ class ApiMeter:
         has_failed = False
         while context.clock.boot() < give_up_at:
             try:
-                context.store.change(lambda ledger: note_shown(ledger, intent.id, shown))
+                self._write(intent, shown)
             except (CallFailed, LedgerUnusable) as error:
                 if not has_failed:
                     doing = Operation("write down what intent", intent.id, "showed")
@@ -124,6 +128,11 @@ class ApiMeter:
                 event, fields = log_line_of(shown)
                 context.report.stepped(intent, event, **fields)
                 return
+
+    def _write(self, intent: Intent, shown: Shown) -> None:
+        changed = self._context.store.change(lambda ledger: note_shown(ledger, intent.id, shown))
+        if isinstance(changed, Refusal):
+            raise CallFailed(changed.reasons[0].text)
 
 
 class _Samples:
@@ -147,9 +156,9 @@ class _Samples:
             self._answered[address] = max(self._answered[address], sent)
 
     @property
-    def silence(self) -> float:
-        """For how many seconds the slowest server has answered no new read."""
-        return self.now() - min(self._answered.values())
+    def silences(self) -> list[float]:
+        """For how many seconds each server has answered no new read."""
+        return [self.now() - answered for answered in self._answered.values()]
 
     def evaluate(self) -> ApiReads:
         """Sum up the reads that have ended."""

@@ -10,6 +10,7 @@ raise no alert about chaosd's own requests.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 from http import HTTPStatus
 
 from msgspec.structs import replace
@@ -18,7 +19,7 @@ from chaosd.api_client.api import JSON, Transport
 from chaosd.api_client.documents import LEASE_NAME
 from chaosd.api_client.errors import error_of
 from chaosd.api_client.resources import LEASES
-from chaosd.calls import CallFailed, ServerFault, TooManyRequests, Unanswered
+from chaosd.calls import CallFailed, ServerFault, Unanswered
 from chaosd.ledger.api_reads import ApiReads, ServerReads
 from chaosd.measure.kubernetes_api.stalls import Answer
 from chaosd.text import clipped
@@ -45,28 +46,31 @@ class LeaseReader:
         self._path = LEASES.path(namespace, LEASE_NAME)
         self._transports: dict[str, Transport] = {}
 
-    def try_servers(self, planned: ApiReads) -> ApiReads:
-        """Read once from each server, and note the errors."""
-        return replace(planned, servers=tuple(self._ask_all(self._try_server, planned.servers)))
+    def try_servers(self, planned: ApiReads, *, must_work: bool = False) -> ApiReads:
+        """Read once from each server, and note the errors.
 
-    def _try_server(self, server: ServerReads) -> ServerReads:
+        With ``must_work``, raise CallFailed for an error that lies with a server.
+        """
+        tried = self._ask_all(partial(self._try_server, must_work=must_work), planned.servers)
+        return replace(planned, servers=tuple(tried))
+
+    def _try_server(self, server: ServerReads, *, must_work: bool) -> ServerReads:
         try:
             self._send(server.address)
         except CallFailed as error:
             text = str(error).removeprefix(f"the API server at https://{server.address}: ")
-            return replace(server, error=clipped(text, _MAX_ERROR_LENGTH))
+            text = clipped(text, _MAX_ERROR_LENGTH)
+            if must_work and _is_servers_fault(error):
+                raise CallFailed(f"{server} failed a test read ({text})") from error
+            return replace(server, error=text)
         return server
 
     def read(self, address: str) -> Answer:
         """Send one read, and never repeat it."""
         try:
             self._send(address)
-        except (Unanswered, ServerFault, TooManyRequests):
-            return Answer.FAILED
         except CallFailed as error:
-            # A refusal comes from the server's machine. Silence may be chaosd's own network.
-            is_refused = isinstance(error.__cause__, ConnectionRefusedError)
-            return Answer.FAILED if is_refused else Answer.UNKNOWN
+            return Answer.FAILED if _is_servers_fault(error) else Answer.UNKNOWN
         return Answer.OK
 
     def _send(self, address: str) -> None:
@@ -76,3 +80,10 @@ class LeaseReader:
         reply = transport.send("GET", self._path, (), {"Accept": JSON}, None, TIMEOUT)
         if reply.status != HTTPStatus.OK:
             raise error_of(reply)
+
+
+def _is_servers_fault(error: CallFailed) -> bool:
+    # A refusal comes from the server's machine, while a silent connect may be chaosd's own network.
+    # A 429 is about chaosd's priority level, which it shares with tenants but not with controllers.
+    is_refused = isinstance(error.__cause__, ConnectionRefusedError)
+    return is_refused or isinstance(error, Unanswered | ServerFault)

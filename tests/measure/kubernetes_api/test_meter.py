@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
 import pytest
 
-from chaosd.calls import Forbidden, NotSent, ServerFault
+from chaosd.calls import Forbidden, NotSent, ServerFault, TooManyRequests, Unanswered
 from chaosd.evidence.wording.account import Word, tell_intent
 from chaosd.evidence.wording.conclusion import conclude
+from chaosd.kill.executor import settle_without_leader
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.outputs.metrics.metrics import Metrics
 from tests.evidence.outputs import FAILED, SURVIVED, UNMEASURED, outputs, texts_of
-from tests.measure.kubernetes_api.stacked import MOVE_LEADER, SLICE, Stacked
+from tests.measure.kubernetes_api.stacked import KILL_LEADER, MOVE_LEADER, SLICE, Stacked
 from tests.support.scenes.control_plane import crashes
 
 
@@ -78,11 +80,54 @@ def test_a_kubelet_gets_time_to_report_the_kill_after_a_stall():
     plane.leader.attempt()
     plane.scene.clock.advance(90)  # nothing has run, so no kubelet has reported
     plane.leader.step("lead", "lead", "observe", "observe")
+    target = plane.leader.context.targets[plane.intent.target]
+    store = plane.scene.store()  # of `chaosd halt`
+    store.read()
+    assert settle_without_leader(store, plane.leader.context.clock, target, plane.intent)
     assert plane.intent.unsettled
     (helper,) = plane.scene.cluster.all("pods", plane.intent.helper.namespace)
     assert "deletionTimestamp" not in helper["metadata"]
     plane.scene.run(60)
     assert not plane.intent.unsettled
+
+
+@pytest.mark.parametrize(("nodes", "is_excuse"), [(("cp-0",), False), ((), True)])
+def test_a_server_that_stays_down_excuses_its_kubelet_only_for_a_while(nodes, is_excuse):
+    plane = Stacked()
+    plane.leader.awake = False  # so no verdict ends the reads
+    plane.stall(80, *nodes)
+    began = plane.kill().reserved_at
+    until = plane.leader.context.instruments.api_meter.stalled_until
+    assert ((until - began).total_seconds() > 70) is is_excuse
+
+
+def test_the_result_is_stored_although_others_keep_changing_the_ledger():
+    plane = Stacked()
+    plane.stall(14)
+    plane.after(
+        12,
+        lambda: plane.scene.fault(
+            do="status", status=409, verbs=("update", "patch"), path="chaosd-ledger", count=25
+        ),
+    )
+    assert tell_intent(plane.kill()).word is Word.NOT_SURVIVED
+
+
+def test_a_known_stall_is_not_repeated():
+    plane = Stacked(replace(KILL_LEADER, spare_failed=True))
+    plane.stall(12)
+    plane.kill()
+    assert "[notSurvived 1]" in plane.leader.attempt().reasons[0].detail
+
+
+@pytest.mark.parametrize("kills", [KILL_LEADER, crashes()])
+@pytest.mark.parametrize("error", [Unanswered("no answer in time"), ServerFault(500)])
+def test_nothing_is_killed_while_a_server_is_seen_to_fail(kills, error):
+    plane = Stacked(kills)
+    plane.errors["cp-1"] = error
+    ended = plane.leader.attempt()
+    assert not [*plane.scene.ledger().all_intents()]
+    assert "the API server on cp-1 failed a test read" in ended.reasons[0].detail
 
 
 def test_only_the_server_beside_a_killed_member_is_excused():
@@ -113,7 +158,9 @@ def test_the_crash_of_an_api_server_is_at_best_recovered():
     assert account.next_step.startswith("Not checked: your load balancer.")
 
 
-@pytest.mark.parametrize("error", [None, NotSent("no connection in time"), Forbidden(401)])
+@pytest.mark.parametrize(
+    "error", [None, NotSent("no connection in time"), Forbidden(401), TooManyRequests(429)]
+)
 def test_trouble_on_chaosds_side_is_no_stall_and_no_pass(error):
     plane = Stacked()
     if error:
@@ -145,7 +192,7 @@ def test_a_chaosd_that_is_stopped_passes_nothing():
     assert "not measured: chaosd was stopped" in tell_intent(plane.kill()).cost
 
 
-def test_a_server_that_fails_before_the_kill_prevents_a_pass():
+def test_a_server_out_of_reach_prevents_a_pass():
     plane = Stacked()
     plane.errors["cp-1"] = NotSent("no connection in time")
     intent = plane.kill()
