@@ -13,6 +13,7 @@ from chaosd.cli.names import resolve_workload
 from chaosd.cli.options import NameArgument, join_name
 from chaosd.cli.output import Failed, describe_error, note
 from chaosd.cli.session import Session, command, identify_user
+from chaosd.evidence.fleet.control_plane import is_of_control_plane
 from chaosd.evidence.fleet.progress import Progress
 from chaosd.history.answer import newest_kills, read_known
 from chaosd.history.revision import revision_of
@@ -81,13 +82,14 @@ def forgive(session: Session, workload: WorkloadArgument, after_kind: NameArgume
 
 def _has_failure_to_withdraw(session: Session, workload: str) -> bool:
     """Whether the report holds a failure against the workload that a person may withdraw."""
-    if workload.count("/") != 2:  # the report judges no nodes
+    has_pods = workload.count("/") == 2
+    if not (has_pods or is_of_control_plane(workload)):  # the report judges no nodes
         return False
     ledger = session.store.read().ledger
     now = session.clock.now()
     revision = UNKNOWN
     with suppress(CallFailed):  # it only matters after a rollback to a setup that had failed
-        if members := read_workload(session.reads, WorkloadKey.parse(workload)):
+        if has_pods and (members := read_workload(session.reads, WorkloadKey.parse(workload))):
             revision = revision_of(members.workload)
     kills = [*newest_kills(ledger).values()]
     with suppress(CallFailed):  # `_describe_forgiving` tells the user

@@ -12,6 +12,7 @@ from chaosd.cli.output import UsageError
 from chaosd.cli.session import Session, command
 from chaosd.daemon.names import Names
 from chaosd.daemon.was_it_chaosd import was_it_chaosd
+from chaosd.evidence.fleet.control_plane import is_of_control_plane
 from chaosd.evidence.fleet.judged_workload import NO_OWNER
 from chaosd.evidence.fleet.judgement import Evidence
 from chaosd.evidence.wording.history_answer import judge_kills
@@ -88,9 +89,11 @@ def report(
     if not all_namespaces:
         session, target = narrow_target(session, target)
     try:
-        Place.parse(target)  # before any request
+        place = Place.parse(target)  # before any request
     except ValueError as error:
         raise UsageError(str(error)) from None
+    if is_of_control_plane(str(place)):
+        raise UsageError(f"{place} isn't a service: run `chaosd history {place} --verbose`")
     connection = session.connection
     ledger = session.newest()
     # Without a configuration, the whole cluster is read.

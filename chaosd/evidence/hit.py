@@ -42,10 +42,14 @@ class Aim(Struct, frozen=True, gc=False):
     container: str | None = None
     is_partial_drain: bool = False
     """Whether it moved one pod of a workload, where a full drain may take several."""
+    is_etcd_leader: bool = False
+    """Whether it hit the leader of the cluster's own etcd. Only that causes an election."""
 
     def retests(self, earlier: Aim) -> bool:
         """Whether this kill's pass says anything about what an ``earlier`` kill found."""
         if self.is_partial_drain and not earlier.is_partial_drain:
+            return False
+        if earlier.is_etcd_leader and not self.is_etcd_leader:
             return False
         if self.container in (None, earlier.container):
             return True
@@ -62,6 +66,8 @@ def aim_of(main: Check) -> Aim:
     """Summarize what the kill with this main check has hit, to compare it with others."""
     if main.shown.partial_drain:
         return Aim(is_partial_drain=True)
+    if api := main.shown.kubernetes_api:
+        return Aim(is_etcd_leader=api.role == "leader")
     hit = main.shown.container
     return Aim(judge_hit(main), hit.name) if hit else _WHOLE_POD
 

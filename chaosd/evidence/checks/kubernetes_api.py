@@ -134,6 +134,9 @@ class KubernetesApiCheck(Check):
         is_surprising = self._is_of_etcd and self.result.served is Served.YES
         return self._stall + (next(long_stalls, "") if is_surprising else "")
 
+    def describe_failure(self, kill: str) -> str:
+        return f"did not survive {kill}, because {self._stall}"
+
     def describe_recovery(self, seconds: str) -> str:
         if self.kind is FailureKind.MOVE_LEADER:
             return f"all members were healthy after {seconds}"

@@ -67,7 +67,9 @@ class Finding(Struct, frozen=True):
     def sort(self) -> object:
         assessment = self.assessment
         # If a partial drain's failure replaced a full one's, a partial pass would clear both.
-        return assessment.kind, self.code, assessment.subject, assessment.aim.is_partial_drain
+        # The same goes for a follower of etcd and its leader.
+        extent = assessment.aim.is_etcd_leader, assessment.aim.is_partial_drain
+        return assessment.kind, self.code, assessment.subject, extent
 
     @property
     def remedy(self) -> str:

@@ -18,6 +18,7 @@ from chaosd.evidence.checks.service import follows_pod, has_probed_pods
 from chaosd.evidence.checks.table import what_counts
 from chaosd.evidence.codes import LOSES_DATA
 from chaosd.evidence.fleet.caller_fixes import with_caller_fixes
+from chaosd.evidence.fleet.control_plane import describe_failures, is_of_control_plane
 from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.obstacles import Spared
@@ -95,6 +96,7 @@ class Evidence(Struct, frozen=True, rename="camel"):
 
     ``overview`` groups them by cause, with its weeks in ``timezone``. ``rounds`` are always those
     of the whole cluster. ``unchecked`` names what the overview could not look at.
+    ``control_plane`` has a line for each etcd cluster or component that needs a fix or a retest.
     """
 
     now: datetime
@@ -113,6 +115,7 @@ class Evidence(Struct, frozen=True, rename="camel"):
     rounds: tuple[Round, ...] = ()
     unchecked: tuple[str, ...] = ()
     timezone: str = "UTC"
+    control_plane: tuple[str, ...] = ()
 
     def only(self, judged: Sequence[Judgement]) -> Evidence:
         """The evidence about these workloads alone, with the services counted again."""
@@ -123,7 +126,8 @@ class Evidence(Struct, frozen=True, rename="camel"):
 
     def of_owner(self, owner: str) -> Evidence:
         """The evidence about one owner's workloads."""
-        return self.only([judgement for judgement in self.workloads if judgement.is_of(owner)])
+        owned = [judgement for judgement in self.workloads if judgement.is_of(owner)]
+        return replace(self.only(owned), control_plane=())
 
     def _count(self, judged: Sequence[Judgement]) -> Evidence:
         without_weakness = [judgement for judgement in judged if not judgement.weaknesses]
@@ -302,7 +306,15 @@ def judge_workloads(
     judged = [_judge_workload(name, owners.by_workload.get(name), running, past) for name in names]
     judged.sort(key=_worst_first)
     empty = Evidence(now, services=0, survived=0, weak=0, untested=0, workloads=(), since=since)
+    empty = replace(empty, control_plane=tuple(_describe_control_plane(running, past)))
     return replace(empty, timezone=running.zone, owners_complete=owners.is_complete).only(judged)
+
+
+def _describe_control_plane(running: Running, past: _Past) -> Iterator[str]:
+    for name in sorted(filter(is_of_control_plane, past.assessments)):
+        if running.place.has(name):
+            progress = Progress(past.of(name), withdrawals=running.withdrawals(name))
+            yield from describe_failures(name, progress, running.zone)
 
 
 def _kinds_of_failure(judged: Sequence[Judgement]) -> Iterator[KindSummary]:

@@ -35,10 +35,10 @@ KILL_LEADER = policy(action=Action.KILL, member="leader", **_ETCD)
 MOVE_LEADER = policy(action=Action.MOVE_LEADER, **_ETCD)
 
 
-def with_api_stall(at: datetime) -> Intent:
-    """A kill of etcd that stalled the API for 1.9 s."""
-    server = ServerReads("192.0.2.2:6443", "cp-1", reads=40, stall=1.9, at_most=2.1)
-    shown = Shown(kubernetes_api=ApiReads((server,), is_final=True))
+def with_api_stall(at: datetime, seconds: float = 1.9, role: str = "leader") -> Intent:
+    """A kill of etcd that stalled the API."""
+    server = ServerReads("192.0.2.2:6443", "cp-1", reads=40, stall=seconds, at_most=seconds + 0.2)
+    shown = Shown(kubernetes_api=ApiReads((server,), is_final=True, role=role))
     return replace(over(at), action=Action.KILL, workload="Etcd/main", shown=shown)
 
 

@@ -1,0 +1,44 @@
+"""The report names the failures of etcd and the control plane, which are no services."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import pytest
+
+from chaosd.ledger.ledger import Ledger
+from tests.cli.shop import Shop
+from tests.measure.kubernetes_api.stacked import with_api_stall
+
+
+def record(shop: Shop, *kills: tuple[float, str]) -> None:
+    """Store kills of etcd, each with its stall and its victim's role."""
+    start = shop.now - timedelta(hours=9)
+    intents = (with_api_stall(start + timedelta(hours=n), *kill) for n, kill in enumerate(kills))
+    shop.write(Ledger(outcomes={intent.id: intent for intent in intents}))
+
+
+def test_a_stall_is_reported_until_it_is_forgiven(shop: Shop) -> None:
+    record(shop, (30, "leader"))
+    words = " ".join(shop.say("report").out.split())
+    assert "Etcd/main needs a fix: it did not survive" in words
+    assert "the Kubernetes API stalled for 30 s" in words
+    assert "chaosd history Etcd/main --verbose" in words
+    assert "Etcd" not in shop.say("report", "shop").out + shop.say("report", "--owner", "-").out
+    assert "chaosd history Etcd/main" in shop.say("report", "Etcd/main").err
+
+    shop.say("forgive", "Etcd/main")
+    assert "Etcd/main awaits a retest" in shop.say("report").out
+
+
+@pytest.mark.parametrize(
+    ("later", "is_open"),
+    [
+        ([(2, "leader")], False),
+        ([(2, "follower")], True),
+        ([(30, "follower"), (2, "follower")], True),
+    ],
+)
+def test_only_a_leader_retests_an_election(shop: Shop, later: list, is_open: bool) -> None:
+    record(shop, (30, "leader"), *later)
+    assert bool(shop.say("report", "-o", "json").json["controlPlane"]) is is_open
