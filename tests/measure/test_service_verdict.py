@@ -23,10 +23,10 @@ from chaosd.measure.service.check import (
     check_service,
     with_ports,
 )
-from chaosd.measure.service.routes import Route
+from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
-from chaosd.measure.why import blame_path
+from chaosd.measure.why import Why, blame_path
 from tests.evidence.kills import checked
 from tests.support.tables import named_rows
 
@@ -347,3 +347,13 @@ def test_an_invalid_path_in_a_mesh_is_not_taken_for_a_missing_one():
 
 def test_a_slow_chaosd_names_its_cpu_request():
     assert "CPU request" in tell(checked(1, check(tries=tries(end=10)))).next_step
+
+
+@pytest.mark.parametrize("refused_at", [-5.0, -0.1])
+def test_a_check_that_dropped_its_request_passes_only_by_connections(refused_at: float) -> None:
+    route = Route(Method.PROBE_PATH, request=Request("/", "web"))
+    route = route.without_request(Why("refused"), can_connect=True)
+    seen = [replace(each, status=429) if each.at == refused_at else each for each in tries()]
+    observed = Observed([KillTimes(0, 0.1)], seen, snapshots=snapshots(), recovered_at=15)
+    result = check_service(WEB, route, observed, 3)
+    assert (result.served, result.method) == (YES, Method.CONNECTIONS)

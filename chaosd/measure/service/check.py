@@ -215,7 +215,7 @@ def _pass_if_answered(check: ServiceCheck, serving: Serving, observed: Observed)
     """Pass a check without failures. Answers that aren't 2xx show no more than connections do."""
     why = odd_baseline(observed.baseline, check.method)
     only_redirects = not _odd_statuses(without_redirects(observed.baseline, serving))
-    if why and (check.method is Method.PROBE_PATH or only_redirects):
+    if why and (check.method is not Method.PATH or only_redirects):
         if check.proxied:
             check = replace(check, proxied=replace(check.proxied, reach=Reach.NO_REQUEST))
         check = _pass_if_observed(check.with_why(*why), serving, observed)

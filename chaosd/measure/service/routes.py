@@ -99,7 +99,7 @@ class Route(Struct, frozen=True):
         proxied = self.proxied and Proxied(Reach.NO_REQUEST, self.proxied.container)
         if self.only_requests or not can_connect:
             return Route(why=why.text, proxied=proxied)
-        return replace(self, why=why.text, request=None, proxied=proxied)
+        return replace(self, method=Method.CONNECTIONS, why=why.text, request=None, proxied=proxied)
 
     @classmethod
     def unused(cls, why: Why) -> Route:
