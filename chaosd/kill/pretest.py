@@ -72,7 +72,7 @@ class Pretest:
     def note_late_start(self, workload: Candidate) -> None:
         """Let the queue move on, or a namespace that is slow to read would stay at its front."""
         if self._is_on:
-            self.note_failure(workload, "chaosd couldn't read its pods and Services in time")
+            self.note_failure(workload, "chaosd's own check started too late or had an error")
 
     def note_failure(self, workload: Candidate, why: str) -> Reason:
         """Remember a failed check, for later attempts and for the report."""

@@ -41,6 +41,7 @@ _START_TIMEOUT = 20.0
 """Real seconds for a sampler's first reads. With more, the attempt would be too late anyway."""
 _BASELINE_AFTER_LATE_START = 2.0  # seconds
 _NOT_STARTED = "chaosd's own check didn't start in time, so a kill would show nothing"
+_DIED = "chaosd's own check ended with an error (see its log), so a kill would show nothing"
 _MAX_WAIT_FOR_INTENT = MAX_LATE.total_seconds()
 """Seconds to wait for an intent after the baseline. Without one by then, no kill is coming."""
 
@@ -104,6 +105,7 @@ class _Baseline(Event):
     is_complete = False
     is_sampling = False
     is_abandoned = False
+    has_died = False
 
     def __init__(self, seconds: float, due: float) -> None:
         super().__init__()
@@ -154,6 +156,8 @@ class KillMeter:
         baseline = clock.real(seconds + extra_baseline_seconds(plan))
         ready.wait(baseline + POD_TIMEOUT + first_try + longest_wait(plan, clock))
         ready.set()
+        if ready.has_died:
+            raise NotWatching(_DIED)
         if plan.front_door and plan.front_door.url and not ready.is_complete:
             return ready.error or NO_BASELINE  # the URL may be down already
         return ready.error
@@ -212,8 +216,10 @@ class KillMeter:
                 self._follow_changes(watch)
             elif intent is not None and plan.victim.kind == NODE and not intent.placebo:
                 self._process.showed(intent.id, Shown(sampling=Sampling.NO_SUBJECT))
-        except Unanswered:
-            if ready.is_sampling:  # before that, the attempt reports it
+        except Exception as error:
+            ready.has_died = True
+            # The attempt reports a first read that got no answer.
+            if ready.is_sampling or not isinstance(error, Unanswered):
                 raise
         finally:
             del self._running[ready]

@@ -2,15 +2,23 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+from datetime import timedelta
+
+import pytest
+
+from chaosd.actions import CheckName
 from chaosd.cli.verdict import judge_answer
 from chaosd.daemon.wiring import run_in_background
 from chaosd.evidence.assessment import assess_intent
-from chaosd.ledger.shown import Served, ServiceCheck, Shown
+from chaosd.ledger.sampling import Sampling
 from chaosd.measure.sampler import KillMeter
+from chaosd.measure.service.sampler import ServiceSampler
 from chaosd.reasons import Code
 from tests.cases.serving import install
 from tests.evidence.outputs import answer_of
-from tests.measure.kills import PROBED, WEB, web
+from tests.measure.kills import PROBED, WEB, Kills, web
+from tests.support.marks import linux_only
 from tests.support.scenes.scene import Scene, configured, only, policy
 from tests.support.scenes.silent_meter import SilentMeter
 from tests.support.tables import named_rows
@@ -64,6 +72,23 @@ def test_a_read_without_an_answer_skips_the_kill():
     assert scene.victims() == []
 
 
+def test_a_sampler_that_dies_during_the_baseline_skips_the_kill():
+    class Dying(ServiceSampler):
+        @property
+        def is_ready(self):
+            raise MemoryError
+
+    def run(work):
+        with suppress(MemoryError):
+            work()
+
+    scene, process = leading(install("long-shutdown"))
+    measure(process, run, samplers={CheckName.SERVICE: Dying})
+    ended = process.attempt()
+    assert scene.victims() == []
+    assert "ended with an error" in ended.reasons[0].detail
+
+
 def test_a_workload_that_is_slow_to_read_does_not_hold_up_the_queue():
     scene, process = leading(draw="evidence")
     measure(process, lambda _: None, start_timeout=0)
@@ -80,7 +105,7 @@ def test_a_workload_that_is_slow_to_read_does_not_hold_up_the_queue():
 )
 def test_a_check_that_is_off_names_its_switch(keys, notes, why):
     scene, process = leading(web(2, PROBED, notes=notes), **keys)
-    process.context.instruments.kill_meter = SilentMeter()
+    measure(process, run_in_background)
     process.attempt()
     scene.run(70)
     assert state_of(scene).waiting is None
@@ -100,17 +125,23 @@ def test_a_new_leader_says_that_the_measurements_are_lost():
     assert "shutdownProbe" not in state.account.next_step
 
 
-def test_a_pipeline_waits_for_a_pod_that_is_slow_to_stop():
-    scene, process = leading(install("long-shutdown"))
-    process.context.instruments.kill_meter = SilentMeter()
-    process.attempt()
-    scene.run(99)
-    intent = only(scene)
-    assert scene.cluster.get("pods", "shop", intent.victim.name)
-    assert (scene.now() - intent.verdict_at).total_seconds() > 90
-    assert state_of(scene).waiting
-    assert state_of(scene).account.word == "pending"
-    assert "hasn't finished measuring" in assess_intent(intent).deciding.result
-    check = ServiceCheck(Served.NO_SERVICE)
-    process.context.showed(intent.id, Shown(checks={intent.workload: check}))
-    assert (state_of(scene).waiting, state_of(scene).account.word) == (None, "recovered")
+@linux_only
+@pytest.mark.slow
+def test_a_pipeline_waits_for_a_pod_that_is_slow_to_stop(tmp_path):
+    kills = Kills(tmp_path, install("long-shutdown"))
+    site = kills.site
+    with site, kills.daemon:
+        kills.attempt()
+        (stopping,) = site.until(lambda: [each for each in site.intents() if each.verdict])
+        for seconds in (30, 60, 90):
+            later = stopping.verdict_at + timedelta(seconds=seconds)
+            site.until(lambda later=later: kills.context.clock.now() > later)
+        (stopped,) = site.until(lambda: [each for each in site.intents() if each.shown.checks])
+    before, after = (
+        judge_answer(answer_of(intent), later, has_service_check=True)
+        for intent in (stopping, stopped)
+    )
+    assert (bool(before.waiting), before.account.word) == (True, "pending")
+    assert "hasn't finished measuring" in assess_intent(stopping).deciding.result
+    assert (after.waiting, after.account.word) == (None, "recovered")
+    assert stopped.shown.sampling is Sampling.STARTED
