@@ -134,3 +134,26 @@ def test_the_result_names_a_stranger_behind_the_service(tmp_path):
     _, conclusion = kill_until(kills, lambda check: check.cause is CheckCause.SIBLING_FAILS)
     assert "Service menu also leads to Job stocktake" in conclusion.account.cost
     assert "select only pods that answer" in conclusion.account.next_step
+
+
+@linux_only
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "header", "refused"),
+    [
+        ("probe-needs-host", "Host: menu.invalid", 0),
+        ("probe-needs-proto", "X-Forwarded-Proto: https", 0),
+        ("probe-needs-host", "Authorization: hunter2", 1),
+    ],
+)
+def test_a_cut_sends_the_probes_header_and_repeats_no_refusal(tmp_path, name, header, refused):
+    def edit(workload):
+        workload["metadata"]["annotations"] = {"chaosd.io/check-path": "/", "chaosd.io/cut": "dns"}
+
+    server = StrictServer(header)
+    keys = EVICT.replace("evict", "cut, hold: 12s")
+    kills = Kills(tmp_path, install(name, edit), keys, pods_served_by(server))
+    with kills.site, kills.daemon:
+        check = kills.next().checks[MENU]
+    assert len(server.refused) <= refused * len(kills.site.intents())
+    assert "status 400" in check.why if refused else server.accepted

@@ -44,7 +44,7 @@ class Check:
     @contextmanager
     def killed(self) -> Iterator[None]:
         """Send the kill when the check is ready. After the block, the check has run out."""
-        plan = SlowPlan("/slow", "/ready", patience=60)
+        plan = SlowPlan("/slow", ("/ready", "/"), patience=60)
         with closing(self.server), threads() as start:
             self.holder = SlowRequests(self._peer, self._stop, self.clock, plan, start)
             start(self._hold)
@@ -137,6 +137,20 @@ def test_a_server_that_keeps_no_connection_gets_no_slow_request() -> None:
     check.server.quick = CLOSING
     assert "keeps no connection open" in check.run()
     assert check.server.slow_requests == 0
+
+
+def test_a_quick_request_that_is_refused_is_not_repeated() -> None:
+    check = Check()
+    check.server.quick = OK.replace(b"200 OK", b"401 Unauthorized")
+    assert "refused a quick request (status 401)" in check.run()
+    assert check.server.paths == [["/ready"], ["/"]]
+
+
+def test_a_server_needs_no_page_at_its_root() -> None:
+    check = Check(seconds=2)
+    check.server.quick, check.server.slow = OK.replace(b"200 OK", b"404 Not Found"), ERROR
+    assert "status 500" in check.run()
+    assert check.server.paths == [["/ready"], ["/", "/slow"], ["/"]]
 
 
 def test_nothing_is_sent_without_permission() -> None:

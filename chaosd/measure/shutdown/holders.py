@@ -96,7 +96,7 @@ def _choose_holder(
         why = "the kill was too late to wait for a trial of the slow path"
         return Shown(unknown={CUTS_REQUESTS: why})
     paths = (serving.probe_path, subject.path, "/")
-    quick = next(path for path in paths if path and is_path(path))
+    quick = tuple(dict.fromkeys(path for path in paths if path and is_path(path)))
     return SlowRequests(peer, stop, clock, SlowPlan(slow_path, quick, due, _patience(plan)), start)
 
 

@@ -6,16 +6,18 @@ import math
 from collections.abc import Callable
 from contextlib import closing
 from functools import partial
+from http import HTTPStatus
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.http import Deadline, describe_os_error
-from chaosd.k8s.owner_keys import SLOW_PATH
+from chaosd.k8s.owner_keys import CHECK_PATH, SLOW_PATH
 from chaosd.ledger.shown import Shown
 from chaosd.measure.client.http1 import HttpConnection
 from chaosd.measure.client.wire import BadAnswer
+from chaosd.measure.service.check import CLIENT_ERRORS
 from chaosd.measure.shutdown.holder import Holder, Peer
 from chaosd.measure.shutdown.in_flight import (
     MAX_TRIAL_SECONDS,
@@ -41,7 +43,8 @@ class SlowPlan(Struct, frozen=True):
     """What to request. The kill is due at ``due``, and waits up to ``patience`` s for the trial."""
 
     path: str
-    quick_path: str
+    quick_paths: tuple[str, ...]
+    """The first one that the server doesn't refuse is used."""
     due: float = 0.0
     patience: float = MAX_TRIAL_SECONDS
 
@@ -61,6 +64,11 @@ class _Connection(HttpConnection):
         status = self.get(self._peer.host, path, deadline, keep=True, proto=self._peer.proto)
         self.read_to_end(deadline)
         return status
+
+
+def _is_refusal(status: int, path: str) -> bool:
+    """Whether a quick request was refused. Many servers simply have no page at their root."""
+    return status in CLIENT_ERRORS and (status, path) != (HTTPStatus.NOT_FOUND, "/")
 
 
 class _GiveUp(Exception):
@@ -85,6 +93,7 @@ class SlowRequests(Holder):
     ) -> None:
         super().__init__(peer, stop, clock)
         self._plan = plan
+        self._quick_paths = list(plan.quick_paths)
         self._start = start
         self._requests: list[SlowRequest] = []  # only the thread of a request replaces it
         self._accepted: set[int] = set()
@@ -188,7 +197,10 @@ class SlowRequests(Holder):
         connection = None
         try:
             connection = _Connection(self._peer, deadline)
-            connection.fetch(self._plan.quick_path, deadline)
+            status = connection.fetch(self._quick_paths[0], deadline)
+            if not self._requests and _is_refusal(status, self._quick_paths[0]):
+                connection.close()
+                return self._connect_with_next_path(status)
             if not connection.is_kept:
                 why = f"the server keeps no connection open, which {SLOW_PATH} needs"
                 self._stopping = began
@@ -203,6 +215,14 @@ class SlowRequests(Holder):
         if connection:
             connection.close()
         raise _GiveUp(why)
+
+    def _connect_with_next_path(self, status: int) -> _Connection:
+        """Drop a quick path that was refused, since a server may report each such request."""
+        del self._quick_paths[0]
+        if not self._quick_paths:
+            why = f"the pod refused a quick request (status {status})"
+            raise _GiveUp(f"{why}, so name a path that it accepts in {CHECK_PATH}")
+        return self._connect()
 
     def evaluate(self) -> Shown:
         requests = [
