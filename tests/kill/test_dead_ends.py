@@ -6,13 +6,19 @@ from dataclasses import replace
 
 from chaosd.config.model import Action
 from chaosd.daemon.explain import explain
-from chaosd.ledger.proxied import Proxied, Reach
+from chaosd.k8s.default_container import DEFAULT_CONTAINER
+from chaosd.ledger.callers import Caller, Conduct, RealCallers
+from chaosd.ledger.proxied import Alternative, HitContainer, HitRole, Proxied, Reach
 from chaosd.ledger.shown import CheckCause, FrozenPod, Method, Served, ServiceCheck, Shown
 from tests.measure.kills import PROBED, WEB
 from tests.support.scenes.freezes import FREEZE, scene_of
 from tests.support.scenes.silent_meter import SilentMeter
 from tests.support.tables import named_rows
 
+PASSED = ServiceCheck(Served.YES, method=Method.PROBE_PATH)
+SIDECAR = HitContainer("logs", "web", HitRole.SIDECAR)
+ASSUMED = HitContainer("web", "web", HitRole.APPLICATION)
+UNTESTED = Alternative("main", "web", is_untested=True)
 NO_SERVICE = ServiceCheck(Served.NO_SERVICE)
 NO_REQUEST = ServiceCheck(method=Method.ENDPOINTS, why="it has no HTTP probe at port 8080")
 
@@ -21,13 +27,13 @@ def through_proxy(reach):
     return ServiceCheck(Served.YES, method=Method.PROBE_PATH, proxied=Proxied(reach, "nginx"))
 
 
-def after_one(action, check, draw="evidence"):
+def after_one(action, check, draw="evidence", **shown):
     scene, process = scene_of(replace(FREEZE, action=Action(action), draw=draw), without=("plan",))
     process.context.instruments.kill_meter = SilentMeter()
     intent = process.attempt().intent
     scene.run(90)
     frozen = FrozenPod(40, 30) if action == "freeze" else None
-    process.context.showed(intent.id, Shown(checks={WEB: check}, freeze=frozen))
+    process.context.showed(intent.id, Shown(checks={WEB: check}, freeze=frozen, **shown))
     return scene, process
 
 
@@ -76,3 +82,26 @@ def test_a_change_that_can_help_earns_another(container, notes, keys, is_repeate
     scene.file.write(replace(scene.configuration, policies=(replace(policy, **keys),)), "second")
     scene.run(120)
     assert (process.attempt().intent is not None) is is_repeated
+
+
+@named_rows(
+    ("check", "shown"),
+    {
+        "a sidecar": (PASSED, {"container": SIDECAR}),
+        "a worker's sidecar": (NO_SERVICE, {"container": SIDECAR}),
+        "an unknown proxy": (PASSED, {"container": ASSUMED, "alternative": UNTESTED}),
+    },
+)
+def test_a_crash_that_missed_the_application_waits_for_the_next_release(check, shown):
+    scene, process = after_one("crash", check, **shown)
+    assert "nothingToShow" in str(process.attempt().reasons)
+    with scene.cluster.edit("deployments.apps", "shop", "web") as web:
+        web["spec"]["template"]["metadata"]["annotations"] = {DEFAULT_CONTAINER: "main"}
+    scene.run(120)
+    assert process.attempt().intent
+
+
+def test_a_freeze_that_a_real_caller_can_fail_is_repeated():
+    caller = Caller(Conduct.LET_GO, "shop/Deployment/cart", has_opted_in=True, is_judged=True)
+    _, process = after_one("freeze", NO_REQUEST, callers=RealCallers((caller,), limit=30))
+    assert process.attempt().intent

@@ -43,6 +43,9 @@ def is_dead_end(assessed: WorkloadAssessment) -> bool:
         return False
     if assessed.witnessed or assessed.kind.costs_an_outage:
         return False
+    callers = assessed.shown.callers
+    if callers and any(caller.is_judged and caller.has_opted_in for caller in callers.seen):
+        return False  # such a caller can fail the next freeze
     main = assessed.checks.main
     check = main.result
     if check.was_slow or check.is_failover or check.cause in _NOT_ITS_SETUP:
@@ -52,4 +55,4 @@ def is_dead_end(assessed: WorkloadAssessment) -> bool:
     if check.served is Served.NOT_MEASURED:
         lacks_request = check.method is Method.ENDPOINTS and assessed.shown.freeze is not None
         return lacks_request or check.cause is CheckCause.UNPROBED
-    return not main.is_proof
+    return not (main.is_proof and assessed.aim.tested.can_survive)

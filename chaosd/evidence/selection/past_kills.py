@@ -54,6 +54,8 @@ class PastKill(Struct, frozen=True, gc=False):
     is_dead_end: bool = False
     """Whether it would have no verdict again, with the same setup and ``check_settings``."""
     check_settings: str | None = None
+    may_have_missed: bool = False
+    """Whether it may have hit another container than the application, without being told to."""
     record: bytes | None = None
     """The compressed kill. Only the few workloads with a failure and a later pass need it."""
 
@@ -102,6 +104,7 @@ def summarize_kill(kill: Kill) -> Iterator[PastKill]:
             allows_harsher=assessed.allows_harsher,
             is_dead_end=is_dead_end(assessed) and not assessment.caveats,
             check_settings=assessed.shown.check_settings,
+            may_have_missed=not assessed.aim.tested.can_survive,
             record=record,
         )
 

@@ -19,7 +19,7 @@ from chaosd.evidence.selection.caller_retests import CallerRetests
 from chaosd.evidence.selection.dead_ends import hash_check_settings
 from chaosd.evidence.selection.past_kills import PastKill, PastKills
 from chaosd.history.kinds import intended_kind
-from chaosd.history.revision import has_new_setup, releases_since
+from chaosd.history.revision import has_new_release, has_new_setup, releases_since
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
 
@@ -214,6 +214,8 @@ class Turns:
         last = next(same, None)
         if last is None or not last.is_dead_end or self._now - last.at > EVIDENCE_SPAN:
             return False
+        if last.may_have_missed and has_new_release(last.revision, revision):
+            return False  # the annotation that names the application is no part of the setup
         has_changed = has_new_setup(last.revision, revision)
         return not has_changed and self.possible_fix(workload, revision) is None
 
