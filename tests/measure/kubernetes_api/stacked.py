@@ -103,6 +103,7 @@ class Stacked:
         return SimpleNamespace(send=send)
 
     def _sleep(self, seconds: float) -> None:
+        assert self.scene.seconds() < 300, "the meter would retry for hours"
         pause, self.pause = self.pause, 0.0
         self.scene.run(seconds + pause)
 
