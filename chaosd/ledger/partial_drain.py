@@ -7,8 +7,8 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
-MAX_CHOSEN = 50
-"""Pods that one partial drain moves. Each costs an attempt about a dozen requests."""
+MAX_CHOSEN = 20
+"""Pods that one partial drain moves. A drain measures no more workloads than that."""
 MAX_NAMED = 3
 _Count = Annotated[int, Meta(ge=0, le=1_000_000_000)]
 

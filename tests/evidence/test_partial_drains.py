@@ -9,10 +9,13 @@ import pytest
 from chaosd.config.model import Action
 from chaosd.evidence.fleet.progress import Progress, Standing
 from chaosd.evidence.selection.known_failures import open_failures
+from chaosd.evidence.selection.past_kills import summarize_kill
+from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.history.records import Kill, Piece
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.partial_drain import PartialDrain
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
+from tests.support.scenes.scene import policy
 
 WEB = "shop/Deployment/web"
 START = datetime(2026, 3, 2, tzinfo=UTC)
@@ -63,3 +66,22 @@ def test_only_a_full_drain_clears_the_failure_of_one(drains, standing):
     progress = Progress.of_kills(WEB, kills, START + timedelta(days=9))
     assert progress.standing_of_failure(FailureKind.DRAIN) is standing
     assert ((WEB, FailureKind.DRAIN) in open_failures(kills)) is (standing is not Standing.FIXED)
+
+
+@pytest.mark.parametrize(
+    ("drains", "is_earned"),
+    [
+        (["partial passes a"], True),
+        (["partial fails a", "partial passes b"], True),
+        (["full fails a", "partial passes a"], False),
+        (["full fails a", "partial passes b"], False),
+        (["full fails a", "full passes b", "partial passes b"], True),
+    ],
+)
+def test_a_partial_pass_earns_nothing_after_a_failed_full_drain(drains, is_earned):
+    kills = (drain(day, words) for day, words in enumerate(drains))
+    past = [each for kill in kills for each in summarize_kill(kill) if each.workload == WEB]
+    now = START + timedelta(days=9)
+    harsher = policy(after=("drain",))
+    reasons = unearned_reasons(harsher, past, past[-1].revision, now, is_asked=False)
+    assert (not reasons) is is_earned

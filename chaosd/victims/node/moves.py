@@ -15,7 +15,7 @@ from chaosd.k8s.budgets import Budget
 from chaosd.k8s.cloudnative_pg import is_primary
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.mounts import MountingPod
-from chaosd.k8s.nodes import DRAIN_TAINT, STATUS_DRAIN_TAINT
+from chaosd.k8s.nodes import DRAIN_TAINT, STATUS_DRAIN_TAINT, Node
 from chaosd.k8s.owner_keys import WITNESS_FOR, read_key
 from chaosd.k8s.pods import Pod, Taint
 from chaosd.k8s.scheduling import are_tolerated
@@ -33,7 +33,7 @@ from chaosd.victims.node.eviction_scope import eviction_scope
 from chaosd.victims.opt_in import OptInState
 from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.pod.eviction import recheck_pod
-from chaosd.victims.pod.replacement import closed_domains
+from chaosd.victims.pod.replacement import closed_domains, read_replacement_reasons
 from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.serving import outage_reasons
 from chaosd.victims.target import Candidate, Examined, Scope
@@ -124,7 +124,7 @@ class PodChoice:
         if pod.namespace not in self._budgets:
             self._budgets[pod.namespace] = read_budgets(self._reads, self._scope, pod.namespace)
         budgets = self._budgets[pod.namespace]
-        reasons = _role_reasons(self._scope, pod) or self._read_ties(pod)
+        reasons = _role_reasons(self._scope, pod) or self._read_ties(drawn, pod)
         if reasons := reasons or budget_reasons(pod, budgets):
             return reasons
         closed = closed_domains(drawn, pod, [*self._drawn_node.fleet.nodes.values()])
@@ -138,13 +138,16 @@ class PodChoice:
             self.moving[str(key)] = eviction
         return eviction.reasons
 
-    def _read_ties(self, pod: Pod) -> Reasons:
+    def _read_ties(self, drawn: DrawnWorkload, pod: Pod) -> Reasons:
         """Return what ties a pod to its node."""
         if are_tolerated([self._taint], pod.spec.tolerations or ()):
             detail = "it tolerates chaosd's taint, so its replacement could start on the same node"
             return (Reason(Code.PARTIAL_DRAIN, detail),)
         if any(f"{pod.namespace}/{claim}" in self._local_claims for claim in pod.claims):
             return (Reason(Code.LOCAL_STORAGE, "a claim bound to a volume of this node"),)
+        if pod.claims and _shares_claim_only_here(pod, self._pods_here, drawn.pods):
+            detail = "it shares a volume with another pod here, which may keep it from other nodes"
+            return (Reason(Code.LOCAL_STORAGE, detail),)
         if pod.host_paths:
             mounting = self._reads.pod(pod.namespace, pod.name, into=MountingPod)
             if not isinstance(mounting, MountingPod):
@@ -152,6 +155,10 @@ class PodChoice:
             if mounting.has_writable_host_path:
                 return (Reason(Code.LOCAL_STORAGE, "it can write to a hostPath volume"),)
         return ()
+
+    @cached_property
+    def _pods_here(self) -> Sequence[Pod]:
+        return pods_on(self._reads, self._node)
 
     @cached_property
     def _room(self) -> Room:
@@ -192,6 +199,19 @@ class PodChoice:
         return Reason(Code.NOTHING_TO_MOVE, f"no pod on node {node} may move. {step}")
 
 
+def _shares_claim_only_here(pod: Pod, on_node: Sequence[Pod], siblings: Sequence[Pod]) -> bool:
+    """Whether a neighbor uses one of the pod's claims, and no sibling on another node does.
+
+    A ReadWriteOnce volume would stay attached here. The replacement would then wait for it on
+    another node, even after the drain.
+    """
+    neighbors = (each for each in on_node if each.namespace == pod.namespace and not each.finished)
+    here = {claim for each in neighbors if each.uid != pod.uid for claim in each.claims}
+    remote = (each for each in siblings if each.node != pod.node and each.ready)
+    elsewhere = {claim for each in remote for claim in each.claims}
+    return not (here - elsewhere).isdisjoint(pod.claims)
+
+
 def _role_reasons(scope: Scope, pod: Pod) -> Reasons:
     """Return a reason for an etcd member or a witness, whose eviction needs a kill of its own."""
     if declared_pods(scope.configuration, [pod]):
@@ -202,7 +222,7 @@ def _role_reasons(scope: Scope, pod: Pod) -> Reasons:
 
 
 def recheck_move(
-    reads: ClusterClient, scope: Scope, own: str, intent: Intent, step: Step
+    reads: ClusterClient, scope: Scope, own: str, intent: Intent, step: Step, node: Node
 ) -> Reasons:
     """Return why a chosen pod must stay after all. Raises CallFailed."""
     scope = eviction_scope(scope)
@@ -215,6 +235,7 @@ def recheck_move(
     return (
         outage_reasons(scope, drawn, (), pod.uid, drawn.desired)
         or (*drawn.shared(), *drawn.reasons(pod), *_role_reasons(scope, pod))
+        or read_replacement_reasons(reads, drawn, pod, node)
         or budget_reasons(pod, read_budgets(reads, scope, pod.namespace))
         or recheck_pod(reads, scope, intent, step, drawn)
     )

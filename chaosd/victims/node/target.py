@@ -108,7 +108,8 @@ class NodeTarget(Target):
         if reasons or step.victim.kind == NODE:
             return Examined(reasons, replace(step.victim, resource_version=node.resource_version))
         if intent.is_partial_drain:
-            return Examined(recheck_move(self._reads, scope, self._own, intent, step), step.victim)
+            reasons = recheck_move(self._reads, scope, self._own, intent, step, node)
+            return Examined(reasons, step.victim)
         key = WorkloadKey.parse(step.workload) if step.workload else None
         reasons = recheck_pod(self._reads, scope, intent, step)
         reasons = reasons or drawn.read_majority_reasons({step.victim.uid: key})

@@ -80,6 +80,17 @@ def test_a_workload_that_has_become_unhealthy_keeps_its_pod():
     assert evicted(scene) == ["web"]
 
 
+@pytest.mark.parametrize("is_cordoned", [True, False])
+def test_a_pod_stays_if_the_other_node_can_no_longer_take_it(is_cordoned):
+    scene, _ = tainted()
+    with scene.cluster.edit("nodes", "", "n2") as node:
+        node["spec"]["unschedulable"] = is_cordoned
+        node["status"]["allocatable"]["pods"] = "110" if is_cordoned else "0"
+    scene.run(8)
+    assert (evicted(scene), taints(scene)) == ([], [])
+    assert "no node can take its replacement" in only(scene).detail
+
+
 def test_no_pod_joins_after_the_taint():
     scene, _ = tainted(deploys("web"), deploys("cart", opt_in=None))
     marks(labels={"chaosd.io/enabled": "true"})(scene)

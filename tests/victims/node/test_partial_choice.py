@@ -23,6 +23,7 @@ from tests.support.scenes.cluster_side import connection, cordon
 from tests.support.scenes.drains import taints
 from tests.support.scenes.partial_drains import deploys, drains_partly, evicted, on_n1, scene_of
 from tests.support.scenes.scene import Scene, codes, configured, only, policy
+from tests.support.scenes.silent_meter import SilentMeter
 
 WEB, CART = "shop/Deployment/web", "shop/Deployment/cart"
 HOST = "kubernetes.io/hostname"
@@ -324,3 +325,30 @@ def test_a_dry_run_says_what_would_move():
     assert tell_intent(only(scene)).cost.endswith(
         " ".join(("It would have moved 1 of 6 pods.", *FULL_DRAIN))
     )
+
+
+SHARED_CLAIM = {"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "uploads"}}]}
+
+
+@pytest.mark.parametrize(("replicas", "moved"), [(2, ["web"]), (3, ["cart", "web"])])
+def test_a_pod_that_shares_a_claim_moves_only_if_another_node_has_mounted_it(replicas, moved):
+    def fill(cluster):
+        on_n1(deploys("web"), cart(pod_spec=SHARED_CLAIM))(cluster)
+        with cluster.edit("deployments.apps", "shop", "cart") as item:
+            item["spec"]["replicas"] = replicas
+
+    scene = Scene(configured(drains_partly()), fill)
+    assert drain(scene, scene.leader(without=("plan",))) == moved
+
+
+def test_no_more_pods_move_than_are_measured():
+    scene, process = scene_of(*(deploys(f"app{number}") for number in range(22)))
+    measured = set()
+
+    class NotesSubjects(SilentMeter):
+        def begin(self, plan, seconds):
+            measured.update(str(subject.workload) for subject in plan.subjects)
+
+    process.context.instruments.kill_meter = NotesSubjects()
+    process.attempt(policy="nodes")
+    assert (set(only(scene).chosen), len(measured)) == (measured, 20)
