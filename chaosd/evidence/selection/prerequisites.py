@@ -69,6 +69,21 @@ def unearned_reasons(
     return ()
 
 
+def _has_failed_last_full_drain(kills: Sequence[PastKill]) -> bool:
+    """Whether only partial drains have passed since a full one failed, with whatever setup."""
+    if all(kill.outcome is not Outcome.FAILED for kill in kills):
+        return False  # as for most of a fleet, whose records can stay packed
+    for kill in reversed(kills):
+        is_clear = kill.outcome.has_passed or kill.outcome is Outcome.FAILED
+        if kill.kind is FailureKind.DRAIN and is_clear and not _is_partial_drain(kill):
+            return kill.outcome is Outcome.FAILED
+    return False
+
+
+def _is_partial_drain(kill: PastKill) -> bool:
+    return any(record.shown.partial_drain for record in records_of([kill]))
+
+
 def _earlier_failure(
     last: PastKill,
     kills: Sequence[PastKill],
@@ -77,6 +92,8 @@ def _earlier_failure(
     withdrawals: Sequence[int],
 ) -> str | None:
     """Say which failure the report still holds against the ``last`` pass; None if none."""
+    if last.kind is FailureKind.DRAIN and _has_failed_last_full_drain(kills):
+        return "it failed its last full drain, and only another full drain can retest that"
     failed = (kill for kill in kills if kill.outcome is Outcome.FAILED and kill.kind is last.kind)
     # Without the stable hash, the kills in between may still tie a failure to this setup.
     are_outdated = (
