@@ -11,10 +11,12 @@ from chaosd.evidence.fleet.progress import Progress, Standing
 from chaosd.evidence.selection.known_failures import open_failures
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
+from chaosd.evidence.wording.account import tell
 from chaosd.history.records import Kill, Piece
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.partial_drain import PartialDrain
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
+from chaosd.ledger.worker import Worker
 from tests.support.scenes.scene import policy
 
 WEB = "shop/Deployment/web"
@@ -85,3 +87,9 @@ def test_a_partial_pass_earns_nothing_after_a_failed_full_drain(drains, is_earne
     harsher = policy(after=("drain",))
     reasons = unearned_reasons(harsher, past, past[-1].revision, now, is_asked=False)
     assert (not reasons) is is_earned
+
+
+def test_the_result_names_the_worker_whose_jobs_were_not_checked():
+    kill = drain(0, "partial passes a")
+    kill.shown.checks[WEB] = ServiceCheck(Served.NO_SERVICE, worker=Worker())
+    assert f"Not checked: jobs of {WEB}." in str(tell(kill))

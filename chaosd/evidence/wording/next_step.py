@@ -125,8 +125,9 @@ def _describe_blind_spots(assessment: Assessment, workload: str) -> str:
     """Name the most important blind spot, and how to check it."""
     spots = assessment.blind_spots
     worst = _worst_blind_spot(assessment)
-    whose = "" if worst.workload == workload else f" of {worst.workload}"
-    text = f"Not checked: {worst.what}{whose}{_and_more(len(spots))}."
+    is_own = worst.workload == workload
+    what = worst.what if is_own else f"{worst.what.removeprefix('its ')} of {worst.workload}"
+    text = f"Not checked: {what}{_and_more(len(spots))}."
     detail = worst.step or worst.why
     return f"{text} {as_sentence(detail)}" if detail else text
 
