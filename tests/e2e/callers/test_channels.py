@@ -99,7 +99,10 @@ def test_keepalive_alone_does_not_fix_grpc_js(chaosd: Release) -> None:
     shop.release(CART, "shipping-peers:8080", "documented")
     shop.add_witness(SHIPPING, CART)
     fixed = shop.freeze(SHIPPING, is_called=True)
-    assert 0 < fixed.outage < TOLERANCE
+    # Shopper and witness take turns, so round_robin may give one all the calls to the frozen pod.
+    (witnessed,) = fixed.kill["shown"]["witnesses"].values()
+    assert fixed.failures or witnessed.get("failed")
+    assert fixed.outage < TOLERANCE
     assert fixed.kill["outcome"] == "survived"
     assert shop.count_passed_and_fixed() == (1, 1)
     print(chaosd.run("history").stdout)
