@@ -49,7 +49,7 @@ policies:
     gracePeriodSeconds: 30      # --grace-period=30s
     schedule: {every: 10m}      # --interval=10m
     count: 1                    # --max-kill=1
-    cooldown: 1h                # a workload is spared this long after a kill; chaoskube has 0s
+    cooldown: 1h                # a workload is spared this long after it recovers; chaoskube has 0s
     select:
       namespaces: [shop, search]        # --namespaces=shop,search
       labels: "app=web,tier!=cache"     # --labels

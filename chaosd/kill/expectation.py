@@ -36,13 +36,14 @@ def _scheduled_per_week(policy: Policy, now: datetime, workloads: int | None = N
     """Count the kills that `every` or `cron` schedules in an average week, over up to a year.
 
     Given a number of ``workloads``, it leaves out the times at which all are in their cooldown.
+    That begins at the recovery, so an attempt exactly one cooldown after a kill is too early.
     """
     schedule = policy.schedule
     kills_per_slot = policy.count * 1.0
     if isinstance(schedule, Every) and weekly_share(policy.windows, policy.deadline) == 1:
         # No window drops a slot.
         if workloads and not schedule.jitter:
-            slots_per_cooldown = math.ceil(policy.cooldown / schedule.every)
+            slots_per_cooldown = policy.cooldown // schedule.every + 1
             kills_per_slot = min(kills_per_slot, workloads / slots_per_cooldown)
         return kills_per_slot * (WEEK / schedule.every)
     if isinstance(schedule, Every) and schedule.every < _MINUTE:
@@ -63,11 +64,11 @@ def _scheduled_per_week(policy: Policy, now: datetime, workloads: int | None = N
 
 
 def _count_with_victim(times: Iterable[datetime], workloads: int, cooldown: timedelta) -> int:
-    """Count the attempts that find a workload outside its cooldown, if each recovers at once."""
+    """Count the attempts that find a workload outside its cooldown, if each recovers quickly."""
     last_kills = deque[datetime](maxlen=workloads)
     count = 0
     for at in times:
-        if len(last_kills) < workloads or at - last_kills[0] >= cooldown:
+        if len(last_kills) < workloads or at - last_kills[0] > cooldown:
             last_kills.append(at)
             count += 1
     return count

@@ -157,15 +157,15 @@ OFTEN = FILE.replace('{cron: "0 10 * * TUE"}', "{every: 10m}") + "limits: {perDa
 
 
 def test_plan_and_check_agree_on_what_the_cooldown_leaves(shop: Shop) -> None:
-    """Two workloads, once in each of 40 open hours."""
+    """Two workloads, each killed every 70 minutes: seven times in a working day."""
     file = config(shop.folder, OFTEN)
     plan = " ".join(shop.say("plan", file).out.split())
     check = " ".join(shop.say("check", file, "--cluster").out.split())
-    sentence = "its cooldown spares each for 1h after a kill. That leaves about 80 kills a week."
+    sentence = "spares each for 1h after it recovers. That leaves about 70 kills a week."
     assert "attempts in 7 days" in plan
     assert sentence in plan
     assert sentence in check
-    assert "Expect about 80 kills a week" in check
+    assert "Expect about 70 kills a week" in check
 
 
 def test_without_a_cooldown_every_attempt_is_a_kill(shop: Shop) -> None:

@@ -106,7 +106,7 @@ def describe_shortage(scope: Scope, selected: int) -> str | None:
         return f"It selects no {noun} now, so it will kill nothing."
     return (
         f"It selects {several(selected, noun)}, and its cooldown spares each for"
-        f" {render(policy.cooldown)} after a kill. That leaves {_weekly(kills, 'kill')}."
+        f" {render(policy.cooldown)} after it recovers. That leaves {_weekly(kills, 'kill')}."
     )
 
 
