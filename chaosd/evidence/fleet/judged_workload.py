@@ -104,6 +104,11 @@ class Judgement(Struct, frozen=True, rename="camel"):
             findings.append(weakness.said)
         return list(groups.values())
 
+    @property
+    def has_findings_of_several_kinds(self) -> bool:
+        """Whether its open findings come from more than one kind of failure."""
+        return len({to_fix.action for to_fix in self.to_fix}) > 1
+
     def caption_of(self, remedy: str) -> str | None:
         """Say which kind of failure a fix is for, if the workload has findings of other kinds."""
         own = dict.fromkeys(each.action for each in self.to_fix if each.remedy == remedy)

@@ -227,4 +227,8 @@ def test_a_patch_is_kept_apart_from_a_failure_of_another_kind() -> None:
     page = view(evidence_of().only([judged]), Selection(target=WEB))
     assert f"it hung it quit Fix for what the eviction showed: {patch}" in page.words
     assert len(page.all("hr")) == 1
-    assert replace(judged, to_fix=(of_eviction,)).caption_of(patch) is None
+
+    only_evicted = replace(judged, to_fix=(of_eviction,))
+    page = view(evidence_of().only([only_evicted]), Selection(target=WEB))
+    assert f"it hung it quit {patch}" in page.words
+    assert not page.all("hr")
