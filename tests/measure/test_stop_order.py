@@ -6,6 +6,7 @@ import math
 
 import pytest
 import yaml
+from msgspec.structs import replace
 
 from chaosd.evidence.codes import DROPS_CONNECTIONS as DROPS
 from chaosd.evidence.codes import READY_TOO_EARLY as EARLY
@@ -196,4 +197,6 @@ def test_a_late_application_gets_a_probe_and_can_still_be_measured(probes, added
     fixed = patched(spec, fix(EARLY, spec, Request("/ready", "menu")))
     to_proxy = {"httpHeaders": [{"name": "Host", "value": "menu"}]} if port == 8080 else {}
     assert fixed["containers"][0][added]["httpGet"] == {"path": "/ready", "port": port, **to_proxy}
-    assert serving_of(fixed).shape == serving_of(spec).shape
+    before, after = serving_of(spec).shape, serving_of(fixed).shape
+    assert after.headers.host == ("menu" if to_proxy else None)
+    assert replace(after, headers=before.headers) == before
