@@ -126,13 +126,16 @@ class KubernetesApiCheck(Check):
         return f"{subject} {_describe_stall(worst)}"
 
     def cost(self) -> str:
-        long_stalls = (
+        # "Kept answering" alone would deny a stall that chaosd saw.
+        has_stalled = any(server.stall >= _NOTICEABLE for server in self._judged)
+        worth_naming = STALL_LIMIT if has_stalled else _NOTICEABLE
+        excused_stalls = (
             f", but {server} beside the member {_describe_stall(server)}, which is excused"
             for server in self._reads.servers
-            if server.is_excused and server.stall >= STALL_LIMIT
+            if server.is_excused and server.stall >= worth_naming
         )
         is_surprising = self._is_of_etcd and self.result.served is Served.YES
-        return self._stall + (next(long_stalls, "") if is_surprising else "")
+        return self._stall + (next(excused_stalls, "") if is_surprising else "")
 
     def describe_failure(self, kill: str) -> str:
         return f"did not survive {kill}, because {self._stall}"

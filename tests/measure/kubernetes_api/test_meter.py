@@ -130,12 +130,13 @@ def test_nothing_is_killed_while_a_server_is_seen_to_fail(kills, error):
     assert "the API server on cp-1 failed a test read" in ended.reasons[0].detail
 
 
-def test_only_the_server_beside_a_killed_member_is_excused():
+@pytest.mark.parametrize("seconds", ["2.0", "12"])
+def test_only_the_server_beside_a_killed_member_is_excused(seconds):
     plane = Stacked()
-    plane.stall(12, "cp-0")
+    plane.stall(float(seconds), "cp-0")
     account = tell_intent(plane.kill())
     assert account.word is Word.SURVIVED
-    assert "on cp-0 beside the member stalled for 12 s" in account.cost
+    assert f"on cp-0 beside the member stalled for {seconds} s" in account.cost
 
 
 @pytest.mark.parametrize(
