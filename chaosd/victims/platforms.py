@@ -143,7 +143,13 @@ TALOS = _row(
     _needs(Feature.ETCD, "declare its `endpoints`, on Talos 1.14 with the HTTP port 2383"),
 )
 KIND = _row("kind", _CONTAINER, _NOT_EC2, _needs(Feature.ETCD, "three control plane nodes"))
-KUBEADM = _row("kubeadm", _needs(Feature.ETCD, "three control plane nodes"))
+KUBEADM = _row(
+    "kubeadm",
+    Entry(Feature.HELPERS, Support.TESTED, "`crash`"),
+    Entry(Feature.NODES, Support.TESTED, "`drain`"),
+    Entry(Feature.ETCD, Support.TESTED, "stacked, on three control plane nodes"),
+    usual=Support.TESTED,
+)
 WINDOWS = _row("Windows nodes", *_no_helpers("the helper runs on Linux only"), _NO_ETCD)
 VIRTUAL = _row(
     "Virtual nodes", *_no_helpers("a virtual-kubelet node isn't a machine"), _NOT_EC2, _NO_ETCD
