@@ -41,4 +41,6 @@ def test_a_stall_is_reported_until_it_is_forgiven(shop: Shop) -> None:
 )
 def test_only_a_leader_retests_an_election(shop: Shop, later: list, is_open: bool) -> None:
     record(shop, (30, "leader"), *later)
-    assert bool(shop.say("report", "-o", "json").json["controlPlane"]) is is_open
+    findings = shop.say("report", "-o", "json").json["controlPlane"]
+    statuses = {finding["workload"]: finding["status"] for finding in findings}
+    assert statuses == ({"Etcd/main": "needsFix"} if is_open else {})

@@ -4,8 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from msgspec import Struct
+
 from chaosd.config.model import CONTROL_PLANE, ETCD
 from chaosd.evidence.fleet.progress import Progress, ServiceStatus
+
+
+class ControlPlaneFinding(Struct, frozen=True):
+    """An etcd cluster or a component that needs a fix or a retest. ``summary`` is for people."""
+
+    workload: str
+    status: ServiceStatus
+    summary: str
 
 
 def is_of_control_plane(workload: str) -> bool:
@@ -13,10 +23,14 @@ def is_of_control_plane(workload: str) -> bool:
     return workload.startswith((f"{ETCD}/", f"{CONTROL_PLANE}/"))
 
 
-def describe_failures(workload: str, progress: Progress, zone: str) -> Iterator[str]:
-    """Yield a line if the workload has a failure that no kill has shown to be fixed."""
+def describe_failures(
+    workload: str, progress: Progress, zone: str
+) -> Iterator[ControlPlaneFinding]:
+    """Yield a finding if the workload has a failure that no kill has shown to be fixed."""
     details = f"Details: chaosd history {workload} --verbose"
     if newest := next(progress.weaknesses(zone), None):
-        yield f"{workload} needs a fix: {newest.said.removesuffix('.')}. {details}"
+        summary = f"{workload} needs a fix: {newest.said.removesuffix('.')}. {details}"
+        yield ControlPlaneFinding(workload, ServiceStatus.NEEDS_FIX, summary)
     elif progress.status is ServiceStatus.CHANGED:
-        yield f"{workload} awaits a retest. {details}"
+        summary = f"{workload} awaits a retest. {details}"
+        yield ControlPlaneFinding(workload, progress.status, summary)

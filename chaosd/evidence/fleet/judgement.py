@@ -18,7 +18,11 @@ from chaosd.evidence.checks.service import follows_pod, has_probed_pods
 from chaosd.evidence.checks.table import what_counts
 from chaosd.evidence.codes import LOSES_DATA
 from chaosd.evidence.fleet.caller_fixes import with_caller_fixes
-from chaosd.evidence.fleet.control_plane import describe_failures, is_of_control_plane
+from chaosd.evidence.fleet.control_plane import (
+    ControlPlaneFinding,
+    describe_failures,
+    is_of_control_plane,
+)
 from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.obstacles import Spared
@@ -96,7 +100,7 @@ class Evidence(Struct, frozen=True, rename="camel"):
 
     ``overview`` groups them by cause, with its weeks in ``timezone``. ``rounds`` are always those
     of the whole cluster. ``unchecked`` names what the overview could not look at.
-    ``control_plane`` has a line for each etcd cluster or component that needs a fix or a retest.
+    ``control_plane`` has each etcd cluster or component that needs a fix or a retest.
     """
 
     now: datetime
@@ -115,7 +119,7 @@ class Evidence(Struct, frozen=True, rename="camel"):
     rounds: tuple[Round, ...] = ()
     unchecked: tuple[str, ...] = ()
     timezone: str = "UTC"
-    control_plane: tuple[str, ...] = ()
+    control_plane: tuple[ControlPlaneFinding, ...] = ()
 
     def only(self, judged: Sequence[Judgement]) -> Evidence:
         """The evidence about these workloads alone, with the services counted again."""
@@ -310,7 +314,7 @@ def judge_workloads(
     return replace(empty, timezone=running.zone, owners_complete=owners.is_complete).only(judged)
 
 
-def _describe_control_plane(running: Running, past: _Past) -> Iterator[str]:
+def _describe_control_plane(running: Running, past: _Past) -> Iterator[ControlPlaneFinding]:
     for name in sorted(filter(is_of_control_plane, past.assessments)):
         if running.place.has(name):
             progress = Progress(past.of(name), withdrawals=running.withdrawals(name))
