@@ -68,4 +68,4 @@ policies:
     action: moveLeader
     clusters: [main]
     schedule: {cron: "0 11 * * FRI"}
-    spareFailed: true
+    spareFailed: true       # a kill that stalled the Kubernetes API is not repeated
