@@ -72,7 +72,8 @@ def test_a_url_that_fails_beforehand_stops_it(laptop: Laptop) -> None:
 
 
 def test_a_url_that_was_never_tried_stops_it_too(laptop: Laptop) -> None:
-    laptop.api.faults.add(Rule("delay", path="/endpointslices|/services", seconds=8, count=4))
+    # The check begins with three such reads or more, and chaosd waits 20 s for it.
+    laptop.api.faults.add(Rule("delay", path="/endpointslices|/services", seconds=8))
     answer = laptop.say(*WEB, "--confirm", CONTEXT, "--url", f"{laptop.server.url}/missing")
     assert (answer.code, laptop.writes) == (1, []), answer
     assert "[tooSlow]" in answer.out
