@@ -5,6 +5,8 @@ from __future__ import annotations
 from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck
 from chaosd.text import several
 
+NOT_TESTED = "chaosd didn't test whether it kept serving"
+
 
 def in_seconds(seconds: float) -> str:
     """Format a measured time, with a decimal below ten seconds."""
@@ -12,8 +14,16 @@ def in_seconds(seconds: float) -> str:
 
 
 def describe_tries(check: ServiceCheck) -> str:
-    """Count a check's tries in words, such as "160 connections"."""
-    return several(check.tries, "connection" if check.method is Method.CONNECTIONS else "request")
+    """Count a check's tries in words, such as "160 test connections"."""
+    noun = "connection" if check.method is Method.CONNECTIONS else "request"
+    return several(check.tries, f"test {noun}")
+
+
+def describe_failed(failed: int, tries: str, seconds: float = 0.0) -> str:
+    """Say how many of the ``tries`` failed, and over how many ``seconds`` if that is known."""
+    if not failed:
+        return f"none of {tries} failed"
+    return f"{failed:,} of {tries} failed" + (f", over {in_seconds(seconds)}" if seconds else "")
 
 
 def figures(check: ServiceCheck) -> str:
@@ -25,9 +35,8 @@ def figures(check: ServiceCheck) -> str:
             return f"{service} was never without a serving pod for long; nothing was sent to it"
         return f"{service} had no serving pod{lasting}"
     path = " for the probe's path" if check.method is Method.PROBE_PATH else ""
-    text = f"{check.went_wrong:,} of {describe_tries(check)}{path} to {service} failed"
-    if lasting and check.served is Served.NO:
-        text += f",{lasting}"
+    seconds = check.seconds if check.served is Served.NO else 0.0
+    text = describe_failed(check.went_wrong, f"{describe_tries(check)}{path} to {service}", seconds)
     return f"{text}; {describe_excused(check.excused)}" if check.excused else text
 
 
@@ -38,11 +47,11 @@ def describe_excused(count: int) -> str:
 
 
 def freeze_figures(pod: FrozenPod) -> str:
-    """Describe for how long callers failed, and when the frozen pod left its Service."""
+    """Describe for how long test requests failed, and when the frozen pod left its Service."""
     parts = []
     if pod.callers_failed:
-        tolerance = f"the tolerance is {pod.tolerance:g} s"
-        parts.append(f"callers failed for {in_seconds(pod.callers_failed)} ({tolerance})")
+        tolerance = f"the limit is {pod.tolerance:g} s"
+        parts.append(f"test requests failed for {in_seconds(pod.callers_failed)} ({tolerance})")
     if pod.restarted and (pod.left_service is None or pod.left_service >= pod.held):
         parts.append(f"the frozen container was restarted after {in_seconds(pod.held)}")
     elif pod.left_service is not None:

@@ -57,7 +57,7 @@ def test_which_workloads_survive_failure(shop: Shop) -> None:
         f"Checked by connections to the Service ({WEB}).",
         "Crashes: 0 services survived, 1 did not, 2 untested.",
         "Checked by requests for the owner's path.",
-        "90 of 240 requests to Service web failed, for 9.0 s",
+        "90 of 240 test requests to Service web failed, over 9.0 s",
         "never shop/Deployment/shy",
         "not measured: istio-proxy accepts them readyTooEarly not ruled out: it has no readiness",
         f"{API} recovered from 1 eviction, serving not measured: it was off",

@@ -105,7 +105,10 @@ def account_of_outage(shop: Shop) -> list[str]:
     seconds = round(intent.recovery_seconds)
     return [
         f"NOT SURVIVED  {WEB}, eviction of {intent.victim.name}",
-        f"  Service web had no serving pod for 8.0 s. It was back in {whole_seconds(seconds)}.",
+        (
+            f"  Service web had no serving pod for 8.0 s."
+            f" It was Ready again in {whole_seconds(seconds)}."
+        ),
         f"  Next: find out why its callers failed. Details: chaosd report {WEB}",
         f"  At the same time, maybe by chance: {API} restarted.",
     ]

@@ -76,7 +76,7 @@ def test_a_kill_that_has_left_the_ledger_is_read_from_the_history(shop: Served) 
     shop.daemon.connection.history.record([old], now, lambda _: None)
     words = look(shop, f"/kills/{old.id}").words
     assert words.startswith(f"NOT MEASURED {old.workload}, eviction of web-1")
-    assert "It was back in 20 s." in words
+    assert "It was Ready again in 20 s." in words
     urls = [kill["url"] for kill in shop.json("history")["kills"]]
     assert f"http://localhost:8081/kills/{old.id}" in urls
 

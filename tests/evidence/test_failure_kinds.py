@@ -85,7 +85,7 @@ CASES = {
         frozen(KEPT),
         "freeze",
         SURVIVED,
-        "callers failed for 4.0 s (the tolerance is 30 s)",
+        "test requests failed for 4.0 s (the limit is 30 s)",
     ),
     "freeze failed": (frozen(DOWN), "freeze", FAILED, "left its Service after 58 s"),
     "freeze not measured": (
@@ -149,7 +149,7 @@ CASES = {
         took(6, 6, Shown(outage=DOWN), is_all=True),
         "evictAll",
         RECOVERED,
-        "198 of 240 requests",
+        "198 of 240 test requests",
     ),
     "all, stayed down": (
         took(6, 6, Shown(), is_all=True, **STAYED_DOWN),

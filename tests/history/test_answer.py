@@ -222,6 +222,7 @@ def test_a_kill_that_took_a_service_down_is_not_just_recovered() -> None:
     check = ServiceCheck(Served.NO, "web", Method.CONNECTIONS, tries=90, failed=40, seconds=4)
     shown = Shown(checks={"shop/Deployment/web": check})
     assert in_history(kill("14:00", shown=shown)).startswith(
-        f"NOT SURVIVED {TITLE} Callers failed for 4.0 s (40 of 90 connections). It was back in 60 s"
+        f"NOT SURVIVED {TITLE} 40 of 90 test connections failed, over 4.0 s."
+        " It was Ready again in 60 s"
     )
     assert in_history(kill("14:00")).startswith(f"NOT MEASURED {TITLE} ")

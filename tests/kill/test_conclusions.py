@@ -30,8 +30,8 @@ def on_workload(scene: Scene) -> dict[str, str]:
 @pytest.mark.parametrize(
     ("served", "reason", "cost"),
     [
-        (Served.YES, "ChaosSurvived", "callers failed for 38 s (90 of 400 requests)"),
-        (Served.NO, "ChaosNotSurvived", "Beyond its tolerance of 30 s: callers failed for 38 s"),
+        (Served.YES, "ChaosSurvived", "90 of 400 test requests failed, over 38 s"),
+        (Served.NO, "ChaosNotSurvived", "failed, over 38 s. The limit is 30 s"),
         (Served.NOT_MEASURED, "ChaosUndecided", "not measured: "),
     ],
 )

@@ -88,7 +88,7 @@ def test_successful_kills_are_notified_only_on_request() -> None:
     assert tell(Situation(NOW + HOUR / 2, ledger))[0] == []
     ((message,), _) = tell(Situation(NOW + HOUR / 2, ledger, kills=True))
     assert (message.to, message.title) == ("shop", f"NOT MEASURED  {EVICTION}")
-    assert "It was back in 12 s." in message.text
+    assert "It was Ready again in 12 s." in message.text
     assert tell(Situation(NOW + 2 * HOUR, ledger, kills=True))[0] == []
 
 
@@ -98,7 +98,7 @@ def test_a_recovery_is_reported_with_its_service_check() -> None:
     assert tell(Situation(soon, remembered(kill()), kills=True))[0] == []
     ((message,), _) = tell(Situation(soon, remembered(kill(shown=DOWN)), kills=True))
     assert message.title == f"NOT SURVIVED  {EVICTION}"
-    assert message.text.startswith("Callers failed for 20 s (198 of 240 connections).")
+    assert message.text.startswith("198 of 240 test connections failed, over 20 s.")
     ((message,), _) = tell(Situation(NOW + HOUR / 2, remembered(kill()), kills=True))
     assert "stored no result of a Service check." in message.text
     assert "\n\nTimeline: http://localhost:8081/kills/" in message.text

@@ -25,7 +25,7 @@ from tests.outputs.rendering import home, shown
 KEPT = ServiceCheck(Served.YES, "web", Method.CONNECTIONS, 140)
 DOWN = ServiceCheck(Served.NO, "web", Method.PATH, 240, 198, 19.8)
 CASES = [
-    (Shown(checks={WEB: KEPT}), "good", "connections to ", "None of 140 connections failed"),
+    (Shown(checks={WEB: KEPT}), "good", "connections to ", "None of 140 test connections failed"),
     (
         Shown(checks={WEB: ServiceCheck(Served.NO_SERVICE)}),
         "none",
@@ -35,8 +35,8 @@ CASES = [
     (
         Shown(checks={WEB: DOWN}),
         "bad",
-        "198 of 240 requests to Service web failed, for 20 s",
-        "Callers failed for 20 s (198 of 240 requests)",
+        "198 of 240 test requests to Service web failed, over 20 s",
+        "198 of 240 test requests failed, over 20 s",
     ),
     (
         Shown((Weakness("noReadyEndpoint", "for 20 s"),)),

@@ -31,7 +31,7 @@ def test_without_a_url_it_calls_nothing_and_suggests_one(laptop: Laptop) -> None
         answer = terminal.finish()
     headline, cost, step = answer.out.splitlines()
     assert headline == f"RECOVERED  shop/Deployment/web, eviction of {terminal.pod}"
-    assert "Callers not checked" in cost
+    assert "didn't test whether it kept serving" in cost
     assert step.endswith("add --url 'http://shop.localhost/x?a&b'")
     assert "ignores halts and windows" in answer.err
     assert (answer.code, laptop.writes, terminal.dialed) == (0, ["eviction"], {API_SERVER})

@@ -129,7 +129,7 @@ class Check(ABC):
 
     def describe_recovery(self, seconds: str) -> str:
         """Say how long the recovery took, in a clause that follows its :meth:`cost`."""
-        return f"it was back in {seconds}"
+        return f"it was Ready again in {seconds}"
 
     def cost_after_others(self, *, is_covered: bool) -> str | None:
         """Its :meth:`cost` as a sentence after that of additional checks, if it adds anything.

@@ -9,7 +9,13 @@ from msgspec.structs import replace
 
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot
-from chaosd.evidence.figures import describe_tries, figures, freeze_figures, in_seconds
+from chaosd.evidence.figures import (
+    NOT_TESTED,
+    describe_failed,
+    describe_tries,
+    figures,
+    freeze_figures,
+)
 from chaosd.evidence.steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.freeze import FreezeRows
@@ -71,17 +77,17 @@ class FreezeCheck(ServingCheck):
         if pod is None or self.kind.costs_an_outage:
             return super()._cost_of_tries()
         if self._basis is Basis.ENDPOINTS:
-            return f"callers not checked; {freeze_figures(pod)}"
+            return f"{NOT_TESTED}; {freeze_figures(pod)}"
         if not pod.callers_failed:
             return super()._cost_of_tries()
-        count = f"{result.failed:,} of {describe_tries(result)}"
-        cost = f"callers failed for {in_seconds(pod.callers_failed)} ({count})"
+        cost = describe_failed(result.failed, describe_tries(result), pod.callers_failed)
+        limit = f"{pod.tolerance:g} s"
         if pod.callers_failed <= pod.tolerance:
             is_tolerated = result.served is Served.YES
-            return f"within its tolerance of {pod.tolerance:g} s: {cost}" if is_tolerated else cost
+            return f"{cost}, which is within the limit of {limit}" if is_tolerated else cost
         if result.served is Served.YES:  # the check allows a few seconds, and a few requests, more
-            return f"within the margin on its tolerance of {pod.tolerance:g} s: {cost}"
-        return f"beyond its tolerance of {pod.tolerance:g} s: {cost}"
+            return f"{cost}, which is close enough to the limit of {limit} to pass"
+        return f"{cost}. The limit is {limit}"
 
     def _figures(self) -> str:
         if self.seconds:  # the figures of the frozen pod have the time

@@ -11,7 +11,7 @@ from chaosd.actions import CheckName, facts_of
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
 from chaosd.evidence.checks.base import CHECK_CPU, REPEAT, Check
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, with_balancer_spot
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.figures import describe_failed, in_seconds
 from chaosd.evidence.steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, Tone, Unmeasured, time_span
@@ -110,7 +110,7 @@ class FrontDoorCheck(AdditionalCheck):
         if door.served is Served.NO and door.pods <= MAX_PODS_TO_FAIL:
             return replace(seen, effect=Effect.FAILS)
         if door.served is Served.NO:
-            failed = f"callers failed for {in_seconds(door.seconds)}"
+            failed = f"test requests failed for {in_seconds(door.seconds)}"
             why = f"{failed}, but among {door.pods:,} pods, unrelated errors look the same"
             return replace(seen, effect=Effect.DOUBTS, why=why, step=READ_LOG)
         if not (door.why and _has_failed_together(door)):
@@ -144,33 +144,27 @@ class FrontDoorCheck(AdditionalCheck):
         door = self._door
         if not (self._is_door_measured or door.failed):
             return None
-        requests = several(door.tries, "request")
-        cost = f"none of {requests} through {door.route} failed"
+        cost = self._describe_failed()
         if door.served is Served.NO:
-            count = f"{door.failed:,} of {requests}"
-            count += f", most with status {door.status}" if door.status else ""
-            cost = f"callers of {door.route} failed for {in_seconds(door.seconds)} ({count})"
-        elif door.cause is DoorCause.READINESS_PATH:
-            cost = f"through {door.route}, {door.why}"
-        elif door.failed:
-            cost = (
-                f"{door.failed:,} of {requests} through {door.route} failed, for an unknown reason"
-            )
-        return cost
+            return f"{cost} (most with status {door.status})" if door.status else cost
+        if door.cause is DoorCause.READINESS_PATH:
+            return f"for test requests through {door.route}, {door.why}"
+        return f"{cost}, for an unknown reason" if door.failed else cost
+
+    def _describe_failed(self, *, is_timed: bool = True) -> str:
+        door = self._door
+        requests = f"{several(door.tries, 'test request')} through {door.route}"
+        seconds = door.seconds if is_timed and door.served is Served.NO else 0.0
+        return describe_failed(door.failed, requests, seconds)
 
     def describe_errors(self) -> str | None:
-        door = self._door
-        if not door.failed:
-            return None
-        return f"{door.failed:,} of {door.tries:,} requests through {door.route} failed"
+        return self._describe_failed(is_timed=False) if self._door.failed else None
 
     def describe(self) -> str | None:
         door = self._door
         if not door.tries:
             return None
-        text = f"{door.failed:,} of {several(door.tries, 'request')} through {door.route} failed"
-        if door.served is Served.NO:
-            text += f", for {in_seconds(door.seconds)}"
+        text = self._describe_failed()
         if door.slow:
             text += f", and {door.slow:,} took about a second or more"
         if door.served is Served.YES:

@@ -17,7 +17,13 @@ from chaosd.evidence.codes import (
     facts_of_weakness,
 )
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, unchecked_callers
-from chaosd.evidence.figures import describe_excused, describe_tries, figures, in_seconds
+from chaosd.evidence.figures import (
+    NOT_TESTED,
+    describe_excused,
+    describe_failed,
+    describe_tries,
+    figures,
+)
 from chaosd.evidence.steps import Step, StepText
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry
@@ -140,7 +146,7 @@ class ServingCheck(Check):
         if (sign := describe_sign(result)) and not self._has_worker_cost:
             return f"{sign}, so chaosd treats it as a worker"
         if result.served is Served.NO_SERVICE:
-            return "callers not checked: it has no Service"
+            return "it has no Service, so chaosd sent it no test requests"
         if result.is_failover:
             return f"it failed over: {result.why}"
         cost = self._cost_of_tries()
@@ -176,15 +182,10 @@ class ServingCheck(Check):
         if self._basis is Basis.ENDPOINTS:
             if result.served is Served.NO:
                 return figures(result)
-            return f"callers not checked: {result.why or 'only its endpoints were read'}"
-        if not result.went_wrong:
-            return f"none of {describe_tries(result)} failed"
-        count = f"{result.went_wrong:,} of {describe_tries(result)}"
-        cost = f"{count} failed"
-        if result.seconds:
-            cost = f"callers failed for {in_seconds(result.seconds)} ({count})"
+            return f"{NOT_TESTED}: {result.why or 'only its endpoints were read'}"
+        cost = describe_failed(result.went_wrong, describe_tries(result), result.seconds)
         is_tolerated = result.served is Served.YES and not self.kind.costs_an_outage
-        return f"within tolerance: {cost}" if is_tolerated else cost
+        return f"{cost}, which is within the limit" if result.went_wrong and is_tolerated else cost
 
     def describe_failure(self, kill: str) -> str:
         return f"did not keep serving during {kill}: {figures(self.result)}"

@@ -120,12 +120,12 @@ FROZEN = with_shown(
 @named_rows(
     ("intent", "cost"),
     {
-        "freeze": (FROZEN, "tolerance of 30 s: callers failed for 28 s (59 of 271 requests)"),
+        "freeze": (FROZEN, "59 of 271 test requests failed, over 28 s, which is within the limit"),
         "slow requests": (SLOW_CUT, "Slow requests were cut off"),
         "beside a witness": (witnessed(SLOW_CUT, SOUND), "Slow requests were cut off"),
         "more than its witness saw": (
             witnessed(KILLS["dropped"], UNFELT),
-            "Callers failed for 1.6 s (9 of 160 connections)",
+            "9 of 160 test connections failed, over 1.6 s",
         ),
         "no leader, unseen by its witness": (
             witnessed(KILLS["leader"], UNFELT),
@@ -137,7 +137,7 @@ FROZEN = with_shown(
         ),
         "in a drain": (
             with_shown(KILLS["drain"], checks={WEB: SERVED, CART: replace(REQUESTS, failed=2)}),
-            f"{CART}: within tolerance: 2 of 160 requests failed",
+            f"{CART}: 2 of 160 test requests failed, which is within the limit",
         ),
     },
 )
@@ -234,7 +234,7 @@ def test_a_fix_does_not_hide_an_unchecked_failover():
 @pytest.mark.parametrize("unchecked", [ENDPOINTS, ServiceCheck(Served.NO_SERVICE)])
 def test_a_drain_counts_no_unchecked_workload_as_better(unchecked):
     intent = with_shown(KILLS["drain"], checks={WEB: REQUESTS, CART: unchecked})
-    expected = f"{WEB}: none of 160 requests failed. Callers not checked: {CART}."
+    expected = f"{WEB}: none of 160 test requests failed. Callers not checked: {CART}."
     assert tell_intent(intent).cost == expected
 
 
@@ -242,7 +242,7 @@ def test_errors_of_real_traffic_do_not_hide_the_cost_of_an_expected_outage():
     outage = ServiceCheck(Served.YES, "web", Method.PATH, 160, 50, 12)
     errors = Weakness(KEEPS_FAILING, "requests kept failing", "")
     intent = replace(KILLS["all pods"], shown=Shown((errors,), outage=outage))
-    assert "failed for 12 s (50 of 160 requests)" in tell_intent(intent).cost
+    assert "50 of 160 test requests failed, over 12 s" in tell_intent(intent).cost
 
 
 def test_a_fix_does_not_hide_unchecked_data():

@@ -224,9 +224,9 @@ def test_the_account_names_the_balancer_and_the_patch_covers_the_pod():
     record = kill(1, shown=showed(lagging(25)))
     account = tell(record)
     assert account.word == "not survived"
-    assert account.cost.startswith("Callers of Ingress web failed for 2")
+    assert "test requests through Ingress web failed, over 2" in account.cost
     assert account.next_step.endswith(f"lets go. Patch: chaosd report {WEB}")
-    assert "0 of 140 requests to Service web failed" in " ".join(details_of(record))
+    assert "none of 140 test requests to Service web failed" in " ".join(details_of(record))
     (weakness,) = record.shown.weaknesses
     pod = yaml.safe_load(weakness.remedy)["spec"]["template"]["spec"]
     assert pod["terminationGracePeriodSeconds"] == 66
@@ -266,7 +266,7 @@ def test_a_url_can_fail_a_workload_but_proves_no_survival(lag, outcome):
     unsent = Shown(checks={WEB: replace(INSIDE, method=Method.ENDPOINTS)})
     record = kill(1, shown=showed(lagging(lag), None, unsent, is_url=True))
     assert assess(record).outcome == outcome
-    assert f"of {record.shown.front_door.tries:,} requests" in tell(record).cost
+    assert f"of {record.shown.front_door.tries:,} test requests" in tell(record).cost
 
 
 def test_it_agrees_with_the_other_weaknesses():

@@ -46,19 +46,19 @@ def unmeasured(story: Story) -> str:
 @pytest.mark.parametrize(
     ("name", "tone", "word", "failure", "cost"),
     [
-        ("good", Tone.GOOD, "SURVIVED", "eviction", "It was back in 7 s."),
-        ("dropped", Tone.BAD, "NOT SURVIVED", "eviction", "Callers failed for 1.6 s"),
+        ("good", Tone.GOOD, "SURVIVED", "eviction", "It was Ready again in 7 s."),
+        ("dropped", Tone.BAD, "NOT SURVIVED", "eviction", "9 of 160 test connections failed"),
         ("watched", Tone.OPEN, "PENDING", "eviction", "It is still recovering."),
         ("down", Tone.BAD, "NOT RECOVERED", "eviction", "It has not recovered: "),
         ("healed", Tone.BAD, "NOT RECOVERED", "eviction", "It is back, but missed its deadline"),
         ("gone", Tone.BAD, "NOT RECOVERED", "eviction", "It did not recover in time"),
-        ("crash", Tone.GOOD, "SURVIVED", "crash", "It was back in 9 s."),
-        ("freeze", Tone.BAD, "NOT SURVIVED", "freeze", "callers failed for 58 s"),
+        ("crash", Tone.GOOD, "SURVIVED", "crash", "It was Ready again in 9 s."),
+        ("freeze", Tone.BAD, "NOT SURVIVED", "freeze", "failed, over 58 s"),
         ("leader", Tone.GOOD, "SURVIVED", "eviction of the leader", "It had no leader for 17 s"),
-        ("take", Tone.GOOD, "SURVIVED", "eviction of several pods", "It was back in 12 s."),
-        ("drain", Tone.BAD, "NOT SURVIVED", "drain", f"{CART}: callers failed for 14 s"),
-        ("reboot", Tone.GOOD, "RECOVERED", "reboot", "It was back in 95 s."),
-        ("etcd", Tone.GOOD, "RECOVERED", "etcd member kill", "It was back in 14 s."),
+        ("take", Tone.GOOD, "SURVIVED", "eviction of several pods", "It was Ready again in 12 s."),
+        ("drain", Tone.BAD, "NOT SURVIVED", "drain", f"{CART}: 140 of 160 test connections failed"),
+        ("reboot", Tone.GOOD, "RECOVERED", "reboot", "It was Ready again in 95 s."),
+        ("etcd", Tone.GOOD, "RECOVERED", "etcd member kill", "It was Ready again in 14 s."),
         ("unclear", Tone.NEUTRAL, "INCONCLUSIVE", "eviction", "not known whether chaosd hit it."),
         ("dryRun", Tone.NEUTRAL, "NOT KILLED", "eviction", "The policy is a dry run."),
     ],
@@ -208,7 +208,7 @@ def test_the_last_day_lists_the_worst_first() -> None:
     results = [row.account.word for row in rows]
     assert results == ["not recovered", "not survived", "not survived", "survived"]
     # The node's row has the word of the whole drain, so it must say who failed.
-    assert rows[2].account.cost.startswith(f"{CART}: callers failed")
+    assert rows[2].account.cost.startswith(f"{CART}: 140 of 160 test connections failed")
 
 
 def test_a_later_pass_has_its_own_word_and_does_not_hide_the_failure() -> None:
@@ -225,7 +225,7 @@ def test_a_later_pass_has_its_own_word_and_does_not_hide_the_failure() -> None:
 def test_the_failure_of_the_last_kill_is_not_called_an_earlier_one() -> None:
     rows = recently_killed([record(INTENTS["good"]), record(INTENTS["dropped"], 1)], LATER)
     words = home(recent=rows).words
-    assert "not survived Callers failed for 1.6 s" in words
+    assert "not survived 9 of 160 test connections failed" in words
     assert "earlier kill" not in words
 
 

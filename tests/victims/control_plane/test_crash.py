@@ -84,7 +84,7 @@ def test_an_api_server_is_crashed_and_the_client_that_needs_it_is_named() -> Non
     }
     (message,) = messages(scene)
     assert message.startswith(f"RECOVERED  {intent.workload}, crash of {API_SERVER}.")
-    assert f"It was back in {intent.recovery_seconds:.0f} s." in message
+    assert f"It was Ready again in {intent.recovery_seconds:.0f} s." in message
     assert f"crashed pod {SYSTEM}/{API_SERVER} at" in message
     assert f"/kills/{intent.id}" in message
     words = page_words(scene)
