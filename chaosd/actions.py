@@ -227,7 +227,7 @@ ACTIONS = {
     ),
     Action.MOVE_LEADER: ActionFacts(
         verb="depose",
-        nouns=("leader change", "leader changes"),
+        nouns=("leadership transfer", "leadership transfers"),
         told_to=None,
         steps=("moveLeader",),
         hits=Hit.OTHER,

@@ -61,6 +61,10 @@ class WeaknessFacts(Struct, frozen=True, kw_only=True):
     """What is wrong, as a heading in the report."""
     fix: str
     """What to do, short enough for a table cell."""
+    advice: str | None = None
+    """The ``fix`` spelled out, for a result's third line; None if it needs no more words."""
+    has_short_remedy: bool = False
+    """Whether that line quotes the weakness's remedy instead, which then has no tenant's text."""
     meaning: str
     """What chaosd saw, as a sentence for the reference page."""
     page: str
@@ -108,6 +112,7 @@ DROPS_CONNECTIONS = _add(
         code="dropsConnections",
         problem="Drops requests at each deploy",
         fix="Add a preStop sleep",
+        advice="Add a preStop sleep, so that the pod serves until traffic has moved away",
         meaning="The pod refused connections within 2 seconds of leaving its Service, before"
         " routing could catch up.",
         page="shutdown.md#add-a-prestop-sleep",
@@ -120,6 +125,8 @@ STOPS_BEFORE_PROXY = _add(
         code="stopsBeforeProxy",
         problem="Stops before its proxy",
         fix="Stop the application and its proxy together",
+        advice="Stop the application and its proxy together, by giving both the same preStop"
+        " sleep",
         meaning="The application stopped, and the proxy in its pod went on answering with errors.",
         page="shutdown.md#behind-a-proxy",
         retest=Retest.RULES_IT_OUT,
@@ -143,6 +150,7 @@ CUTS_REQUESTS = _add(
         code="cutsRequests",
         problem="Cuts requests in flight",
         fix="Finish requests in flight on SIGTERM",
+        advice="On SIGTERM, make the application finish its requests in flight before it exits",
         meaning="A request in flight lost its connection or got a 5xx.",
         page="shutdown.md#how-to-stop-gracefully",
         retest=Retest.RULES_IT_OUT,
@@ -155,6 +163,7 @@ CLOSES_WITHOUT_GOAWAY = _add(
         code="closesWithoutGoaway",
         problem="Closes gRPC connections abruptly",
         fix="Stop the gRPC server gracefully",
+        advice="Stop the gRPC server gracefully on SIGTERM, so that it warns its clients (GOAWAY)",
         meaning="The pod closed a gRPC connection without GOAWAY.",
         page="shutdown.md#grpc",
         retest=Retest.RULES_IT_OUT,
@@ -167,6 +176,7 @@ READY_TOO_EARLY = _add(
         code="readyTooEarly",
         problem="Ready before it serves",
         fix="Make the readiness probe wait until it serves",
+        advice="Make the readiness probe wait until it serves: the new pod was Ready too early",
         meaning="The new pod was Ready, but refused connections, failed `chaosd.io/check-path` or"
         " returned its proxy's errors for a second or more.",
         page="shutdown.md#other-fixes",
@@ -180,7 +190,9 @@ IGNORES_SIGTERM = _add(
     WeaknessFacts(
         code="ignoresSigterm",
         problem="Doesn't exit on SIGTERM",
-        fix="Drain and exit on SIGTERM",
+        fix="Finish work and exit on SIGTERM",
+        advice="Make each container finish its work and exit on SIGTERM: Kubernetes had to kill"
+        " one when its grace period ended",
         meaning="A container was killed when its grace period ended (exit code 137).",
         is_about_exit=True,
         page="shutdown.md#other-fixes",
@@ -193,6 +205,8 @@ PRE_STOP_USES_GRACE_PERIOD = _add(
         code="preStopUsesGracePeriod",
         problem="Sleeps through its grace period",
         fix="Raise the grace period",
+        advice="Raise terminationGracePeriodSeconds: the preStop hook leaves the application no"
+        " time to stop",
         meaning="The `preStop` hook left the program no time to stop.",
         is_about_exit=True,
         page="shutdown.md#other-fixes",
@@ -205,6 +219,7 @@ NO_READY_ENDPOINT = _add(
         code="noReadyEndpoint",
         problem="Has no Ready pod for a while",
         fix="Keep a second pod Ready",
+        advice="Keep a second pod Ready, if two can run at once: its Service had none for a while",
         meaning="The Service had no Ready pod for a second or more, and wasn't seen serving.",
         page="shutdown.md#other-fixes",
         retest=Retest.RULES_IT_OUT,
@@ -217,6 +232,7 @@ ONLY_POD_ON_NODE = _add(
         code="onlyPodOnNode",
         problem="Goes down with its only pod's node",
         fix="Run a second replica, if two can run at once",
+        has_short_remedy=True,
         meaning="The workload stopped serving when the node of its only pod was taken down.",
         page="nodes.md#what-a-drain-would-take-down",
         retest=Retest.PASSES,
@@ -229,6 +245,8 @@ ALL_PODS_ON_NODE = _add(
         code="allPodsOnNode",
         problem="Has all its pods on one node",
         fix="Spread its pods over nodes",
+        advice="Spread its pods over nodes (topologySpreadConstraints), unless they share a"
+        " volume, and add a PodDisruptionBudget",
         meaning="The workload stopped serving when the node of all its pods was taken down.",
         page="nodes.md#what-a-drain-would-take-down",
         retest=Retest.PASSES,
@@ -240,6 +258,7 @@ DROPS_WORK = _add(
         code="dropsWork",
         problem="May drop work when it stops",
         fix="Finish or hand back work on SIGTERM",
+        advice="On SIGTERM, make it finish its work or hand it back, and then exit with code 0",
         meaning="An evicted worker exited with a code other than 0, which may have cut off jobs.",
         is_about_exit=True,
         page="workers.md#how-it-exited",
@@ -252,6 +271,7 @@ BALANCER_LAGS = _add(
         code="balancerLags",
         problem="Its load balancer uses stopped pods",
         fix="Sleep in preStop until the load balancer lets go",
+        advice="Make the pod sleep in preStop until the load balancer stops sending it requests",
         meaning="The load balancer still sent requests to a pod that had stopped.",
         page="front-door.md#the-result",
         retest=Retest.RULES_IT_OUT,
@@ -265,6 +285,8 @@ BALANCER_OUTLASTS_SLEEP = _add(
         code="balancerOutlastsSleep",
         problem="Its load balancer outlasts any sleep",
         fix="Tell the load balancer before a pod stops",
+        advice="Take a pod out of the load balancer before it stops: a longer preStop sleep"
+        " didn't solve this",
         meaning="After a longer sleep, the load balancer's failures lasted at least half as long"
         " as before.",
         page="front-door.md#the-result",
@@ -279,6 +301,8 @@ STAYS_IN_SERVICE = _add(
         code="frozenPodStaysInService",
         problem="Gets requests while frozen",
         fix="Make the readiness probe notice a hang",
+        advice="Make the readiness probe notice a hang, so that the Service soon stops sending"
+        " requests to a hung pod",
         meaning="The Service kept sending requests to a frozen pod beyond the policy's"
         " `tolerance`.",
         page="service-check.md#freezes",
@@ -290,7 +314,9 @@ CALLER_STAYS = _add(
     WeaknessFacts(
         code="callerStaysOnFrozenPod",
         problem="A caller stays on hung pods",
-        fix="Once the server permits pings, set keepalive",
+        fix="Permit pings in the server, then turn on client keepalive",
+        advice="Turn on keepalive pings in this client, so that it drops its connection to a hung"
+        " pod. First make sure that the server permits such pings",
         meaning="A real client kept sending to a frozen pod on its open connection.",
         page="report.md#a-callers-fix",
         retest=Retest.FOLLOWS_OWN_RULE,
@@ -302,6 +328,8 @@ LIVENESS_NEEDS_DEPENDENCY = _add(
         code="livenessNeedsDependency",
         problem="Restarts without a dependency",
         fix="Keep the liveness probe free of dependencies",
+        advice="Keep the liveness probe free of dependencies, so that their outage doesn't"
+        " restart the pod",
         meaning="The liveness probe restarted a pod that was cut off from a dependency.",
         page="cut.md#the-result",
         retest=Retest.RULES_IT_OUT,
@@ -313,6 +341,8 @@ HANGS_WHILE_READY = _add(
         code="hangsWhileReady",
         problem="Hangs without a dependency",
         fix="Give calls to the dependency a timeout",
+        advice="Give calls to the dependency a timeout, so that requests don't hang while it is"
+        " down",
         meaning="During a cut, a request took 5 seconds or more while the pod was Ready.",
         page="cut.md#the-result",
         retest=Retest.RULES_IT_OUT,
@@ -324,6 +354,7 @@ STAYS_BROKEN = _add(
         code="staysBroken",
         problem="Doesn't reconnect to a dependency",
         fix="Reconnect when the dependency is back",
+        advice="Make the application reconnect by itself when the dependency is reachable again",
         meaning="The pod didn't recover in time after a cut had ended.",
         page="cut.md#the-result",
         retest=Retest.PASSES,
@@ -335,6 +366,8 @@ FAILS = _add(
         code="failsRequests",
         problem="Fails real requests",
         fix="Finish requests before stopping",
+        advice="Make the pod finish its requests before it stops: your gateway or mesh counted"
+        " more errors in real traffic",
         meaning="After an eviction, your gateway or mesh counted clearly more errors than before.",
         page="traffic.md",
         retest=Retest.RULES_IT_OUT,
@@ -347,6 +380,8 @@ KEEPS_FAILING = _add(
         code="keepsFailingRequests",
         problem="Keeps failing real requests",
         fix="Find out why requests kept failing",
+        advice="Find out why real requests kept failing: start with the logs of your gateway or"
+        " mesh",
         meaning="Your gateway or mesh counted more errors than this kind of kill has to cost.",
         page="traffic.md#what-each-kind-of-kill-may-cost",
         retest=Retest.RULES_IT_OUT,
@@ -358,6 +393,7 @@ LOSES_DATA = _add(
         code="losesData",
         problem="Loses acknowledged writes",
         fix="Persist and replicate each write",
+        has_short_remedy=True,
         meaning="Your own test client (a witness) could not read back a write that had been"
         " acknowledged.",
         page="runbooks/ChaosdDataLost.md",
@@ -371,6 +407,7 @@ LONG_OUTAGE = _add(
         code="longOutage",
         problem="Is down for too long",
         fix="Shorten the outage",
+        has_short_remedy=True,
         meaning="The witness saw an outage beyond its tolerance.",
         page="witness.md",
         retest=Retest.PASSES,
@@ -382,6 +419,8 @@ SLOW_FAILOVER = _add(
         code="slowFailover",
         problem="Fails over slowly",
         fix="Find out why the failover was slow",
+        advice="Find out why the failover was slow: check its leader election timeouts, and the"
+        " other pods' logs",
         meaning="The workload had no leader for too long.",
         page="leaders.md#the-failover",
         retest=Retest.PASSES,
@@ -393,6 +432,7 @@ API_STALLS = _add(
         code="apiStalls",
         problem="Stalls the Kubernetes API",
         fix="Find out why the Kubernetes API stalled",
+        has_short_remedy=True,
         meaning="After a kill of etcd or an API server, an API server on another node answered no"
         " read for 10 seconds.",
         page="control-plane.md#the-kubernetes-api",
@@ -405,6 +445,7 @@ NOT_RECOVERED = _add(
         code="notRecovered",
         problem="Doesn't recover",
         fix="Find out why it didn't recover",
+        advice="Find out why it didn't recover in time: start with its Events and logs",
         meaning="The pods weren't Ready again by the policy's `deadline`.",
         page="runbooks/ChaosdNotRecovered.md",
         retest=Retest.PASSES,
@@ -415,6 +456,7 @@ NO_CAPACITY = _add(
         code="noCapacity",
         problem="No node has capacity for its new pod, or suits it",
         fix="Add capacity on nodes that the pod may use",
+        advice="Add capacity on nodes that the pod may use: the scheduler found no node for it",
         meaning="The scheduler had found no node for the new pod by the policy's `deadline`.",
         page="runbooks/ChaosdNotRecovered.md",
         retest=Retest.PASSES,
@@ -424,8 +466,10 @@ NO_CAPACITY = _add(
 NOT_SERVED = _add(
     WeaknessFacts(
         code="notServed",
-        problem="Fails its callers",
-        fix="Find out why its callers failed",
+        problem="Stops serving",
+        fix="Find out why it stopped serving",
+        advice="Find out why it stopped serving: check its pods' logs, readiness probe and"
+        " shutdown",
         meaning="Test connections or requests failed beyond the limit, and no other weakness"
         " explains that.",
         page="results.md#kinds-of-failure",
@@ -437,6 +481,7 @@ PROBE_FAILED = _add(
         code="probeFailed",
         problem="Makes a probe fail",
         fix="Find out why a probe failed",
+        advice="Find out why that probe (a query or URL in chaosd's configuration) failed",
         meaning="One of your queries or URLs failed during the kill.",
         page="probes.md#which-kill-is-blamed",
         retest=Retest.PASSES,

@@ -58,7 +58,14 @@ class Measurement(Struct, frozen=True, gc=False):
     @property
     def worker_reaction(self) -> str | None:
         """A clause on how a worker exited or hung; None if that wasn't seen."""
-        return describe_reaction(self.checks.main.result.worker)
+        return describe_reaction(self.checks.main.result.worker, runs_jobs=self.runs_jobs)
+
+    @property
+    def runs_jobs(self) -> bool:
+        """Whether to speak of its jobs. A database without a Service counts as a worker too."""
+        main = self.checks.main
+        worker = main.result.worker
+        return worker is not None and (worker.program is not None or not main.keeps_data)
 
     @property
     def has_figures(self) -> bool:

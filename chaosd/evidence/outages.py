@@ -10,8 +10,8 @@ from chaosd.ledger.shown import Weakness
 from chaosd.text import listed
 
 _REPLICATE = (
-    "It keeps data, so set up replication first: a second pod alone would have other data."
-    " To keep chaosd from draining its node, label it chaosd.io/enabled=false."
+    "Add a replica, but set up replication first: without it, two pods would have different data."
+    " To keep chaosd from draining its node, label the workload chaosd.io/enabled=false."
 )
 _SPREAD = (
     "Add a topologySpreadConstraint with the topologyKey kubernetes.io/hostname, unless its pods"

@@ -7,6 +7,7 @@ from typing import NewType
 
 StepText = NewType("StepText", str)
 """The words of a :class:`Step`. A blind spot takes no others, so tests can list all steps."""
+_WITNESS = "a witness (your own test client)"
 
 
 @unique
@@ -16,23 +17,23 @@ class Step(Enum):
     Each value follows "To check callers,". Names in braces are filled in.
     """
 
-    ADD_PATH = "name a path in the annotation chaosd.io/check-path"
+    ADD_PATH = "name a path for HTTP test requests in the annotation chaosd.io/check-path"
     FIX_PATH = "name a working path in the annotation chaosd.io/check-path, and let chaosd call it"
     OTHER_PATH = "name a path other than the readiness probe's in chaosd.io/check-path"
     PATH_PAST_PROXY = (
         "name a path that the proxy passes on, without a login, in chaosd.io/check-path"
     )
-    ADMIT_TO_MESH = "let chaosd call it through the mesh (docs/meshes.md), or else run a witness"
+    ADMIT_TO_MESH = f"let chaosd call it through the mesh (docs/meshes.md), or else run {_WITNESS}"
     ADD_CALLS = "set serviceCheck: requests in the policy"
-    ADD_SLOW_PATH = "name a slow path in the annotation chaosd.io/slow-path"
+    ADD_SLOW_PATH = "name a slow path (one that takes seconds) in the annotation chaosd.io/slow-path"
     EVICT_WITH_SLOW_PATH = f"{ADD_SLOW_PATH}, and evict one pod"
-    OPT_IN = "opt in all its pods"
+    OPT_IN = "opt in all its pods, with the label chaosd.io/enabled=true"
     OPT_IN_SIBLINGS = "opt in all workloads behind its Service, with the same check annotations"
     ADMIT_CHAOSD = "admit chaosd's pods with the NetworkPolicy from `chaosd explain {workload}`"
     ALLOW_SERVICES = "let chaosd list Services in its namespace"
     NAME_SERVICE = "name a plain ClusterIP Service for only its pods in chaosd.io/check-service"
     NAME_PROTOCOL = (
-        "set the Service port's appProtocol if it is http, https or grpc, or else run a witness"
+        f"set the Service port's appProtocol if it is http, https or grpc, or else run {_WITNESS}"
     )
     NAME_PORT = "set the annotation chaosd.io/check-service to {port} if it speaks HTTP or gRPC"
     NAME_APPLICATION = (
@@ -43,15 +44,17 @@ class Step(Enum):
     FIX_CAUSE = "fix this first: {why}"
     REPEAT = "repeat the test"
 
-    ADD_WITNESS = "run a witness, and name it in the annotation chaosd.io/witness"
-    ADD_DATA_WITNESS = "name a witness in chaosd.io/witness (docs/databases.md)"
+    ADD_WITNESS = f"run {_WITNESS}, and name it in the annotation chaosd.io/witness"
+    ADD_DATA_WITNESS = ("run a client that writes and reads back (a witness), and name it in the annotation"
+" chaosd.io/witness (docs/databases.md)")
     ADD_READ_BACK = "let its witness read its writes back (docs/witness.md)"
-    ADD_SAFE = "give its witness the metric safe, as --replicas does (docs/witness.md)"
+    ADD_SAFE = "make its witness export chaosd_witness_safe, as --replicas does (docs/witness.md)"
     SEE_REPLICAS = "run `chaosd explain {workload}` to see if they still lag"
-    ADD_GRPC_WITNESS = "run a gRPC client as a witness (docs/freeze.md#fix-the-caller)"
-    FIX_CALLER = "once the server permits pings, set keepalive in {caller}"
-    FIX_REDIAL = "give {caller} a timeout for connecting, or use round_robin and run a witness"
-    REPEAT_WITH_CALLERS = "repeat the test with callers that have opted in, or run a witness"
+    ADD_GRPC_WITNESS = f"run a gRPC client as {_WITNESS}: see docs/freeze.md#fix-the-caller"
+    FIX_CALLER = "permit keepalive pings in the server, and then set keepalive in {caller}"
+    FIX_REDIAL = f"give {{caller}} a timeout for connecting, or use round_robin and run {_WITNESS}"
+    REPEAT_WITH_CALLERS = ("repeat the test under load from callers that have opted in (chaosd.io/enabled=true),"
+f" or run {_WITNESS}")
     REPEAT_FOR_WITNESS = "repeat the test: its witness may have used another pod"
 
     ADD_DEPENDENT_PATH = (
@@ -62,12 +65,13 @@ class Step(Enum):
     )
 
     KILL_LEADER = "use a policy with member: leader"
-    FREEZE_LEADER = "use action: freeze, which keeps the old leader away"
+    FREEZE_LEADER = "use a policy with action: freeze, which keeps the old leader away"
     EVICT_LEADER = "evict the leader instead, because no freeze can outlast its {limit:g} s limit"
-    OUTLAST_ELECTION = "make the policy's hold longer than an election takes"
-    HOLD_LONGER = "repeat the test with a hold of over {limit:g} s"
+    OUTLAST_ELECTION = "make the freeze (the policy's hold) longer than an election takes"
+    HOLD_LONGER = "repeat the test with a longer freeze: give the policy a hold of over {limit:g} s"
 
-    ADD_DOOR = "list it under frontDoor, and evict one pod (docs/front-door.md)"
+    ADD_DOOR = ("list the load balancer under frontDoor in chaosd's configuration, and evict one pod"
+" (docs/front-door.md)")
     LIST_DOOR = "ask the team that runs chaosd: {why}"
     NAME_DOOR_SERVICE = "name the balancer's Service and port in chaosd.io/check-service: {why}"
     AVOID_CACHE = "name a path that isn't cached in chaosd.io/check-path: {why}"

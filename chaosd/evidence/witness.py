@@ -11,6 +11,7 @@ from chaosd.ledger.shown import Served, ServiceCheck, Weakness
 from chaosd.ledger.witnessed import Witnessed, WitnessFault
 from chaosd.text import several
 
+_WITNESS = "witness (your test client)"
 _FAULTS = {
     WitnessFault.MISSING: "its witness had no Ready pod",
     WitnessFault.SILENT: "its witness stopped answering",
@@ -35,11 +36,11 @@ _FIX_SHUTDOWN = (
 )
 _FIX_OUTAGE = (
     "Check that the failover is automatic, shorten its timeouts, and let clients reconnect sooner."
-    " If this outage is acceptable, raise the witness's tolerance."
+    " If this outage is acceptable, raise the limit (the witness's tolerance)."
 )
 _FIX_STATELESS = (
     "Keep another pod Ready, and give clients short timeouts and retries on a new connection."
-    " If this outage is acceptable, raise the witness's tolerance."
+    " If this outage is acceptable, raise the limit (the witness's tolerance)."
 )
 
 
@@ -83,31 +84,32 @@ def describe_witness(witnessed: Witnessed, kind: FailureKind) -> str:
 
 
 def cost_to_witness(witnessed: Witnessed, kind: FailureKind) -> str:
-    """Describe a witness's result as a clause of the account.
+    """Describe a witness's result for the account, whose reader may not know what a witness is.
 
     It names the tolerance only where that decides.
     """
-    if not is_too_long(witnessed, kind):
-        outage = outage_of(witnessed)
-        if witnessed.lost:
-            return f"it lost data ({describe_writes(witnessed)}), and had {outage}"
-        if why := why_incomplete(witnessed):
-            return f"outcome not measured: {why}" + (
-                f". It saw {outage}" if witnessed.outage else ""
-            )
-        if not witnessed.outage:
-            return f"its witness saw no outage, with {describe_writes(witnessed)}"
-    return f"it {describe_witness(witnessed, kind)}"
+    has_failed = is_too_long(witnessed, kind)
+    outage, writes = describe_outage(witnessed, kind), describe_writes(witnessed)
+    if witnessed.lost:
+        outage = outage if has_failed else outage_of(witnessed)
+        return f"it lost data ({writes}). Its {_WITNESS} made those writes, and saw {outage}"
+    why = why_incomplete(witnessed)
+    if why is None:
+        return f"its {_WITNESS} saw {outage}, with {writes}"
+    if has_failed:
+        return f"its {_WITNESS} saw {outage}"
+    seen = f". The witness saw {outage_of(witnessed)}" if witnessed.outage else ""
+    return f"outcome not measured: {why.replace('witness', _WITNESS, 1)}{seen}"
 
 
 def describe_writes(witnessed: Witnessed) -> str:
-    """Count a witness's writes in words, such as "0 of 412 witness writes lost"."""
+    """Count a witness's writes in words, such as "0 of 412 acknowledged test writes lost"."""
     if witnessed.lost is None:
         total = witnessed.ok + witnessed.failed + witnessed.unknown
-        return f"{witnessed.ok:,} of {several(total, 'witness operation')} acknowledged"
+        return f"{witnessed.ok:,} of {several(total, 'test operation')} successful"
     if witnessed.lost > witnessed.ok:  # it also lost writes from before the kill
-        return f"{several(witnessed.lost, 'witness write')} lost"
-    return f"{witnessed.lost:,} of {several(witnessed.ok, 'witness write')} lost"
+        return f"{several(witnessed.lost, 'acknowledged test write')} lost"
+    return f"{witnessed.lost:,} of {several(witnessed.ok, 'acknowledged test write')} lost"
 
 
 def outage_of(witnessed: Witnessed) -> str:
@@ -123,7 +125,7 @@ def describe_outage(witnessed: Witnessed, kind: FailureKind) -> str:
     if not witnessed.outage or kind.excuses_any_outage:
         return outage_of(witnessed)
     cause = ", mostly while the old pod was stopping" if _is_slow_to_stop(witnessed) else ""
-    return f"{outage_of(witnessed)} (its witness tolerates {witnessed.tolerance:g} s){cause}"
+    return f"{outage_of(witnessed)} (the limit is {witnessed.tolerance:g} s){cause}"
 
 
 def _is_slow_to_stop(witnessed: Witnessed) -> bool:

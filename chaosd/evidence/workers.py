@@ -12,16 +12,21 @@ _HANGS: dict[Hang | None, str] = {
 }
 
 
-def describe_reaction(worker: Worker | None) -> str | None:
-    """Say how a worker exited, or whether its hang was noticed; None if neither was seen."""
-    if worker is None:
+def describe_reaction(worker: Worker | None, *, runs_jobs: bool) -> str | None:
+    """Say how a worker exited, or whether its hang was noticed; None if neither was seen.
+
+    Unless it ``runs_jobs``, a clean exit isn't worth a mention.
+    """
+    if worker is None or (worker.exit_code == 0 and not runs_jobs):
         return None
     if worker.exit_code is None:
         return _HANGS.get(worker.hang)
     exited = f"the application {describe_exit(worker)}"
     if worker.has_unclean_exit:
-        return f"{exited}, which may have cut off its jobs"
-    return f"{exited}, which can be a clean shutdown, as in Java" if worker.exit_code else exited
+        return f"{exited}, which may have cut off its {'jobs' if runs_jobs else 'work'}"
+    if worker.exit_code:
+        return f"{exited}, which can be a clean shutdown, as in Java"
+    return f"{exited} (a clean shutdown)"
 
 
 def describe_exit(worker: Worker) -> str:

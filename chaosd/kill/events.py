@@ -43,16 +43,16 @@ _EVENT_TEMPLATES = {
     Result.FAILED: ("ChaosFailed", "did not {do} {victim}{why}"),
     Result.UNCLEAR: ("ChaosUnclear", "may have {did} {victim}{why}"),
     Result.DRY_RUN: ("ChaosDryRun", "would have {did} {victim} (dry run, nothing was touched)"),
-    Verdict.RECOVERED: ("ChaosRecovered", "recovered {seconds:.0f} s after {victim} {was} {did}"),
+    Verdict.RECOVERED: ("ChaosRecovered", "recovered {seconds:.0f} s after {it_was_done}"),
     Verdict.NOT_RECOVERED: (
         "ChaosNotRecovered",
-        "has not recovered {seconds:.0f} s after {victim} {was} {did} ({seen})",
+        "has not recovered {seconds:.0f} s after {it_was_done} ({seen})",
     ),
     Verdict.INCONCLUSIVE: (
         "ChaosInconclusive",
-        "can't be judged after {victim} {was} {did}: {seen}",
+        "has no clear result after {it_was_done}: {seen}",
     ),
-    Verdict.FORGIVEN: ("ChaosForgiven", "was forgiven after {victim} {was} {did}"),
+    Verdict.FORGIVEN: ("ChaosForgiven", "was forgiven after {it_was_done}"),
 }
 _CONCLUSION_REASONS = {
     Outcome.SURVIVED: "ChaosSurvived",
@@ -220,9 +220,11 @@ def build_events(intent: Intent, *, verdict: bool) -> list[KubeEvent]:
     reason, template = _EVENT_TEMPLATES[outcome]
     verbs = verb(intent.performed)
     at = (intent.verdict_at if verdict else intent.settled_at) or intent.reserved_at
+    victim = describe_victims(intent)
+    was = "were" if intent.group and len(intent.pods_taken) > 1 else "was"
     summary = template.format(
-        victim=describe_victims(intent),
-        was="were" if intent.group and len(intent.pods_taken) > 1 else "was",
+        victim=victim,
+        it_was_done=verbs.passive.format(victim=victim, was=was, did=verbs.did),
         past=verbs.past,
         do=verbs.do,
         did=verbs.did,
@@ -241,7 +243,7 @@ def build_events(intent: Intent, *, verdict: bool) -> list[KubeEvent]:
     if verdict:
         message = f"{workload.kind} {workload.name} {summary} by {policy}{_describe_costs(intent)}"
     objects = _event_objects(intent, with_victim=not verdict)
-    reason = reason.format(Did=verbs.did.title().replace(" ", ""))
+    reason = reason.format(Did=verbs.in_reason)
     name_suffix = outcome if verdict else "result"
     return with_old_reasons(
         _build_event(intent, f"{name_suffix}-{number}", key, uid, reason, message, at)
@@ -294,7 +296,7 @@ def build_loss_events(intent: Intent, now: datetime) -> list[KubeEvent]:
     for name, shown in _losses(intent).items():
         account = tell_loss(_with_short_cause(intent), name, shown)
         message = (
-            f"{account.summary} It is spared until you run: chaosd forgive {name}"
+            f"{account.summary} chaosd won't kill it again until you run: chaosd forgive {name}"
             f" (chaosd policy {intent.policy})"
         )
         suffix = f"{_Stage.LOSS}-{numbers.get(name, 0)}"
@@ -330,7 +332,10 @@ def build_conclusion_events(intent: Intent, now: datetime) -> list[KubeEvent]:
     # Nothing more is awaited, also if the policy measures nothing.
     account = tell_intent(_with_short_cause(intent))
     source = f"(chaosd policy {intent.policy}{', revised result' if revised_at else ''})"
-    message = " ".join((account.summary, account.body[1], source, *account.body[2:]))
+    step = f"{account.body[1]} {source}"
+    # Long names in the summary must not cut off the fix.
+    room = max(_MAX_MESSAGE_LENGTH - len(f"... {step}"), _MAX_MESSAGE_LENGTH // 2)
+    message = " ".join((clipped(account.summary, room), step, *account.body[2:]))
     return _build_stage_events(intent, stage, reason, message, now)
 
 

@@ -17,6 +17,11 @@ class Verb(Struct, frozen=True):
     do: str
     does: str
     did: str
+    label: str
+    """Stands alone, as in a timeline."""
+    in_reason: str
+    """Follows "Chaos" in an Event's reason, which is a released name."""
+    passive: str = "{victim} {was} {did}"
 
     @property
     def past(self) -> str:
@@ -43,7 +48,13 @@ def verb(action: Action) -> Verb:
     If a plug-in's action has several words, such as ``scaleDown``, the first one is the verb.
     """
     word, *rest = _WORD_START.sub(" ", facts_of(action).verb).lower().split(" ")
-    return Verb(*(" ".join((form, *rest)) for form in (word, _present(word), _past(word))))
+    do, does, did = (" ".join((form, *rest)) for form in (word, _present(word), _past(word)))
+    in_reason = did.title().replace(" ", "")
+    if action == Action.MOVE_LEADER:  # no single plain word says this
+        do, does, did = (f"{form} the leadership from" for form in ("move", "moves", "moved"))
+        passive = "the leadership was moved from {victim}"
+        return Verb(do, does, did, "Leadership moved", in_reason, passive)
+    return Verb(do, does, did, did.capitalize(), in_reason)
 
 
 def _present(word: str) -> str:

@@ -161,14 +161,16 @@ class FailoverCheck(Check):
         leaderless = describe_leaderless(failover)
         if failover is None or leaderless is None:
             if self._has_same_leader:
-                return "callers not checked: the crashed pod kept the leader's label"
+                return "there was no failover to time: the crashed pod kept the leader's label"
             return super().cost()
         cost = f"it {leaderless} (the limit is {failover_limit(failover):g} s)"
-        return f"{cost}, until the same pod led again" if failover.is_victim else cost
+        if failover.is_victim:
+            return f"{cost}, until the same pod led again"
+        return f"{cost}, until {failover.successor} took over" if failover.successor else cost
 
     @property
     def gap_beside_witness(self) -> str:
-        return "failover not checked"
+        return "chaosd couldn't time the failover"
 
     @property
     def step_to_measure(self) -> str:

@@ -88,9 +88,10 @@ class KubernetesApiCheck(Check):
     @property
     def coverage(self) -> Coverage:
         if self._is_of_etcd:
-            what, why = "a member that stays down, and your load balancer", None
+            what, why = "a member that stays down, and the API servers' load balancer", None
         else:
-            what, why = "your load balancer", "make sure that it drops an API server that is down"
+            what = "the API servers' load balancer"
+            why = "make sure that it drops an API server that is down"
         spot = BlindSpot(self.workload, Blind.LOAD_BALANCER, what, why=why)
         return Coverage(Basis.API_READS, blind_spots=(spot,))
 
@@ -118,8 +119,8 @@ class KubernetesApiCheck(Check):
         if self.result.served is Served.NO:
             stalled = [server for server in self._judged if server.stall >= STALL_LIMIT]
             subject = str(stalled[0]) if len(stalled) == 1 < len(self._judged) else subject
-            limit = f"controllers give up their Leases after {STALL_LIMIT:g} s"
-            return f"{subject} {_describe_stall(worst)}, and {limit}"
+            limit = f"after {STALL_LIMIT:g} s, controllers lose their leader election"
+            return f"{subject} {_describe_stall(worst)} ({limit})"
         at_most = max((server.at_most for server in self._judged), default=0.0)
         if at_most - worst.stall > _MAX_UNSEEN:
             return f"chaosd missed some reads, but {subject} stalled for {at_most:.1f} s at most"
@@ -130,12 +131,14 @@ class KubernetesApiCheck(Check):
         has_stalled = any(server.stall >= _NOTICEABLE for server in self._judged)
         worth_naming = STALL_LIMIT if has_stalled else _NOTICEABLE
         excused_stalls = (
-            f", but {server} beside the member {_describe_stall(server)}, which is excused"
+            f", but {server} {_describe_stall(server)}, which doesn't count because it shares the"
+            " member's node"
             for server in self._reads.servers
             if server.is_excused and server.stall >= worth_naming
         )
         is_surprising = self._is_of_etcd and self.result.served is Served.YES
-        return self._stall + (next(excused_stalls, "") if is_surprising else "")
+        excused = next(excused_stalls, "") if is_surprising else ""
+        return f"{self._stall}{excused}. chaosd measured this with its own test reads"
 
     def describe_failure(self, kill: str) -> str:
         return f"did not survive {kill}, because {self._stall}"
@@ -143,7 +146,9 @@ class KubernetesApiCheck(Check):
     def describe_recovery(self, seconds: str) -> str:
         if self.kind is FailureKind.MOVE_LEADER:
             return f"all members were healthy after {seconds}"
-        return f"the {'member' if self._is_of_etcd else 'crashed server'} was back in {seconds}"
+        if self._is_of_etcd:
+            return f"the member was healthy again in {seconds}"
+        return f"the crashed server was Ready again in {seconds}"
 
     def describe(self, *, is_proof: bool) -> str:
         figures = [
@@ -191,5 +196,5 @@ def _describe_stall(server: ServerReads) -> str:
 
 
 def _describe_reads(server: ServerReads) -> str:
-    excuse = ", excused on the victim's node" if server.is_excused else ""
+    excuse = ", not counted because it is on the victim's node" if server.is_excused else ""
     return f"{server.failed:,} of {several(server.reads, 'test read')} failed{excuse}"

@@ -6,18 +6,23 @@ from collections.abc import Sequence
 
 from chaosd.actions import facts_of
 from chaosd.evidence.assessment import Assessment, has_callers
-from chaosd.evidence.codes import NO_CAPACITY, NOT_RECOVERED
-from chaosd.evidence.coverage import OPEN_CONNECTIONS, Blind, BlindSpot
+from chaosd.evidence.codes import IGNORES_SIGTERM, NO_CAPACITY, NOT_RECOVERED, facts_of_weakness
+from chaosd.evidence.coverage import OPEN_CONNECTIONS
 from chaosd.evidence.fixes.weaknesses import Fix, fixes_after
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.witness import why_incomplete
+from chaosd.evidence.wording.untested import describe_untested, find_worst_blind_spot
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import TAINT, Kill
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.witnessed import WitnessFault
-from chaosd.text import as_sentence
+from chaosd.text import as_sentence, several
 
 WAIT = "Next: wait for the result."
+_LET_JOBS_FINISH = (
+    "On SIGTERM, make the worker finish its jobs or return them to the queue, and then exit."
+    " If its jobs need more time, raise terminationGracePeriodSeconds"
+)
 
 
 def step_to_explain(target: str) -> str:
@@ -42,9 +47,7 @@ def describe_next_step(
         return step
     if is_strict:
         return f"Not a pass with --strict. {step}"
-    # In the words of the report, which doesn't judge nodes or etcd, and lists a weakness as such.
-    is_unjudged = WorkloadKey.parse(workload).namespace and not assessment.weaknesses
-    return f"Can't be judged. {step}" if is_unjudged else step
+    return step if assessment.weaknesses else f"Neither a pass nor a failure. {step}"
 
 
 def describe_step_briefly(kill: Kill, assessment: Assessment, workload: str) -> str | None:
@@ -53,11 +56,12 @@ def describe_step_briefly(kill: Kill, assessment: Assessment, workload: str) -> 
         changed = fixes[0].caller or fixes[0].workload
         key = WorkloadKey.parse(changed)
         where = "" if changed == workload else f" in {key.namespace or key.kind}/{key.name}"
-        return f"{fixes[0].title}{where}{_and_more(len(fixes))}"
+        more = f" (the first of {len(fixes):,} fixes)" if len(fixes) > 1 else ""
+        return f"{fixes[0].title}{where}{more}"
     if assessment.outcome is Outcome.SURVIVED and not assessment.caveats:
         return None
     if assessment.outcome.has_passed and assessment.blind_spots and not assessment.caveats:
-        worst = _worst_blind_spot(assessment)
+        worst = find_worst_blind_spot(assessment)
         if worst.step:
             whose = "" if worst.workload == workload else f"{worst.workload}: "
             return as_sentence(whose + worst.step)
@@ -71,7 +75,7 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
     if kill.action == TAINT:
         return step_to_explain(kill.workload)
     if fixes := fixes_after(assessment):
-        return _describe_fix(kill, fixes, workload)
+        return _describe_fix(kill, assessment, fixes, workload)
     if outcome is Outcome.UNMEASURED and (assessed := assessment.deciding):
         return _step_to_measure(assessed)
     if not outcome.has_passed:
@@ -79,25 +83,42 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
     if assessment.caveats:
         return "Next: find out what interfered, and repeat the test."
     if assessment.blind_spots:
-        return _describe_blind_spots(assessment, workload)
+        untested = " ".join(describe_untested(assessment, workload))
+        return f"Found nothing to fix. {untested}" if outcome is Outcome.SURVIVED else untested
     if not any(has_callers(kill, name) for name in assessment.workloads):
-        return "Not checked: workloads. Repeat the test on a node that runs some."
+        return "No workload was tested. Repeat the test on a node that runs some."
     if facts_of(kill.kind.action).is_graceful:
-        return f"Found nothing to fix, but {OPEN_CONNECTIONS} weren't checked."
+        return f"Found nothing to fix. chaosd can't test {OPEN_CONNECTIONS}."
     return "Found nothing to fix."
 
 
-def _describe_fix(kill: Kill, fixes: Sequence[Fix], workload: str) -> str:
+def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], workload: str) -> str:
     fix = fixes[0]
     label = "Fix" if fix.remedy else "Next"
     if fix.caller:
         label += f" in {fix.caller}"
-    step = f"{label}: {fix.title[0].lower()}{fix.title[1:]}{_and_more(len(fixes))}."
+    advice = _advise(fix, assessment.workloads[fix.workload])
+    step = f"{label}: {advice[0].lower()}{advice[1:].removesuffix('.')}."
+    if more := sum(other.workload == fix.workload for other in fixes[1:]):
+        step += f" chaosd found {several(more, 'more problem')} in this workload."
+    if others := {other.workload for other in fixes} - {fix.workload, workload}:
+        step += f" Then check {several(len(others), 'other workload')} with a problem."
     if fix.code in (NOT_RECOVERED, NO_CAPACITY) and kill.ended is None:
         return f"{step} Details: chaosd status"
     if not WorkloadKey.parse(fix.workload).namespace:
         return f"{step} Details: chaosd history {workload} --verbose"
-    return f"{step} {'Patch' if fix.is_yaml else 'Details'}: chaosd report {fix.workload}"
+    label = "Get the patch" if fix.is_yaml else "Details"
+    return f"{step} {label}: chaosd report {fix.workload}"
+
+
+def _advise(fix: Fix, assessed: WorkloadAssessment) -> str:
+    """Spell out a fix for a reader who has only this result."""
+    facts = facts_of_weakness(fix.code)
+    if facts.has_short_remedy and fix.remedy:
+        return fix.remedy
+    if fix.code == IGNORES_SIGTERM and assessed.measurement.runs_jobs:
+        return _LET_JOBS_FINISH
+    return facts.advice or fix.title
 
 
 def _step_to_measure(assessed: WorkloadAssessment) -> str:
@@ -107,30 +128,5 @@ def _step_to_measure(assessed: WorkloadAssessment) -> str:
         why_incomplete(assessed.witnessed) or assessed.witnessed.is_safe is False
     ):
         command = f"chaosd explain {assessed.workload}"
-        return f"Next: repeat the test, after you check its witness: {command}"
+        return f"Next: check that its witness works, and repeat the test. Details: {command}"
     return f"Next: {assessed.checks.step_to_measure}."
-
-
-def _worst_blind_spot(assessment: Assessment) -> BlindSpot:
-    """Choose the most important blind spot.
-
-    Data comes first, then those of the deciding workload, since they limit the outcome.
-    """
-    deciding = assessment.deciding
-    own = deciding.coverage.blind_spots if deciding else ()
-    return min((*own, *assessment.blind_spots), key=lambda spot: spot.code is not Blind.DATA)
-
-
-def _describe_blind_spots(assessment: Assessment, workload: str) -> str:
-    """Name the most important blind spot, and how to check it."""
-    spots = assessment.blind_spots
-    worst = _worst_blind_spot(assessment)
-    is_own = worst.workload == workload
-    what = worst.what if is_own else f"{worst.what.removeprefix('its ')} of {worst.workload}"
-    text = f"Not checked: {what}{_and_more(len(spots))}."
-    detail = worst.step or worst.why
-    return f"{text} {as_sentence(detail)}" if detail else text
-
-
-def _and_more(count: int) -> str:
-    return f", and {count - 1:,} more" if count > 1 else ""

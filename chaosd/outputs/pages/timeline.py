@@ -124,7 +124,7 @@ class _Timeline:
 
     def _signal(self) -> Entry:
         told_to = self._facts.told_to
-        label = f"Told to {told_to}" if told_to else verb(self._action).did.capitalize()
+        label = f"Told to {told_to}" if told_to else verb(self._action).label
         hit = self._context.hit
         if hit is None:
             why = "it was not confirmed" if self._kill.unclear else "its time was not recorded"

@@ -1,0 +1,60 @@
+"""The words for a kill's blind spots: what wasn't tested, and how to test it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from chaosd.evidence.assessment import Assessment
+from chaosd.evidence.coverage import Blind, BlindSpot
+from chaosd.text import as_sentence, several
+
+_QUESTIONS = {
+    "data": "whether it lost data",
+    "replicas": "whether its replicas were up to date",
+    "replicas catching up": "whether its replicas caught up afterwards",
+    "callers": "whether it answered requests",
+    "clients": "whether its clients saw errors",
+    "its jobs": "whether it lost any work in progress",
+    "responses": "whether requests get a good response",
+    "error responses": "whether its responses were errors",
+    "requests in flight": "whether a stopping pod finishes its requests",
+    "reconnecting": "whether it reconnects to the dependency",
+    "the failover": "how soon another pod takes over as the leader",
+    "the application": "the application itself",
+    "load balancer": "requests through its load balancer",
+    "open gRPC channels": "whether connected gRPC clients leave a frozen pod",
+    "open connections": "whether connected clients leave a frozen pod",
+}
+"""Spells out the short names that tables and JSON have. Other names are clear as they are."""
+
+
+def find_worst_blind_spot(assessment: Assessment) -> BlindSpot:
+    """Choose the most important blind spot.
+
+    Data comes first, then those of the deciding workload, since they limit the outcome.
+    """
+    deciding = assessment.deciding
+    own = deciding.coverage.blind_spots if deciding else ()
+    return min((*own, *assessment.blind_spots), key=lambda spot: spot.code is not Blind.DATA)
+
+
+def describe_untested(assessment: Assessment, workload: str) -> Iterator[str]:
+    """Yield sentences on the most important blind spot and how to test it, and then on the rest."""
+    worst = find_worst_blind_spot(assessment)
+    whose = "" if worst.workload == workload else f" for {worst.workload}"
+    yield f"Not tested{whose}: {_spell_out(worst)}."
+    if worst.step:
+        # For a caller that stays on a frozen pod, the step may be a fix instead of a test.
+        label = "Next:" if worst.code is Blind.OPEN_CHANNELS else "To test that,"
+        yield f"{label} {worst.step.removesuffix('.')}."
+    elif worst.why:
+        yield as_sentence(worst.why)
+    rest = [spot for spot in assessment.blind_spots if spot != worst]
+    if same := [_spell_out(spot) for spot in rest if spot.workload == worst.workload]:
+        yield f"Also not tested: {'; '.join(same)}."
+    if others := {spot.workload for spot in rest} - {worst.workload, workload}:
+        yield f"chaosd didn't fully test {several(len(others), 'other workload')} either."
+
+
+def _spell_out(spot: BlindSpot) -> str:
+    return _QUESTIONS.get(spot.what, spot.what)
