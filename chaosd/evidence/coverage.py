@@ -150,7 +150,7 @@ def unchecked_callers(
     key = WorkloadKey.parse(workload)
     if not key.namespace:
         if key.kind != NODE:  # etcd, the control plane, or a plug-in's victim
-            why = "only a probe in the configuration notices if they fail"
+            why = "to notice such errors, add a probe (a query or URL) to chaosd's configuration"
             yield BlindSpot(workload, Blind.CALLERS, "clients", why=why)
     elif keeps_data:
         return

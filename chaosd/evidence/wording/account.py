@@ -34,6 +34,8 @@ from chaosd.ledger.verbs import describe_victim, from_dependency, verb
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import as_sentence, one_line
 
+_END_DRY_RUN = "Next: to do it for real, set dryRun: false in the policy."
+
 
 class Word(StrEnum):
     """An outcome, for people. Programs read :class:`Outcome`."""
@@ -161,7 +163,7 @@ def tell_intent(
         cost = f"The policy is a dry run. {would}"
         if outages := describe_outages(intent.outages):
             cost += f" {as_sentence(outages)}"
-        return Account(Word.NOT_KILLED, title, cost, "Next: to kill, set dryRun: false.")
+        return Account(Word.NOT_KILLED, title, cost, _END_DRY_RUN)
     if intent.result is None:
         return Account(Word.PENDING, title, "Nothing has been killed yet.", WAIT)
     if intent.result in (Result.REFUSED, Result.FAILED):
@@ -197,6 +199,10 @@ def _title(workload: str, kind: FailureKind, victim: str, subject: str | None) -
     name = victim.rpartition("/")[2]
     if kind.extent is Extent.LEADER:
         failure += f" {name}"
+    elif kind is FailureKind.MOVE_LEADER:
+        failure += f" from the member {name}"
+    elif kind is FailureKind.KILL:
+        failure = f"kill of the member {name}"
     elif kind.extent is Extent.ONE and name != WorkloadKey.parse(workload).name:
         failure += f" of {name}"
     return f"{workload}, {failure}{from_dependency(subject)}"
@@ -205,7 +211,7 @@ def _title(workload: str, kind: FailureKind, victim: str, subject: str | None) -
 def unchecked_data(outcome: Outcome, spots: Iterable[BlindSpot]) -> str | None:
     """Warn of unchecked data after a pass, which must not seem to vouch for what nobody read."""
     is_blind = outcome.has_passed and any(spot.code is Blind.DATA for spot in spots)
-    return "Not checked: data." if is_blind else None
+    return "Not tested: whether it lost data." if is_blind else None
 
 
 def _warnings(kill: Kill, assessment: Assessment, workload: str) -> Iterator[str]:

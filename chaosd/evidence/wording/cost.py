@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from chaosd.actions import facts_of
+from chaosd.config.model import ETCD
 from chaosd.evidence.assessment import Assessment, Caveat, has_callers
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.combined import CombinedChecks
 from chaosd.evidence.coverage import Basis
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.figures import describe_failed, in_seconds
 from chaosd.evidence.interference import describe_interference
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outcome import Outcome
@@ -18,9 +19,13 @@ from chaosd.evidence.witness import cost_to_witness
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import nouns
 from chaosd.history.records import TAINT, Kill
+from chaosd.k8s.meta import NODE, WorkloadKey
+from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import CHECKING_BALANCER, Verdict
 from chaosd.ledger.shown import Served
 from chaosd.text import as_sentence, listed, several
+
+_MAX_NAMES_LENGTH = 100
 
 
 def describe_cost(kill: Kill, assessment: Assessment, workload: str) -> str:
@@ -67,7 +72,7 @@ def _why_no_result(kill: Kill, workload: str) -> str:
     if kill.unclear:
         return f"it is not known whether chaosd hit it{why}"
     if kill.action == TAINT:
-        return "it was tainted, and no pod has been evicted from it"
+        return "chaosd tainted the node to keep new pods away, but no pod has been evicted from it"
     if kill.verdict == Verdict.FORGIVEN:
         return f"it was forgiven, so its recovery wasn't judged{why}"
     if kill.verdict == Verdict.NOT_RECOVERED:
@@ -89,6 +94,10 @@ def _of_result(
         yield _missed_deadline(kill)
     if not (kill.shown.kubernetes_api and assessed.checks.is_measured):
         yield from _of_etcd(kill)
+    if (count := _count_if_none_tested(kill, assessment)) > 1:
+        subject = "both workloads" if count == 2 else f"all {count:,} workloads"
+        yield f"{subject} are Ready again. chaosd didn't test whether they kept serving"
+        return
     if stayed_down and assessed is own and not (assessed.witnessed or assessed.checks.is_measured):
         if not kill.etcd and kill.planned is None:
             yield "callers not measured"
@@ -99,7 +108,7 @@ def _of_result(
         if outage := assessed.node_outage:
             yield outage.said
     elif not any(cost.reads for cost in kill.etcd.values()):
-        yield "callers not checked"
+        yield "chaosd didn't test whether any requests failed"
     yield from _of_other_workloads(kill, assessment, assessed)
     # A witness has timed the outage itself.
     if (
@@ -108,7 +117,31 @@ def _of_result(
         and assessed.checks.main.tells_recovery
         and not assessed.witnessed
     ):
-        yield assessed.checks.main.describe_recovery(whole_seconds(assessed.seconds))
+        yield _describe_recovery(kill, assessed, whole_seconds(assessed.seconds))
+
+
+def _count_if_none_tested(kill: Kill, assessment: Assessment) -> int:
+    """Count a kill's workloads if their recovery is all that is known of them; else return 0."""
+    hit = [each for each in assessment.workloads.values() if has_callers(kill, each.workload)]
+    is_more_known = assessment.outcome is not Outcome.RECOVERED or any(
+        each.outcome is not Outcome.RECOVERED
+        or each.checks.result.tries
+        or each.checks.result.is_failover
+        or _were_callers_seen(each)
+        for each in hit
+    )
+    return 0 if is_more_known else len(hit)
+
+
+def _describe_recovery(kill: Kill, assessed: WorkloadAssessment, seconds: str) -> str:
+    kind = WorkloadKey.parse(assessed.workload).kind
+    if kind == NODE and kill.kind is FailureKind.TERMINATE:
+        return f"the node's pool had its full size again in {seconds}"
+    if kind == NODE:
+        return f"the node was in service again in {seconds}"
+    if kind == ETCD and not kill.shown.kubernetes_api:
+        return f"all members were healthy after {seconds}"
+    return assessed.checks.main.describe_recovery(seconds)
 
 
 def _missed_deadline(kill: Kill) -> str:
@@ -154,8 +187,9 @@ def _of_checks(checks: CombinedChecks) -> str:
 def _of_etcd(kill: Kill) -> Iterator[str]:
     for name, cost in sorted(kill.etcd.items()):
         if cost.reads:
-            text = f"{cost.failed:,} of {several(cost.reads, 'read')} of etcd {name} failed"
-            if cost.leaderless:
+            reads = f"{several(cost.reads, 'test read')} from the etcd cluster {name}"
+            text = describe_failed(cost.failed, reads)
+            if round(cost.leaderless, 1):
                 text += f", and it had no leader for {in_seconds(cost.leaderless)}"
             yield text
 
@@ -174,14 +208,15 @@ def _of_other_workloads(
             assessed.workload for assessed in with_callers if not _were_callers_seen(assessed)
         ]
         if (checked := len(with_callers) - len(unchecked)) and _were_callers_seen(told):
-            yield f"that is the worst of {checked + 1:,} workloads"
+            yield f"that is the worst result of the {checked + 1:,} workloads tested"
         if unchecked:
-            yield f"callers not checked: {_name_or_count(unchecked)}"
+            yield f"chaosd didn't test whether {_name_or_count(unchecked)} kept working"
     if changed := list(assessment.interferences):
-        yield f"changed by somebody else meanwhile, and so not judged: {_name_or_count(changed)}"
-    for outcome, label in ((Outcome.FAILED, "not survived"), (Outcome.UNMEASURED, "not measured")):
-        if names := [assessed.workload for assessed in others if assessed.outcome is outcome]:
-            yield f"also {label}: {_name_or_count(names)}"
+        yield f"there is no result for {_name_or_count(changed)}, which somebody changed meanwhile"
+    if failed := [assessed.workload for assessed in others if assessed.failed]:
+        yield f"{_name_or_count(failed)} did not survive either"
+    if unmeasured := [each.workload for each in others if each.outcome is Outcome.UNMEASURED]:
+        yield f"chaosd could not measure {_name_or_count(unmeasured)}"
 
 
 def _were_callers_seen(assessed: WorkloadAssessment) -> bool:
@@ -191,8 +226,12 @@ def _were_callers_seen(assessed: WorkloadAssessment) -> bool:
 
 
 def _name_or_count(workloads: Sequence[str]) -> str:
-    """Name one workload, or count several. Names can be long, and an Event has a limit."""
-    return workloads[0] if len(workloads) == 1 else f"{len(workloads):,} other workloads"
+    """Name a few workloads, or count many. Names can be long, and an Event has a limit."""
+    *first, last = workloads
+    if not first:
+        return last
+    names = f"{', '.join(first)} and {last}"
+    return names if len(names) <= _MAX_NAMES_LENGTH else f"{len(workloads):,} other workloads"
 
 
 def _caveats(kill: Kill, assessment: Assessment) -> Iterator[str]:
