@@ -125,8 +125,7 @@ STOPS_BEFORE_PROXY = _add(
         code="stopsBeforeProxy",
         problem="Stops before its proxy",
         fix="Stop the application and its proxy together",
-        advice="Stop the application and its proxy together, by giving both the same preStop"
-        " sleep",
+        advice="Stop the application and its proxy together, by giving both the same preStop sleep",
         meaning="The application stopped, and the proxy in its pod went on answering with errors.",
         page="shutdown.md#behind-a-proxy",
         retest=Retest.RULES_IT_OUT,

@@ -25,7 +25,9 @@ class Step(Enum):
     )
     ADMIT_TO_MESH = f"let chaosd call it through the mesh (docs/meshes.md), or else run {_WITNESS}"
     ADD_CALLS = "set serviceCheck: requests in the policy"
-    ADD_SLOW_PATH = "name a slow path (one that takes seconds) in the annotation chaosd.io/slow-path"
+    ADD_SLOW_PATH = (
+        "name a slow path (one that takes seconds) in the annotation chaosd.io/slow-path"
+    )
     EVICT_WITH_SLOW_PATH = f"{ADD_SLOW_PATH}, and evict one pod"
     OPT_IN = "opt in all its pods, with the label chaosd.io/enabled=true"
     OPT_IN_SIBLINGS = "opt in all workloads behind its Service, with the same check annotations"
@@ -45,16 +47,20 @@ class Step(Enum):
     REPEAT = "repeat the test"
 
     ADD_WITNESS = f"run {_WITNESS}, and name it in the annotation chaosd.io/witness"
-    ADD_DATA_WITNESS = ("run a client that writes and reads back (a witness), and name it in the annotation"
-" chaosd.io/witness (docs/databases.md)")
+    ADD_DATA_WITNESS = (
+        "run a client that writes and reads back (a witness), and name it in the annotation"
+        " chaosd.io/witness (docs/databases.md)"
+    )
     ADD_READ_BACK = "let its witness read its writes back (docs/witness.md)"
     ADD_SAFE = "make its witness export chaosd_witness_safe, as --replicas does (docs/witness.md)"
     SEE_REPLICAS = "run `chaosd explain {workload}` to see if they still lag"
     ADD_GRPC_WITNESS = f"run a gRPC client as {_WITNESS}: see docs/freeze.md#fix-the-caller"
     FIX_CALLER = "permit keepalive pings in the server, and then set keepalive in {caller}"
     FIX_REDIAL = f"give {{caller}} a timeout for connecting, or use round_robin and run {_WITNESS}"
-    REPEAT_WITH_CALLERS = ("repeat the test under load from callers that have opted in (chaosd.io/enabled=true),"
-f" or run {_WITNESS}")
+    REPEAT_WITH_CALLERS = (
+        "repeat the test under load from callers that have opted in (chaosd.io/enabled=true),"
+        f" or run {_WITNESS}"
+    )
     REPEAT_FOR_WITNESS = "repeat the test: its witness may have used another pod"
 
     ADD_DEPENDENT_PATH = (
@@ -70,8 +76,10 @@ f" or run {_WITNESS}")
     OUTLAST_ELECTION = "make the freeze (the policy's hold) longer than an election takes"
     HOLD_LONGER = "repeat the test with a longer freeze: give the policy a hold of over {limit:g} s"
 
-    ADD_DOOR = ("list the load balancer under frontDoor in chaosd's configuration, and evict one pod"
-" (docs/front-door.md)")
+    ADD_DOOR = (
+        "list the load balancer under frontDoor in chaosd's configuration, and evict one pod"
+        " (docs/front-door.md)"
+    )
     LIST_DOOR = "ask the team that runs chaosd: {why}"
     NAME_DOOR_SERVICE = "name the balancer's Service and port in chaosd.io/check-service: {why}"
     AVOID_CACHE = "name a path that isn't cached in chaosd.io/check-path: {why}"

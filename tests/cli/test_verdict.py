@@ -96,7 +96,9 @@ def test_a_recovery_passes_unless_strict(
     assert [(kill["outcome"], kill["blindSpots"]) for kill in history["kills"]] == [
         ("recovered", shown["blindSpots"])
     ]
-    assert "Not checked: callers. Name a path" in unwrapped(shop.say("history", WEB).out)
+    assert "it answered requests. To test that, name a path" in unwrapped(
+        shop.say("history", WEB).out
+    )
 
 
 def account_of_outage(shop: Shop) -> list[str]:
@@ -109,7 +111,10 @@ def account_of_outage(shop: Shop) -> list[str]:
             f"  Service web had no serving pod for 8.0 s."
             f" It was Ready again in {whole_seconds(seconds)}."
         ),
-        f"  Next: find out why its callers failed. Details: chaosd report {WEB}",
+        (
+            "  Next: find out why it stopped serving: check its pods' logs, readiness probe and"
+            f" shutdown. Details: chaosd report {WEB}"
+        ),
         f"  At the same time, maybe by chance: {API} restarted.",
     ]
 

@@ -18,7 +18,10 @@ BALANCED = replace(KEPT, method=Method.PATH, has_balancer=True)
 
 @pytest.mark.parametrize(
     ("has_balancer", "step"),
-    [(False, "Found nothing to fix, but streams"), (True, "Not checked: load balancer. List it")],
+    [
+        (False, "Found nothing to fix. chaosd can't test streams"),
+        (True, "Found nothing to fix. Not tested: requests through its load balancer. To test"),
+    ],
 )
 def test_the_outcome_stays_and_the_account_names_it(has_balancer, step):
     flawless = showed(
@@ -33,7 +36,10 @@ def test_a_balancer_that_chaosd_cannot_check_has_a_reason_and_no_step():
     door = DoorResult(why="requests from a pod bypass it", cause=DoorCause.BYPASSED)
     bypassed = replace(flawless, shown=replace(flawless.shown, front_door=door))
     step = describe_next_step(bypassed, assess(bypassed), WEB)
-    assert step == "Not checked: load balancer. Requests from a pod bypass it."
+    assert step == (
+        "Found nothing to fix. Not tested: requests through its load balancer."
+        " Requests from a pod bypass it."
+    )
 
 
 def test_it_comes_before_requests_in_flight():

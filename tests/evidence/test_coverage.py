@@ -25,7 +25,8 @@ def test_all_blind_spots_are_named_and_only_one_step() -> None:
     check = replace(PATH, method=Method.CONNECTIONS, port="http", unchecked=("grpc",))
     assert said(check) == (
         "Checked by connections to the Service on port http; responses, requests in flight and"
-        " port grpc not checked. To check responses, name a path in the annotation"
+        " port grpc not checked. To check responses, name a path for HTTP test requests in the"
+        " annotation"
         " chaosd.io/check-path."
     )
 
@@ -49,7 +50,10 @@ def test_a_slow_request_leaves_no_blind_spot(shown: Shown) -> None:
 @pytest.mark.parametrize(
     ("shown", "ending"),
     [
-        (Shown(), "name a slow path in the annotation chaosd.io/slow-path."),
+        (
+            Shown(),
+            "name a slow path (one that takes seconds) in the annotation chaosd.io/slow-path.",
+        ),
         (Shown(unknown={CUTS_REQUESTS: "it answers 404"}), "fix this first: it answers 404."),
         (Shown(passed={CLOSES_WITHOUT_GOAWAY: "it sent one"}), "requests in flight not checked."),
     ],
@@ -61,8 +65,11 @@ def test_the_step_for_requests_in_flight_is_one_that_is_left(shown: Shown, endin
 @pytest.mark.parametrize(
     ("why", "step"),
     [
-        ("not all of its pods have opted in", "opt in all its pods"),
-        ("no port of Service web says that it speaks HTTP or gRPC", "or else run a witness"),
+        ("not all of its pods have opted in", "with the label chaosd.io/enabled=true"),
+        (
+            "no port of Service web says that it speaks HTTP or gRPC",
+            "or else run a witness (your own test client)",
+        ),
         ("Service web has no cluster IP", "chaosd.io/check-service"),
         ("connections prove nothing, because a proxy accepts them", "chaosd.io/check-path"),
     ],

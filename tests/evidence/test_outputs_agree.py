@@ -146,7 +146,7 @@ def test_strict_changes_only_what_passed_without_having_survived(name: str) -> N
 @pytest.mark.parametrize("name", ["data, connections", "data, requests", "data, failover"])
 def test_every_output_says_that_data_was_not_checked(name: str) -> None:
     texts = texts_of(KILLS[name])
-    pattern = "data[a-z ]* not checked|Not checked: data"
+    pattern = "data[a-z ]* not checked|Not tested.*: whether it lost data"
     said = {name for name, text in texts.items() if re.search(pattern, text)}
     assert said == set(texts)
     with_step = {name for name, text in texts.items() if "chaosd.io/witness" in text}
@@ -155,7 +155,9 @@ def test_every_output_says_that_data_was_not_checked(name: str) -> None:
 
 def test_every_output_gives_the_writes_of_a_witness() -> None:
     texts = texts_of(KILLS["witness"])
-    assert [name for name in texts if "0 of 412 witness writes lost" not in texts[name]] == []
+    assert [
+        name for name in texts if "0 of 412 acknowledged test writes lost" not in texts[name]
+    ] == []
     assert [name for name in texts if "not checked" in texts[name].lower()] == []
 
 
@@ -165,7 +167,9 @@ def test_every_output_says_that_data_was_lost(name: str) -> None:
     texts = texts_of(intent)
     (event,) = build_loss_events(intent, NOW)
     texts |= {"loss event": event.message, "gauge": gauge_labels(intent)["problem"]}
-    silent = [output for output in texts if "3 of 412 witness writes lost" not in texts[output]]
+    silent = [
+        output for output in texts if "3 of 412 acknowledged test writes lost" not in texts[output]
+    ]
     assert silent == (["report"] if name == "loss in a drain" else [])  # that is WEB's report
     assert (event.reason, event.warning) == ("ChaosDataLost", True)
     assert story_of_intent(intent, NOW).fixes[0].code == "losesData"

@@ -92,4 +92,4 @@ def test_a_partial_pass_earns_nothing_after_a_failed_full_drain(drains, is_earne
 def test_the_result_names_the_worker_whose_jobs_were_not_checked():
     kill = drain(0, "partial passes a")
     kill.shown.checks[WEB] = ServiceCheck(Served.NO_SERVICE, worker=Worker())
-    assert f"Not checked: jobs of {WEB}." in str(tell(kill))
+    assert f"Not tested for {WEB}: whether it lost any work in progress." in str(tell(kill))

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.codes import DROPS_WORK
+from chaosd.evidence.codes import DROPS_WORK, IGNORES_SIGTERM
 from chaosd.evidence.fleet.progress import Progress, Standing
 from chaosd.evidence.selection.unclean_exits import find_unclean_exits, summarize_exit
 from chaosd.evidence.wording.account import tell
@@ -33,9 +33,29 @@ def evicted(days, code, revision=OLD):
 def test_a_health_port_earns_a_worker_no_pass_and_no_crash():
     account = tell(evicted(1, 0))
     assert account.word == "recovered"
-    assert account.cost.startswith("The application exited with code 0. It runs Celery, so")
-    assert "Not checked: its jobs. Run a witness" in account.next_step
+    assert account.cost.startswith("The application exited with code 0 (a clean shutdown). It runs")
+    assert "lost any work in progress. To test that, run a witness" in account.next_step
     assert not assess(evicted(1, 0)).workloads[WEB].allows_harsher
+
+
+@named_rows(
+    ("worker", "said"),
+    {
+        "a database": (Worker(exit_code=0), None),
+        "a database that fails": (Worker(exit_code=1), "may have cut off its work"),
+        "a worker with a volume": (Worker("Celery", 0), "exited with code 0"),
+    },
+)
+def test_a_store_is_not_described_as_running_jobs(worker, said):
+    cost = tell(replace(checked(1, replace(KEPT, worker=worker)), with_data=(WEB,))).cost
+    assert said in cost if said else "exited" not in cost
+
+
+def test_only_a_killed_worker_is_told_that_its_jobs_may_need_more_time():
+    killed = Weakness(IGNORES_SIGTERM, "it was killed", "Exit.")
+    worker = showed(1, killed, check=replace(KEPT, worker=Worker("Celery", 137)))
+    assert "jobs need more time, raise terminationGracePeriodSeconds" in tell(worker).next_step
+    assert "jobs" not in tell(showed(1, killed, check=KEPT)).next_step
 
 
 def test_a_failure_of_a_worker_stands():

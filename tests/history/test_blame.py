@@ -65,7 +65,7 @@ def test_unrelated_trouble_after_a_kill_is_not_blamed_on_it(
     assert why in intent.seen
     (event,) = scene.events("ChaosInconclusive")
     assert event["type"] == "Normal"
-    assert event["message"].startswith("Deployment web can't be judged after pod shop/web-")
+    assert event["message"].startswith("Deployment web has no clear result after pod shop/web-")
     assert current_status(scene.processes[0].context).unrecovered == ()
 
 

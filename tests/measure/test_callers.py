@@ -159,7 +159,8 @@ def test_the_fix_is_the_callers():
         " after 12 s."
     )
     assert next_step == (
-        "Fix in shop/Deployment/checkout: once the server permits pings, set keepalive."
+        "Fix in shop/Deployment/checkout: turn on keepalive pings in this client, so that it drops"
+        " its connection to a hung pod. First make sure that the server permits such pings."
         " Details: chaosd report shop/Deployment/shipping"
     )
 

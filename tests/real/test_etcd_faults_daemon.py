@@ -22,4 +22,4 @@ def test_the_leader_is_killed_and_then_hands_over(running: Running) -> None:
     assert (answer["victim"], line["victim"]) == (led, led)
     assert running.pids() == after
     events = running.events("ChaosRecovered", "Etcd")
-    assert any(f"member {led} was deposed" in item for item in events)
+    assert any(f"the leadership was moved from member {led}" in item for item in events)

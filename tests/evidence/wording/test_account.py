@@ -21,7 +21,7 @@ from chaosd.evidence.completeness import kills_being_measured
 from chaosd.evidence.wording.account import tell, tell_intent
 from chaosd.evidence.wording.history_answer import judge_kill, judge_kills
 from chaosd.history.answer import Answer
-from chaosd.kill.events import build_conclusion_events, build_loss_events
+from chaosd.kill.events import build_conclusion_events, build_events, build_loss_events
 from chaosd.ledger.callers import RealCallers
 from chaosd.ledger.cut_shown import CutPod
 from chaosd.ledger.failure_kind import FailureKind
@@ -83,10 +83,10 @@ def test_every_output_has_the_account(name):
         assert opening.match(texts["message"])
 
 
-def test_nine_in_ten_fit_into_three_lines():
+def test_nine_in_ten_are_three_short_paragraphs():
     accounts = [tell_intent(KILLS[name]) for name in REAL]
     printed = [(each.headline, *(f"  {line}" for line in each.body)) for each in accounts]
-    fitting = [lines for lines in printed if len(lines) == 3 and max(map(len, lines)) <= 120]
+    fitting = [lines for lines in printed if len(lines) == 3 and max(map(len, lines)) <= 280]
     assert len(fitting) >= 0.9 * len(printed)
 
 
@@ -165,12 +165,12 @@ def test_a_witness_does_not_vouch_for_a_failover(failover, unchecked):
 @named_rows(
     ("intent", "what"),
     {
-        "gRPC": (FROZEN, "open gRPC channels"),
-        "lag": (witnessed(GOOD, replace(SOUND, is_safe=False)), "replicas catching up"),
+        "gRPC": (FROZEN, "connected gRPC clients leave"),
+        "lag": (witnessed(GOOD, replace(SOUND, is_safe=False)), "its replicas caught up"),
     },
 )
 def test_the_next_step_is_the_worst_blind_spot(intent, what):
-    assert tell_intent(intent).next_step.startswith(f"Not checked: {what}.")
+    assert f"Not tested: whether {what}" in tell_intent(intent).next_step
 
 
 @pytest.mark.parametrize(
@@ -215,27 +215,44 @@ def test_the_history_of_a_drained_workload_has_its_own_account():
     assert judge_kill(kill, "shop").account.headline == "NOT SURVIVED  Node/n1, drain"
 
 
-def test_a_recovery_is_told_in_the_words_of_the_report():
+def test_a_recovery_is_told_as_neither_a_pass_nor_a_failure():
     step = judge_kill(record_of(KILLS["endpoints"]), WEB).account.next_step
-    assert step.startswith("Can't be judged. Not checked: callers")
+    assert step.startswith("Neither a pass nor a failure. Not tested: whether it answered")
 
 
 def test_a_strict_pipeline_does_not_say_that_a_recovery_passed():
     answer = answer_of(KILLS["endpoints"])
     state = judge_answer(answer, NOW, has_service_check=True, is_strict=True)
-    assert state.account.next_step.startswith("Not a pass with --strict. Not checked: callers")
+    assert state.account.next_step.startswith("Not a pass with --strict. Not tested: whether it")
 
 
 def test_a_fix_does_not_hide_an_unchecked_failover():
     intent = witnessed(with_shown(KILLS["frozen leader"], weaknesses=(DROPS,)), SOUND)
-    assert tell_intent(intent).cost.endswith("Failover not checked.")
+    assert tell_intent(intent).cost.endswith("chaosd couldn't time the failover.")
 
 
 @pytest.mark.parametrize("unchecked", [ENDPOINTS, ServiceCheck(Served.NO_SERVICE)])
 def test_a_drain_counts_no_unchecked_workload_as_better(unchecked):
     intent = with_shown(KILLS["drain"], checks={WEB: REQUESTS, CART: unchecked})
-    expected = f"{WEB}: none of 160 test requests failed. Callers not checked: {CART}."
+    expected = (
+        f"{WEB}: none of 160 test requests failed. chaosd didn't test whether {CART} kept working."
+    )
     assert tell_intent(intent).cost == expected
+
+
+def test_a_drain_that_tested_no_workload_says_so_once():
+    checks = {WEB: ENDPOINTS, CART: ServiceCheck(Served.NO_SERVICE)}
+    cost = tell_intent(with_shown(KILLS["drain"], checks=checks)).cost
+    assert cost == "Both workloads are Ready again. chaosd didn't test whether they kept serving."
+
+
+def test_a_leadership_transfer_is_told_plainly_and_keeps_its_event_reason():
+    intent = KILLS["moveLeader"]
+    assert "leadership transfer from the member" in tell_intent(intent).title
+    done, recovered = (build_events(intent, verdict=verdict)[0] for verdict in (False, True))
+    assert done.reason == "ChaosDeposed"
+    assert f"moved the leadership from {intent.victim}" in done.message
+    assert f"after the leadership was moved from {intent.victim}" in recovered.message
 
 
 def test_errors_of_real_traffic_do_not_hide_the_cost_of_an_expected_outage():
@@ -247,7 +264,7 @@ def test_errors_of_real_traffic_do_not_hide_the_cost_of_an_expected_outage():
 
 def test_a_fix_does_not_hide_unchecked_data():
     texts = texts_of(with_shown(KILLS["data, requests"], weaknesses=(DROPS,)))
-    assert [name for name in texts if "Not checked: data" not in texts[name]] == ["report"]
+    assert [name for name in texts if "whether it lost data" not in texts[name]] == ["report"]
     assert re.search("data[a-z ]* not checked", texts["report"])
 
 

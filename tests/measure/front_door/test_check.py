@@ -97,7 +97,7 @@ def test_stray_errors_and_gaps_leave_a_blind_spot(observed, why):
     assert (assessment.outcome, assessment.weaknesses) == ("survived", [])
     assert "balancerLags" not in record.shown.passed
     step = tell(record).next_step
-    assert step.startswith("Not checked: load balancer.")
+    assert "Not tested: requests through its load balancer." in step
     assert why in step
     assert ("Ingress web failed" in tell(record).cost) == bool(observed.failures)
 
@@ -225,7 +225,7 @@ def test_the_account_names_the_balancer_and_the_patch_covers_the_pod():
     account = tell(record)
     assert account.word == "not survived"
     assert "test requests through Ingress web failed, over 2" in account.cost
-    assert account.next_step.endswith(f"lets go. Patch: chaosd report {WEB}")
+    assert account.next_step.endswith(f"sending it requests. Get the patch: chaosd report {WEB}")
     assert "none of 140 test requests to Service web failed" in " ".join(details_of(record))
     (weakness,) = record.shown.weaknesses
     pod = yaml.safe_load(weakness.remedy)["spec"]["template"]["spec"]
@@ -252,11 +252,11 @@ def test_with_more_than_ten_pods_it_is_not_measured_and_has_the_fix():
 def test_a_pass_clears_the_blind_spot_of_that_balancer_only():
     record = kill(1, shown=showed(lagging(0)))
     assert tell(record).next_step == (
-        "Found nothing to fix, but streams and idle keep-alive connections weren't checked."
+        "Found nothing to fix. chaosd can't test streams and idle keep-alive connections."
     )
     assert "up to 1 s too early could be missed" in " ".join(details_of(record))
     second = kill(1, shown=showed(lagging(0), other="Ingress inner"))
-    assert tell(second).next_step.startswith("Not checked: Ingress inner.")
+    assert tell(second).next_step.startswith("Found nothing to fix. Not tested: Ingress inner.")
 
 
 @pytest.mark.parametrize(

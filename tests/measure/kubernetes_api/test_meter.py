@@ -33,9 +33,14 @@ def test_a_short_stall_is_survived():
     account = tell_intent(intent)
     assert account.headline == "SURVIVED  Etcd/main, kill of the leader etcd-cp-0"
     assert re.fullmatch(
-        r"The Kubernetes API stalled for 2.0 s. The member was back in \d+ s.", account.cost
+        r"The Kubernetes API stalled for 2.0 s. chaosd measured this with its own test reads."
+        r" The member was healthy again in \d+ s.",
+        account.cost,
     )
-    assert account.next_step == "Not checked: a member that stays down, and your load balancer."
+    assert account.next_step == (
+        "Found nothing to fix."
+        " Not tested: a member that stays down, and the API servers' load balancer."
+    )
     assert_outputs(intent, SURVIVED)
     # With a resourceVersion, a cache could answer.
     lease = "/apis/coordination.k8s.io/v1/namespaces/chaosd/leases/chaosd"
@@ -58,7 +63,7 @@ def test_a_stall_that_costs_chaosd_its_lease_is_not_survived(successor, seconds,
         plane.cut_off(name, seconds if name == successor else seconds + 25)
     intent = plane.kill()
     assert replicas[successor].context.leading
-    assert f"API stalled for {seen} s, and controllers give up" in tell_intent(intent).cost
+    assert f"API stalled for {seen} s (after 10 s, controllers" in tell_intent(intent).cost
     assert "--election-timeout" in texts_of(intent)["pipeline"]
     assert_outputs(intent, FAILED)
     assert plane.scene.events("ChaosNotSurvived")
@@ -136,7 +141,7 @@ def test_only_the_server_beside_a_killed_member_is_excused(seconds):
     plane.stall(float(seconds), "cp-0")
     account = tell_intent(plane.kill())
     assert account.word is Word.SURVIVED
-    assert f"on cp-0 beside the member stalled for {seconds} s" in account.cost
+    assert f"on cp-0 stalled for {seconds} s, which doesn't count" in account.cost
 
 
 @pytest.mark.parametrize(
@@ -155,8 +160,9 @@ def test_the_crash_of_an_api_server_is_at_best_recovered():
     plane.stall(12, "cp-0")
     account = tell_intent(plane.kill())
     assert account.word is Word.RECOVERED
-    assert account.cost.startswith("The rest of the Kubernetes API kept answering. The crashed")
-    assert account.next_step.startswith("Not checked: your load balancer.")
+    assert account.cost.startswith("The rest of the Kubernetes API kept answering.")
+    assert "The crashed server was Ready again" in account.cost
+    assert "Not tested: the API servers' load balancer." in account.next_step
 
 
 @pytest.mark.parametrize(

@@ -196,8 +196,8 @@ def test_a_fix_fits_into_a_table_cell(remedy: str, fix: str) -> None:
     ("code", "remedy", "fix"),
     [
         ("noReadyEndpoint", "spec:\n  replicas: 2\n", "Keep a second pod Ready (replicas: 2)"),
-        ("ignoresSigterm", "x" * 240, f"Drain and exit on SIGTERM (see chaosd report {WEB})"),
-        ("notServed", "", "Find out why its callers failed"),
+        ("ignoresSigterm", "x" * 240, f"Finish work and exit on SIGTERM (see chaosd report {WEB})"),
+        ("notServed", "", "Find out why it stopped serving"),
     ],
 )
 def test_a_fix_begins_with_its_title_on_the_page(code: str, remedy: str, fix: str) -> None:

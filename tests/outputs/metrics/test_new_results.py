@@ -79,5 +79,5 @@ def test_the_first_scrape_has_zeros_and_only_the_leader_counts() -> None:
 
 def test_a_row_names_the_caller_to_fix() -> None:
     step = gauge_labels(KILLS["caller keeps sending"])["next_step"]
-    assert step == "Once the server permits pings, set keepalive in shop/cart"
+    assert step == "Permit pings in the server, then turn on client keepalive in shop/cart"
     assert gauge_labels(GOOD)["next_step"] == ""

@@ -54,7 +54,7 @@ def test_lost_data_comes_first_then_failures_then_numbers():
         "       lifecycle: {preStop: {sleep: {seconds: 10}}}}]",
         "   Example: chaosd report search/Deployment/base.0",
         "3. Doesn't exit on SIGTERM: 40 services, all from chart java",
-        "   Drain and exit on SIGTERM.",
+        "   Finish work and exit on SIGTERM.",
         "   Example: chaosd report shop/Deployment/java.0",
         "",
         "Not tested at all: crashes, freezes, drains.",

@@ -58,7 +58,7 @@ def unmeasured(story: Story) -> str:
         ("take", Tone.GOOD, "SURVIVED", "eviction of several pods", "It was Ready again in 12 s."),
         ("drain", Tone.BAD, "NOT SURVIVED", "drain", f"{CART}: 140 of 160 test connections failed"),
         ("reboot", Tone.GOOD, "RECOVERED", "reboot", "It was Ready again in 95 s."),
-        ("etcd", Tone.GOOD, "RECOVERED", "etcd member kill", "It was Ready again in 14 s."),
+        ("etcd", Tone.GOOD, "RECOVERED", "kill of the member", "were healthy after 14 s."),
         ("unclear", Tone.NEUTRAL, "INCONCLUSIVE", "eviction", "not known whether chaosd hit it."),
         ("dryRun", Tone.NEUTRAL, "NOT KILLED", "eviction", "The policy is a dry run."),
     ],
@@ -197,7 +197,7 @@ def test_the_last_day_lists_the_worst_first() -> None:
     rows = recently_killed([record(INTENTS["drain"]), down, old], LATER)
     assert [(row.workload, row.back, [*row.fixes]) for row in rows] == [
         ("shop/Deployment/api", "no", ["Find out why it didn't recover"]),
-        (CART, "yes, within 2m20s", ["Find out why its callers failed"]),
+        (CART, "yes, within 2m20s", ["Find out why it stopped serving"]),
         ("Node/n1", "yes, in 2m20s", []),
         (WEB, "yes, within 2m20s", []),
     ]
