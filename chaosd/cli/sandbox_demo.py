@@ -40,7 +40,7 @@ def run_demo(speed: float, port: int, listen: int, ended: Event) -> None:
     with Stage(
         speed, None, None, port, listen, reporting, examples.story, controllers, clock=clock
     ) as stage:
-        write(f"The real chaosd on a simulated cluster. Its page: {stage.address}/")
+        write(f"The real chaosd on a simulated cluster. Status page: {stage.address}/")
         write(f"  kubeconfig {stage.kubeconfig}", dim=True)
         try:
             tell_story(Steps(stage, clock, ended), has_traffic=sys.platform == "linux")
@@ -55,22 +55,22 @@ def tell_story(steps: Steps, *, has_traffic: bool) -> None:
     _narrate("1. It is 08:59. chaosd may kill only in office hours.")
     _attempt(steps, _API, Code.WINDOW_CLOSED)
     steps.wait_for_window()
-    _narrate("2. The window is open, but search's disruption budget needs all its pods.")
+    _narrate("2. Office hours have begun, but search's disruption budget needs all its pods.")
     _attempt(steps, _SEARCH, Code.DISRUPTION_BUDGET)
-    _narrate("3. chaosd evicts a pod of api, and calls its Service meanwhile.")
+    _narrate("3. chaosd evicts a pod of api, while it sends test requests to api's Service.")
     if not has_traffic:
         print_account(steps.attempt(_API)[1].account)
         _narrate("The rest needs Linux: here, the simulated pods can't take requests.")
         return
     _attempt(steps, _API, Word.SURVIVED)
-    _narrate("4. The same for web.")
+    _narrate("4. chaosd tests web in the same way.")
     patch = _find_patch(_attempt(steps, _WEB, Word.NOT_SURVIVED))
     _narrate("5. web's team applies that patch. After the rollout, chaosd tests the fix.")
     steps.roll_out(_WEB, patch)
     # The old pods had no sleep, so the rollout itself fails callers. That would spoil the baseline.
     steps.wait_for_routing(max(_TIMINGS.proxy))
     _attempt(steps, _WEB, Word.SURVIVED)
-    _narrate("6. The database has a witness: a client that reads its own writes back.")
+    _narrate("6. Now a database. Its witness, a test client, writes to it and reads back.")
     _attempt(steps, _DB, Word.LOST_DATA)
 
 

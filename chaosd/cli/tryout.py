@@ -124,7 +124,7 @@ class Tryout:
             ended = "was interrupted" if is_interrupted else "timed out"
             rest = "Its measurements are lost, and it left nothing in the cluster."
             if answer.intent and answer.intent.unsettled:
-                rest = "The eviction may still land."
+                rest = "The eviction may still happen."
             state = state.with_warnings(f"The command {ended}. {rest}")
         print_try(self._session, answer, state, self._url, self._suggested_url)
         return INTERRUPTED if is_interrupted else EXIT_CODES[state.outcome]
@@ -155,8 +155,8 @@ class Tryout:
             f"chaosd will evict one pod of {self._workload}. Real requests may fail.",
             f"  Context  {self._context} ({self._connection.where().server})",
             f"  Pod      {pod.name}",
-            f"  URL      {self._url or f'none, so failed requests will not show{suggestion}'}",
-            "It ignores halts and windows: a chaosd that you can't see may be installed here.",
+            f"  URL      {self._url or f'none, so chaosd sends no test requests{suggestion}'}",
+            "If chaosd is installed here, this test ignores its pauses and allowed hours.",
         ):
             write(one_line(line), err=True)
 
@@ -183,6 +183,6 @@ class Tryout:
             self._session.note_once(f"evicted {intent.victim.name}")
             if self._url:
                 self._session.note_once(
-                    "calling the URL until 30 s after the pod's end or the last failure"
+                    "sending test requests until 30 s after the pod's end or the last failure"
                 )
         return self._judge(answer).waiting

@@ -23,7 +23,7 @@ def describe_caller(caller: Caller, victim: str, *, in_full: bool = False) -> st
     notes = [f"port {caller.port}"] if in_full else []
     is_stranger = caller.is_judged and caller.workload and not caller.has_opted_in
     if is_stranger and (caller.has_let_go or (in_full and caller.is_stuck)):
-        notes.append("it has not opted in")
+        notes.append("it has not opted in to chaosd's tests")
     if (
         in_full
         and caller.closed is not None
@@ -38,7 +38,7 @@ def _introduce(caller: Caller, victim: str) -> str:
     name = name_caller(caller, victim)
     if caller.workload == victim:
         return f"another pod or container of {name}"
-    return f"caller {name}" if caller.workload else name
+    return f"a real caller, {name}," if caller.workload else name
 
 
 def describe_sending(caller: Caller) -> str:
@@ -55,7 +55,7 @@ def _describe_conduct(caller: Caller) -> str:
         return "sent to the frozen pod, and kept its connection open"
     closed = in_seconds(caller.closed)
     if caller.conduct is Conduct.LET_GO:
-        return f"let go of the frozen pod within {closed}"
+        return f"disconnected from the frozen pod within {closed}"
     if caller.conduct is Conduct.WAITED:
-        return f"let go of the frozen pod only after {closed}"
-    return f"let go of the frozen pod within {closed}, or stopped"
+        return f"disconnected from the frozen pod only after {closed}"
+    return f"disconnected from the frozen pod within {closed}, or stopped"

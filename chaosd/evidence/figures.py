@@ -32,7 +32,7 @@ def figures(check: ServiceCheck) -> str:
     lasting = f" for {in_seconds(check.seconds)}" if check.seconds else ""
     if check.method in (None, Method.ENDPOINTS):
         if check.served is Served.YES:
-            return f"{service} was never without a serving pod for long; nothing was sent to it"
+            return f"{service} was never without a serving pod for long; it got no test requests"
         return f"{service} had no serving pod{lasting}"
     path = " for the probe's path" if check.method is Method.PROBE_PATH else ""
     seconds = check.seconds if check.served is Served.NO else 0.0
@@ -43,7 +43,7 @@ def figures(check: ServiceCheck) -> str:
 def describe_excused(count: int) -> str:
     """Name the errors of a readiness path that count as no failure."""
     requests = several(count, "test request")
-    return f"the stopping pod answered {requests} with 503, which is excused on a readiness path"
+    return f"the stopping pod answered {requests} with 503, which is normal on a readiness path"
 
 
 def freeze_figures(pod: FrozenPod) -> str:

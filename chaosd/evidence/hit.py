@@ -125,7 +125,9 @@ def describe_hit(main: Check) -> str | None:
             f" application seems to be {hit.application}."
         )
     if hit and hit.name != hit.application:
-        return f"This hit container {hit.name}. The application seems to be {hit.application}."
+        return (
+            f"chaosd hit container {hit.name}, but the application seems to be {hit.application}."
+        )
     if alternative is None:
         return None
     return (

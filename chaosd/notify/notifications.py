@@ -61,6 +61,7 @@ _UNREADABLE_AFTER = timedelta(days=1)
 _MAX_RECOVERY_AGE = timedelta(hours=1)
 _MEASUREMENT_TIME = timedelta(minutes=5)
 """This long after a kill, all that it showed is known and can go into one message."""
+_WITNESS = "its witness (a client that writes and reads back)"
 _MORNING = time(9)
 _MAX_BLOCKERS_LISTED = 10
 _MAX_KEY_LENGTH = 1000
@@ -71,7 +72,7 @@ _ENDS_OF_WEAKNESS = {
     Standing.FIXED: ("your fix works", "Your fix works. This time, {seen}."),
     Standing.ABSENT: (
         "weakness not seen again",
-        "This time, {seen}. But that proves no fix, so the earlier weakness may come back.",
+        "This time, {seen}. That doesn't prove a fix, so the earlier weakness may come back.",
     ),
 }
 """The note for the title, and the text."""
@@ -314,12 +315,13 @@ def _notify_losses(situation: Situation) -> Iterator[Notification]:
     for workload, loss in situation.ledger.losses.items():
         key = f"dataLost {workload} {loss.at.timestamp():.0f}"
         spared = (
-            "The witness's writes are a sample, so your own writes may be lost too. chaosd"
-            f" spares this workload until you run: chaosd forgive {workload}"
+            "The witness's test writes are a sample, so real writes may be lost too. chaosd"
+            f" won't test this workload again until you run: chaosd forgive {workload}"
         )
         if workload not in causes:
             name = _short_name(workload)
-            text = f"{name} lost {several(loss.writes, 'witness write')} in a kill.\n\n{spared}"
+            writes = several(loss.writes, "test write")
+            text = f"In a kill by chaosd, {name} lost {writes} of {_WITNESS}.\n\n{spared}"
             yield Notification(key, f"{name} lost data in a kill", text, workload)
             continue
         intent, witnessed = causes[workload]
@@ -335,13 +337,13 @@ def _notify_unblamed_losses(situation: Situation) -> Iterator[Notification]:
     for workload, loss in situation.ledger.unblamed_losses.items():
         name = _short_name(workload)
         text = (
-            f"{name} lost {several(loss.writes, 'witness write')}. chaosd found this outside the"
-            " deadline of any kill, so it blames none. A restored backup can cause it. The"
-            " witness's log has the time of each lost write."
-            f"\n\nchaosd spares this workload until you run: chaosd forgive {workload}"
+            f"{name} lost {several(loss.writes, 'test write')} of {_WITNESS}. chaosd found this"
+            " outside the deadline of any kill, so it doesn't know the cause. Restoring a backup"
+            " can do this. The witness's log has the time of each lost write."
+            f"\n\nchaosd won't test this workload again until you run: chaosd forgive {workload}"
         )
         key = f"dataLostUnblamed {workload} {loss.at.timestamp():.0f}"
-        yield Notification(key, f"{name} is spared: its witness lost writes", text, workload)
+        yield Notification(key, f"{name} lost test writes, cause unknown", text, workload)
 
 
 def _notify_unreadable(situation: Situation, sent: SentLog) -> Iterator[Notification]:
@@ -357,8 +359,9 @@ def _notify_unreadable(situation: Situation, sent: SentLog) -> Iterator[Notifica
         elif unreadable and (age := situation.now - unreadable.since) >= _UNREADABLE_AFTER:
             title = f"the witness of {name} has been unreadable for {several(age.days, 'day')}"
             text = (
-                f"{as_sentence(one_line(unreadable.why))} Until that is fixed, chaosd kills none of"
-                " its pods, and spares the nodes under it."
+                f"{as_sentence(one_line(unreadable.why))} The witness is the test client that"
+                " shows chaosd whether this workload works. Until it can be read, chaosd kills none"
+                " of the workload's pods, and leaves their nodes alone."
                 f" To check, run: chaosd explain {workload}"
             )
             yield Notification(broken_key, title, text, workload, ends=fixed_key)
@@ -469,7 +472,7 @@ def _notify_not_recovered(intent: Intent, situation: Situation) -> Iterator[Noti
     """Notify the owner, and the platform team, because further kills are now blocked."""
     deadline = round(intent.deadline)
     if intent.is_budget_drill:
-        failure = "It failed the budget drill"
+        failure = "It failed the test of its disruption budget"
     elif deadline >= 120:
         failure = f"It had not recovered after {several(round(deadline / 60), 'minute')}"
     else:
@@ -477,7 +480,7 @@ def _notify_not_recovered(intent: Intent, situation: Situation) -> Iterator[Noti
     text = f"{failure}."
     if command := KillView.of(intent).command:
         blocked = _describe_blocked_kills(intent, situation)
-        text += f"\n\n{blocked} To continue without waiting, run: {command}"
+        text += f"\n\n{blocked} To continue testing without waiting, run: {command}"
     to_owner = _about_kill(f"notRecovered {intent.id}", intent, situation.zone, text)
     yield to_owner
     yield replace(to_owner, key=f"{to_owner.key} {PLATFORM}", workload="")
@@ -521,7 +524,7 @@ def _notify_weaknesses(situation: Situation, sent: SentLog) -> Iterator[Notifica
         for weakness in assessed.stored_weaknesses if assessed else intent.shown.weaknesses:
             if is_withdrawn or weakness_prefix + weakness.key in sent.notifications:
                 continue
-            text = f"It showed that {weakness.said}."
+            text = f"The test showed that {weakness.said}."
             text += f"\n\nSuggested fix:\n\n{weakness.remedy}" if weakness.remedy else ""
             found = _about_kill(weakness_prefix + weakness.key, intent, situation.zone, text)
             note = None if assessed and assessed.failed else "weakness found"
@@ -576,11 +579,11 @@ def _notify_callers(situation: Situation, sent: SentLog) -> Iterator[Notificatio
                 f"{caller} {stay.describe(situation.zone)}.\n\n{kill_text}\n\n"
                 f"Suggested fix: {suggest_caller_fix(stay.seen)}\n\nDetails: chaosd report {caller}"
             )
-            title = f"{name} stayed on {pod}"
+            title = f"{name} stayed connected to {pod}"
             yield Notification(stuck_key, title, text, caller, ends=fixed_key, kill=intent.id)
         elif stuck_key in sent.notifications and _is_caller_cleared(situation, intent, caller):
             text = f"This time, {caller} closed its connection in time.\n\n{kill_text}"
-            title = f"{name} let go of {pod} (your fix works)"
+            title = f"{name} disconnected from {pod} (your fix works)"
             yield Notification(fixed_key, title, text, caller, ends=stuck_key, kill=intent.id)
 
 
@@ -613,7 +616,8 @@ def _short_name(workload: str) -> str:
 def _describe_kill(intent: Intent, zone: str) -> str:
     at = intent.reserved_at.astimezone(ZoneInfo(zone))
     did = verb(intent.performed).past
-    return f"chaosd {did} {describe_victims(intent)} at {at:%H:%M} (policy {intent.policy})."
+    kill = f"chaosd {did} {describe_victims(intent)} at {at:%H:%M %Z} (policy {intent.policy})"
+    return f"This was a resilience test: {kill}."
 
 
 def _notify_halts(situation: Situation) -> Iterator[Notification]:

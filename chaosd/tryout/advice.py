@@ -22,7 +22,7 @@ _ANOTHER = "try another Deployment"
 _SEE_PODS = "kubectl get pods -n {namespace}"
 _STEPS = {
     Code.ALREADY_INSTALLED: (
-        "use it, so that its halts and windows apply:"
+        "use it, so that its pauses and allowed hours apply:"
         " chaosd attempt POLICY --target {workload} --verdict"
     ),
     Code.KEEPS_DATA: _INSTALL,
@@ -35,7 +35,7 @@ _STEPS = {
     Code.DISRUPTION_BUDGET: "try again when the budget allows it, which may need another replica",
     Code.SEVERAL_BUDGETS: "let only one budget select its pods: kubectl get pdb -n {namespace}",
     Code.BAD_ANNOTATION: "correct the label or annotation",
-    Code.WINDOW_CLOSED: "try again in its owner's hours",
+    Code.WINDOW_CLOSED: "try again during the hours that its owner allows",
     Code.TOO_SLOW: "try again over a faster connection, with the edit role",
     Code.FORBIDDEN: _ASK_FOR_ROLE,
     Code.UNREADABLE: "check your access: kubectl get namespace {namespace}",
@@ -91,7 +91,7 @@ def choose_step(intent: Intent, assessment: Assessment, url_to_add: str | None) 
     if url_to_add:  # a tenant wrote it
         return f"Next: to see whether requests fail, add --url {shlex.quote(url_to_add)}"
     if assessment.outcome.has_passed and not assessment.caveats:
-        return "Not checked: whether the URL leads to this workload."
+        return "Found nothing to fix, but chaosd can't confirm that the URL leads to this workload."
     return _step_to_measure(intent.shown.front_door or DoorResult())
 
 

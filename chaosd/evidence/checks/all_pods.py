@@ -10,11 +10,14 @@ from datetime import datetime
 
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.coverage import Basis, Coverage, unchecked_callers
+from chaosd.evidence.figures import NOT_TESTED
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Served, ServiceCheck
 from chaosd.ledger.witnessed import Witnessed
+
+_EXPECTED = "an outage is expected when all pods go down"
 
 
 class AllPodsCheck(Check):
@@ -51,11 +54,11 @@ class AllPodsCheck(Check):
 
     def cost(self) -> str:
         if self.shown.outage and self.shown.outage.served in (Served.YES, Served.NO):
-            return "an outage is expected"
-        return "callers not checked: an outage is expected"
+            return _EXPECTED
+        return f"{_EXPECTED}, so {NOT_TESTED}"
 
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
-        return "that outage is expected" if witnessed.outage else None
+        return "that outage is expected when all pods go down" if witnessed.outage else None
 
     def remarks(self) -> Iterator[str]:
         return iter(())

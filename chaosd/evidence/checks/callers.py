@@ -39,7 +39,8 @@ _DOUBT = (
 )
 _NOT_RECORDED = "the pod's connections were not recorded"
 _BEHIND_PROXY = "the pod's own proxy hides whether gRPC channels stay on the frozen pod"
-_NOBODY = "no known caller sent to the frozen pod"
+_OVERRULED = "; what the witness saw decides the result instead"
+_NOBODY = "no real caller that chaosd could identify sent to the frozen pod"
 
 
 def suggest_caller_fix(caller: Caller) -> str:
@@ -166,7 +167,7 @@ class CallersCheck(AdditionalCheck):
         if self._harmed:
             others = len(self._harmed) - 1
             more = f"; {several(others, 'other caller')} also stayed on it" if others else ""
-            excuse = "; chaosd goes by the witness instead" if self._is_overruled else ""
+            excuse = _OVERRULED if self._is_overruled else ""
             return self._describe_harm(self._harmed[0]) + more + excuse
         is_moot = self.main.result.served is not Served.YES
         if is_moot or self.result.effect is Effect.UNCHECKED:
@@ -176,7 +177,7 @@ class CallersCheck(AdditionalCheck):
         if self._record.were_freed:
             return None
         if why := self._record.why:
-            return f"real callers not checked: {why}"
+            return f"chaosd can't tell whether real callers stayed on the frozen pod: {why}"
         return describe_caller(self._tested, self.main.workload) if self._tested else _NOBODY
 
     @property
@@ -191,7 +192,7 @@ class CallersCheck(AdditionalCheck):
         if record.is_behind_proxy:
             parts.append(_BEHIND_PROXY)
         elif record.were_freed:
-            parts.append("the end of the container freed all callers")
+            parts.append("the container ended, which closed all callers' connections")
         elif record.why:
             parts.append(record.why)
         return "; ".join(parts) or _NOBODY

@@ -19,7 +19,7 @@ from chaosd.ledger.cut_shown import CutOff, CutPod
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import CheckCause, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.witnessed import Witnessed
-from chaosd.text import several
+from chaosd.text import as_sentence, several
 
 _MIN_LATE_OUTAGE = 3.0
 """Seconds. Less can be a slow disk."""
@@ -130,19 +130,22 @@ class CutCheck(Check):
         return f"stayed broken after {kill}: {self.result.why}"
 
     def cost(self) -> str:
+        blocked = f"chaosd blocked the pod's traffic to {self._cut.dependency}"
         if self.result.served is Served.NO:
-            return f"it stayed broken after {self._cut.dependency} was back: {self.result.why}"
+            return f"{blocked}. It stayed broken after the traffic was restored: {self.result.why}"
         pod = self.shown.cut_pod
-        state = "served" if self._basis is Basis.PATH else "was Ready"
+        state = "answered test requests" if self._basis is Basis.PATH else "was Ready"
         when = "in time after the cut"
         if pod and pod.well_after:
             when = f"{in_seconds(pod.well_after)} after the cut ended"
         elif pod and pod.well_after is not None:
             when = "by the end of the cut"
-        during = (
-            describe_requests(pod) if pod and pod.requests else "callers not checked during the cut"
-        )
-        return f"{during}. The pod {state} {when}"
+        during = "chaosd didn't test whether it served meanwhile"
+        if pod and pod.requests:
+            during = describe_requests(pod)
+            if pod.hung or pod.failed_fast:
+                during += ", but only its recovery decides the result"
+        return f"{blocked}. {as_sentence(during)} The pod {state} {when}"
 
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
         pod = self.shown.cut_pod
@@ -199,7 +202,7 @@ def with_effect(check: ServiceCheck, cut: CutOff) -> ServiceCheck:
     if cut.packets is None and check.served is Served.NO:
         return not_measured(check, f"{check.why}, but no dropped packet was seen")
     if check.served is Served.YES and not (cut.packets and cut.is_complete):
-        return not_measured(check, "the cut may not have lasted its full hold")
+        return not_measured(check, "the cut may have ended early")
     return check
 
 
@@ -212,11 +215,14 @@ def _with_witness(check: ServiceCheck, witnessed: Witnessed, due: float) -> Serv
     untimed = witnessed.outage - sum(last - first for first, last in outages)
     if is_at_limit and late + min(untimed, 0.0) >= _MIN_LATE_OUTAGE:
         return replace(
-            check, served=Served.NO, why="its witness still failed when its time was up", cause=None
+            check,
+            served=Served.NO,
+            why="its witness still failed when the pod should have recovered",
+            cause=None,
         )
     if late:
         return not_measured(
-            check, "its witness failed after its time was up, for an unknown reason"
+            check, "its witness failed after the pod should have recovered, for an unknown reason"
         )
     if untimed >= _MIN_LATE_OUTAGE:
         return not_measured(check, "its witness failed while chaosd could not read it")
@@ -232,11 +238,11 @@ def _describe(cut: CutOff, pod: CutPod | None, check: ServiceCheck) -> str:
     elif check.served is Served.NO:
         result = f"stayed broken after {name}: {check.why}"
     elif pod is None or pod.well_after is None:
-        result = f"had its pod back in time after {name}"
+        result = f"recovered in time after {name}"
     elif pod.well_after:
-        result = f"had its pod back {in_seconds(pod.well_after)} after {name}"
+        result = f"recovered {in_seconds(pod.well_after)} after {name}"
     else:
-        result = f"had its pod back by the end of {name}"
+        result = f"recovered by the end of {name}"
     return "; ".join((result, *(_figures(pod) if pod and cut.packets != 0 else ())))
 
 

@@ -71,6 +71,10 @@ class FreezeCheck(ServingCheck):
             elif not witnessed.outage:
                 yield replace(spot, step=Step.REPEAT_FOR_WITNESS.text())
 
+    def cost_after_others(self, *, is_covered: bool) -> str | None:
+        """Always give the tries' figures: what real callers did doesn't say whether any failed."""
+        return super().cost_after_others(is_covered=is_covered and not self.result.tries)
+
     def _cost_of_tries(self) -> str:
         pod = self.shown.freeze
         result = self.result

@@ -103,7 +103,7 @@ class KeptConnectionCheck(AdditionalCheck):
         if errors := self.describe_errors():
             return errors + self._explain()
         if self.result.effect is Effect.WITHHOLDS_PASS:
-            return "requests on open connections can fail"
+            return "requests on open connections can fail while the pod stops"
         return None if self.main.result.excused else describe_excused(kept.excused)
 
     def describe_errors(self) -> str | None:
@@ -116,11 +116,11 @@ class KeptConnectionCheck(AdditionalCheck):
 
     def _explain(self) -> str:
         if self.result.effect is Effect.SUSPECTS and self._kept.may_be_unready:
-            return ". chaosd can't tell whether the pod only said that it isn't Ready"
+            return ". The pod may only have been reporting that it isn't Ready"
         if self.result.effect is not Effect.PASSES:
             return ""
         if self._is_beyond_limit:
-            return ", which is excused: a mesh moves its callers to other pods"
+            return ", which doesn't count, because the mesh moves real callers to other pods"
         return ", which is within the limit"
 
     def add_blind_spots(self, coverage: Coverage) -> Coverage:

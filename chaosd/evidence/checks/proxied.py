@@ -7,13 +7,13 @@ from chaosd.ledger.proxied import Reach
 from chaosd.ledger.shown import CheckCause, ServiceCheck
 
 _REMARKS = {
-    Reach.SHOWN: "{proxy} passes the request on, since it failed without the application",
-    Reach.TRUSTED: "chaosd trusts that {proxy} passes the request on to the application",
+    Reach.SHOWN: "{proxy} passes test requests on, since they failed without the application",
+    Reach.TRUSTED: "chaosd assumes that {proxy} passes test requests on to the application",
     Reach.NOT_ASKED: "{proxy} accepts connections in the application's place",
-    Reach.NO_REQUEST: "only {proxy} was checked, not the application behind it",
-    Reach.UNCLEAR: "chaosd could not tell whether {proxy} answers the request by itself",
+    Reach.NO_REQUEST: "only {proxy} was tested, not the application behind it",
+    Reach.UNCLEAR: "chaosd could not tell whether {proxy} answers test requests by itself",
     Reach.REFUTED: "{proxy} answered by itself while the application was down",
-    Reach.DISCREDITED: "another kill has shown that {proxy} answers the request by itself",
+    Reach.DISCREDITED: "another kill has shown that {proxy} answers test requests by itself",
 }
 
 
@@ -33,7 +33,7 @@ def with_view(text: str, result: ServiceCheck) -> str:
     if not (result.tries and result.proxied and result.proxied.is_outside_mesh):
         return text
     view = f"{text}; chaosd called from outside the mesh"
-    return f"{view}, and callers inside may see fewer failures" if result.failed else view
+    return f"{view}, and real callers inside may see fewer failures" if result.failed else view
 
 
 def step_past_proxy(result: ServiceCheck) -> Step:

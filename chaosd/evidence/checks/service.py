@@ -37,6 +37,7 @@ from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import listed
 
 _OUTAGE = ServiceCheck(Served.NO, method=Method.ENDPOINTS)
+_ONLY_ENDPOINTS = "only its Service's endpoints were watched"
 _ADD_PROBE = "add a readiness probe that sends a request"
 _FIX_SELECTOR = "make the Service select only pods that answer at its port"
 _BEYOND_ENDPOINTS: dict[CheckCause | None, Step] = {
@@ -125,7 +126,7 @@ class ServingCheck(Check):
         if self.has_weakness(CUTS_REQUESTS):
             return "cut off slow requests, but took new ones"
         if is_proof and self.result.went_wrong:
-            return "stayed within tolerance"
+            return "stayed within the limit"
         if is_proof:
             return "kept serving"
         if self.result.worker and self._basis is Basis.PROBE_PATH:
@@ -169,7 +170,9 @@ class ServingCheck(Check):
         if self.result.worker and not self._has_worker_cost:
             return None
         has_cost = has_failed or self.result.excused or self._hidden_costs or not is_covered
-        return f"At its Service, {self.cost()}" if self.is_measured and has_cost else None
+        return (
+            f"At the workload's Service, {self.cost()}" if self.is_measured and has_cost else None
+        )
 
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
         # The witness of a workload without data may have called other pods.
@@ -182,7 +185,7 @@ class ServingCheck(Check):
         if self._basis is Basis.ENDPOINTS:
             if result.served is Served.NO:
                 return figures(result)
-            return f"{NOT_TESTED}: {result.why or 'only its endpoints were read'}"
+            return f"{NOT_TESTED}: {result.why or _ONLY_ENDPOINTS}"
         cost = describe_failed(result.went_wrong, describe_tries(result), result.seconds)
         is_tolerated = result.served is Served.YES and not self.kind.costs_an_outage
         return f"{cost}, which is within the limit" if result.went_wrong and is_tolerated else cost

@@ -64,7 +64,7 @@ def _describe_errors(main: Check) -> str | None:
     if main.has_weakness(KEEPS_FAILING):
         return "real traffic had more errors than this kill explains"
     if main.has_weakness(FAILS):
-        return "real traffic had errors, for an unknown time"
+        return "real traffic had errors, and the metrics don't show for how long"
     errors = main.shown.real_errors.get(main.workload)
     return (
         f"real traffic had errors that this kill may have caused ({errors.why})" if errors else None

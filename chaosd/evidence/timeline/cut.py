@@ -58,7 +58,7 @@ def _requests(kill: Kill, pod: CutPod) -> Entry:
         marks.insert(0, Mark(Shape.WATCHED, 0.0, moments.tried))
     tone = Tone.OPEN if pod.hung else Tone.NEUTRAL
     note = as_sentence(describe_requests(pod))
-    return Row("requests", "Failed or hung requests", when, tuple(marks), tone, note)
+    return Row("requests", "Failed or hung test requests", when, tuple(marks), tone, note)
 
 
 def _pod_rows(pod: CutPod) -> Iterator[Row]:
@@ -77,7 +77,7 @@ def _well_again(check: ServiceCheck, pod: CutPod, ended: float) -> Entry:
         when = f"not {by_time(pod.well_by)}"
         return Row("well", "Pod recovered", when, limit, Tone.BAD, as_sentence(check.why))
     if check.served is not Served.YES:
-        return Unmeasured("whether it comes back from a cut", check.why)
+        return Unmeasured("whether it recovers from a cut", check.why)
     if pod.well_after is None:
         return Unmeasured("how soon it recovered", "chaosd could not read the pod for a while")
     at = ended + pod.well_after
@@ -88,7 +88,12 @@ def _well_again(check: ServiceCheck, pod: CutPod, ended: float) -> Entry:
 def describe_requests(pod: CutPod) -> str:
     """Say what became of the requests during a cut.
 
-    For example: "of 20 requests during the cut, 0 hung and 19 failed fast".
+    For example: "during the cut, 19 of 20 test requests failed quickly and none hung".
     """
-    requests = several(pod.requests, "request")
-    return f"of {requests} during the cut, {pod.hung:,} hung and {pod.failed_fast:,} failed fast"
+    requests = several(pod.requests, "test request")
+    if pod.failed_fast:
+        hung = f"{pod.hung:,}" if pod.hung else "none"
+        return f"during the cut, {pod.failed_fast:,} of {requests} failed quickly and {hung} hung"
+    if pod.hung:
+        return f"during the cut, {pod.hung:,} of {requests} hung"
+    return f"during the cut, none of {requests} failed or hung"

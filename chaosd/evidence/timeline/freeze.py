@@ -45,7 +45,7 @@ class FreezeRows(ServiceRows):
         undone = self._kill.times.undone if self._kill.times else None
         if undone is None:
             why = "it may still be frozen" if self._kill.times else NOT_RECORDED
-            return Unmeasured("the thaw", why)
+            return Unmeasured("the end of the freeze", why)
         is_restarted = self._shown.freeze is not None and self._shown.freeze.restarted
         label = "Restarted while frozen" if is_restarted else "Freeze ended"
         when = f"about {whole_seconds(undone)}"

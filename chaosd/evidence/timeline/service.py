@@ -51,7 +51,7 @@ class ServiceRows:
         elif self._result.served is Served.NO_SERVICE:
             yield Unmeasured(f"requests to {name}", self._why_uncalled)
         else:
-            yield self._requests(f"Failed requests to {name}")
+            yield self._requests(f"Failed test requests to {name}")
 
     @property
     def _why_uncalled(self) -> str:
@@ -63,7 +63,7 @@ class ServiceRows:
             yield Unmeasured("connections and requests", self._why_uncalled)
         elif self._facts.removes_pod or self._facts.keeps_pod:
             yield from self._victim()
-            yield self._requests("Failed requests")
+            yield self._requests("Failed test requests")
         yield from self._comeback()
         if self._facts.removes_pod and has_service:
             yield from self._successor()
@@ -120,7 +120,7 @@ class ServiceRows:
             note = f"chaosd saw it in its Service {when}."
             when = f"by about {whole_seconds(recovered)}"
             at = recovered
-        yield Row("successor", "Successor Ready", when, point(at), tone, note)
+        yield Row("successor", "New pod Ready", when, point(at), tone, note)
         if is_early and moments.serving is not None:
             yield seen_row("serving", "New pod first answered", moments.serving)
 
@@ -129,7 +129,7 @@ class ServiceRows:
         check = self._result
         is_own = workload == self._kill.workload
         if check.served is Served.NOT_MEASURED and not check.tries:
-            what = "failed requests" if is_own else f"requests to {workload}"
+            what = "failed test requests" if is_own else f"requests to {workload}"
             if check.why:
                 return Unmeasured(what, check.why)
             return self._context.missing(what, "its Service was not checked")
