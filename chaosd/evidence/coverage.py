@@ -48,14 +48,14 @@ class Basis(OpenEnum):
 CHECKED_BY: dict[Basis, str] = {
     Basis.NOTHING: "its recovery alone",
     Basis.ENDPOINTS: "reading the Service's endpoints",
-    Basis.CONNECTIONS: "connections to the Service",
-    Basis.PROBE_PATH: "requests for the probe's path",
-    Basis.PATH: "requests for the owner's path",
+    Basis.CONNECTIONS: "test connections to the Service",
+    Basis.PROBE_PATH: "test requests for the probe's path",
+    Basis.PATH: "test requests for the path in chaosd.io/check-path",
     Basis.FAILOVER: "the time until there was a leader again",
     Basis.WITNESS: "its witness",
     Basis.READINESS: "the pod's readiness and restarts",
     Basis.API_READS: "test reads from each API server",
-    Basis.URL: "requests for a URL",
+    Basis.URL: "test requests for a URL",
     Basis.SOCKETS: "reading the frozen pod's connections",
 }
 """Each basis in words that follow "checked by"."""
@@ -119,7 +119,7 @@ class Coverage(Struct, frozen=True):
     def clause(self) -> str:
         """The method and the blind spots, in one clause.
 
-        For example: "checked by connections to the Service; data not checked".
+        For example: "checked by test connections to the Service; data not checked".
         """
         parts = (f"checked by {self.measured_by}", name_blind_spots(self.blind_spots))
         return "; ".join(filter(None, parts))

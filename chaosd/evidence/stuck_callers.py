@@ -200,13 +200,13 @@ class Stay(Struct, frozen=True):
             text = f"kept sending to {pod}, {describe_sending(self.seen)}"
         if self.was_lucky:
             text += (
-                ". In a retest it disconnected, but may have reached a healthy pod by luck. To confirm"
-                " the fix, repeat the freeze or run a witness"
+                ". In a retest it disconnected, but may have reached a healthy pod by luck."
+                " To confirm the fix, repeat the freeze or run a witness"
             )
         elif self.redial:
             text += (
-                ". In a retest it disconnected, but connected to the frozen pod again and waited there."
-                " Only a witness can show whether that is harmless"
+                ". In a retest it disconnected, but connected to the frozen pod again and waited"
+                " there. Only a witness can show whether that is harmless"
             )
         return text
 

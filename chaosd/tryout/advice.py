@@ -6,6 +6,7 @@ import shlex
 
 from chaosd.evidence.assessment import Assessment
 from chaosd.evidence.checks.front_door import READ_LOG
+from chaosd.evidence.codes import facts_of_weakness
 from chaosd.evidence.fixes.weaknesses import Fix, fixes_after
 from chaosd.evidence.wording.account import Account, Word
 from chaosd.k8s.meta import WorkloadKey
@@ -114,7 +115,8 @@ def list_fixes(intent: Intent | None, assessment: Assessment) -> tuple[Fix, ...]
 
 def describe_fix(fix: Fix, patch: str = "Patch:") -> str:
     """One line. If the remedy is a patch, ``patch`` says where that is."""
-    title = fix.title[0].lower() + fix.title[1:]
+    advice = facts_of_weakness(fix.code).advice or fix.title
+    title = advice[0].lower() + advice[1:]
     if fix.remedy is None:
         return f"Next: {title}. {fix.seen}"
     return f"Fix: {title}. {patch if fix.is_yaml else as_sentence(fix.remedy)}"

@@ -24,7 +24,7 @@ def said(check: ServiceCheck, shown: Shown | None = None, kind: str = "evict") -
 def test_all_blind_spots_are_named_and_only_one_step() -> None:
     check = replace(PATH, method=Method.CONNECTIONS, port="http", unchecked=("grpc",))
     assert said(check) == (
-        "Checked by connections to the Service on port http; responses, requests in flight and"
+        "Checked by test connections to the Service on port http; responses, requests in flight and"
         " port grpc not checked. To check responses, name a path for HTTP test requests in the"
         " annotation"
         " chaosd.io/check-path."
@@ -44,7 +44,7 @@ def test_the_step_for_a_port_can_be_pasted() -> None:
     [Shown(passed={CUTS_REQUESTS: "it finished"}), Shown((Weakness(CUTS_REQUESTS, "it cut one"),))],
 )
 def test_a_slow_request_leaves_no_blind_spot(shown: Shown) -> None:
-    assert said(PATH, shown) == "Checked by requests for the owner's path."
+    assert said(PATH, shown) == "Checked by test requests for the path in chaosd.io/check-path."
 
 
 @pytest.mark.parametrize(

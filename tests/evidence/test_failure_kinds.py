@@ -137,7 +137,7 @@ CASES = {
         "denied",
     ),
     "failover not measured": (leader(None), "evictLeader", INCONCLUSIVE, "failover not measured"),
-    "several": (took(3, 3, CHECKED), "evictSeveral", SURVIVED, "within tolerance"),
+    "several": (took(3, 3, CHECKED), "evictSeveral", SURVIVED, "within the limit"),
     "half of all": (
         took(3, 6, NOT_SERVED, is_all=True),
         "evictSeveral",
@@ -161,13 +161,13 @@ CASES = {
         replace(took(3, 3, CHECKED), group=None, drill=3),
         "evict",
         SURVIVED,
-        "within tolerance",
+        "within the limit",
     ),
     "follower": (
         replace(leader(None), role=Role(is_leader=False), shown=CHECKED),
         "evict",
         SURVIVED,
-        "within tolerance",
+        "within the limit",
     ),
 }
 

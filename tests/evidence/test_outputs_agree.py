@@ -197,7 +197,7 @@ def test_figures_are_shown_only_if_seen(name: str, outage: int | None, lost: int
 
 def test_a_drain_names_the_workload_that_only_recovered() -> None:
     text = texts_of(KILLS["mixed drain"])["pipeline"]
-    assert f"{CART}: checked by connections to the Service; data not checked." in text
+    assert f"{CART}: checked by test connections to the Service; data not checked." in text
 
 
 @pytest.mark.parametrize(

@@ -101,7 +101,7 @@ def test_the_account_says_who_answered():
     assert account.word == "recovered"
     assert "but container nginx answered by itself" in account.cost
     assert "a path that the proxy passes on" in account.next_step
-    assert "trusts that container nginx" in " ".join(details_of(checked(1, TRUSTED)))
+    assert "assumes that container nginx" in " ".join(details_of(checked(1, TRUSTED)))
 
 
 @pytest.mark.parametrize("name", ["app", "nginx"])

@@ -83,7 +83,7 @@ def test_a_kill_whose_answer_never_came_may_have_happened() -> None:
     assert next(describe_answer(answer, scene.now(), "UTC")).startswith(
         f"chaosd may have hit {victim} 1"
     )
-    assert "It is not known whether chaosd hit it" in in_history(answer.kills[0])
+    assert "couldn't confirm that its action took effect" in in_history(answer.kills[0])
 
 
 def test_a_pod_of_a_drain_whose_answer_never_came_may_have_been_evicted() -> None:

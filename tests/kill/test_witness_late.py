@@ -90,7 +90,7 @@ def test_a_later_loss_spares_the_workload_and_blames_no_kill() -> None:
     assert "dataLost" in process.attempt().reasons[0].detail
     assert (scene.ledger().losses, scene.events("ChaosDataLost")) == ({}, [])
     assert outcomes(scene) == [Outcome.SURVIVED]
-    assert titles(scene) == ["shop/db is spared: its witness lost writes"]
+    assert titles(scene) == ["shop/db lost test writes, cause unknown"]
 
 
 def test_a_forgiven_count_spares_nothing_until_the_witness_restarts() -> None:

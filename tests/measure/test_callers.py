@@ -155,8 +155,8 @@ def test_the_worst_caller_decides(kill, word):
 def test_the_fix_is_the_callers():
     cost, next_step = tell(freeze(SENDS)).body
     assert cost == (
-        "Caller checkout kept sending to the frozen pod for 44 s, though that pod left its Service"
-        " after 12 s."
+        "A real caller, checkout, kept sending to the frozen pod for 44 s, though that pod left"
+        " its Service after 12 s."
     )
     assert next_step == (
         "Fix in shop/Deployment/checkout: turn on keepalive pings in this client, so that it drops"
@@ -178,7 +178,7 @@ def test_a_caller_that_began_late_did_not_send_all_the_time():
 
 def test_a_stranger_that_lets_go_is_asked_to_opt_in():
     cost, next_step = tell(freeze(at("10.0.0.3", LETS_GO))).body
-    assert "lab/bot let go of the frozen pod within 12 s (it has not opted in)" in cost
+    assert "lab/bot, disconnected from the frozen pod within 12 s (it has not opted in" in cost
     assert "callers that have opted in" in next_step
 
 
@@ -192,7 +192,7 @@ def test_a_wait_in_the_accept_queue_is_named_and_is_no_pass():
 
 def test_what_a_witness_overrules_is_still_said():
     cost, _ = tell(freeze(REDIALS, witness=WITNESS)).body
-    assert "waited there until 44 s (port 9000); chaosd goes by the witness" in cost
+    assert "waited there until 44 s (port 9000); what the witness saw decides" in cost
 
 
 def test_a_stores_witness_excuses_a_stuck_caller_only_within_its_tolerance():

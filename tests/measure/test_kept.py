@@ -73,9 +73,9 @@ def crashed(calls):
         "it says that it isn't Ready": (
             evicted(calls(replace(UNKNOWN, is_excused=True), 9)),
             "survived",
-            "excused",
+            "normal on a readiness path",
         ),
-        "in a mesh": (evicted(calls(OF_PROXY, 9), in_mesh=True), "survived", "excused"),
+        "in a mesh": (evicted(calls(OF_PROXY, 9), in_mesh=True), "survived", "doesn't count"),
         "only its hooks show it": (evicted(Calls(), STOPS_BEFORE_PROXY), "recovered", "can fail"),
         "a record of 0.2.0": (
             evicted(

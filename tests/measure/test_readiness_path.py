@@ -105,7 +105,7 @@ def test_a_503_through_a_proxy_is_excused_only_if_it_is_the_applications(
     observed = observe(1.5, Sample(0, "", 503, has_mark=has_mark))
     kill = judge(observed, Method.PROBE_PATH, is_direct=False, **senders)
     assert assess(kill).outcome == outcome
-    assert ("7 test requests with 503, which is excused" in tell(kill).cost) == (
+    assert ("7 test requests with 503, which is normal" in tell(kill).cost) == (
         outcome == "survived"
     )
 

@@ -44,7 +44,7 @@ CASES = [
         "its Service had no serving pod",
         "Its Service had no serving pod",
     ),
-    (Shown(), "none", "serving not measured", "Serving not measured"),
+    (Shown(), "none", "serving not measured", "chaosd can't tell whether it kept serving"),
     (
         Shown(checks={WEB: ServiceCheck(why="<b>off</b>")}),
         "none",

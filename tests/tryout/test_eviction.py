@@ -33,7 +33,7 @@ def test_without_a_url_it_calls_nothing_and_suggests_one(laptop: Laptop) -> None
     assert headline == f"RECOVERED  shop/Deployment/web, eviction of {terminal.pod}"
     assert "didn't test whether it kept serving" in cost
     assert step.endswith("add --url 'http://shop.localhost/x?a&b'")
-    assert "ignores halts and windows" in answer.err
+    assert "ignores its pauses and allowed hours" in answer.err
     assert (answer.code, laptop.writes, terminal.dialed) == (0, ["eviction"], {API_SERVER})
 
 

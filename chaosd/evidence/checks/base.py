@@ -82,6 +82,11 @@ class Check(ABC):
         return self.result.served in (Served.YES, Served.NO)
 
     @property
+    def no_result(self) -> str:
+        """What is unknown without a result, in a clause that the reason follows."""
+        return f"{self.measures} not measured"
+
+    @property
     def why_unmeasured(self) -> str:
         """Why it has no result."""
         return self.result.why or explain_missing_check(self.kind, self.shown).why

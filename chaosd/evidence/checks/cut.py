@@ -123,6 +123,10 @@ class CutCheck(Check):
     def describe(self, *, is_proof: bool) -> str:
         return _describe(self._cut, self.shown.cut_pod, self.result)
 
+    @property
+    def no_result(self) -> str:
+        return f"chaosd can't tell whether the pod recovers from losing {self._cut.dependency}"
+
     def describe_beside_witness(self) -> str:
         return f"it {self.describe(is_proof=False)}"
 
@@ -202,7 +206,7 @@ def with_effect(check: ServiceCheck, cut: CutOff) -> ServiceCheck:
     if cut.packets is None and check.served is Served.NO:
         return not_measured(check, f"{check.why}, but no dropped packet was seen")
     if check.served is Served.YES and not (cut.packets and cut.is_complete):
-        return not_measured(check, "the cut may have ended early")
+        return not_measured(check, "the cut may not have lasted its full hold")
     return check
 
 

@@ -108,6 +108,10 @@ class ServingCheck(Check):
     def has_figures(self) -> bool:
         return self.shown.outage is not None
 
+    @property
+    def no_result(self) -> str:
+        return "chaosd can't tell whether it kept serving"
+
     def describe(self, *, is_proof: bool) -> str:
         result = self.result
         if result.served is Served.NO_SERVICE:

@@ -126,7 +126,7 @@ def tell(
         title += f" (container {kill.shown.container.name})"
     warnings = tuple(_warnings(kill, assessment, name))
     if is_measuring and _awaits_measurement(assessment):
-        cost = "It has recovered. What callers saw is not measured yet."
+        cost = "It has recovered. chaosd is still measuring the effects."
         return Account(Word.PENDING, title, cost, WAIT, Tone.OPEN, warnings)
     if is_measuring and kill.shown.awaits_api_reads and kill.verdict == Verdict.INCONCLUSIVE.word:
         cost = "The Kubernetes API is still being measured."
@@ -184,7 +184,7 @@ def tell_loss(intent: Intent, workload: str, witnessed: Witnessed) -> Account:
 
 
 def _tell_abridged(intent: Intent, title: str) -> Account:
-    dropped = "The ledger was full, and has dropped the measurements."
+    dropped = "The measurements were dropped from chaosd's ConfigMap, which was full."
     step = f"Next: see the full result: chaosd history {intent.workload}"
     if assess_intent(intent).outcome is Outcome.FAILED:
         cost = f"It did not recover in time. {dropped}"

@@ -70,15 +70,15 @@ def _costliest(kill: Kill, assessment: Assessment) -> WorkloadAssessment | None:
 def _why_no_result(kill: Kill, workload: str) -> str:
     why = f" ({kill.why})" if kill.why else ""
     if kill.unclear:
-        return f"it is not known whether chaosd hit it{why}"
+        return f"chaosd couldn't confirm that its action took effect{why}"
     if kill.action == TAINT:
         return "chaosd tainted the node to keep new pods away, but no pod has been evicted from it"
     if kill.verdict == Verdict.FORGIVEN:
-        return f"it was forgiven, so its recovery wasn't judged{why}"
+        return f"chaosd was told to stop waiting for its recovery (chaosd forgive){why}"
     if kill.verdict == Verdict.NOT_RECOVERED:
         return f"{kill.workload} did not recover in time, and {workload} may be the cause{why}"
     if kill.verdict or kill.ended:
-        return f"the kill can't be judged{why}"
+        return f"this test has no result{why}"
     is_held = facts_of(kill.kind.action).lasts and kill.times and kill.times.undone is None
     if is_held or kill.planned:
         return f"the {nouns(kill.kind)[0]} is under way{why}"
@@ -100,7 +100,7 @@ def _of_result(
         return
     if stayed_down and assessed is own and not (assessed.witnessed or assessed.checks.is_measured):
         if not kill.etcd and kill.planned is None:
-            yield "callers not measured"
+            yield "chaosd can't tell whether any requests failed"
     elif has_callers(kill, assessed.workload):
         first, *more = _of_measurement(assessed.measurement)
         yield first if assessed is own else f"{assessed.workload}: {first}"
@@ -149,7 +149,7 @@ def _missed_deadline(kill: Kill) -> str:
     if kill.ended is None:
         return f"it has not recovered{why}"
     if kill.times and kill.times.healed is not None:
-        return f"it is back, but missed its deadline{why}"
+        return f"it has recovered since, but missed its deadline{why}"
     return f"it did not recover in time{why}"
 
 
@@ -180,7 +180,7 @@ def _of_measurement(measurement: Measurement) -> Iterator[str]:
 
 def _of_checks(checks: CombinedChecks) -> str:
     if checks.result.served is Served.NOT_MEASURED and not checks.result.is_failover:
-        return f"{checks.main.measures} not measured: {checks.why_unmeasured}"
+        return f"{checks.main.no_result}: {checks.why_unmeasured}"
     return checks.cost()
 
 
@@ -241,6 +241,8 @@ def _caveats(kill: Kill, assessment: Assessment) -> Iterator[str]:
         probes = "probe" if len(others) == 1 else "probes"
         names = ", ".join(f'"{name}"' for name in others)
         yield f"the {probes} {names} failed meanwhile"
+    if kill.ended_by_probe or kill.failed_probes:
+        yield "a probe is a query or URL that chaosd watches during a test"
     if kill.shortfall:
         yield kill.shortfall
     if Caveat.UNCLEAR_STEP in assessment.caveats:

@@ -104,7 +104,11 @@ def test_each_check_has_a_kill_without_a_result():
 def test_an_unmeasured_kill_says_so_in_every_output_with_a_reason(intent):
     assert outputs(intent) == UNMEASURED
     texts = texts_of(intent)
-    assert [name for name in texts if not re.search(r"not measured: \w", texts[name])] == []
+    assert [
+        name
+        for name in texts
+        if not re.search(r"(not measured|can't tell whether [\w ]+): \w", texts[name])
+    ] == []
 
 
 UNFELT = replace(SOUND, outage=0, outages=())

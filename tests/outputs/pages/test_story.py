@@ -50,7 +50,13 @@ def unmeasured(story: Story) -> str:
         ("dropped", Tone.BAD, "NOT SURVIVED", "eviction", "9 of 160 test connections failed"),
         ("watched", Tone.OPEN, "PENDING", "eviction", "It is still recovering."),
         ("down", Tone.BAD, "NOT RECOVERED", "eviction", "It has not recovered: "),
-        ("healed", Tone.BAD, "NOT RECOVERED", "eviction", "It is back, but missed its deadline"),
+        (
+            "healed",
+            Tone.BAD,
+            "NOT RECOVERED",
+            "eviction",
+            "It has recovered since, but missed its deadline",
+        ),
         ("gone", Tone.BAD, "NOT RECOVERED", "eviction", "It did not recover in time"),
         ("crash", Tone.GOOD, "SURVIVED", "crash", "It was Ready again in 9 s."),
         ("freeze", Tone.BAD, "NOT SURVIVED", "freeze", "failed, over 58 s"),
@@ -59,7 +65,13 @@ def unmeasured(story: Story) -> str:
         ("drain", Tone.BAD, "NOT SURVIVED", "drain", f"{CART}: 140 of 160 test connections failed"),
         ("reboot", Tone.GOOD, "RECOVERED", "reboot", "It was Ready again in 95 s."),
         ("etcd", Tone.GOOD, "RECOVERED", "kill of the member", "were healthy after 14 s."),
-        ("unclear", Tone.NEUTRAL, "INCONCLUSIVE", "eviction", "not known whether chaosd hit it."),
+        (
+            "unclear",
+            Tone.NEUTRAL,
+            "INCONCLUSIVE",
+            "eviction",
+            "couldn't confirm that its action took effect.",
+        ),
         ("dryRun", Tone.NEUTRAL, "NOT KILLED", "eviction", "The policy is a dry run."),
     ],
 )
@@ -98,7 +110,7 @@ def test_a_pending_result_is_not_shown_as_fine() -> None:
     story = told("watched")
     assert not story.is_final
     assert times(story) == {"signal": "by 0.1 s", "waiting": "5 s so far", "deadline": "at 10m"}
-    assert "failed requests" in unmeasured(story)
+    assert "failed test requests" in unmeasured(story)
     assert {gap.why for gap in story.unmeasured} == {"there is no result yet"}
     assert "nothing to fix" not in page(story).words.lower()
 
@@ -109,9 +121,12 @@ def test_uninformative_connections_are_named_with_their_cause() -> None:
         killed(7, shown=measured(check, Moments(0.1, left=0.6), blind="a NetworkPolicy")), LATER
     )
     assert story.summary.startswith("NOT MEASURED  ")
-    assert "Serving not measured: it failed before the kill, too." in story.summary
+    assert (
+        "chaosd can't tell whether it kept serving: it failed before the kill, too."
+        in story.summary
+    )
     assert "the last connection accepted (a NetworkPolicy)" in unmeasured(story)
-    assert "failed requests (it failed before the kill, too)" in unmeasured(story)
+    assert "failed test requests (it failed before the kill, too)" in unmeasured(story)
 
 
 def test_the_new_leader_after_a_crash_is_no_more_exact_than_the_crash() -> None:
