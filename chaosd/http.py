@@ -18,7 +18,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from functools import cache, lru_cache
 from http.client import BadStatusLine, HTTPException, HTTPResponse
@@ -280,7 +280,7 @@ class _NotConnected(Exception):
 
 
 class _DeadlineConnection:
-    """A mixin for urllib3's connections that marks failures to connect."""
+    """A mixin for urllib3's connections that marks failures to connect, and reads a refusal."""
 
     def connect(self) -> None:
         try:
@@ -290,6 +290,12 @@ class _DeadlineConnection:
         if _deadline.get().left <= 0:  # each address of a name may take as long as is left
             self.close()  # type: ignore[attr-defined]
             raise _NotConnected from TimeoutError()
+
+    def request(self, *args: Any, **kwargs: Any) -> None:
+        # A server that hangs up may have said why, in a TLS alert or a response. urllib3 goes on
+        # to read that after a broken pipe, but some versions of Python report one as an EOF.
+        with suppress(ssl.SSLEOFError):
+            super().request(*args, **kwargs)  # type: ignore[misc]
 
 
 class _DeadlineReader(io.RawIOBase):

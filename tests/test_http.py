@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import itertools
 import socket
+import ssl
 import sys
 import threading
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 
@@ -263,6 +265,27 @@ def test_the_client_sends_its_certificate_and_verifies_the_servers(
             get(client, stub.url, tls=TlsFiles(str(own.ca), str(foreign.cert), str(foreign.key)))
         with pytest.raises(Unanswered, match=r"it refuses our certificate: .*required"):
             get(client, stub.url, tls=TlsFiles(str(own.ca)))
+
+
+def test_a_refusal_is_named_if_the_server_hangs_up_during_the_request(
+    authority: Authority, client: Client
+) -> None:
+    """With TLS 1.3, the client is already writing when the server checks its certificate."""
+    server = authority.issue("server")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(server.cert, server.key)
+    context.verify_mode = ssl.CERT_REQUIRED
+    more_than_buffers_hold = bytes(32 << 20)
+    with (
+        context.wrap_socket(socket.create_server(("127.0.0.1", 0)), server_side=True) as listener,
+        ThreadPoolExecutor() as threads,
+    ):
+        listener.settimeout(PATIENT)
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # the alert leaves at once
+        threads.submit(listener.accept)
+        url = f"https://127.0.0.1:{listener.getsockname()[1]}"
+        with pytest.raises(Unanswered, match=r"it refuses our certificate: .*required"):
+            client.send(TlsFiles(str(server.ca)), url, more_than_buffers_hold, Deadline(PATIENT))
 
 
 def test_the_host_name_is_verified_and_can_be_overridden(
