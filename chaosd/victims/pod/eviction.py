@@ -144,7 +144,7 @@ def _read_vetoes(
     if scope.policy.target is TargetKind.POD:
         reasons += unaccepted_reasons(scope, workload_state, namespace, pod)
         return reasons + (workload.against if workload else ())
-    if scope.policy.target is TargetKind.NODE and workload:
+    if workload and not pod.mirror:  # a static pod's owner is its node, which is read elsewhere
         reasons += workload.against
     # A drain takes pods that never opted in.
     return tuple(reason for reason in reasons if reason.code is not Code.NOT_OPTED_IN)
