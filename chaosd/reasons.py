@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 
 from chaosd.text import OpenEnum
 
@@ -180,15 +180,42 @@ _CLAUSES = {
     Code.LOCAL_STORAGE: "data could be lost ({})",
 }
 """How to say the reasons whose detail is no clause by itself."""
-SINGLE_ON_PURPOSE = "its strategy Recreate suggests that two pods must never run"
-"""It can end the detail of ``tooFewReplicas``. A stored reason has no other place for that."""
+_BACKGROUND = {
+    **dict.fromkeys((Code.COOLDOWN, Code.MIN_GAP), "it is too soon for another kill ({})"),
+    **dict.fromkeys((Code.LOCKED, Code.UNSETTLED_INTENT), "another action is in the way ({})"),
+    Code.UNRECOVERED: "after an earlier kill, {}",
+    Code.VETOED: "a label or annotation forbids the kill ({})",
+    Code.NAME_NOT_SELECTED: "its name is not selected ({})",
+    Code.KIND_NOT_SELECTED: "its kind is not selected ({})",
+    **dict.fromkeys(
+        (Code.LEDGER_UNREADABLE, Code.LEDGER_CONTENDED, Code.LEDGER_FULL),
+        "chaosd can't use its ledger, the ConfigMap with its state ({})",
+    ),
+    **dict.fromkeys(
+        (
+            Code.WITNESS_MISSING,
+            Code.WITNESS_UNREACHABLE,
+            Code.WITNESS_GARBLED,
+            Code.WITNESS_STALLED,
+            Code.WITNESS_UNSAFE,
+            Code.WITNESS_OUTAGE,
+            Code.WITNESS_POD,
+            Code.READ_BACK_PENDING,
+            Code.DATA_LOST,
+        ),
+        "{} (a witness is a test client that the workload's owner runs)",
+    ),
+}
+"""What a newcomer needs around a clause. It is added when a reason is shown, and never stored."""
 
 
-class Reason(Struct, frozen=True, order=True):
+class Reason(Struct, frozen=True, order=True, rename="camel"):
     """Why something is not killed: a code for programs, and a detail for people."""
 
     code: Code
     detail: str = ""
+    is_single_on_purpose: bool | UnsetType = UNSET
+    """True if the workload must not be told to add a replica. Otherwise the JSON lacks it."""
 
     def __str__(self) -> str:
         """``code: detail``, as programs find it in JSON and in logs."""
@@ -202,14 +229,14 @@ class Reason(Struct, frozen=True, order=True):
         return _CLAUSES.get(self.code, "{}").format(self.detail)
 
     @property
-    def is_single_on_purpose(self) -> bool:
-        """Whether a workload has too few replicas, and must not be told to add one."""
-        return self.code is Code.TOO_FEW_REPLICAS and self.detail.endswith(SINGLE_ON_PURPOSE)
-
-    @property
     def text(self) -> str:
         """The clause with its code, which docs/reasons.md explains."""
         return f"{self.clause} [{self.code}]"
+
+    @property
+    def explanation(self) -> str:
+        """The ``text`` for a reader who doesn't know chaosd's terms."""
+        return f"{_BACKGROUND.get(self.code, '{}').format(self.clause)} [{self.code}]"
 
 
 Reasons = tuple[Reason, ...]

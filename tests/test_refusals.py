@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import msgspec
 import pytest
 
 from chaosd.reasons import Code, Reason
@@ -31,7 +32,7 @@ def excluded(*candidates: tuple[Reason, ...]) -> Exclusions:
         ),
         (excluded((OTHER, FEW), (OTHER,)), "2 aren't selected by the policy"),
         (excluded((SHY, OTHER), (SHY,)), "1 hasn't opted in"),
-        (excluded((Reason(Code.LAST_OF_ZONE),)), "1 is spared (last of zone)"),
+        (excluded((Reason(Code.NO_STANDBY),)), "1 is excluded (no standby)"),
         (
             excluded((FEW,), (UNREADY,), (Reason(Code.GONE),), (Reason(Code.COOLDOWN),)),
             "1 was killed recently, 1 is gone, 1 isn't Ready, and 1 more reason",
@@ -39,7 +40,7 @@ def excluded(*candidates: tuple[Reason, ...]) -> Exclusions:
     ],
 )
 def test_each_selected_workload_counts_once(exclusions: Exclusions, words: str) -> None:
-    assert describe_refusal((exclusions.summarize(3),)) == (f"nothing to kill: {words}",)
+    assert describe_refusal((exclusions.summarize(3),)) == (f"no target is eligible: {words}",)
 
 
 def test_json_and_logs_keep_every_code() -> None:
@@ -53,6 +54,30 @@ def test_a_named_workload_gets_its_own_reasons_and_a_step() -> None:
     assert describe_refusal(reasons) == (*clauses, "shop/Deployment/web was skipped")
 
 
+def test_a_reason_keeps_its_released_json() -> None:
+    assert msgspec.json.encode(SHY) == b'{"code":"notOptedIn","detail":""}'
+    assert msgspec.json.decode(b'{"code":"notOptedIn"}', type=Reason) == SHY
+
+
+def test_a_stored_singleton_is_not_told_to_scale_up_whatever_its_detail_says() -> None:
+    stored = msgspec.json.encode(Reason(Code.TOO_FEW_REPLICAS, is_single_on_purpose=True))
+    reasons = drawn_reasons(["a"], [msgspec.json.decode(stored, type=Reason)])
+    assert "if it may be down for a while" in describe_refusal(reasons)[1]
+
+
+def test_only_a_fresh_halt_gets_a_step() -> None:
+    halted = Reason(Code.HALTED, "by ann: incident")
+    assert describe_refusal((halted,)) == (halted.text,)
+    assert "chaosd resume" in describe_refusal((halted,), is_fresh=True)[1]
+
+
+def test_every_fresh_refusal_has_a_step() -> None:
+    for code in (*Code, Code("ofANewerRelease")):
+        why, step = describe_refusal((Reason(code, "a {detail}"),), is_fresh=True)
+        assert "a {detail}" in why
+        assert step.startswith("next step: ")
+
+
 def test_followers_do_not_hide_why_the_leader_was_spared() -> None:
     assert main_pod_reason([(FOLLOWER,), (), (UNREADY, FEW)]) == (UNREADY,)
     first, _, last = describe_refusal(drawn_reasons(["a", "b"], [FOLLOWER, UNREADY]))
@@ -60,4 +85,6 @@ def test_followers_do_not_hide_why_the_leader_was_spared() -> None:
 
 
 def test_the_answer_of_an_older_daemon_is_still_shown() -> None:
-    assert describe_refusal((Reason(Code.NO_CANDIDATE, "gone 1"),)) == ("nothing to kill: gone 1",)
+    assert describe_refusal((Reason(Code.NO_CANDIDATE, "gone 1"),)) == (
+        "no target is eligible: gone 1",
+    )

@@ -12,9 +12,9 @@ from chaosd.cli.options import not_empty, parse_seconds
 from chaosd.cli.output import Failed, UsageError, note
 from chaosd.cli.requests import Answer, new_request, post, require_leader, wait_for_answer
 from chaosd.cli.session import Session, command
-from chaosd.kill.attempt import BEGUN
+from chaosd.history.records import Kill
+from chaosd.kill.attempt import BEGUN, SKIPPED
 from chaosd.ledger.ledger import Result
-from chaosd.refusals import real_reasons
 
 _VERDICT = "Wait for the kill's result. Exits 0 if it passed, 3 if it failed, 4 if inconclusive."
 _STRICT = "With --verdict: exit 4 if the workload recovered, but nothing showed that it survived."
@@ -95,5 +95,16 @@ def _print_result(session: Session, answer: Answer) -> None:
         session.print_change(answer.document, answer.summary)
         return
     session.print_change(answer.document)
-    prefix = f"{answer.result}: " if real_reasons(answer.request.reasons) else ""
-    raise Failed(prefix + "\n  ".join(answer.refusal))
+    raise Failed(describe_failure(answer))
+
+
+def describe_failure(answer: Answer) -> str:
+    """Say why an attempt didn't kill. It says "nothing was killed" only if that is certain."""
+    why = "\n  ".join(answer.refusal)
+    intent = answer.intent
+    if intent is None:
+        return f"skipped, so nothing was killed: {why}" if answer.result == SKIPPED else why
+    if intent.result in (Result.REFUSED, Result.FAILED) and Kill.of(intent) is None:
+        step = f"run `chaosd explain {intent.workload}` to see whether anything still blocks it"
+        return f"{answer.summary}\n  nothing was killed\n  next step: {step}"
+    return why

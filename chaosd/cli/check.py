@@ -77,7 +77,7 @@ def check(session: Session, bare: BareFile = None, cluster: Cluster = False) -> 
     live = sum(not policy.dry_run for policy in configuration.policies)
     halted = "; halted: true, so nothing is killed" if configuration.halted else ""
     count = several(len(configuration.policies), "policy", "policies")
-    summary = f"{session.source} is valid: {count}, {live} live{halted}"
+    summary = f"{session.source} is valid: {count}, {live} live (not a dry run){halted}"
     if uses_cluster:
         connection = session.connection.for_command()
         _check_cluster(session, configuration, connection, summary)
@@ -171,8 +171,8 @@ def _describe_permission(need: Right, account: str) -> dict[str, object]:
 def _describe_owner_kinds(resources: Collection[str]) -> Iterator[str]:
     if resources:
         yield (
-            "Some selected nodes run pods of custom kinds, which may hold a veto. Those nodes are"
-            f" spared unless the chart's rbac.customResources has {', '.join(resources)}."
+            "Some selected nodes run pods of custom kinds, which may have opted out. Those nodes"
+            f" are spared unless the chart's rbac.customResources has {', '.join(resources)}."
         )
 
 

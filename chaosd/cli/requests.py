@@ -64,7 +64,8 @@ class Answer(Struct, frozen=True):
     def refusal(self) -> tuple[str, ...]:
         """Why nothing was killed, as clauses with the real reason first. Never empty."""
         request = self.request
-        return describe_refusal(request.reasons, is_named=bool(request.workload)) or (self.summary,)
+        clauses = describe_refusal(request.reasons, is_named=bool(request.workload), is_fresh=True)
+        return clauses or (self.summary,)
 
     @property
     def document(self) -> dict[str, object]:

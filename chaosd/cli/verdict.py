@@ -166,7 +166,7 @@ def _judge_request(answer: Answer, now: datetime) -> AttemptState:
     """The state of a request that has no intent."""
     request = answer.request
     if request.answer in (Result.KILLED, Result.UNCLEAR, BEGUN):
-        cost = "The ledger has lost the record of this kill."
+        cost = "chaosd no longer has its record of this kill."
         step = "Next: look it up: chaosd history"
         return AttemptState(
             PipelineOutcome.INCONCLUSIVE, Account(Word.INCONCLUSIVE, _title(request), cost, step)
@@ -180,8 +180,7 @@ def _judge_request(answer: Answer, now: datetime) -> AttemptState:
 
 
 def _step_after_refusal(request: Request) -> str:
-    step = next_step(request.reasons)
-    return f"Next: {step}." if step else _CHECK_STATUS
+    return f"Next: {next_step(request.reasons)}." if request.reasons else _CHECK_STATUS
 
 
 def _not_killed(request: Request, why: str, next_step: str) -> AttemptState:

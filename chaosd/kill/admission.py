@@ -185,7 +185,7 @@ def _process_reasons(conditions: Conditions) -> Reasons:
     if conditions.problems:
         reasons.append(Reason(Code.CONFIGURATION_INVALID, conditions.problems[0]))
     if conditions.changed:
-        reasons.append(Reason(Code.CONFIGURATION_CHANGED, "it changed since the slot began"))
+        reasons.append(_changed_reason("the configuration changed during the attempt"))
     return (*reasons, *conditions.lacking)
 
 

@@ -66,6 +66,7 @@ from chaosd.reasons import Code, Reason, Reasons
 from chaosd.refusals import Exclusions, drawn_reasons, main_pod_reason
 from chaosd.schedule.times import EVERY_WORKLOAD, Slot, intent_id
 from chaosd.schedule.windows import strikeable_until
+from chaosd.text import listed
 from chaosd.victims.draw import lowest
 from chaosd.victims.target import Candidate, Examined, Scope
 from chaosd.victims.witness.lost_counts import note_counts
@@ -196,9 +197,9 @@ class Attempt:
         configuration = context.loaded.configuration
         policy = context.policy(slot.policy)
         if not configuration or not policy:
-            policies = configuration.policies[:10] if configuration else ()
-            names = ", ".join(policy.name for policy in policies) or "none"
-            why = f"no policy {slot.policy} now; there is {names}"
+            policies = configuration.policies if configuration else ()
+            names = listed([policy.name for policy in policies]) or "none"
+            why = f"the configuration has no policy named {slot.policy} (its policies: {names})"
             raise _Skip(Reason(Code.CONFIGURATION_CHANGED, why))
         if slot.placebo and not placebo_every(configuration, policy.name):
             raise _Skip(Reason(Code.CONFIGURATION_CHANGED, "the policy no longer has placebo runs"))

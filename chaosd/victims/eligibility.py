@@ -15,7 +15,7 @@ from chaosd.k8s.meta import Texts, WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.selector import Requirement, Selector
 from chaosd.k8s.workloads import TemplateMeta, Workload
-from chaosd.reasons import SINGLE_ON_PURPOSE, Code, Reason, Reasons
+from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped, listed
 from chaosd.victims.dependencies import dependency_reasons
 from chaosd.victims.helper_reach import sandbox_reasons
@@ -347,7 +347,8 @@ def unhealthy_reasons(
 def _too_few_reason(workload: Workload, ready: int, min_ready: int) -> Reason:
     detail = f"{ready} Ready, minReplicas is {min_ready}"
     if min_ready > 1 and workload.is_single_on_purpose:
-        detail += f"; {SINGLE_ON_PURPOSE}"
+        detail += "; its strategy Recreate suggests that two pods must never run"
+        return Reason(Code.TOO_FEW_REPLICAS, detail, is_single_on_purpose=True)
     return Reason(Code.TOO_FEW_REPLICAS, detail)
 
 

@@ -13,7 +13,7 @@ from chaosd.config.model import Select
 from chaosd.daemon.explain import explain
 from chaosd.findings import Finding, Risks
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.reasons import SINGLE_ON_PURPOSE, Code, Reason
+from chaosd.reasons import Code, Reason
 from chaosd.risks.files.manifests import judge_manifests
 from chaosd.risks.night import Night
 from chaosd.sandbox import scenarios
@@ -160,7 +160,7 @@ def test_a_pod_that_is_single_on_purpose_is_spared_as_such(tmp_path) -> None:
 
 
 def test_try_asks_for_no_second_pod_of_it() -> None:
-    reason = Reason(Code.TOO_FEW_REPLICAS, f"1 Ready; {SINGLE_ON_PURPOSE}")
+    reason = Reason(Code.TOO_FEW_REPLICAS, "1 Ready", is_single_on_purpose=True)
     account = tell_refusal(WorkloadKey.parse("cafe-23/Deployment/rota"), reason)
     assert account.next_step == "Next: try another Deployment."
 

@@ -52,19 +52,19 @@ def has_passed(check):
     "name", ["only-port-sounds-internal", "proxy-probe-gates-application", "startup-probe-only"]
 )
 def test_it_can_survive_by_requests(name):
-    assert "at best: survived" in Asked(install(name), service_check="requests").text()
+    assert "best possible result: survived" in Asked(install(name), service_check="requests").text()
 
 
 def test_a_proxy_without_a_probe_gates_nothing():
     fill = install(
         "proxy-probe-gates-application", lambda it: containers(it)[1].pop("readinessProbe")
     )
-    assert "at best: not measured" in Asked(fill, service_check="requests").text()
+    assert "best possible result: not measured" in Asked(fill, service_check="requests").text()
 
 
 def test_a_status_port_that_is_not_named_after_its_workload_gets_no_traffic():
     fill = install("only-port-sounds-internal", lambda it: it["metadata"].update(name="order"))
-    assert "at best: recovered" in Asked(fill, service_check="requests").text()
+    assert "best possible result: recovered" in Asked(fill, service_check="requests").text()
 
 
 @linux_only

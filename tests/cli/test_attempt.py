@@ -6,8 +6,10 @@ from datetime import timedelta
 
 import pytest
 
+from chaosd.cli.attempt import describe_failure
+from chaosd.cli.requests import Answer
 from chaosd.config.model import Action
-from chaosd.ledger.ledger import Ledger, Result, Verdict, workload_hash
+from chaosd.ledger.ledger import Ledger, Request, Result, Verdict, workload_hash
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.witnessed import Loss
 from chaosd.ledger.worker import Worker
@@ -42,7 +44,7 @@ def test_a_skipped_attempt_prints_its_reasons(shop: Shop) -> None:
         answer = shop.say("attempt", "web", "--target", "shop/Deployment/api")
     assert answer.code == 1
     reason, step = answer.err.splitlines()[-2:]
-    assert reason.startswith("chaosd: skipped: api does not match")
+    assert reason.startswith("chaosd: skipped, so nothing was killed: its name is not selected")
     assert reason.endswith("[nameNotSelected]")
     assert step == "  next step: use a policy that selects its name"
 
@@ -52,7 +54,28 @@ def test_an_unknown_policy_is_an_error(shop: Shop) -> None:
     with leading(shop):
         answer = shop.say("attempt", "wbe", "-o", "json")
     assert (answer.code, answer.json["result"]) == (1, "skipped")
-    assert answer.json["reasons"][0]["detail"] == "no policy wbe now; there is web, mean"
+    detail = "the configuration has no policy named wbe (its policies: web, mean)"
+    assert answer.json["reasons"][0]["detail"] == detail
+
+
+def test_a_halt_says_how_to_go_on(shop: Shop) -> None:
+    with leading(shop):
+        shop.say("halt")
+        outputs = (
+            shop.say("attempt", "web").err,
+            shop.say("attempt", "web", "--verdict").out,
+            shop.say("explain", "--file", shop.file).out,
+        )
+    assert [text for text in outputs if "run `chaosd resume`" not in text] == []
+
+
+def test_only_a_certain_refusal_says_that_nothing_was_killed(shop: Shop) -> None:
+    def describe(result: Result | None) -> str:
+        request = Request("1", "web", "ann", shop.now, shop.now, answer=result or "")
+        return describe_failure(Answer(request, shop.intent(-50, steps=(), result=result)))
+
+    assert "nothing was killed" in describe(Result.REFUSED)
+    assert "nothing was killed" not in describe(Result.UNCLEAR) + describe(None)
 
 
 def test_an_attempt_without_a_leader(shop: Shop) -> None:

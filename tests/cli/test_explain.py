@@ -22,7 +22,7 @@ def test_all_workloads_are_listed_by_policy(shop: Shop) -> None:
     assert answer.code == 0
     assert "policy web: can't kill now" in answer.out
     assert "notLeading" in answer.out
-    assert "2 workloads checked: eligible 1, nameNotSelected 1" in answer.out
+    assert "2 workloads checked: 1 is eligible, 1 isn't selected by the policy" in answer.out
     assert "policy mean, dry run" in answer.out
     assert "disruptionBudget" in answer.out
 
@@ -78,7 +78,7 @@ def test_both_ways_to_name_a_workload_work(shop: Shop, named: str) -> None:
 def test_a_workload_that_never_opted_in(shop: Shop) -> None:
     """All reasons of all policies, readably."""
     answer = explained(shop, "shop/Deployment/shy")
-    assert "shop/Deployment/shy: not a candidate" in answer.out
+    assert "shop/Deployment/shy: can't be killed now" in answer.out
     assert (
         "has not opted in (no chaosd.io/enabled=true on workload, pods or namespace)"
         in " ".join(answer.out.split())
@@ -151,7 +151,7 @@ def test_a_live_policy_without_victims(shop: Shop) -> None:
     with leading(shop):
         answer = explained(shop, "shop/Deployment/shy")
         everything = explained(shop)
-    words = "policy web: its window, limits and halts allow a kill now; no pod is eligible"
+    words = "policy web: its hours and limits allow a kill now, but no pod is eligible"
     assert words in answer.out
     assert "policy web: can kill now" in everything.out
 
@@ -160,7 +160,7 @@ def test_counts_use_singular_and_plural_correctly(shop: Shop) -> None:
     """Counts agree with their nouns."""
     with shop.cluster.edit("deployments.apps", "shop", "api") as item:
         del item["metadata"]["labels"]["chaosd.io/enabled"]
-    assert "1 workload checked: eligible 1" in explained(shop).out
+    assert "1 workload checked: 1 is eligible" in explained(shop).out
 
 
 def test_a_denied_read_is_reported(shop: Shop) -> None:

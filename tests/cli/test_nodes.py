@@ -70,7 +70,7 @@ def test_all_reasons_against_a_node_are_in_one_list(nodes: Shop) -> None:
 def test_nodes_that_never_opted_in_are_counted_and_not_listed(nodes: Shop) -> None:
     """A cluster may have thousands of them."""
     _, out = explained(nodes)
-    assert "5 nodes checked: eligible 1, notOptedIn 4" in out
+    assert "5 nodes checked: 1 is eligible, 4 haven't opted in [notOptedIn]" in out
     assert "Node/node-e" in out
     assert "Node/node-c" not in out
 
@@ -95,7 +95,7 @@ def test_a_policy_for_pods_takes_no_node(nodes: Shop) -> None:
     with leading(nodes):
         answer = nodes.say("attempt", "web", "--target", "Node/node-e")
     assert answer.code == 1
-    assert "skipped: the policy is for pods, and this is not a workload [gone]" in answer.err
+    assert "killed: the policy is for pods, and this is not a workload [gone]" in answer.err
     assert taints(nodes, "node-e") == []
 
 

@@ -46,7 +46,7 @@ def test_explain_names_the_command_that_can_check(shop: Shop, target: tuple[str,
     answer = shop.say("explain", *target, "--file", shop.file)
     words = " ".join(answer.out.split())
     assert "etcd main was not checked from here (can't read" in words
-    for claim in ("eligible", "not a candidate", "not now", "no member may"):
+    for claim in ("eligible", "can't be killed now", "no member may"):
         assert claim not in words
     assert " ".join((IN_POD, "explain", *target)) in answer.err
 

@@ -73,7 +73,8 @@ def test_text_is_a_table_with_a_sum(tmp_path: Path) -> None:
     assert answer.out.splitlines() == [
         "time (Europe/Berlin)     policy    workload",
         "Tue 2026-11-24 10:00:00  tuesdays  any",
-        "1 kill in 7 days from Mon 2026-11-23 01:00:00 Europe/Berlin",
+        '"any" means that chaosd chooses the victim at that time.',
+        "Planned: 1 kill in 7 days from Mon 2026-11-23 01:00:00 Europe/Berlin",
     ]
 
 
@@ -111,7 +112,7 @@ def test_invalid_days_and_times(tmp_path: Path, args: tuple[str, str]) -> None:
 def test_a_halted_file_plans_nothing_and_says_why(tmp_path: Path) -> None:
     """The list is empty, which needs an explanation."""
     answer = chaosd("plan", config(tmp_path, FILE + "halted: true\n"))
-    assert answer.out.startswith("0 kills")
+    assert answer.out.startswith("Planned: 0 kills")
     assert "halted: true" in answer.err
 
 

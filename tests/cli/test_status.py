@@ -76,7 +76,7 @@ def test_status_gives_the_real_reason_before_the_next_step(shop: Shop) -> None:
         until(lambda: "skipped" in shop.say("status", "-f", shop.file).out, "the last attempt")
         text = shop.say("status", "-f", shop.file).out
     reason, step, name = text.partition("KILLED NOTHING\n")[2].splitlines()[:3]
-    assert reason.startswith("  web: api does not match")
+    assert reason.startswith("  web: its name is not selected (api does not match")
     assert step.startswith("    next step: ")
     assert name == "    shop/Deployment/api was skipped"
 

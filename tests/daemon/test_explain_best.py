@@ -94,13 +94,13 @@ def test_both_forms_print_it():
         printed = text(
             "explain.txt", Scene().now(), "UTC", {"explanation": explanation, "etcd": ()}
         )
-        assert "at best: recovered. To check its jobs" in printed
+        assert "best possible result: recovered. To check its jobs" in printed
 
 
 def test_workloads_that_wait_for_a_gentler_failure_are_only_counted():
     fields = {"explanation": explained(worker, {"after": ("crash",)}), "etcd": ()}
     printed = text("explain.txt", Scene().now(), "UTC", fields).partition("Summary:")[0]
-    assert ("notEarned 1" in printed, "shop/Deployment/web" in printed) == (True, False)
+    assert ("[notEarned]" in printed, "shop/Deployment/web" in printed) == (True, False)
 
 
 def test_a_service_that_cannot_be_read_leaves_the_workload_eligible():

@@ -38,25 +38,28 @@ def test_a_protocol_may_end_a_ports_name(in_service, in_pod, outcome):
         scenarios.deployment(cluster, "shop", "web", 2, opt_in=True, container=container)
         scenarios.service(cluster, "shop", "web", ports=[{"name": in_service, "port": 18510}])
 
-    assert f"at best: {outcome}" in Asked(fill).text()
+    assert f"best possible result: {outcome}" in Asked(fill).text()
 
 
 def test_a_canary_may_share_the_service():
     asked = Asked(web(3, PROBED), lambda cluster: add_canary(cluster, SERVER))
-    assert "at best: survived" in asked.text(WEB)
+    assert "best possible result: survived" in asked.text(WEB)
 
 
 def test_it_names_the_network_policy_and_prints_the_fix_even_after_a_failed_check():
     asked = Asked(web(2, PROBED), isolate)
-    assert "at best: not measured. NetworkPolicy neighbors-only keeps chaosd out" in asked.text()
+    assert (
+        "best possible result: not measured. NetworkPolicy neighbors-only keeps chaosd out"
+        in " ".join(asked.text().split())
+    )
     checks = with_failure({}, WEB, "web", "no answer", asked.scene.now())
     asked.ledger = replace(asked.ledger, failing_checks=checks)
     printed = asked.text(WEB)
-    assert "not a candidate" in printed
-    assert "Summary: 0 of 1 workload can" in asked.text()
+    assert "can't be killed now" in printed
+    assert "Summary: for 0 of 1 workload," in asked.text()
     apply_policy(asked.scene.cluster, yaml.safe_load(printed[printed.index("# NetworkPolicy") :]))
     assert "NetworkPolicy" not in asked.text(WEB)
-    assert "Summary: 1 of 1 workload can" in asked.text()
+    assert "Summary: for 1 of 1 workload," in asked.text()
 
 
 def test_without_permission_it_names_the_suspicion():

@@ -190,7 +190,7 @@ def test_the_log_of_the_start_counts_only_workloads_that_have_earned_it():
     Preflight(process.connection, process.context).step()
     *_, crash, freeze = (line for line in process.tape.lines if "Candidates now" in line)
     assert "1 of 1 workload." in crash
-    assert "0 of 1 workload; excluded: notEarned 1." in freeze
+    assert "0 of 1 workload; 1 hasn't survived a prerequisite failure [notEarned]." in freeze
 
 
 def test_the_log_of_the_start_needs_no_permission_for_the_history():
@@ -198,7 +198,7 @@ def test_the_log_of_the_start_needs_no_permission_for_the_history():
     scene.fault(do="status", status=403, path="chaosd-history", count=99)
     Preflight(process.connection, process.context).step()
     *_, freeze = (line for line in process.tape.lines if "Candidates now" in line)
-    assert "0 of 1 workload; excluded: unreadable 1." in freeze
+    assert "0 of 1 workload; 1 can't be read [unreadable]." in freeze
 
 
 @pytest.mark.parametrize("forgive", [withdraw_failures, note_forgiven], ids=["today", "older"])

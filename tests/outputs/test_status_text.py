@@ -158,7 +158,7 @@ def test_an_unusable_ledger_and_a_bad_file_are_reported() -> None:
     state = status(None, configuration(), conditions, ledger_problem="the ledger is gone")
     text = status_text(state, "chaosd")
     assert text.startswith("Nothing can be killed now: the ledger is gone [ledgerUnreadable]")
-    assert "Ledger: the ledger is gone" in text
+    assert "Ledger (chaosd's stored state): the ledger is gone" in text
     assert "CONFIGURATION INVALID" in text
     assert "  line 3: 25:00 is no time" in text
 

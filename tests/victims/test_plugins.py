@@ -330,7 +330,7 @@ def test_it_is_explained() -> None:
     explainer = Explainer(struck(), targets, Silent(), ledger, {"web": ()}, scene.clock)
     result = Explanation(None, tuple(explainer.everything()))
     output = text("explain.txt", scene.now(), "UTC", {"explanation": result, "etcd": ()})
-    assert "1 workload checked: eligible 1" in output
+    assert "1 workload checked: 1 is eligible" in output
     assert "shop/Deployment/web" in output
 
 

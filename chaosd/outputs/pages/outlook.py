@@ -21,6 +21,7 @@ from chaosd.kill.forecast import describe_failure
 from chaosd.kill.survey import ELIGIBLE, ReadCandidates, Surveyed, read_candidates, survey
 from chaosd.ledger.verbs import verb
 from chaosd.reasons import Code
+from chaosd.refusals import describe_counts
 from chaosd.schedule.times import Cron, Every, MeanTime
 from chaosd.text import several
 from chaosd.victims.etcd.advice import etcd_advice
@@ -195,8 +196,7 @@ def _describe_candidates(policy: Policy, entry: PolicyOutlook) -> str:
     if not entry.workloads:
         return f"There is no {kind.candidate} that {kind.chosen}"
     others = sorted((code, count) for code, count in entry.counts.items() if code != ELIGIBLE)
-    counts = ", ".join(f"{code} {count}" for code, count in others)
-    excluded = f"; excluded: {counts}" if counts else ""
+    excluded = f"; {describe_counts(dict(others))}" if others else ""
     return (
         f"Candidates now: {entry.eligible} of {several(entry.workloads, kind.candidate)}{excluded}"
     )

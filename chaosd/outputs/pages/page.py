@@ -13,7 +13,7 @@ from zoneinfo import ZoneInfo
 
 from chaosd.duration import render
 from chaosd.reasons import Reason
-from chaosd.refusals import describe_refusal
+from chaosd.refusals import describe_counts, describe_refusal, find_step
 from chaosd.text import one_line, several, table_lines, wrap
 
 if TYPE_CHECKING:
@@ -194,6 +194,7 @@ def _environment(*, for_browsers: bool) -> Environment:
     environment.filters |= {
         "away": away,
         "clock": clock,
+        "counts": describe_counts,
         "details": _imported_on_use("chaosd.evidence.wording.account:details_of"),
         "few": few,
         "heading_and_detail": heading_and_detail,
@@ -206,6 +207,7 @@ def _environment(*, for_browsers: bool) -> Environment:
         "several": several,
         "span": render,
         "stamp": stamp,
+        "step": find_step,
         "tested_by": tested_by,
         "tone": _imported_on_use("chaosd.outputs.pages.banner:tone"),
         "words": words,

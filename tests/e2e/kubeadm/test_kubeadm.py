@@ -194,7 +194,7 @@ def test_a_hung_member_stops_all_kills_and_is_named(extended: Release, nodes: Co
         done = extended.cluster.run(PROGRAM, "attempt", policy, check=False)
         print(done.stderr)
         assert done.returncode != 0, done.stdout
-        reason = done.stderr.partition("chaosd: skipped: ")[2].partition("\n")[0]
+        reason = done.stderr.partition("skipped, so nothing was killed: ")[2].partition("\n")[0]
         return f"not {member} " in reason and reason.endswith("[etcdUnhealthy]")
 
     with nodes.hanging(member):

@@ -53,7 +53,8 @@ def test_workloads_are_counted_and_kills_expected() -> None:
     words = "\n".join(result.says)
     assert "web: kills one pod every 1h, within PodDisruptionBudgets, about 168 times" in words
     assert (
-        "Candidates now: 3 of 5 workloads; excluded: deadlineTooShort 1, tooFewReplicas 1." in words
+        "Candidates now: 3 of 5 workloads; 1 can't recover by the deadline [deadlineTooShort],"
+        " 1 has too few replicas [tooFewReplicas]." in words
     )
 
 
@@ -160,7 +161,7 @@ def test_node_policies_are_worded_for_their_action(keys: str, words: str) -> Non
     assert policy.workloads == 2
     assert words in text
     assert "of 2 nodes" in text
-    assert "unschedulable 1" in text
+    assert "1 is unschedulable" in text
     assert "notOptedIn" not in text
 
 

@@ -252,7 +252,8 @@ def _members(info: inspect.Type) -> Iterator[tuple[str, inspect.Type, bool]]:
         for index, field in enumerate(info.fields):
             step = f"[{index}]" if _json_type(info) == "array" else f".{field.encode_name}"
             has_default = field.default is not NODEFAULT or field.default_factory is not NODEFAULT
-            yield step, field.type, omits and has_default
+            may_be_unset = not (field.required or has_default)
+            yield step, field.type, may_be_unset or (omits and has_default)
 
 
 def _json_type(info: inspect.Type) -> str:
