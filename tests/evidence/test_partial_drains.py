@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 
 import pytest
+from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.fleet.progress import Progress, Standing
@@ -14,7 +15,7 @@ from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.wording.account import tell
 from chaosd.history.records import Kill, Piece
 from chaosd.ledger.failure_kind import FailureKind
-from chaosd.ledger.partial_drain import PartialDrain
+from chaosd.ledger.partial_drain import PartialDrain, SomeWorkloads
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from chaosd.ledger.worker import Worker
 from tests.support.scenes.scene import policy
@@ -87,6 +88,14 @@ def test_a_partial_pass_earns_nothing_after_a_failed_full_drain(drains, is_earne
     harsher = policy(after=("drain",))
     reasons = unearned_reasons(harsher, past, past[-1].revision, now, is_asked=False)
     assert (not reasons) is is_earned
+
+
+@pytest.mark.parametrize("taken_down", [0, 1])
+def test_a_warning_about_a_full_drain_follows_no_all_clear(taken_down):
+    kill = drain(0, "partial passes a")
+    partial = PartialDrain(5, taken_down=SomeWorkloads(count=taken_down))
+    account = tell(replace(kill, shown=replace(kill.shown, partial_drain=partial)))
+    assert ("nothing to fix" in account.next_step) is (taken_down == 0)
 
 
 def test_the_result_names_the_worker_whose_jobs_were_not_checked():

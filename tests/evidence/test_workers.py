@@ -14,7 +14,7 @@ from chaosd.evidence.selection.unclean_exits import find_unclean_exits, summariz
 from chaosd.evidence.wording.account import tell
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Shown, Weakness
-from chaosd.ledger.worker import Worker
+from chaosd.ledger.worker import Hang, Worker
 from tests.evidence.findings import showed
 from tests.evidence.kills import API, DOWN, KEPT, NEW, NOW, OLD, WEB, checked, kill
 from tests.support.tables import named_rows
@@ -56,6 +56,12 @@ def test_only_a_killed_worker_is_told_that_its_jobs_may_need_more_time():
     worker = showed(1, killed, check=replace(KEPT, worker=Worker("Celery", 137)))
     assert "jobs need more time, raise terminationGracePeriodSeconds" in tell(worker).next_step
     assert "jobs" not in tell(showed(1, killed, check=KEPT)).next_step
+
+
+def test_only_a_hung_worker_without_a_liveness_probe_is_advised_one():
+    for hang in (Hang.NO_PROBE, Hang.RESTARTED):
+        step = tell(checked(1, replace(KEPT, worker=Worker(hang=hang)))).next_step
+        assert ("liveness probe" in step) is (hang is Hang.NO_PROBE)
 
 
 def test_a_failure_of_a_worker_stands():

@@ -119,7 +119,7 @@ class KubernetesApiCheck(Check):
         if self.result.served is Served.NO:
             stalled = [server for server in self._judged if server.stall >= STALL_LIMIT]
             subject = str(stalled[0]) if len(stalled) == 1 < len(self._judged) else subject
-            limit = f"after {STALL_LIMIT:g} s, controllers lose their leader election"
+            limit = f"after {STALL_LIMIT:g} s, controllers can lose their leader election"
             return f"{subject} {_describe_stall(worst)} ({limit})"
         at_most = max((server.at_most for server in self._judged), default=0.0)
         if at_most - worst.stall > _MAX_UNSEEN:

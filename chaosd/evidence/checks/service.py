@@ -149,7 +149,7 @@ class ServingCheck(Check):
     def cost(self) -> str:
         result = self.result
         if (sign := describe_sign(result)) and not self._has_worker_cost:
-            return f"{sign}, so chaosd treats it as a worker"
+            return f"{sign}, so chaosd treats it as a worker, whose jobs no test request can check"
         if result.served is Served.NO_SERVICE:
             return "it has no Service, so chaosd sent it no test requests"
         if result.is_failover:

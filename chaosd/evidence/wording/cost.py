@@ -208,7 +208,7 @@ def _of_other_workloads(
             assessed.workload for assessed in with_callers if not _were_callers_seen(assessed)
         ]
         if (checked := len(with_callers) - len(unchecked)) and _were_callers_seen(told):
-            yield f"that is the worst result of the {checked + 1:,} workloads tested"
+            yield f"chaosd tested {checked + 1:,} workloads, and none did worse"
         if unchecked:
             yield f"chaosd didn't test whether {_name_or_count(unchecked)} kept working"
     if changed := list(assessment.interferences):

@@ -11,11 +11,13 @@ from chaosd.evidence.coverage import OPEN_CONNECTIONS
 from chaosd.evidence.fixes.weaknesses import Fix, fixes_after
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.witness import why_incomplete
+from chaosd.evidence.wording.partial_drain import describe_full_drain
 from chaosd.evidence.wording.untested import describe_untested, find_worst_blind_spot
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import TAINT, Kill
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.witnessed import WitnessFault
+from chaosd.ledger.worker import Hang
 from chaosd.text import as_sentence, several
 
 WAIT = "Next: wait for the result."
@@ -83,13 +85,24 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
     if assessment.caveats:
         return "Next: find out what interfered, and repeat the test."
     if assessment.blind_spots:
-        untested = " ".join(describe_untested(assessment, workload))
-        return f"Found nothing to fix. {untested}" if outcome is Outcome.SURVIVED else untested
+        lead = _introduce_untested(kill, assessment)
+        return " ".join(filter(None, (lead, *describe_untested(assessment, workload))))
     if not any(has_callers(kill, name) for name in assessment.workloads):
         return "No workload was tested. Repeat the test on a node that runs some."
     if facts_of(kill.kind.action).is_graceful:
         return f"Found nothing to fix. chaosd can't test {OPEN_CONNECTIONS}."
     return "Found nothing to fix."
+
+
+def _introduce_untested(kill: Kill, assessment: Assessment) -> str | None:
+    """Say whether there is anything to do, besides testing more."""
+    workers = (assessed.worker for assessed in assessment.workloads.values())
+    if any(worker and worker.hang is Hang.NO_PROBE for worker in workers):
+        return "Consider a liveness probe that fails when it hangs."
+    drain, bystanders = kill.shown.partial_drain, kill.shown.bystanders
+    has_warning = (drain and any(describe_full_drain(drain))) or (bystanders and bystanders.hurt)
+    is_clean = assessment.outcome is Outcome.SURVIVED and not has_warning
+    return "Found nothing to fix." if is_clean else None
 
 
 def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], workload: str) -> str:
@@ -102,7 +115,7 @@ def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], work
     if more := sum(other.workload == fix.workload for other in fixes[1:]):
         step += f" chaosd found {several(more, 'more problem')} in this workload."
     if others := {other.workload for other in fixes} - {fix.workload, workload}:
-        step += f" Then check {several(len(others), 'other workload')} with a problem."
+        step += f" chaosd also found problems in {several(len(others), 'other workload')}."
     if fix.code in (NOT_RECOVERED, NO_CAPACITY) and kill.ended is None:
         return f"{step} Details: chaosd status"
     if not WorkloadKey.parse(fix.workload).namespace:

@@ -40,7 +40,7 @@ def facts() -> Iterator[str]:
     yield from (f"verdict {verdict.word}" for verdict in Verdict)
     yield from (f"weakness {code}" for code in WEAKNESSES)
     yield from (f"risk {rule}" for rule in RULES)
-    yield from (f"event Chaos{verb(action).did.capitalize()}" for action in Action)
+    yield from (f"event Chaos{verb(action).in_reason}" for action in Action)
     yield from (f"log {event}" for event in IntentEvent)
     yield from _in_source()
 
