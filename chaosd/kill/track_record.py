@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from functools import cache
-from itertools import chain
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -14,9 +13,16 @@ from chaosd.calls import CallFailed
 from chaosd.config.model import Policy
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.selection.caller_retests import CallerRetests
-from chaosd.evidence.selection.past_kills import PastKill, PastKills, doubts_from, summarize_kill
+from chaosd.evidence.selection.past_kills import (
+    LedgerSummaries,
+    PastKill,
+    PastKills,
+    doubts_from,
+    summarize_kills,
+)
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.selection.queue import Change, Turns
+from chaosd.evidence.selection.standings import Standings
 from chaosd.history.store import HistoryStore
 from chaosd.interfaces import Clock
 from chaosd.k8s.owner_keys import ACTIONS
@@ -42,7 +48,10 @@ class TrackRecord:
         long_ago: Mapping[str, int],
         policies: Iterable[Policy] = (),
         callers: CallerRetests | None = None,
+        *,
+        standings: Standings | None = None,
     ) -> None:
+        self._standings = standings
         self._policy = policy
         self._past = past
         self._now = now
@@ -80,6 +89,7 @@ class TrackRecord:
             is_asked=is_asked,
             possible_proxy=candidate.possible_proxy,
             withdrawals=self._past.withdrawals(str(candidate.workload)),
+            standings=self._standings,
         )
 
     def note(self, candidate: Candidate) -> None:
@@ -130,7 +140,9 @@ class TrackRecords:
         self._history = history
         self._clock = clock
         self._stored = HistoryCache[_Stored](clock)
-        self._pieces = PieceCache(lambda kills: chain.from_iterable(map(summarize_kill, kills)))
+        self._pieces = PieceCache(summarize_kills)
+        self._recent = LedgerSummaries()
+        self._standings = Standings()
 
     def of(
         self,
@@ -152,8 +164,10 @@ class TrackRecords:
             if policy.after:
                 raise
             stored = self._stored.last or _Stored()  # that only affects the order
-        past = PastKills.of(stored.kills, ledger, dry_run=policy.dry_run)
-        return TrackRecord(policy, past, now, stored.long_ago, policies, callers)
+        past = PastKills.of(stored.kills, ledger, dry_run=policy.dry_run, summaries=self._recent)
+        return TrackRecord(
+            policy, past, now, stored.long_ago, policies, callers, standings=self._standings
+        )
 
     def refutations(self, ledger: Ledger) -> Callable[[Subject], Subject]:
         """Return a function that adds the requests which a subject's proxy answers by itself.
@@ -167,7 +181,7 @@ class TrackRecords:
                 stored = self._stored.get(ledger, self._read)
             except CallFailed:  # the report and `after` still withdraw the pass
                 stored = self._stored.last or _Stored()
-            return PastKills.of(stored.kills, ledger, dry_run=False)
+            return PastKills.of(stored.kills, ledger, dry_run=False, summaries=self._recent)
 
         def with_refuted(subject: Subject) -> Subject:
             if not subject.has_sidecars:
@@ -209,7 +223,9 @@ class TrackRecords:
     def _read(self) -> _Stored:
         sums = self._history.sums(lambda _: None)
         totals = sums.workloads if sums else {}
+        kills = self._pieces.read(self._history)
+        self._standings.keep_only({kill.workload for kill in kills})
         return _Stored(
-            kills=self._pieces.read(self._history),
+            kills=kills,
             long_ago={workload: total.last for workload, total in totals.items()},
         )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import zlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
+from hashlib import sha256
 
 import msgspec
 from msgspec import Struct
@@ -25,6 +26,8 @@ from chaosd.ledger.shown import Method
 
 # Created at import: msgspec may crash if two threads decode a type for the first time at once.
 _DECODER = msgspec.json.Decoder(Kill)
+_MAX_DICTIONARIES = 50
+_MAX_DICTIONARY_BYTES = 8192
 
 
 class PastKill(Struct, frozen=True, gc=False):
@@ -58,11 +61,15 @@ class PastKill(Struct, frozen=True, gc=False):
     """Whether it may have hit another container than the application, without being told to."""
     record: bytes | None = None
     """The compressed kill. Only the few workloads with a failure and a later pass need it."""
+    dictionary: bytes = b""
+    """The zlib dictionary of ``record``, which many kills share."""
 
 
 def records_of(kills: Iterable[PastKill]) -> Iterator[Kill]:
     """Unpack the whole records of these attempts, as far as they have one."""
-    return (_DECODER.decode(zlib.decompress(kill.record)) for kill in kills if kill.record)
+    for kill in kills:
+        if kill.record:
+            yield _DECODER.decode(zlib.decompressobj(zdict=kill.dictionary).decompress(kill.record))
 
 
 def doubts_from(kills: Iterable[PastKill]) -> ProxyDoubts:
@@ -70,13 +77,28 @@ def doubts_from(kills: Iterable[PastKill]) -> ProxyDoubts:
     return ProxyDoubts((kill.revision, kill.proxied) for kill in kills)
 
 
-def summarize_kill(kill: Kill) -> Iterator[PastKill]:
+def summarize_kills(kills: Iterable[Kill]) -> Iterator[PastKill]:
+    """Summarize many kills in little memory.
+
+    Most of a record is field names and stock sentences. So the first kill with the same action and
+    weaknesses serves as the dictionary for compressing the others.
+    """
+    dictionaries: dict[tuple[str, ...], bytes] = {}
+    for kill in kills:
+        key = (kill.action, *(weakness.code for weakness in kill.shown.weaknesses))
+        if key not in dictionaries and len(dictionaries) < _MAX_DICTIONARIES:
+            dictionaries[key] = to_json(kill)[:_MAX_DICTIONARY_BYTES]
+        yield from summarize_kill(kill, dictionaries.get(key, b""))
+
+
+def summarize_kill(kill: Kill, dictionary: bytes = b"") -> Iterator[PastKill]:
     """Yield a summary of the kill for each workload that it hit or was aimed at.
 
     The workload that a kill was aimed at has had its turn, whatever came of it.
     """
     assessment = assess(kill)
-    record = zlib.compress(to_json(kill))
+    compressor = zlib.compressobj(zdict=dictionary)
+    record = compressor.compress(to_json(kill)) + compressor.flush()
     aimed = FailureKind(kill.planned or kill.action)
     if kill.workload not in assessment.workloads:
         yield PastKill(kill.id, kill.workload, aimed, kill.at, kill.policy, kill.revision)
@@ -106,6 +128,7 @@ def summarize_kill(kill: Kill) -> Iterator[PastKill]:
             check_settings=assessed.shown.check_settings,
             may_have_missed=not assessed.aim.tested.can_survive,
             record=record,
+            dictionary=dictionary,
         )
 
 
@@ -129,6 +152,25 @@ def _summarize_intent(intent: Intent) -> Iterable[PastKill]:
     return [PastKill(intent.id, intent.workload, kind, at, intent.policy, intent.revision, outcome)]
 
 
+class LedgerSummaries:
+    """Summarizes an intent only when it has changed. Between two draws, few have."""
+
+    def __init__(self) -> None:
+        self._by_id: dict[str, tuple[bytes, list[PastKill]]] = {}
+
+    def read(self, intents: Iterable[Intent]) -> list[PastKill]:
+        """Return the summaries of these intents, and forget all others."""
+        current = {}
+        for intent in intents:
+            digest = sha256(to_json(intent)).digest()
+            known = self._by_id.get(intent.id)
+            if known is None or known[0] != digest:
+                known = digest, [*_summarize_intent(intent)]
+            current[intent.id] = known
+        self._by_id = current
+        return [kill for _, kills in current.values() for kill in kills]
+
+
 class PastKills:
     """The attempts of the history and of the ledger, by workload."""
 
@@ -144,7 +186,14 @@ class PastKills:
             self._by_workload.setdefault(kill.workload, []).append(kill)
 
     @classmethod
-    def of(cls, stored: Sequence[PastKill], ledger: Ledger, *, dry_run: bool) -> PastKills:
+    def of(
+        cls,
+        stored: Sequence[PastKill],
+        ledger: Ledger,
+        *,
+        dry_run: bool,
+        summaries: LedgerSummaries | None = None,
+    ) -> PastKills:
         """Add the ledger's attempts to those of the history. Dry runs count only for dry runs."""
         stored_ids = {kill.id for kill in stored}
         intents = {
@@ -153,7 +202,7 @@ class PastKills:
             if dry_run or not intent.dry_run
             if not (intent.is_abridged and intent.id in stored_ids)
         }
-        recent = (kill for intent in intents.values() for kill in _summarize_intent(intent))
+        recent = (summaries or LedgerSummaries()).read(intents.values())
         older = (kill for kill in stored if kill.id not in intents)
         return cls([*older, *recent], ledger.withdrawals)
 

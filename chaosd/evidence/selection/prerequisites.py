@@ -9,10 +9,11 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from chaosd.config.model import Policy
-from chaosd.evidence.fleet.progress import Progress, Standing
+from chaosd.evidence.fleet.progress import Standing
 from chaosd.evidence.outcome import EVIDENCE_SPAN, Outcome
 from chaosd.evidence.proxy_doubts import has_overlooked_proxies
 from chaosd.evidence.selection.past_kills import PastKill, doubts_from, records_of
+from chaosd.evidence.selection.standings import Standings
 from chaosd.history.kinds import nouns, possible_kinds
 from chaosd.history.revision import has_new_setup
 from chaosd.k8s.owner_keys import ACTIONS
@@ -30,6 +31,7 @@ def unearned_reasons(
     is_asked: bool,
     possible_proxy: str | None = None,
     withdrawals: Sequence[int] = (),
+    standings: Standings | None = None,
 ) -> Reasons:
     """Say what a workload with these ``kills``, oldest first, still has to survive.
 
@@ -54,7 +56,7 @@ def unearned_reasons(
             why = f"its last {noun} was not measured"
         elif last.has_caveat:
             why = f"its last {noun} passed only with a caveat"
-        elif failure := _earlier_failure(last, recent, revision, now, withdrawals):
+        elif failure := _earlier_failure(last, recent, revision, withdrawals, standings):
             why = failure
         elif last.is_sidecar_pass:
             why = f"its last {noun} hit a sidecar, and not its application"
@@ -88,8 +90,8 @@ def _earlier_failure(
     last: PastKill,
     kills: Sequence[PastKill],
     revision: Revision,
-    now: datetime,
     withdrawals: Sequence[int],
+    standings: Standings | None,
 ) -> str | None:
     """Say which failure the report still holds against the ``last`` pass; None if none."""
     if last.kind is FailureKind.DRAIN and _has_failed_last_full_drain(kills):
@@ -101,17 +103,17 @@ def _earlier_failure(
     )
     if not withdrawals and all(are_outdated):
         return None  # as for most of a fleet, whose records can stay packed
-    progress = Progress.of_kills(last.workload, records_of(kills), now, revision, withdrawals)
+    judgement = (standings or Standings()).judge(last.kind, kills, revision, withdrawals)
     noun, _ = nouns(last.kind)
     step = f"Fix it, or run chaosd forgive {last.workload} if something else caused that failure"
-    if not progress.has_failure_to_withdraw:  # it has lost data
+    if not judgement.has_failure_to_withdraw:  # it has lost data
         step = f"For the fix, run chaosd report {last.workload}"
     return {
         Standing.OPEN: f"it failed an earlier {noun}, and no kill has confirmed a fix. {step}",
         Standing.INTERMITTENT: f"it fails sometimes. Its last {noun} passed, but an earlier one"
         f" failed, and chaosd saw no fix in between. {step}",
         Standing.WITHDRAWN: f"its failed {noun} was forgiven, but it still needs a new pass",
-    }.get(progress.standing_of_failure(last.kind))
+    }.get(judgement.standing)
 
 
 def _doubt_pass(

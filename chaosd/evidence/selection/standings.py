@@ -1,0 +1,53 @@
+"""Ask the report's judgement what has become of a workload's failures, and remember the answer."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Sequence
+from hashlib import sha256
+from typing import NamedTuple
+
+from chaosd.evidence.fleet.progress import Progress, Standing
+from chaosd.evidence.selection.past_kills import PastKill, records_of
+from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.ledger import Revision
+
+
+class Judgement(NamedTuple):
+    """What has become of a workload's failures of one kind."""
+
+    standing: Standing
+    has_failure_to_withdraw: bool
+
+
+class Standings:
+    """Keeps the last judgement for each workload and kind of failure.
+
+    A judgement takes milliseconds. Each draw needs one for every workload that once failed, though
+    only one workload was killed since the last draw.
+    """
+
+    def __init__(self) -> None:
+        self._known: dict[tuple[str, FailureKind], tuple[object, Judgement]] = {}
+
+    def judge(
+        self,
+        kind: FailureKind,
+        kills: Sequence[PastKill],
+        revision: Revision,
+        withdrawals: Sequence[int],
+    ) -> Judgement:
+        """Judge a workload by those of its ``kills`` that still count, oldest first."""
+        workload, now = kills[-1].workload, kills[-1].at
+        digest = sha256(b"".join(kill.record or b"" for kill in kills)).digest()
+        inputs = (digest, revision, tuple(withdrawals))
+        known = self._known.get((workload, kind))
+        if known and known[0] == inputs:
+            return known[1]
+        progress = Progress.of_kills(workload, records_of(kills), now, revision, withdrawals)
+        judgement = Judgement(progress.standing_of_failure(kind), progress.has_failure_to_withdraw)
+        self._known[workload, kind] = inputs, judgement
+        return judgement
+
+    def keep_only(self, workloads: Container[str]) -> None:
+        """Forget all other workloads."""
+        self._known = {key: known for key, known in self._known.items() if key[0] in workloads}
