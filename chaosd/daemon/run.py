@@ -36,6 +36,8 @@ def run_daemon(
     listen: str,
     page_port: int,
     page_names: Collection[str],
+    *,
+    clock: ServerClock | None = None,
 ) -> int:
     """Run until SIGTERM or SIGINT, and return the exit code. Raises SignInFailed.
 
@@ -55,7 +57,7 @@ def run_daemon(
     for number in _STOP_SIGNALS:  # process 1 of a container ignores what has no handler
         signal.signal(number, exit_now)
     _raise_open_file_limit()
-    clock = ServerClock()
+    clock = clock or ServerClock()
     metrics = Metrics(version("chaosd"))
     reporter = Reporter(metrics, configure(clock.now), clock.now)
     settings = FileSettings(file, os.environ, clock.now)

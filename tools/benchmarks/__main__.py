@@ -17,6 +17,7 @@ from tools.benchmarks import (
     bench_daemon,
     bench_decode,
     bench_drain,
+    bench_endurance,
     bench_fleet,
     bench_history,
     bench_imports,
@@ -58,6 +59,7 @@ BENCHMARKS: Mapping[str, Measure] = {
     "commands": bench_commands.measure,
     "daemon": bench_daemon.measure,
     "history": bench_history.measure,
+    "endurance": bench_endurance.measure,
     "fleet": bench_fleet.measure,
     "largest": bench_largest.measure,
     "metrics": bench_metrics.measure,
@@ -66,11 +68,12 @@ BENCHMARKS: Mapping[str, Measure] = {
     "real-10k": bench_real.smaller,
     "real-50k": bench_real.larger,
 }
-ONLY_WHEN_NAMED = ("fleet", "largest", "metrics", "page", "witness", "real-10k", "real-50k")
-"""Benchmarks that need a browser, or minutes and gigabytes."""
-ONLY_GOALS = ("fleet", "largest", "metrics", "page", "witness")
+_REAL = ("real-10k", "real-50k")
+ONLY_GOALS = ("endurance", "fleet", "largest", "metrics", "page", "witness")
 """Benchmarks without budgets. They fail if a goal is missed."""
-NEED_PROC = ("imports", "daemon", "history", "largest", "witness", "real-10k", "real-50k")
+ONLY_WHEN_NAMED = (*ONLY_GOALS, *_REAL)
+"""Benchmarks that need a browser, or minutes and gigabytes."""
+NEED_PROC = ("imports", "daemon", "history", "endurance", "largest", "witness", *_REAL)
 
 
 def main(arguments: Sequence[str] | None = None, scale: Scale = Scale()) -> int:  # noqa: B008

@@ -6,7 +6,7 @@ import json
 import signal
 import subprocess
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from types import TracebackType
@@ -16,6 +16,7 @@ from urllib.request import urlopen
 
 from tools.benchmarks.children import TIMEOUT, start, until
 from tools.benchmarks.timing import (
+    PROC,
     Memory,
     bytes_read_by,
     cpu_seconds_of,
@@ -38,11 +39,13 @@ class Daemon:
         home: str,
         configuration: str,
         environ: Mapping[str, str],
+        *,
+        command: Sequence[str] = ("-m", "chaosd.cli.main", "run"),
     ) -> None:
         self._file = folder / f"{home}.yaml"
         self._file.write_text(configuration, encoding="utf-8")
         self._log = folder / f"{home}.log"
-        self._arguments = ["-m", "chaosd.cli.main", "run", str(self._file)]
+        self._arguments = [*command, str(self._file)]
         self._arguments += ["--listen", "127.0.0.1:0", "--page-port", "0"]
         self._arguments += ["--kubeconfig", str(kubeconfig)]
         self._arguments += ["--namespace", home]
@@ -60,6 +63,7 @@ class Daemon:
         try:
             started = until(lambda: self.first_log_line("started"), self)
             self._address = started["address"]
+            self._page_url = self.first_log_line("serving")["page"]
             until(self._is_ready, self)
         except BaseException:
             self._process.kill()
@@ -130,10 +134,21 @@ class Daemon:
 
     def ask(self, name: str) -> dict[str, Any]:
         """Return the JSON of ``/api/v1/<name>``."""
-        page_url = self.first_log_line("serving")["page"]
-        with urlopen(f"{page_url}/api/v1/{name}", timeout=60) as response:
-            body: dict[str, Any] = json.load(response)
+        body: dict[str, Any] = json.loads(self.view(f"api/v1/{name}"))
         return body
+
+    def view(self, path: str) -> bytes:
+        """Fetch a path of the status page."""
+        with urlopen(f"{self._page_url}/{path}", timeout=60) as response:
+            return bytes(response.read())
+
+    def threads(self) -> int:
+        """Count its threads."""
+        return len([*(PROC / str(self._process.pid) / "task").iterdir()])
+
+    def descriptors(self) -> int:
+        """Count its open files and sockets."""
+        return len([*(PROC / str(self._process.pid) / "fd").iterdir()])
 
     def memory(self) -> Memory:
         """Return its current memory use."""

@@ -56,6 +56,8 @@ class Scale:
     largest: int = 30_000  # Deployments
     fleet: int = 300  # services
     fleet_weeks: int = 52
+    measured_kills: int = 1_000
+    kills_per_day: int = 100
 
 
 SMALL = Scale(
@@ -84,6 +86,8 @@ SMALL = Scale(
     largest=40,
     fleet=16,
     fleet_weeks=1,
+    measured_kills=4,
+    kills_per_day=3,
 )
 """Just enough to see that everything runs."""
 
