@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from datetime import timedelta
 
+import msgspec
 import pytest
 
+from chaosd.evidence.fleet.judgement import Evidence
 from chaosd.ledger.ledger import Ledger
+from chaosd.outputs.pages.matrix import Selection, lay_out
 from tests.cli.shop import Shop
 from tests.measure.kubernetes_api.stacked import with_api_stall
+from tests.outputs.rendering import shown
 
 
 def record(shop: Shop, *kills: tuple[float, str]) -> None:
@@ -29,6 +33,16 @@ def test_a_stall_is_reported_until_it_is_forgiven(shop: Shop) -> None:
 
     shop.say("forgive", "Etcd/main")
     assert "Etcd/main awaits a retest" in shop.say("report").out
+
+
+def test_a_forgiven_stall_has_its_own_status_and_is_on_the_page(shop: Shop) -> None:
+    record(shop, (30, "leader"))
+    shop.say("forgive", "Etcd/main")
+    evidence = msgspec.convert(shop.say("report", "-o", "json").json, Evidence)
+    [finding] = evidence.control_plane
+    assert (finding.workload, finding.status) == ("Etcd/main", "changed")
+    page = shown("workloads.html", shop.now, matrix=lay_out(evidence, Selection()))
+    assert finding.summary in page.words
 
 
 @pytest.mark.parametrize(
