@@ -89,6 +89,8 @@ class CheckCause(OpenEnum):
     """No try got through before the kill, and chaosd could not list the NetworkPolicies."""
     MESH_REFUSES = "meshRefuses"
     """The first request through a mesh was denied or got no answer, so no more were sent."""
+    TEMPORARY_ERROR = "temporaryError"
+    """Before the kill, the probe's path got an error that may not last, such as a rate limit."""
     NO_PORT = "noPort"
     """Nothing was sent, because the port isn't known to speak HTTP or gRPC."""
     SERVICE_FORBIDDEN = "serviceForbidden"

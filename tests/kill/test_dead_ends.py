@@ -4,12 +4,19 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from chaosd.config.model import Action
 from chaosd.daemon.explain import explain
 from chaosd.k8s.default_container import DEFAULT_CONTAINER
 from chaosd.ledger.callers import Caller, Conduct, RealCallers
 from chaosd.ledger.proxied import Alternative, HitContainer, HitRole, Proxied, Reach
 from chaosd.ledger.shown import CheckCause, FrozenPod, Method, Served, ServiceCheck, Shown
+from chaosd.measure.client.first_request import settle_route
+from chaosd.measure.service.check import KillTimes, Observed, check_service, odd_baseline
+from chaosd.measure.service.routes import Request, Route
+from chaosd.measure.service.serving import Serving
+from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
 from tests.measure.kills import PROBED, WEB
 from tests.support.scenes.freezes import FREEZE, scene_of
 from tests.support.scenes.silent_meter import SilentMeter
@@ -105,3 +112,47 @@ def test_a_freeze_that_a_real_caller_can_fail_is_repeated():
     caller = Caller(Conduct.LET_GO, "shop/Deployment/cart", has_opted_in=True, is_judged=True)
     _, process = after_one("freeze", NO_REQUEST, callers=RealCallers((caller,), limit=30))
     assert process.attempt().intent
+
+
+TO_PROXY = Route(Method.CONNECTIONS, proxied=Proxied(Reach.NO_REQUEST, "nginx"))
+TO_APPLICATION = Route(
+    Method.PROBE_PATH,
+    request=Request("/", "web"),
+    proxied=Proxied(Reach.TRUSTED, "nginx"),
+    fallback=TO_PROXY,
+)
+
+
+def is_crashed_again(route, *early, **serving):
+    """After a crash in which all tries but the ``early`` ones succeeded."""
+    times = [number / 10 for number in range(-40, 200)]
+    tries = [*early, *map(Sample, times)]
+    snapshots = [EndpointSnapshot(at, serving=2) for at in times]
+    observed = Observed([KillTimes(0, 0.1)], tries, (), snapshots, recovered_at=15, crash=True)
+    check = check_service(Serving("web", 8080, "main", **serving), route, observed, 3)
+    return after_one("crash", check)[1].attempt().intent is not None
+
+
+@named_rows(
+    ("answer", "is_repeated"),
+    {
+        "a rate limit": (Sample(-5, status=429), True),
+        "nginx's rate limit": (Sample(-5, status=503), True),
+        "a timeout": (Sample(-5, "no answer within 1 s"), True),
+        "a login": (Sample(-5, status=401), False),
+    },
+)
+def test_a_first_request_that_may_work_next_time_is_no_dead_end(answer, is_repeated):
+    assert is_crashed_again(settle_route(TO_APPLICATION, lambda _: answer)) is is_repeated
+
+
+@pytest.mark.parametrize(("status", "is_repeated"), [(429, True), (404, False)])
+def test_a_later_rate_limit_is_no_dead_end(status, is_repeated):
+    answer = Sample(-5, status=status)
+    why = odd_baseline([answer], Method.PROBE_PATH)
+    for can_connect in (True, False):
+        route = TO_APPLICATION.without_request(why, can_connect=can_connect)
+        assert is_crashed_again(route) is is_repeated
+    assert is_crashed_again(TO_APPLICATION, answer) is is_repeated
+    only_proxy_is_probed = {"unprobed": "main has no readiness probe", "has_http_readiness": True}
+    assert is_crashed_again(TO_APPLICATION, answer, **only_proxy_is_probed) is is_repeated

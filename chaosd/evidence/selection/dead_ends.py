@@ -23,6 +23,7 @@ _NOT_ITS_SETUP = (
     CheckCause.UNREACHABLE,
     CheckCause.NOT_OPTED_IN,
     CheckCause.SIBLING_REFUSES,
+    CheckCause.TEMPORARY_ERROR,
 )
 """These can end at any time, without a change to the workload."""
 

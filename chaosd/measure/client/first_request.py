@@ -39,5 +39,9 @@ def settle_route(route: Route, send: Callable[[Request], Sample | None]) -> Rout
     is_mesh = fallback.method is Method.ENDPOINTS and not (
         route.proxied and route.proxied.container
     )
-    cause = CheckCause.MESH_REFUSES if is_denied and is_mesh else None
+    cause = None
+    if is_denied and is_mesh:
+        cause = CheckCause.MESH_REFUSES
+    elif tried.is_temporary_error:
+        cause = CheckCause.TEMPORARY_ERROR
     return replace(fallback, why=f"through the proxy, {what} {problem}", cause=cause)

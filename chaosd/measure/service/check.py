@@ -288,7 +288,10 @@ def odd_baseline(baseline: Sequence[Sample], method: Method | None) -> Why | Non
     if not (statuses := _odd_statuses(baseline)):
         return None
     problem = f"answers {statuses[0]}, not 2xx"
-    return blame_path(problem) if method is Method.PATH else Why(f"the probe's path {problem}")
+    if method is Method.PATH:
+        return blame_path(problem)
+    is_temporary = all(tried.is_temporary_error for tried in baseline if tried.status in statuses)
+    return Why(f"the probe's path {problem}", CheckCause.TEMPORARY_ERROR if is_temporary else None)
 
 
 def odd_answers(
@@ -479,7 +482,9 @@ def _pass_if_observed(check: ServiceCheck, serving: Serving, observed: Observed)
         check.method is Method.PATH or is_gated
     ) and observed.recovered_at <= tried_until
     if serving.unprobed and not answers_seen:
-        if check.cause is CheckCause.OWNERS_PATH:  # a working path can make up for the probe
+        # A working path can make up for the probe, and so can a request that passes the proxy.
+        may_pass_proxy = check.proxied and check.cause is CheckCause.TEMPORARY_ERROR
+        if check.cause is CheckCause.OWNERS_PATH or may_pass_proxy:
             return _not_measured(check, f"{check.why}, and {serving.unprobed}", check.cause)
         why = f"a new pod may answer with errors, because {serving.unprobed}"
         return _not_measured(check, why, CheckCause.UNPROBED)

@@ -98,8 +98,9 @@ class Route(Struct, frozen=True):
         """What is left if its request is refused. ``can_connect``: connections show something."""
         proxied = self.proxied and Proxied(Reach.NO_REQUEST, self.proxied.container)
         if self.only_requests or not can_connect:
-            return Route(why=why.text, proxied=proxied)
-        return replace(self, method=Method.CONNECTIONS, why=why.text, request=None, proxied=proxied)
+            return Route(why=why.text, cause=why.cause, proxied=proxied)
+        route = replace(self, why=why.text, cause=why.cause or self.cause)
+        return replace(route, method=Method.CONNECTIONS, request=None, proxied=proxied)
 
     @classmethod
     def unused(cls, why: Why) -> Route:

@@ -66,6 +66,13 @@ class Sample(Struct, frozen=True):
         return not self.error and self.status is not None and 200 <= self.status < 300
 
     @property
+    def is_temporary_error(self) -> bool:
+        """Whether the try went wrong in a way that may end by itself, unlike a login or a 404."""
+        if self.status is None:
+            return bool(self.error)
+        return self.is_from_proxy or self.status in (408, 429) or self.status >= 500
+
+    @property
     def turned_away(self) -> bool:
         """Whether the pod itself rejected the try. Any other failure may be the network's."""
         return self.refused or bool(self.error and self.status)
