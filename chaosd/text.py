@@ -79,7 +79,8 @@ def clipped(text: str, most: int = 60) -> str:
     return one_line(text[:most]) + ("..." if len(text) > most else "")
 
 
-_COMMAND = re.compile(r"(?:[\w ]++:)? ++(?:kubectl|helm|chaosd) ")
+_COMMAND = re.compile(r"(?:[\w ]++:)? ++(?:kubectl |helm |chaosd (?!.*[\w)]\.(?: |$)))")
+"""A sentence can begin with "chaosd" too, but it has a full stop."""
 _LAST_COMMAND = re.compile(r"(?<=:) (?=(?:kubectl|helm) |chaosd [a-z]+ \S+$)")
 _GAP = "  "
 _MIN_LAST_COLUMN = 30

@@ -38,6 +38,12 @@ def test_a_sentence_is_wrapped_and_a_command_is_not() -> None:
     assert wrap("chaosd touched nothing in shop", 20) == ["chaosd touched", "  nothing in shop"]
 
 
+def test_an_indented_sentence_about_chaosd_is_no_command():
+    assert wrap("  chaosd sent it no requests.", 20) == ["  chaosd sent it no", "    requests."]
+    command = "  chaosd check --file config/web.yaml"
+    assert wrap(command, 20) == [command]
+
+
 def test_a_label_is_not_left_alone_above_its_command():
     line = "Fix: set keepalive and deadlines. Details: chaosd report shop/web"
     assert wrap(line, 35)[1:] == ["  Details: chaosd report shop/web"]

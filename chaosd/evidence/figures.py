@@ -40,6 +40,14 @@ def figures(check: ServiceCheck) -> str:
     return f"{text}; {describe_excused(check.excused)}" if check.excused else text
 
 
+def reword_stored(why: str) -> str:
+    """Reword a stored reason in which "callers" means chaosd's own check."""
+    if not why.startswith("callers failed, but the policy"):
+        return why
+    unit = " grace period" if why.endswith(" s") else ""
+    return f"the test{why.removeprefix('callers')}{unit}"
+
+
 def describe_excused(count: int) -> str:
     """Name the errors of a readiness path that count as no failure."""
     requests = several(count, "test request")

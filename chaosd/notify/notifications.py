@@ -326,11 +326,14 @@ def _notify_losses(situation: Situation) -> Iterator[Notification]:
             continue
         intent, witnessed = causes[workload]
         weakness = next(witness_weaknesses(witnessed, kind_of_failure(intent)))
-        text = f"Suggested fix: {weakness.remedy}"
+        account = tell_loss(intent, workload, witnessed)
+        texts = []
+        if weakness.remedy and weakness.remedy.lower() not in account.next_step.lower():
+            texts.append(f"Suggested fix: {weakness.remedy}")
         if witnessed.revised_at:
-            text += "\n\nThe loss was found late. This replaces any earlier result of the kill."
-        headline = workload, tell_loss(intent, workload, witnessed)
-        yield _about_kill(key, intent, situation.zone, f"{text}\n\n{spared}", headline)
+            texts.append("The loss was found late. This replaces any earlier result of the kill.")
+        text = "\n\n".join((*texts, spared))
+        yield _about_kill(key, intent, situation.zone, text, (workload, account))
 
 
 def _notify_unblamed_losses(situation: Situation) -> Iterator[Notification]:

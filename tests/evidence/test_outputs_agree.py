@@ -125,7 +125,9 @@ ONLY_RECOVERED = [name for name in EXPECTED if EXPECTED[name] in (RECOVERED, NO_
 def test_no_output_claims_more_than_a_recovery(name: str) -> None:
     intent = KILLS[name]
     claims = [
-        text for text in texts_of(intent).values() if re.search("(?i)surviv|kept serving", text)
+        text
+        for text in texts_of(intent).values()
+        if re.search("(?i)surviv|(?<!whether it )kept serving", text)
     ]
     assert claims == []
     assert KillView.of(intent).served is not Served.YES

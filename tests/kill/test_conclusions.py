@@ -32,7 +32,7 @@ def on_workload(scene: Scene) -> dict[str, str]:
     [
         (Served.YES, "ChaosSurvived", "90 of 400 test requests failed, over 38 s"),
         (Served.NO, "ChaosNotSurvived", "failed, over 38 s. The limit is 30 s"),
-        (Served.NOT_MEASURED, "ChaosUndecided", "not measured: "),
+        (Served.NOT_MEASURED, "ChaosUndecided", "can't tell whether it kept serving: "),
     ],
 )
 def test_a_freeze_is_concluded_once_when_it_has_been_measured(

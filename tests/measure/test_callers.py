@@ -167,7 +167,9 @@ def test_the_fix_is_the_callers():
 
 def test_sockets_do_not_show_that_requests_failed():
     (assessed,) = assess_workloads(freeze(SENDS)).values()
-    assert assessed.checks.describe(is_proof=True).startswith("failed its check: caller checkout")
+    assert assessed.checks.describe(is_proof=True).startswith(
+        "failed its check: a real caller, checkout"
+    )
     assert "keep serving" not in assessed.checks.describe_failure("the freeze")
 
 

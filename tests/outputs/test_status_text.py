@@ -145,7 +145,7 @@ def test_tables_show_policies_limits_and_kills() -> None:
     _, (*columns, outcome), *wrapped = section(text, "LAST KILLS")
     assert columns == ["10:00:00", "web", "shop/web-7f9c-x2k4p"]
     assert " ".join((outcome, *(line for (line,) in wrapped))) == (
-        "PENDING. It has recovered. What callers saw is not measured yet."
+        "PENDING. It has recovered. chaosd is still measuring the effects."
     )
     assert section(text, "WHY THE LAST ATTEMPT KILLED NOTHING")[0][0].startswith(
         "dry: the window is closed"

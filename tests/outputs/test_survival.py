@@ -30,7 +30,7 @@ CASES = [
         Shown(checks={WEB: ServiceCheck(Served.NO_SERVICE)}),
         "none",
         "no Service to check",
-        "it has no Service",
+        "It has no Service",
     ),
     (
         Shown(checks={WEB: DOWN}),
@@ -49,7 +49,7 @@ CASES = [
         Shown(checks={WEB: ServiceCheck(why="<b>off</b>")}),
         "none",
         "not measured: <b>off</b>",
-        "not measured: <b>off</b>",
+        "whether it kept serving: <b>off</b>",
     ),
 ]
 
@@ -89,4 +89,4 @@ def test_the_log_has_the_service_check(check: ServiceCheck, served: str, level: 
     reporter.stepped(recovered(Shown(checks={WEB: check})), "showed")
     line = json.loads(stream.getvalue())
     assert (line["event"], line["served"], line["level"]) == ("showed", served, level)
-    assert f"{check.failed} of {check.tries} " in line["serving"]
+    assert f"{check.failed or 'none'} of {check.tries} " in line["serving"]

@@ -136,7 +136,9 @@ class CutCheck(Check):
     def cost(self) -> str:
         blocked = f"chaosd blocked the pod's traffic to {self._cut.dependency}"
         if self.result.served is Served.NO:
-            return f"{blocked}. It stayed broken after the traffic was restored: {self.result.why}"
+            if self._basis is Basis.PATH:
+                blocked += ", and sent test requests to its check path (chaosd.io/check-path)"
+            return f"{blocked}. The pod stayed broken after the cut ended: {self.result.why}"
         pod = self.shown.cut_pod
         state = "answered test requests" if self._basis is Basis.PATH else "was Ready"
         when = "in time after the cut"

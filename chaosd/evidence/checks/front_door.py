@@ -11,7 +11,7 @@ from chaosd.actions import CheckName, facts_of
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
 from chaosd.evidence.checks.base import CHECK_CPU, REPEAT, Check
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, with_balancer_spot
-from chaosd.evidence.figures import describe_failed, in_seconds
+from chaosd.evidence.figures import describe_failed, in_seconds, reword_stored
 from chaosd.evidence.steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, Tone, Unmeasured, time_span
@@ -75,9 +75,10 @@ class FrontDoorCheck(AdditionalCheck):
             return False
         return facts_of(main.kind.action).check is CheckName.SERVICE
 
-    @property
+    @cached_property
     def _door(self) -> DoorResult:
-        return self.main.shown.front_door or DoorResult()
+        door = self.main.shown.front_door or DoorResult()
+        return replace(door, why=reword_stored(door.why)) if door.why else door
 
     @property
     def _is_door_measured(self) -> bool:

@@ -23,6 +23,7 @@ from chaosd.evidence.figures import (
     describe_failed,
     describe_tries,
     figures,
+    reword_stored,
 )
 from chaosd.evidence.steps import Step, StepText
 from chaosd.evidence.timeline.context import TimelineContext
@@ -61,7 +62,8 @@ class ServingCheck(Check):
         if stored is None:
             # Only for kills without a check: terminating pods can serve while none is ready.
             return _OUTAGE if self.has_weakness(NO_READY_ENDPOINT) else ServiceCheck()
-        return with_cause(stored)
+        why = reword_stored(stored.why)
+        return with_cause(stored if why == stored.why else replace(stored, why=why))
 
     @property
     def _is_graceful(self) -> bool:

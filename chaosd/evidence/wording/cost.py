@@ -241,8 +241,6 @@ def _caveats(kill: Kill, assessment: Assessment) -> Iterator[str]:
         probes = "probe" if len(others) == 1 else "probes"
         names = ", ".join(f'"{name}"' for name in others)
         yield f"the {probes} {names} failed meanwhile"
-    if kill.ended_by_probe or kill.failed_probes:
-        yield "a probe is a query or URL that chaosd watches during a test"
     if kill.shortfall:
         yield kill.shortfall
     if Caveat.UNCLEAR_STEP in assessment.caveats:

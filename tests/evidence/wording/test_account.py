@@ -137,7 +137,7 @@ FROZEN = with_shown(
         ),
         "hung, unseen by its witness": (
             witnessed(with_shown(KILLS["cut"], cut_pod=CutPod(100, requests=20, hung=19)), UNFELT),
-            "19 hung",
+            "19 of 20 test requests hung",
         ),
         "in a drain": (
             with_shown(KILLS["drain"], checks={WEB: SERVED, CART: replace(REQUESTS, failed=2)}),
@@ -186,6 +186,12 @@ def test_a_pipeline_and_the_page_list_the_same_weaknesses(verdict, codes):
     document = as_document(answer, judge_answer(answer, NOW, has_service_check=True))
     assert [*document["verdict"].weaknesses] == codes
     assert [fix.code for fix in story_of_intent(intent, NOW).fixes] == codes
+
+
+def test_a_stored_reason_does_not_blame_callers():
+    why = "callers failed, but the policy gave the pod 5 s of its 30 s"
+    cost = tell_intent(with_shown(GOOD, checks={WEB: ServiceCheck(why=why)})).cost
+    assert "the test failed, but the policy gave the pod 5 s of its 30 s grace period." in cost
 
 
 def test_a_tenants_text_adds_no_line():
