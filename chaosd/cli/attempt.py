@@ -17,12 +17,12 @@ from chaosd.kill.attempt import BEGUN, SKIPPED
 from chaosd.ledger.ledger import Result
 
 _VERDICT = "Wait for the kill's result. Exits 0 if it passed, 3 if it failed, 4 if inconclusive."
-_STRICT = "With --verdict: exit 4 if the workload recovered, but nothing showed that it survived."
+_STRICT = "With --verdict: exit 4 if its pods are Ready again, but no test showed that it survived."
 _VERBOSE = "With --verdict: add the kill's full results."
 _TIMEOUT = "With --verdict: how long to wait. Default: until 3 minutes after the kill's deadline."
 _OUTPUT = "Text for people, JSON or YAML for programs, or with --verdict JUnit XML for CI."
 
-PolicyArgument = Annotated[str, typer.Argument(metavar="POLICY", help="One of chaosd's policies.")]
+PolicyArgument = Annotated[str, typer.Argument(metavar="POLICY", help="A configured policy.")]
 TargetOption = Annotated[
     str,
     typer.Option(
@@ -52,11 +52,13 @@ def attempt(  # noqa: PLR0913, PLR0917 - each is an option of the command
     wait: aliases.Wait = True,
     output: OutputOption = "text",
 ) -> None:
-    """Ask chaosd for one attempt now. Exits 0 if it killed, or would have in a dry run.
+    """Ask chaosd to run a policy once, now. Exits 0 if it killed, or would have in a dry run.
 
-    Windows, limits, budgets and halts still apply. The request expires after 60 seconds.
+    All safety rules still apply, such as the allowed hours, limits, PodDisruptionBudgets and halts.
+    If one of them forbids the kill, the command says why. The request expires after 60 seconds.
 
-    With --verdict, it exits 0 if the workload survived or recovered, and 1 if nothing was killed.
+    With --verdict, it waits for the result. It exits 0 if the workload recovered (its pods are
+    Ready again) or survived (it also passed a test), and 1 if nothing was killed.
     """
     if not verdict and (timeout is not None or output == "junit"):
         raise UsageError(f"{'--timeout' if timeout else '--output junit'} needs --verdict")

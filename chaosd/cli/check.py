@@ -209,10 +209,10 @@ def _describe_witnesses(roll: Roll, total: int) -> Iterator[str]:
 def windows(
     session: Session, bare: BareFile = None, at: At = None, policy: PolicyName = ""
 ) -> None:
-    """Show whether the windows are open at a time, why, and when that changes.
+    """Show whether a time is in the hours that allow kills, why, and when that changes.
 
-    Without --policy, shows the global windows. An open window is not enough: a kill starts only if
-    its recovery deadline fits before the window closes (see explain).
+    Those hours are called windows. Without --policy, shows the global ones. A kill starts only if
+    its deadline for recovery comes before the window closes (see `chaosd explain`).
     """
     session.use_file(bare)
     chosen = session.policy(policy).windows if policy else session.configuration.windows
@@ -234,7 +234,10 @@ def windows(
 
 
 def probes(experiment: Path) -> None:
-    """Print the steady-state hypothesis of a Chaos Toolkit experiment as probes for chaosd."""
+    """Print the steady-state hypothesis of a Chaos Toolkit experiment as probes for chaosd.
+
+    A probe is a query or URL that must be healthy before, during and after a kill.
+    """
     if isinstance(text := read_file(experiment), Problem):
         raise UsageError(text.message)
     document = read(text.expandtabs() if text.lstrip().startswith(b"{") else text)  # JSON has tabs

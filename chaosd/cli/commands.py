@@ -44,27 +44,29 @@ COMMANDS: Mapping[str, Entry] = {
     "witness": Entry(
         "witness",
         RUN,
-        "Run a client beside a database, which tells chaosd about outages and lost writes.",
+        "Run a test client for a database. It writes and reads back, to find outages and losses.",
         ("postgresql", "redis"),
     ),
     "halt": Entry(
         "halt", ACT, "Stop everything, or one policy, until `chaosd resume` or for some time."
     ),
-    "resume": Entry("halt", ACT, "End a global halt, or the pause of one policy."),
+    "resume": Entry(
+        "halt", ACT, "Allow kills again after a global halt, or after the pause of one policy."
+    ),
     "undo": Entry(
         "undo",
         ACT,
-        "List the nodes and pods that chaosd holds, or return them to service now.",
+        "List what chaosd has drained, frozen or cut off, or return it to service now.",
     ),
     "forgive": Entry(
         "forgive",
         ACT,
-        "Stop waiting for a workload that didn't recover, or stop sparing one that didn't survive.",
+        "Allow kills again after a workload didn't recover, failed a test or lost data.",
     ),
     "attempt": Entry(
         "attempt",
         ACT,
-        "Ask chaosd for one attempt now. Exits 0 if it killed, or would have in a dry run.",
+        "Ask chaosd to run a policy once, now. Exits 0 if it killed, or would have in a dry run.",
     ),
     "message": Entry(
         "message", ACT, "Send a test message to each address of an owner. Exits 0 if all were sent."
@@ -72,7 +74,7 @@ COMMANDS: Mapping[str, Entry] = {
     "status": Entry(
         "status",
         INSPECT,
-        "Show whether anything can be killed now, the leader, halts and actions in progress.",
+        "Show whether chaosd can kill now, what it is doing, and its latest results.",
     ),
     "explain": Entry(
         "explain", INSPECT, "Show what could be killed and what couldn't, with every reason."
@@ -106,7 +108,9 @@ COMMANDS: Mapping[str, Entry] = {
         "plan", INSPECT, "List upcoming kills, assuming that each succeeds and recovers at once."
     ),
     "windows": Entry(
-        "check", INSPECT, "Show whether the windows are open at a time, why, and when that changes."
+        "check",
+        INSPECT,
+        "Show whether a time is in the hours that allow kills, why, and when that changes.",
     ),
     "schema": Entry("schema", INSPECT, "Print the JSON schema of the configuration, for editors."),
     "probes": Entry(
@@ -120,7 +124,10 @@ COMMANDS: Mapping[str, Entry] = {
         "Restore an etcd backup into a temporary folder, and check its cluster and its age.",
     ),
     "ledger": Entry(
-        "ledger", ACT, "Show, create or repair chaosd's stored state.", ("show", "init", "repair")
+        "ledger",
+        ACT,
+        "Show, create or repair the ledger: the ConfigMap with chaosd's state.",
+        ("show", "init", "repair"),
     ),
 }
 

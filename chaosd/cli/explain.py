@@ -34,8 +34,9 @@ def explain(
 ) -> None:
     """Show what could be killed and what couldn't, with every reason.
 
-    This runs all checks of each policy: windows, limits, halts, selection, readiness, disruption
-    budgets, gap and cooldown. It changes nothing.
+    This runs all checks of each policy, such as the allowed hours, limits, halts, opt-in labels,
+    readiness, PodDisruptionBudgets and the time since the last kill. It kills nothing, and changes
+    nothing.
     """
     target = join_name(target, name)
     if target and not all_namespaces:

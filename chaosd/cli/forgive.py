@@ -37,12 +37,14 @@ WorkloadArgument = Annotated[
 
 @command
 def forgive(session: Session, workload: WorkloadArgument, after_kind: NameArgument = "") -> None:
-    """Stop waiting for a workload that didn't recover, or stop sparing one that didn't survive.
+    """Allow kills again after a workload didn't recover, failed a test or lost data.
 
-    Its failures leave the report, and it awaits a retest. Lost data stays listed.
-    For one that didn't recover, the cooldown begins now. One that lost data is spared until then.
-    A caller that stayed on frozen pods gets one more retest.
-    If the workload's host answered 403 or 429 at the front door, chaosd calls it again.
+    chaosd stops waiting for it to recover, and its cooldown (the pause after a kill) then begins.
+    Its failures leave the report, which lists it as waiting for a new test. Lost data stays listed.
+
+    If it is a client that kept calling a frozen pod, chaosd tests it once more. After a 403 or 429
+    from its Ingress or public URL, chaosd stops calling that host for a week: this ends that pause
+    too.
     """
     name = resolve_workload(session, join_name(workload, after_kind), "workload", "after_kind")
     session.connect_to_change()

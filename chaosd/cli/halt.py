@@ -36,8 +36,9 @@ def halt(
 ) -> None:
     """Stop everything, or one policy, until `chaosd resume` or for some time.
 
-    The halt takes effect as soon as it is written, and ends a freeze or a cut. Exits 0 once no
-    action is in progress. A halt never shortens another one.
+    The halt takes effect as soon as it is written. Frozen pods are then thawed, and blocked
+    connections are allowed again. Exits 0 once no action is in progress. A halt never shortens
+    another one.
     """
     try:
         length = duration.parse(lasts) if lasts else None
@@ -130,10 +131,11 @@ def _describe_pending(actions: Sequence[str]) -> str | None:
 
 @command
 def resume(session: Session, policy: PolicyName = "") -> None:
-    """End a global halt, or the pause of one policy.
+    """Allow kills again after a global halt, or after the pause of one policy.
 
-    This ends halts from both commands and annotations, and the wait after an outage. It lists what
-    still stops chaosd: paused policies, and halted: true in the configuration.
+    This ends a halt that was set by the command or by the annotation chaosd.io/halt, and the wait
+    after an outage of the API server or chaosd. It lists what still stops chaosd: paused policies,
+    and halted: true in the configuration.
     """
     session.connect_to_change()
     before = _list_halts(session)

@@ -10,7 +10,9 @@ from chaosd.cli.output import Failed, UsageError
 from chaosd.cli.session import Session, command
 from chaosd.notify.send import PLATFORM, read_addresses, send
 
-Owner = Annotated[str, typer.Argument(metavar="[OWNER]", help="Default: platform.")]
+Owner = Annotated[
+    str, typer.Argument(metavar="[OWNER]", help="The team to write to. Default: platform.")
+]
 
 
 @command

@@ -34,7 +34,7 @@ from chaosd.victims.target import Scope
 
 _MAX_WORKLOADS_BYTES = 4 * 1024 * 1024
 _MAX_BAD_LINES = 20
-_SEED = "The seed, if the file has none. Default: the UID of the namespace kube-system."
+_SEED = "The seed for random choices, if the file has none. Default: the UID of kube-system."
 _WORKLOADS = "A file with one namespace/Kind/name per line, or - for stdin. Default: the cluster's."
 _UNCOUNTED = "With few candidates, its cooldown allows fewer kills. See: chaosd check --cluster"
 
@@ -56,10 +56,12 @@ def plan(
 ) -> None:
     """List upcoming kills, assuming that each succeeds and recovers at once.
 
-    The same seed, configuration, workloads and ledger give the same plan, and the daemon follows
-    it. `any` means that the workload is chosen at that time. Limits, gaps and cooldowns in the
-    cluster's ledger count; halts and open intents do not. If --seed and --workloads give everything
-    that is needed, no cluster is contacted.
+    This command kills nothing. The daemon follows the same plan, as long as the seed,
+    configuration, workloads and past kills are the same. `any` means that the workload is chosen at
+    that time.
+
+    Past kills count toward limits and waiting times. Halts and actions in progress are ignored. If
+    --seed and --workloads give everything that is needed, no cluster is contacted.
     """
     session.use_file(bare)
     configuration = session.configuration

@@ -36,7 +36,7 @@ FindStrays = Callable[[], Sequence[StrayTaint]]
 
 @command
 def status(session: Session, watch: Watch = False, _all: AllNamespaces = False) -> None:
-    """Show whether anything can be killed now, the leader, halts and actions in progress."""
+    """Show whether chaosd can kill now, what it is doing, and its latest results."""
     if not watch:
         _print(session, read_status(session, session.find_stray_taints)[0])
     elif is_terminal(sys.stdout) and not session.json:

@@ -59,7 +59,7 @@ def try_(
 ) -> None:
     """Evict one pod of a Deployment, with nothing installed, and show the result.
 
-    It uses your credentials, and asks first. Budgets and vetoes apply.
+    It uses your credentials, and asks first. It respects PodDisruptionBudgets and opt-outs.
 
     It exits 0 if the workload passed, 3 if it failed, 4 if that is unknown, and 1 if nothing was
     evicted.

@@ -26,7 +26,9 @@ from chaosd.outputs.status import NodeHeld, Phase, nodes_held
 Names = Annotated[
     list[str] | None,
     typer.Argument(
-        metavar="[INTENT|NODE|POD]...", callback=not_empty, help="Default: only list them."
+        metavar="[INTENT|NODE|POD]...",
+        callback=not_empty,
+        help="Nodes, pods, or IDs of actions (intents). Default: only list them.",
     ),
 ]
 All = Annotated[bool, typer.Option("--all", help="Return all nodes, and end all freezes and cuts.")]
@@ -43,11 +45,11 @@ def undo(
     timeout: Timeout = 60,
     stray: aliases.Stray = False,
 ) -> None:
-    """List the nodes and pods that chaosd holds, or return them to service now.
+    """List what chaosd has drained, frozen or cut off, or return it to service now.
 
-    This ends the action that took them, and needs no running chaosd. Exits 0 when all of them are
-    back. A stray node, whose taint isn't in the ledger, must be named, because another chaosd may
-    have tainted it.
+    This ends the action on those nodes or pods, and needs no running chaosd. Exits 0 when all of
+    them are in service again. If a node has chaosd's taint but this chaosd has no record of it, you
+    must name the node, because another chaosd may have tainted it.
     """
     if named and everything:
         raise UsageError("give either names or --all, not both")
