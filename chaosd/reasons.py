@@ -183,6 +183,7 @@ _CLAUSES = {
 _BACKGROUND = {
     **dict.fromkeys((Code.COOLDOWN, Code.MIN_GAP), "it is too soon for another kill ({})"),
     **dict.fromkeys((Code.LOCKED, Code.UNSETTLED_INTENT), "another action is in the way ({})"),
+    Code.DATA_LOST: "a witness (the owner's test client) has reported lost data: {}",
     Code.UNRECOVERED: "after an earlier kill, {}",
     Code.VETOED: "a label or annotation forbids the kill ({})",
     Code.NAME_NOT_SELECTED: "its name is not selected ({})",
@@ -201,7 +202,6 @@ _BACKGROUND = {
             Code.WITNESS_OUTAGE,
             Code.WITNESS_POD,
             Code.READ_BACK_PENDING,
-            Code.DATA_LOST,
         ),
         "{} (a witness is a test client that the workload's owner runs)",
     ),

@@ -21,6 +21,7 @@ def test_check_describes_what_the_configuration_would_do(shop: Shop) -> None:
     assert "It has all the permissions it needs." in answer.out
     assert "web: kills one pod every 1h, within PodDisruptionBudgets" in answer.out
     assert "Candidates now: 1 of 2 workloads" in answer.out
+    assert "kills nothing until" not in answer.out
     assert "mean: DRY RUN, would kill one pod" in answer.out
 
 
@@ -120,3 +121,8 @@ def test_a_plan_counts_past_kills_against_limits(shop: Shop) -> None:
     after = [item for item in shop.say(*args).json if item["policy"] == "web"]
     assert len(before) == 3
     assert len(after) < len(before)
+
+
+def test_check_says_that_its_forecast_needs_an_eligible_workload(shop: Shop) -> None:
+    shop.file.write_text(shop.file.read_text().replace('names: "^web$"', "minReplicas: 5"))
+    assert "kills nothing until one is eligible" in shop.say("check", shop.file, "--cluster").out

@@ -150,6 +150,8 @@ def _sentences(
         frequency = _weekly(entry.a_week, "time") or "but currently never"
         yield f"{policy.name}: {_describe_policy(policy)}, {frequency}."
         yield f"  {_describe_candidates(policy, entry)}."
+        if entry.a_week and not entry.eligible:
+            yield "  It kills nothing until one is eligible. To see why none is: chaosd explain"
         if policy.name in shortages:
             yield f"  {shortages[policy.name]}"
         if entry.other_value:
