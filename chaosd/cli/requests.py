@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from chaosd.cli.output import Failed
 from chaosd.cli.session import Session, identify_user, poll
+from chaosd.config.model import Action
 from chaosd.evidence.outages import describe_outages
 from chaosd.kill.attempt import BEGUN, UNKNOWN
 from chaosd.kill.lead import read_spec, seconds_unrenewed
@@ -42,15 +43,17 @@ class Answer(Struct, frozen=True):
         """The result in one line."""
         intent = self.intent
         result = self.result
-        victim = f" {describe_victim(intent)} (intent {intent.id})" if intent else ""
+        victim = f" {describe_victim(intent)} (ID {intent.id})" if intent else ""
         past_tense = verb(intent.performed).did if intent else "killed"
         detail = f": {intent.detail}" if intent and intent.detail else ""
         outages = describe_outages(intent.outages) if intent else None
         would = "; ".join(filter(None, (f"would have {past_tense}{victim}", outages)))
+        done = describe_done(intent) if intent else "killed"
+        begun = f"began to {verb(intent.action).do}{victim}" if intent else "the kill has begun"
         summaries = {
-            Result.KILLED: f"{past_tense}{victim}; chaosd is watching its recovery",
+            Result.KILLED: f"{done}; chaosd is watching its recovery",
             Result.DRY_RUN: f"dry run: {would}; nothing was touched",
-            BEGUN: f"begun:{victim}; `chaosd status` shows its progress",
+            BEGUN: f"{begun}; `chaosd status` shows its progress",
             NOT_TAKEN: "the request was not picked up: is chaosd running?",
             UNKNOWN: (
                 f"chaosd may have {past_tense}{victim or ' a victim'}; "
@@ -80,6 +83,14 @@ class Answer(Struct, frozen=True):
             "victim": intent.victim.path if intent else None,
             **({"outages": intent.outages} if intent and intent.outages else {}),
         }
+
+
+def describe_done(intent: Intent) -> str:
+    """Say what a kill did, in a line of progress."""
+    done = f"{verb(intent.performed).past} {describe_victim(intent)} (ID {intent.id})"
+    if intent.action == Action.MOVE_LEADER and intent.detail:  # only this names the successor
+        return f"{done}: {intent.detail}"
+    return done
 
 
 def new_request(session: Session, policy: str, workload: str) -> Request:

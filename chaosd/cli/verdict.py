@@ -17,6 +17,7 @@ from chaosd.cli.output import EXIT_FAILURE, Failed, describe_error, note
 from chaosd.cli.requests import (
     ANSWER_SECONDS,
     Answer,
+    describe_done,
     new_request,
     post,
     read_answer,
@@ -176,7 +177,7 @@ def _judge_request(answer: Answer, now: datetime) -> AttemptState:
         return replace(state, more=tuple(reason.text for reason in request.reasons))
     cost = "chaosd has not answered yet, and may still kill."
     account = Account(Word.PENDING, _title(request), cost, WAIT, Tone.OPEN)
-    return AttemptState(PipelineOutcome.INCONCLUSIVE, account, waiting="waiting for the outcome")
+    return AttemptState(PipelineOutcome.INCONCLUSIVE, account, waiting="waiting for an answer")
 
 
 def _step_after_refusal(request: Request) -> str:
@@ -194,14 +195,16 @@ def _title(request: Request) -> str:
 
 def _describe_wait(intent: Intent) -> str:
     seen = f" ({intent.seen})" if intent.seen else ""
+    if intent.result is None:
+        return f"waiting for chaosd to {verb(intent.action).do} {describe_victim(intent)}{seen}"
     if intent.result is not Result.KILLED:
-        return f"waiting for the outcome on {describe_victim(intent)}{seen}"
+        return f"waiting for chaosd to finish with {describe_victim(intent)}{seen}"
     if intent.verdict is None and intent.seen == CHECKING_BALANCER:
         return f"checking the load balancer of {intent.workload}, which has recovered"
     if intent.verdict is None:
         return f"waiting for {intent.workload} to recover{seen}"
     if awaited := awaited_workloads(intent):
-        return f"waiting for the witness of {min(awaited)}"
+        return f"waiting for the witness of {min(awaited)} (your test client) to report"
     return "waiting for the last measurements"
 
 
@@ -290,7 +293,7 @@ class _Wait:
         intent = answer.intent
         if intent and intent.result is Result.KILLED and not self._has_told_victim:
             self._has_told_victim = True
-            note(f"{verb(intent.performed).did} {describe_victim(intent)} (intent {intent.id})")
+            note(describe_done(intent))
         if self.state.waiting is None:
             return None
         is_held, silence = read_leader_silence(session)
@@ -298,7 +301,7 @@ class _Wait:
             raise Failed(f"chaosd has had no leader for {silence.total_seconds():.0f} s")
         if is_held and silence <= LEASE_LOST:
             return self.state.waiting
-        return "chaosd has no leader; waiting for a new one to continue"
+        return "chaosd has no leader; waiting for one of its own pods to take over"
 
     def give_up(self, why: str) -> None:
         """End with what is known, and say why there is no more."""

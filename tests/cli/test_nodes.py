@@ -86,7 +86,7 @@ def test_an_attempt_on_a_node_begins_a_drain(nodes: Shop) -> None:
     with leading(nodes):
         answer = nodes.say("attempt", "weekly", "--target", "node/node-e")
     assert answer.code == 0, answer
-    assert "begun: node node-e (intent " in answer.out
+    assert "began to drain node node-e (ID " in answer.out
     assert taints(nodes, "node-e") == ["chaosd.io/drain"]
 
 

@@ -63,7 +63,7 @@ def explained(fill, fields, target="", **fault):
         "a dry run": (web(2, PROBED), {"dry_run": True}, "survived. To check responses"),
         "no probe": (web(2, {}), {}, "not measured. A new pod may answer with errors"),
         "no Service": (worker, {}, "recovered. To check its jobs, run a witness"),
-        "data": (store, {}, "recovered. To check data, name a witness"),
+        "data": (store, {}, "recovered. To check data, run a client that writes"),
         "a witness": (database, {}, "survived"),
         "turned off": (worker, {"shutdown_probe": False}, "not measured. The policy has shutdown"),
         "freeze": (web(2, PROBED), FREEZE, "survived. To check error responses"),

@@ -160,7 +160,7 @@ def test_every_output_gives_the_writes_of_a_witness() -> None:
     assert [
         name for name in texts if "0 of 412 acknowledged test writes lost" not in texts[name]
     ] == []
-    assert [name for name in texts if "not checked" in texts[name].lower()] == []
+    assert [name for name in texts if re.search("(?i)not (checked|tested)", texts[name])] == []
 
 
 @pytest.mark.parametrize("name", LOSSES)

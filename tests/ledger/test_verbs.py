@@ -15,7 +15,9 @@ def test_every_action_has_a_verb(action: Action) -> None:
     result = verb(action)
 
     assert result.do
-    assert result.does.startswith(result.do)
+    word, *rest = result.do.split()
+    assert result.does.startswith(word)
+    assert result.does.split()[1:] == rest
     assert result.did.startswith({"freeze": "frozen"}.get(action, result.do[:4]))
 
 

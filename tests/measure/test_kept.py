@@ -181,7 +181,7 @@ def test_a_request_that_hangs_is_not_taken_for_a_failed_readiness_check():
 def test_without_a_known_proxy_the_step_is_to_name_the_application(is_readiness_path):
     kept = record_calls(calls(UNKNOWN, 9), 0, is_readiness_path=is_readiness_path)
     step = tell(kill(1, shown=Shown(checks={WEB: CHECK}, kept=kept))).next_step
-    assert "Name the application" in step
+    assert "name the application" in step
 
 
 def test_the_limit_is_passed_while_the_errors_last():

@@ -13,7 +13,7 @@ from chaosd.evidence.wording.conclusion import conclude
 from chaosd.kill.executor import settle_without_leader
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.outputs.metrics.metrics import Metrics
-from tests.evidence.outputs import FAILED, SURVIVED, UNMEASURED, outputs, texts_of
+from tests.evidence.outputs import FAILED, SURVIVED, UNMEASURED, answer_of, outputs, texts_of
 from tests.measure.kubernetes_api.stacked import KILL_LEADER, MOVE_LEADER, SLICE, Stacked
 from tests.support.scenes.control_plane import crashes
 
@@ -67,6 +67,11 @@ def test_a_stall_that_costs_chaosd_its_lease_is_not_survived(successor, seconds,
     assert "--election-timeout" in texts_of(intent)["pipeline"]
     assert_outputs(intent, FAILED)
     assert plane.scene.events("ChaosNotSurvived")
+
+
+def test_the_progress_of_a_leadership_transfer_names_both_members():
+    progress = answer_of(Stacked(MOVE_LEADER).kill()).summary
+    assert re.match(r"moved the leadership from member cp-0 .* to cp-[12] ", progress)
 
 
 def test_a_stall_counts_although_it_hid_the_recovery():
