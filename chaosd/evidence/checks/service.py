@@ -231,7 +231,8 @@ class ServingCheck(Check):
     def _was_nothing_sent(self) -> bool:
         """Whether it lacks a result only for want of a request, as a freeze can."""
         result = self.result
-        is_unexplained = result.method is Method.ENDPOINTS and result.cause is None
+        has_no_obstacle = result.cause in (None, CheckCause.TEMPORARY_ERROR)
+        is_unexplained = result.method is Method.ENDPOINTS and has_no_obstacle
         return is_unexplained and facts_of(self.kind.action).hangs
 
     @property
