@@ -82,6 +82,8 @@ def clipped(text: str, most: int = 60) -> str:
 _COMMAND = re.compile(r"(?:[\w ]++:)? ++(?:kubectl |helm |chaosd (?!.*[\w)]\.(?: |$)))")
 """A sentence can begin with "chaosd" too, but it has a full stop."""
 _LAST_COMMAND = re.compile(r"(?<=:) (?=(?:kubectl|helm) |chaosd [a-z]+ \S+$)")
+_LABEL = re.compile(r" *+(?:\w++ ){0,2}\S++")
+"""A line of up to three words, such as "Get the patch:"."""
 _GAP = "  "
 _MIN_LAST_COLUMN = 30
 _UNPRINTABLE = re.compile(r"[^\S ]+|[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]+")
@@ -115,7 +117,7 @@ def wrap(line: str, width: int) -> list[str]:
     indent = line[: len(line) - len(line.lstrip())]
     text, *command = _LAST_COMMAND.split(line.strip(), maxsplit=1)
     lines = _fold(text, width, indent, "  ")
-    if command and len(lines[-1].split()) == 1 and len(f"{lines[-1]} {command[0]}") <= width:
+    if command and _LABEL.fullmatch(lines[-1]) and len(f"{lines[-1]} {command[0]}") <= width:
         lines[-1] += f" {command.pop()}"  # its label would be alone on a line
     return [*lines, *(f"{indent}  {part}" for part in command)]
 

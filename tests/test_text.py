@@ -47,6 +47,8 @@ def test_an_indented_sentence_about_chaosd_is_no_command():
 def test_a_label_is_not_left_alone_above_its_command():
     line = "Fix: set keepalive and deadlines. Details: chaosd report shop/web"
     assert wrap(line, 35)[1:] == ["  Details: chaosd report shop/web"]
+    line = "Fix: add a preStop sleep of ten seconds. Get the patch: chaosd report shop/web"
+    assert wrap(line, 40)[1:] == ["  Get the patch: chaosd report shop/web"]
 
 
 def test_user_input_cannot_control_the_terminal() -> None:

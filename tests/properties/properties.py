@@ -90,7 +90,7 @@ def _check_none_failed(result: Result) -> Iterator[str]:
         if "Ingress" in sentence:
             if case.at_door.seconds >= 0.4:
                 yield "it says that none failed at the front door, but some did"
-        elif errors and not re.search(r"\b5(0\d|xx)\b|excused", result.cost):
+        elif errors and not re.search(r"\b5(0\d|xx)\b|doesn't count", result.cost):
             kind = "got an excused 503" if all(each.says_unready for each in errors) else "did"
             yield f"it says that none failed, but some {kind}"
 
