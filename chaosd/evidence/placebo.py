@@ -123,7 +123,8 @@ def end_placebo(ledger: Ledger, intent: Intent, verdict: Verdict, seen: str) -> 
 def describe_placebos(placebos: Placebos) -> str:
     """How often chaosd would have blamed itself or a bystander wrongly; "" without any run."""
     parts = (_describe_accusations(placebos), describe_cascade_placebos(placebos.cascades))
-    return " ".join(filter(None, parts))
+    intro = "To count its false alarms, chaosd sometimes measures without killing (a placebo run)."
+    return " ".join(filter(None, (intro, *parts))) if any(parts) else ""
 
 
 def _describe_accusations(placebos: Placebos) -> str | None:
@@ -131,10 +132,10 @@ def _describe_accusations(placebos: Placebos) -> str | None:
         return None
     runs = several(placebos.runs, "placebo run")
     if placebos.runs < _MIN_RUNS:
-        accused = several(placebos.accused, "false accusation")
-        return f"{runs}, {accused}: too few to say how often chaosd would blame itself wrongly."
+        accused = several(placebos.accused, "false alarm")
+        return f"{runs}, {accused}: too few to say how often they happen."
     times = "once" if placebos.accused == 1 else several(placebos.accused, "time")
-    blamed = f"have blamed itself {times}" if placebos.accused else "never have blamed itself"
+    blamed = f"have blamed a kill {times}" if placebos.accused else "never have blamed a kill"
     rate = 100 * rate_upper_bound(placebos.accused, placebos.runs)
     bound = f"at most {rate:.{0 if rate >= 10 else 1}f}% with 95% confidence"
     return f"In {runs}, chaosd would {blamed}: {bound}."

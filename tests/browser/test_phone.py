@@ -77,7 +77,7 @@ def test_every_cell_has_its_label(visitor: Visitor) -> None:
     """Of a kill one sees what came of it, and what it cost."""
     page = visitor.opened("/", viewport=PHONE)
     labels = page.locator("#last tbody td").evaluate_all(_LABELS)
-    assert {"When", "Policy", "Result", "What callers saw"} <= {label for label, _ in labels}
+    assert {"When", "Policy", "Result", "What happened"} <= {label for label, _ in labels}
     # What a screen reader is told of it comes after the slash: nothing.
     assert all(shown == f'"{label}" / ""' for label, shown in labels)
 

@@ -47,7 +47,7 @@ def test_the_story_is_short_and_as_the_readme_quotes_it() -> None:
     assert re.findall(r"\[(\w+)\]", answer.out) == ["windowClosed", "disruptionBudget"]
     report = answer.out.partition("$ chaosd report\n")[2]
     assert report.startswith("4 services: 1 needs a fix, 2 passed, 1 is untested.")
-    assert "Fixed in 30 days: 1" in report
+    assert "retests confirmed a fix in 1 service" in report
     lines = answer.out.splitlines()
     assert len(lines) < 60
     assert [line for line in lines if len(line) > 80 and "kubeconfig" not in line] == []

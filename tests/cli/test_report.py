@@ -47,20 +47,22 @@ def test_which_workloads_survive_failure(shop: Shop) -> None:
         "not measured",
         "0 of 1",
     ]
-    caption = "Fix for what the eviction showed:"
+    caption = "Fix for what the eviction showed: Add a preStop sleep, so that the pod serves"
+    caption += "\n    until traffic has moved away."
     assert (
-        f"  it stopped too soon\n  {caption}\n    lifecycle:\n      preStop: {{}}\n" in answer.out
+        f"  It stopped too soon.\n  {caption}\n    lifecycle:\n      preStop: {{}}\n" in answer.out
     )
     for words in (
-        "3 services: 1 needs a fix, 1 can't be judged, 1 is untested.",
+        "3 services: 1 needs a fix, 1 has no clear result, 1 is untested.",
         "Evictions: 1 service survived, 1 recovered (serving not measured), 1 untested.",
-        f"Checked by connections to the Service ({WEB}).",
+        f"Checked by test connections to the Service ({WEB}).",
         "Crashes: 0 services survived, 1 did not, 2 untested.",
-        "Checked by requests for the owner's path.",
+        "Checked by test requests for the path in chaosd.io/check-path.",
         "90 of 240 test requests to Service web failed, over 9.0 s",
         "never shop/Deployment/shy",
-        "not measured: istio-proxy accepts them readyTooEarly not ruled out: it has no readiness",
-        f"{API} recovered from 1 eviction, serving not measured: it was off",
+        "not measured: istio-proxy accepts them. chaosd couldn't rule out",
+        '"Ready before it serves": it has no readiness',
+        f"{API} Recovered from 1 eviction, serving not measured: it was off",
     ):
         assert words in " ".join(answer.out.split()), answer
 
@@ -105,8 +107,8 @@ def test_a_database_has_one_table_and_its_witness_is_no_service(shop: Shop) -> N
     text = " ".join(shop.say("report", "orders").out.split())
     assert text.startswith("1 service: 1 needs a fix.")
     assert "untested" not in text.lower()
-    assert text.count("it lost data in the") == 2
-    for once in ("slowest", "by its witness", "persistent volume", "replicas not checked"):
+    assert text.count("It lost data in the") == 2
+    for once in ("slowest", "by its witness", "persistent volume", "whether its replicas"):
         assert text.count(once) == 1, text
     workloads = shop.say("report", "orders", "-o", "json").json["workloads"]
     assert [workload["isWitness"] for workload in workloads] == [False, True]
@@ -118,4 +120,4 @@ def test_a_service_that_calls_itself_a_witness_is_still_named(shop: Shop) -> Non
         item["spec"]["template"]["metadata"]["annotations"] = {"chaosd.io/witness-for": "x"}
     shop.write(shop.holding())
     text = " ".join(shop.say("report", "shop").out.split())
-    assert f"Not counted, because of chaosd.io/witness-for: {API}." in text
+    assert f"Not counted, as test clients (chaosd.io/witness-for): {API}." in text

@@ -54,8 +54,8 @@ def test_it_says_why_a_service_is_never_killed(shop, ask):
         "starting": None,
         "single": "tooFewReplicas",
     }
-    assert "currently never killed: 1 with a bad annotation, 1 whose budget" in words(ask())
-    assert "1 whose budget allows nothing: shop/Deployment/api" in words(ask("shop"))
+    assert "never killed: 1 with an invalid annotation, 1 whose disruption budget" in words(ask())
+    assert "1 whose disruption budget allows no eviction: shop/Deployment/api" in words(ask("shop"))
     bypassing = LIVE.replace("    action: evict", "    pdb: bypass\n    action: evict")
     assert spared(ask("-o", "json", file=bypassing))["api"] is None
 
@@ -103,11 +103,11 @@ def test_untested_objects_of_a_selected_custom_kind_count(shop, ask):
 def test_the_round_follows_schedules_and_limits(shop, ask):
     for number in range(23):
         scenarios.deployment(shop.cluster, "shop", f"w{number}", 2, opt_in=True)
-    assert words(ask()).count("At 80 evictions a week, each service has its turn every 2 days.")
+    assert words(ask()).count("At 80 evictions a week, each service is tested every 2 days.")
     assert "expire" not in words(ask())
-    assert "Dry run. At 80 evictions a week, each service would have" in words(ask(file=FLEET))
+    assert "Dry run. At 80 evictions a week, each service would be" in words(ask(file=FLEET))
     slow = words(ask(file=LIVE.replace("perDay: 36", "perDay: 1")))
-    assert "At 5 evictions a week, each service has its turn every 5 weeks. Results can" in slow
+    assert "At 5 evictions a week, each service is tested every 5 weeks. Results can" in slow
     idle = "  - {name: idle, target: pod, action: evict, schedule: {every: 1h}, select: {names: x}}"
     assert "At 5 evictions" in words(ask(file=LIVE.replace("perDay: 36", "perDay: 1") + idle))
-    assert "its turn" not in words(ask("shop"))  # the other namespaces were not read
+    assert "is tested every" not in words(ask("shop"))  # the other namespaces were not read

@@ -235,7 +235,7 @@ def test_before_it_has_started(tmp_path: Path) -> None:
         assert "the ledger has not been read yet" in page.words
         for path in PAGES:
             assert look(result, path).wrong == []
-        assert "not surveyed by this process yet" in look(result, "/policies").words
+        assert "not counted by this process yet" in look(result, "/policies").words
 
 
 def test_without_any_valid_configuration(tmp_path: Path) -> None:

@@ -35,7 +35,7 @@ _NEED_DATA = (
     "Services A",
     "Weaknesses A",
     "Time to recover, by week A",
-    "Failed requests, by week A",
+    "Failed test requests, by week A",
 )
 
 

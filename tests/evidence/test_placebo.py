@@ -22,17 +22,17 @@ def test_the_bound_is_exact(accused: int, runs: int, bound: float) -> None:
     assert rate_upper_bound(accused, runs) == pytest.approx(bound, abs=5e-5)
 
 
-def test_the_summary_is_one_sentence() -> None:
+def test_the_summary_says_what_a_placebo_run_is() -> None:
     """And not before there was a run."""
     assert describe_placebos(Placebos()) == ""
     assert describe_placebos(Placebos(runs=300, accused=1)) == (
-        "In 300 placebo runs, chaosd would have blamed itself once: at most 1.6% with 95%"
+        "To count its false alarms, chaosd sometimes measures without killing (a placebo run)."
+        " In 300 placebo runs, chaosd would have blamed a kill once: at most 1.6% with 95%"
         " confidence."
     )
-    assert "would never have blamed itself: at most 1.0%" in describe_placebos(Placebos(runs=300))
-    assert describe_placebos(Placebos(runs=3)) == (
-        "3 placebo runs, 0 false accusations: too few to say how often chaosd would blame itself"
-        " wrongly."
+    assert "would never have blamed a kill: at most 1.0%" in describe_placebos(Placebos(runs=300))
+    assert describe_placebos(Placebos(runs=3)).endswith(
+        "3 placebo runs, 0 false alarms: too few to say how often they happen."
     )
 
 

@@ -124,7 +124,7 @@ def test_from_the_outage_to_the_confirmed_fix():
     assert f"{FRONTEND} kept sending to a frozen pod of {CART}" in shop.why_not(CART)
     for report in (shop.report(), shop.report(FRONTEND), shop.report().of_owner("front")):
         [cause] = report.overview.causes
-        assert cause.title == "frontend stays on hung pods of 3 services"
+        assert cause.title == "frontend keeps calling hung pods of 3 services"
     assert not shop.report("shop").overview.causes
 
     shop.release()

@@ -49,7 +49,7 @@ def test_it_draws_another_and_the_report_says_why(tmp_path):
         )
         (judged,) = (each for each in evidence.workloads if each.workload == WEB)
         assert "503" in judged.failing_check
-        assert judged.open_questions[0].startswith("not killed: its check fails without a kill")
+        assert judged.open_questions[0].startswith("Not killed: test requests fail even without")
 
 
 class Network:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from chaosd.kill.witness_losses import store_counts
 from chaosd.ledger.witnessed import Counters
 from chaosd.outputs.metrics.kill_series import list_kills
@@ -23,7 +25,7 @@ def test_it_is_a_warning_and_no_alert() -> None:
     ledger = scene.context.store.newest().ledger
     status = current_status(scene.context)
     for text in (status_text(status, "chaosd"), home(ledger=ledger).words):
-        assert "lost 3 witness writes" in text
+        assert re.search("lost 3 [a-z ]*writes", text)
         assert f"chaosd forgive {DB}" in text
     assert not status.data_lost
     names = [family.name for family in list_kills(ledger, START, OwnerIndex()).families()]

@@ -63,7 +63,7 @@ _RESILIENCE_NUMBERS = {
     "Every cluster": 2,
     "Need a fix": 4,
     "Passed": 5,
-    "Can't be judged": 6,
+    "No clear result": 6,
     "Untested": 7,
     "Updated": 8,
     "Are the lists complete?": 9,
@@ -72,8 +72,8 @@ _RESILIENCE_NUMBERS = {
     "Workloads by kind of failure": 16,
     "Time to recover, by week": 18,
     "Slowest to recover": 19,
-    "Failed requests, by week": 20,
-    "Share of requests that failed, by week": 21,
+    "Failed test requests, by week": 20,
+    "Share of test requests that failed, by week": 21,
 }
 """The released numbers of panels, or of those that they replace. The others get higher ones."""
 _WORKLOAD_METRICS = ("service_rank", "workload_weakness")

@@ -98,19 +98,19 @@ def _measured(name: str) -> str:
 
 
 _STATES = {
-    "back": ("back", GREY),
-    "recovering": ("recovering", PURPLE),
+    "back": ("yes", GREY),
+    "recovering": ("not yet", PURPLE),
     "down": ("STILL DOWN", RED),
     "unknown": ("unknown", ORANGE),
-    "was recovering": ("no news", ORANGE),
-    "was down": ("no news, was down", RED),
+    "was recovering": ("no data", ORANGE),
+    "was down": ("no data, was down", RED),
 }
 _COLOURS = {KillResult.SURVIVED: GREEN, KillResult.PENDING: GREY, **dict.fromkeys(FAILURES, RED)}
 _RESULTS = {
     **{str(code): (word.upper(), _COLOURS.get(code, BLUE)) for code, (word, _) in WORDS.items()},
     # The outcomes of older releases.
     "failed": ("NOT SURVIVED", RED),
-    "unmeasured": ("NOT JUDGED", BLUE),
+    "unmeasured": ("NO CLEAR RESULT", BLUE),
 }
 _FIGURES = ("recovery_seconds", "failed_requests", "outage_seconds", "lost_writes")
 RECENT_KILLS = PanelInfo(
@@ -125,8 +125,8 @@ RECENT_KILLS = PanelInfo(
 KILLS_IN_DETAIL = PanelInfo(
     "Kills in detail",
     "The victim, the figures and the full fix of each recent kill, newest first. Failed requests "
-    "are chaosd's own. The outage and the lost writes are those of a workload's witness. A dash "
-    "means that it was not measured.",
+    "are chaosd's own test requests. The outage and the lost writes are those of your own test "
+    "client (a witness). A dash means that it was not measured.",
     width=24,
     height=12,
 )
@@ -135,7 +135,7 @@ _FAILURES = words({kind: (noun, TEXT) for kind, noun in FAILURE_NAMES.items()})
 _HEADLINE = (
     Field("result", "Result", 140, mappings=words(_RESULTS), is_filled=True),
     Field("name", "Workload", 195),
-    Field("failure", "Failure", 85, mappings=_FAILURES),
+    Field("failure", "Test", 85, mappings=_FAILURES),
 )
 _EMPTY = "Prometheus has no kill in this time range. Check under Chaos that chaosd is running."
 TABLE = list_panel(
@@ -145,8 +145,8 @@ TABLE = list_panel(
         _WHEN,
         *_HEADLINE,
         Field("cost", "What happened", is_wrapped=True),
-        Field("next_step", "What to fix", 380),
-        Field("state", "Is it back?", 105, mappings=words(_STATES)),
+        Field("next_step", "What to do next", 380),
+        Field("state", "Ready again?", 115, mappings=words(_STATES)),
         Field("link", "Page", 55, mappings=[matching(".+", TEXT, "open")], link="${__value.raw}"),
     ),
     order=("rank", "-Value", "name"),
@@ -159,8 +159,8 @@ DETAILS = list_panel(
         _WHEN._replace(source=value_of("A")),
         *_HEADLINE,
         Field("victim", "Victim", 190),
-        Field(value_of("B"), "Back in", 80, unit="s"),
-        Field(value_of("C"), "Failed req.", 95),
+        Field(value_of("B"), "Ready in", 85, unit="s"),
+        Field(value_of("C"), "Failed test requests", 155),
         Field(value_of("D"), "Outage", 75, unit="s"),
         Field(value_of("E"), "Lost writes", 95),
         Field("advice", "What to fix", is_wrapped=True),

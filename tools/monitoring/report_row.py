@@ -32,7 +32,7 @@ STATUSES: dict[str, tuple[str, str]] = {
     ServiceStatus.NEEDS_FIX: ("need a fix", RED),
     ServiceStatus.CHANGED: ("await a retest", ORANGE),
     ServiceStatus.PASSED: ("passed", GREEN),
-    ServiceStatus.UNJUDGED: ("can't be judged", BLUE),
+    ServiceStatus.UNJUDGED: ("no clear result", BLUE),
     ServiceStatus.UNTESTED: ("untested", GREY),
     ServiceStatus.FORGOTTEN: ("no longer known", PURPLE),
 }
@@ -41,10 +41,10 @@ NOT_SURVIVED = Field(
 )
 _MEANINGS = {
     ServiceStatus.NEEDS_FIX: "Services that failed a kill, or in which a kill showed a weakness.",
-    ServiceStatus.CHANGED: "Services that have changed since a finding. A kill must confirm a fix.",
+    ServiceStatus.CHANGED: "Services that changed after a finding, or whose failure was withdrawn.",
     ServiceStatus.PASSED: "Services that survived at least one kill, and need no fix.",
-    ServiceStatus.UNJUDGED: "Services that recovered, but no kill could show that they survive.",
-    ServiceStatus.UNTESTED: "Services without a kill in 90 days, or since their setup changed.",
+    ServiceStatus.UNJUDGED: "Services that were killed, but not shown to keep working meanwhile.",
+    ServiceStatus.UNTESTED: "Services without a kill in 90 days, or since their settings changed.",
 }
 _WHOLE_CLUSTER = " It counts the whole cluster, whatever namespace and owner you choose."
 _FIXED = PanelInfo(
@@ -58,10 +58,10 @@ _CAUSES = PanelInfo(
     "Lost data comes first, then what did not survive, then the most services. Hover over a cell"
     " to read it all. `chaosd report WORKLOAD` has the patch." + _WHOLE_CLUSTER,
     width=24,
-    height=8,
+    height=9,
 )
 _OBSTACLES = PanelInfo(
-    "Not judged, or never killed",
+    "No clear result, or never killed",
     "Why services get no result until somebody changes something. The table Services names them, "
     "and `chaosd explain WORKLOAD` has the details." + _WHOLE_CLUSTER,
     width=13,
@@ -76,8 +76,8 @@ _WEEKS = PanelInfo(
 )
 _NOTES = PanelInfo(
     "Progress",
-    "Which fixes wait for a kill, how often each service has its turn, and what the report leaves "
-    "out. Only a policy with `draw: evidence` takes turns." + _WHOLE_CLUSTER,
+    "Which fixes wait for a retest, how often each service is tested, and what the report leaves "
+    "out. Only a policy with `draw: evidence` tests services in turn." + _WHOLE_CLUSTER,
     width=15,
     height=5,
 )
@@ -147,9 +147,9 @@ REPORT = Row(
             _OBSTACLES,
             [replace(_BY_OBSTACLE, "intended", "true", "obstacle", _INTENDED)],
             (
-                Field("heading", "What", 280),
+                Field("heading", "Status", 270),
                 Field("Value", "Services", 80),
-                Field("title", "Which"),
+                Field("title", "Why"),
             ),
             order=("intended", "heading", "-Value"),
             empty="None is listed.",
@@ -168,7 +168,7 @@ REPORT = Row(
             [aggregate("min", "note", "note_rank", CLUSTER)],
             (Field("note", "Note", mappings=_NOTE_COLOURS, colour=TEXT),),
             order=("Value",),
-            empty="No fix and no round is listed.",
+            empty="There is nothing to report yet.",
         ).show_header(False),
         completeness_panel(_COMPLETENESS, Table.SERVICES, Table.CAUSES, Table.OWNER_CAUSES),
         stat_number(

@@ -161,13 +161,13 @@ _SLOWEST = PanelInfo(
     width=12,
 )
 _FAILED_REQUESTS = PanelInfo(
-    "Failed requests, by week",
+    "Failed test requests, by week",
     "How many of chaosd's own requests and connections failed during kills. A week without a point"
     " was not measured." + _WEEKLY,
     width=12,
 )
 _FAILED_SHARE = PanelInfo(
-    "Share of requests that failed, by week",
+    "Share of test requests that failed, by week",
     "Failed requests as a share of all that chaosd sent during kills. Unlike their number, it "
     "doesn't grow with the number of kills." + _WEEKLY,
     width=12,
@@ -194,7 +194,7 @@ MONTHS = Row(
             (
                 Field("name", "Workload", 260),
                 _FAILURE,
-                Field(value_of("A"), "Back in", 110, unit="s"),
+                Field(value_of("A"), "Ready in", 110, unit="s"),
                 Field(value_of("B"), "Last tested", 150, unit="dateTimeFromNow"),
             ),
             order=(f"-{value_of('A')}", "name"),

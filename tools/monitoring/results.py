@@ -1,4 +1,4 @@
-"""How many kills were survived, not survived or can't be judged: the tiles, and the plot.
+"""How many kills were survived, not survived or have no clear result: the tiles, and the plot.
 
 They count the rows of kills. Unlike a counter, those follow a result that changes, and need no
 scrape before a restart.
@@ -16,13 +16,13 @@ from tools.monitoring.promql import VICTIMS, or_zero, selector
 
 _NOT_SURVIVED = PanelInfo(
     "Not survived",
-    "Kills in the time range after which a workload failed its callers, missed its deadline or "
-    "lost data. The table below lists them first, with what to fix.",
+    "Kills in the time range after which a workload stopped serving, wasn't Ready again in time, "
+    "or lost data. The table below lists them first, with what to fix.",
     width=3,
     height=5,
 )
 _UNJUDGED = PanelInfo(
-    "Can't be judged",
+    "No clear result",
     "Kills in the time range that showed neither a survival nor a failure: recovered, not "
     "measured, inconclusive, or with a caveat. The table below says what would show more.",
     width=3,
@@ -30,15 +30,15 @@ _UNJUDGED = PanelInfo(
 )
 _SURVIVED = PanelInfo(
     "Survived",
-    "Kills in the time range after which the workload recovered, and passed a measurement that "
-    "could have failed. No tile counts pending kills or dry runs.",
+    "Kills in the time range after which the workload was Ready again, and passed a measurement, "
+    "such as chaosd's test requests. No tile counts pending kills or dry runs.",
     width=3,
     height=5,
 )
 _OVER_TIME = PanelInfo(
     "Results over time",
     "The kills of the three tiles, in the same colours, by when they began. If a result changes "
-    "later, for example because a witness finds lost data, its bar changes too.",
+    "later, for example because lost data is found, its bar changes too.",
     width=8,
     height=5,
 )

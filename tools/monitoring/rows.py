@@ -440,8 +440,9 @@ _LATENCY = PanelInfo(
 )
 _LEDGER = PanelInfo(
     "Ledger usage",
-    "Size of the ledger as a share of its 900 KiB limit. When it is full, nothing is killed. "
-    "Entries expire after 25 hours. See docs/runbooks/ChaosdLedgerNearLimit.md.",
+    "Size of the ConfigMap with chaosd's state (the ledger), as a share of its 900 KiB limit. "
+    "When it is full, nothing is killed. Entries expire after 25 hours. See "
+    "docs/runbooks/ChaosdLedgerNearLimit.md.",
     width=8,
 )
 _LEADERS = PanelInfo(

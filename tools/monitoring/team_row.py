@@ -29,7 +29,8 @@ _CAUSES = PanelInfo(
 _SERVICES = PanelInfo(
     "Services",
     "Which service survived which failure in the last 90 days, worst first. Recovered means that "
-    "it came back, and nothing showed more. Hover over a cell to read it all.",
+    "it was Ready again, but chaosd couldn't confirm that it kept working. Hover over a cell to "
+    "read it all.",
     width=24,
     height=11,
 )
@@ -98,7 +99,7 @@ TEAM = Row(
                 Field("status", "Status", 125, mappings=words(_STATUS_OF_ONE)),
                 Field("why", "Why"),
                 *(_result(kind, FAILURE_NAMES[kind].capitalize()) for kind in COMMON_FAILURES),
-                _result("other_failures", "Other failures", 180),
+                _result("other_failures", "Other tests", 180),
             ),
             order=("Value",),
             empty=_NO_SERVICES,

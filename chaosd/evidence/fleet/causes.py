@@ -113,7 +113,12 @@ class Cause(Struct, frozen=True, rename="camel"):
             return None
         if self.backends:
             return f"{several(self.failed_backends, 'service')} did not survive a freeze."
-        return f"{'It' if self.services == 1 else f'{self.failed:,}'} did not survive."
+        return f"{'It' if self.services == 1 else f'{self.failed:,}'} did not survive the test."
+
+    @property
+    def meaning(self) -> str | None:
+        """A sentence on what chaosd saw; None for a caller that is only suspected."""
+        return None if self.backends and not self.failed else facts_of_weakness(self.code).meaning
 
     @property
     def patch(self) -> str | None:
@@ -131,7 +136,7 @@ class Cause(Struct, frozen=True, rename="camel"):
         """Whom the fix is for; None if it fits all."""
         if self.usual_patch:
             return f"For {self.usual_patch.services:,} of them (the rest differ)"
-        return f"For those from {self.remedy_chart}" if self.remedy_chart else None
+        return f"For those from chart {self.remedy_chart}" if self.remedy_chart else None
 
     @property
     def pod_patch(self) -> str:
@@ -179,8 +184,8 @@ def _build_callers_cause(members: Sequence[_Member]) -> Cause:
     backends = tuple(sorted(to_fix.backend for _, to_fix in members if to_fix.backend))
     failed = sum(to_fix.has_failed for _, to_fix in members)
     name = clipped(WorkloadKey.parse(caller.workload).name, _MAX_NAME_LENGTH)
-    stays = "stays" if failed else "may stay"
-    title = f"{name} {stays} on hung pods of {several(len(backends), 'service')}"
+    keeps = "keeps" if failed else "may keep"
+    title = f"{name} {keeps} calling hung pods of {several(len(backends), 'service')}"
     cause = _build_cause(first.code, None, members)
     return replace(cause, title=title, backends=backends, failed_backends=failed)
 

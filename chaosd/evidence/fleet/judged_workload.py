@@ -2,22 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import datetime
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from chaosd.actions import facts_of
-from chaosd.evidence.codes import CALLER_STAYS
-from chaosd.evidence.coverage import OPEN_CONNECTIONS, BlindSpot, name_blind_spots, next_step
+from chaosd.evidence.codes import CALLER_STAYS, NOT_SERVED, facts_of_weakness
+from chaosd.evidence.coverage import OPEN_CONNECTIONS, BlindSpot
+from chaosd.evidence.fixes.patches import is_patch
 from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus, Outdated
 from chaosd.evidence.fleet.obstacles import Spared, Unjudged
 from chaosd.evidence.fleet.progress import Fixed, ServiceStatus, StatusChange, ToFix
 from chaosd.evidence.fleet.tally import Tally
+from chaosd.evidence.wording.untested import describe_how_to_test, spell_out
 from chaosd.history.kinds import nouns
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import Weakness
-from chaosd.text import several
+from chaosd.text import as_sentence, several
 
 NO_OWNER = "-"
 """Selects the workloads without an owner. No label can have this value."""
@@ -96,26 +99,37 @@ class Judgement(Struct, frozen=True, rename="camel"):
         return ", ".join(several(*count) for count in counts if count[0]) or "what to fix"
 
     @property
-    def fixes(self) -> list[tuple[list[str], str]]:
+    def fixes(self) -> list[tuple[list[Weakness], str]]:
         """Each suggested fix once, after all that it would fix. A fix may be empty."""
-        groups: dict[str | int, tuple[list[str], str]] = {}
+        groups: dict[str | int, list[Weakness]] = {}
         for index, weakness in enumerate(self.weaknesses):
-            findings, _ = groups.setdefault(weakness.remedy or index, ([], weakness.remedy))
-            findings.append(weakness.said)
-        return list(groups.values())
+            finding = replace(weakness, said=as_sentence(weakness.said))
+            groups.setdefault(weakness.remedy or index, []).append(finding)
+        return [(findings, findings[0].remedy) for findings in groups.values()]
 
     @property
     def has_findings_of_several_kinds(self) -> bool:
         """Whether its open findings come from more than one kind of failure."""
         return len({to_fix.action for to_fix in self.to_fix}) > 1
 
-    def caption_of(self, remedy: str) -> str | None:
-        """Say which kind of failure a fix is for, if the workload has findings of other kinds."""
+    def caption_of(self, findings: Sequence[Weakness]) -> str | None:
+        """Introduce the fix that some findings share, or else say what to do about them.
+
+        It names their kind of failure if the workload has findings of other kinds.
+        """
+        code, remedy = findings[0].code, findings[0].remedy
+        causes = {each.code for each in self.to_fix}
+        facts = facts_of_weakness(code)
+        fix = facts.advice or facts.fix
+        if not remedy:
+            may_be_explained = code == NOT_SERVED and len(causes) > 1
+            return f"Next: {fix}." if code in causes and not may_be_explained else None
         own = dict.fromkeys(each.action for each in self.to_fix if each.remedy == remedy)
         names = [nouns(kind)[0] for kind in own if kind]
-        if not (remedy and names) or all(each.action in own for each in self.to_fix):
-            return None
-        return f"Fix for what the {' and the '.join(names)} showed:"
+        caption = "Suggested fix:"
+        if names and any(each.action not in own for each in self.to_fix):
+            caption = f"Fix for what the {' and the '.join(names)} showed:"
+        return f"{caption} {fix}." if code in causes and is_patch(remedy) else caption
 
     @property
     def owner_or_namespace(self) -> str:
@@ -190,28 +204,40 @@ class Judgement(Struct, frozen=True, rename="camel"):
                 kinds.setdefault(f"{tally.how_checked}: {tally.why_method}", []).append(tally.kind)
         serving += [f"{', '.join(names)} only {method}" for method, names in kinds.items()]
         blind = [f"connections to its pods not measured: {self.blind}"] if self.blind else []
-        unknown = [f"{code} not ruled out: {why}" for code, why in self.unknown.items()]
+        unknown = [
+            f"chaosd couldn't rule out {_name_weakness(key)}: {why}"
+            for key, why in self.unknown.items()
+        ]
         probes = [
-            f"why a probe failed during {several(tally.with_failed_probe, *nouns(tally.action))}"
+            "chaosd doesn't know why a probe failed during"
+            f" {several(tally.with_failed_probe, *nouns(tally.action))}"
             for tally in self.by_action
             if tally.with_failed_probe
         ]
         if self.failing_check:
-            serving.insert(0, f"not killed: its check fails without a kill ({self.failing_check})")
-        return [*serving, *blind, *unknown, *probes]
+            serving.insert(
+                0, f"not killed: test requests fail even without a kill ({self.failing_check})"
+            )
+        return [as_sentence(line) for line in (*serving, *blind, *unknown, *probes)]
 
     @property
     def unchecked(self) -> list[str]:
         """The blind spots, once for all the kinds of failure that share them."""
-        kinds: dict[tuple[BlindSpot, ...], list[str]] = {}
+        kinds: dict[BlindSpot, list[str]] = {}
         for tally in self.by_action:
-            if tally.blind_spots:
-                kinds.setdefault(tally.blind_spots, []).append(tally.kind)
-        lines = [
-            f"{', '.join(names)}: {name_blind_spots(spots)}. {next_step(spots) or ''}".rstrip()
-            for spots, names in kinds.items()
-        ]
+            for spot in tally.blind_spots:
+                kinds.setdefault(spot, []).append(tally.kind)
+        lines = []
+        for spot, names in kinds.items():
+            untested = f"Not tested: {spell_out(spot)} (in {', '.join(names)})."
+            lines.append(" ".join((untested, *describe_how_to_test(spot))))
         passed = (tally for tally in self.by_action if tally.survived and tally.methods)
         if stops := [tally.kind for tally in passed if facts_of(tally.action.action).is_graceful]:
-            lines.append(f"{', '.join(stops)}: {OPEN_CONNECTIONS} not checked.")
+            lines.append(f"Not tested: {OPEN_CONNECTIONS} (in {', '.join(stops)}).")
         return lines
+
+
+def _name_weakness(key: str) -> str:
+    """Name a ``Weakness.key`` as the report's headings do, with its dependency if it has one."""
+    code, bracket, dependency = key.partition("(")
+    return f'"{facts_of_weakness(code).problem}" {bracket}{dependency}'.rstrip()

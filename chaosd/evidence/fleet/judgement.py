@@ -44,7 +44,7 @@ from chaosd.k8s.meta import LONG_AGO, WorkloadKey
 from chaosd.k8s.owner_keys import WITNESS_FOR
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
-from chaosd.ledger.shown import Weakness
+from chaosd.ledger.shown import Method, Weakness
 from chaosd.text import listed, several
 
 COMMON_FAILURES = tuple(
@@ -168,18 +168,40 @@ class Evidence(Struct, frozen=True, rename="camel"):
     def not_counted(self) -> str | None:
         """Name what ``without_witnesses`` doesn't count: any owner can set that annotation."""
         names = [entry.workload for entry in self.workloads if not entry.is_service]
-        return f"Not counted, because of {WITNESS_FOR}: {listed(names)}." if names else None
+        return f"Not counted, as test clients ({WITNESS_FOR}): {listed(names)}." if names else None
 
     @property
     def in_short(self) -> str:
         """Summarize the counts in one sentence, without those that are zero."""
         if not self.overview.counts.total:
-            return "No services: a witness isn't tested." if self.workloads else "No services."
+            return (
+                "No services: a witness isn't tested, because it is a test client."
+                if self.workloads
+                else "No services."
+            )
         return self.overview.counts.in_short
 
     @property
+    def source(self) -> str | None:
+        """Say what chaosd did to get these results; None if no kill counts."""
+        if not self.by_action:
+            return None
+        *others, last = (nouns(kind.action)[1] for kind in self.by_action)
+        kinds = f"{', '.join(others)} and {last}" if others else last
+        caused = f"These results are from {kinds} that chaosd caused on purpose."
+        has_sent = [
+            any(method is not Method.ENDPOINTS for method in tally.methods)
+            for judgement in self.workloads
+            for tally in judgement.by_action
+        ]
+        if not any(has_sent):
+            return caused
+        subject = "It" if all(has_sent) else "Where it could, it"
+        return f"{caused} {subject} measured with its own test requests."
+
+    @property
     def pace(self) -> list[str]:
-        """Sentences on how often each service has its turn."""
+        """Sentences on how often each service is tested."""
         return list(describe_rounds(self.rounds))
 
     @property

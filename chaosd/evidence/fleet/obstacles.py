@@ -49,28 +49,29 @@ class Spared(StrEnum):
 _INTENDED = (Spared.NOT_OPTED_IN, Spared.VETOED, Spared.NOT_SELECTED, Spared.ACTION_NOT_ACCEPTED)
 
 PHRASES: dict[Unjudged | Spared, str] = {
-    Unjudged.NO_SERVICE: "without a Service (run a witness)",
-    Unjudged.WORKER: "with unchecked jobs (run a witness)",
-    Unjudged.NO_WITNESS: "with unchecked data (run a witness)",
-    Unjudged.ONLY_ENDPOINTS: "that got no request, as in a mesh (set chaosd.io/check-path)",
-    Unjudged.ONLY_PROXY: "whose check may have reached only a proxy",
-    Unjudged.PROBE_FAILED: "with a probe that failed meanwhile",
-    Unjudged.NOT_MEASURED: "not measured",
-    Unjudged.FORGIVEN: "forgiven after a failed recovery",
-    Unjudged.ONLY_RECOVERY: "whose kills show only recovery",
-    Unjudged.STUCK_CALLER: "waiting for a fix in a caller",
+    Unjudged.NO_SERVICE: "without a Service to test (run a witness)",
+    Unjudged.WORKER: "whose jobs weren't tested (run a witness)",
+    Unjudged.NO_WITNESS: "not tested for data loss (run a witness)",
+    Unjudged.ONLY_ENDPOINTS: "that got no test request (set chaosd.io/check-path)",
+    Unjudged.ONLY_PROXY: "whose test may have reached only a proxy",
+    Unjudged.PROBE_FAILED: "for which a query or URL of chaosd's probes failed",
+    Unjudged.NOT_MEASURED: "that chaosd couldn't measure",
+    Unjudged.FORGIVEN: "whose failed recovery was withdrawn with chaosd forgive",
+    Unjudged.ONLY_RECOVERY: "only known to become Ready again",
+    Unjudged.STUCK_CALLER: "waiting for a fix in a calling service",
     Spared.NOT_OPTED_IN: "not opted in",
-    Spared.VETOED: "vetoed or paused",
+    Spared.VETOED: "opted out or paused",
     Spared.NOT_SELECTED: "selected by no policy",
     Spared.ACTION_NOT_ACCEPTED: "excluded by chaosd.io/actions",
-    Spared.BAD_ANNOTATION: "with a bad annotation",
-    Spared.PROTECTED: "critical or not to be disrupted",
+    Spared.BAD_ANNOTATION: "with an invalid annotation",
+    Spared.PROTECTED: "marked as critical or not to be disrupted",
     Spared.TOO_FEW_REPLICAS: "with too few replicas",
-    Spared.UNSUITED: "unfit for the action or its deadline",
-    Spared.DISRUPTION_BUDGET: "whose budget allows nothing",
-    Spared.CHECK_FAILS: "whose check fails beforehand",
+    Spared.UNSUITED: "unsuited to the policy's action or deadline",
+    Spared.DISRUPTION_BUDGET: "whose disruption budget allows no eviction",
+    Spared.CHECK_FAILS: "whose test requests fail even without a kill",
 }
 """What follows a number of services."""
+NEEDS_WITNESS = (Unjudged.NO_SERVICE, Unjudged.WORKER, Unjudged.NO_WITNESS)
 
 
 def why_unjudged(assessment: WorkloadAssessment) -> Unjudged:

@@ -13,14 +13,14 @@ from msgspec import Struct
 from chaosd.evidence.codes import LOSES_DATA
 from chaosd.evidence.fleet.causes import Cause, group_by_cause
 from chaosd.evidence.fleet.judged_workload import Judgement
-from chaosd.evidence.fleet.obstacles import PHRASES
+from chaosd.evidence.fleet.obstacles import NEEDS_WITNESS, PHRASES
 from chaosd.evidence.fleet.partial_passes import UNSEEN_PHRASES, find_unseen
 from chaosd.evidence.fleet.progress import ServiceStatus, StatusChange
 from chaosd.text import several
 
 FIXED_SPAN = timedelta(days=30)
 _WEEK = timedelta(weeks=1)
-_PASSED = "Passed"
+_PASSED = "Passed, but not fully tested"
 _Code = TypeVar("_Code", bound=str)
 
 
@@ -56,7 +56,7 @@ _PREDICATES = {
     ServiceStatus.NEEDS_FIX: ("needs a fix", "need a fix"),
     ServiceStatus.CHANGED: ("awaits a retest", "await a retest"),
     ServiceStatus.PASSED: ("passed", "passed"),
-    ServiceStatus.UNJUDGED: ("can't be judged", "can't be judged"),
+    ServiceStatus.UNJUDGED: ("has no clear result", "have no clear result"),
     ServiceStatus.UNTESTED: ("is untested", "are untested"),
     ServiceStatus.FORGOTTEN: ("is no longer known", "are no longer known"),
 }
@@ -107,9 +107,9 @@ class Overview(Struct, frozen=True, rename="camel"):
     def obstacles(self) -> list[tuple[str, tuple[Group, ...]]]:
         """The groups under their headings."""
         headings = (
-            ("Can't be judged", self.unjudged),
+            ("No clear result", self.unjudged),
             ("Opted in, but currently never killed", self.blocked),
-            ("Left out", self.left_out),
+            ("Left out on purpose", self.left_out),
         )
         return [(heading, groups) for heading, groups in headings if groups]
 
@@ -126,31 +126,39 @@ class Overview(Struct, frozen=True, rename="camel"):
         return f"{_PASSED}: {groups}." if groups else None
 
     @property
+    def witness_note(self) -> str | None:
+        """Explain what a witness is, if a group is told to run one."""
+        if not any(group.code in NEEDS_WITNESS for group in self.unjudged):
+            return None
+        return "A witness is a test client that you run, and whose results chaosd reads."
+
+    @property
     def losses_in_short(self) -> str | None:
         if not self.old_losses:
             return None
         first, *others = self.old_losses
         more = f" and {len(others):,} more" if others else ""
-        return f"Lost data before a change, and no kill has confirmed a fix: {first}{more}."
+        return f"Lost data, and changed since, but no retest has confirmed a fix: {first}{more}."
 
     @property
     def risks_in_short(self) -> str | None:
         if not self.with_risks:
             return None
         services = several(self.with_risks, "service")
-        return f"The nightly scan also found risks in {services}: chaosd risks"
+        return f"The nightly scan of manifests also found risks in {services}: chaosd risks"
 
     @property
     def fixes_in_short(self) -> str | None:
         """Say what was fixed, and what may have been."""
         sentences = []
         if self.fixed:
-            each = "each " if self.fixed > 1 else ""
-            days = FIXED_SPAN.days
-            sentences.append(f"Fixed in {days} days: {self.fixed:,}, {each}confirmed by a kill.")
+            fixed = several(self.fixed, "service")
+            sentences.append(
+                f"In the last {FIXED_SPAN.days} days, retests confirmed a fix in {fixed}."
+            )
         if changed := self.counts.changed:
-            waiting = several(changed, "has changed, and waits", "have changed, and wait")
-            sentences.append(f"{waiting} for {'one' if self.fixed else 'a kill to confirm a fix'}.")
+            waiting = several(changed, "awaits", "await")
+            sentences.append(f"{waiting} a retest, after a change or chaosd forgive.")
         return " ".join(sentences) or None
 
     def members(self, group: str) -> tuple[str, Sequence[str]] | None:

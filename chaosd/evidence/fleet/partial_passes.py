@@ -20,8 +20,8 @@ class Unseen(StrEnum):
 
 
 UNSEEN_PHRASES = {
-    Unseen.BALANCER: "with an unchecked load balancer",
-    Unseen.CALLERS: "with unseen callers",
+    Unseen.BALANCER: "whose load balancer wasn't tested",
+    Unseen.CALLERS: "whose real clients weren't observed",
 }
 """What follows a number of services."""
 

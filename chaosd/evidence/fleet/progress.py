@@ -24,6 +24,7 @@ from chaosd.history.revision import has_same_setup
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import Weakness
+from chaosd.text import as_sentence
 
 FAILS_SOMETIMES = "It fails sometimes: a later kill passed, but chaosd saw no fix in between"
 
@@ -315,6 +316,8 @@ class Progress:
             newest.setdefault(finding.sort, finding)
         for finding in newest.values():
             seen = f"it {finding.assessment.failure(zone)}"
+            if outage := finding.assessment.node_outage:
+                seen += f". {as_sentence(outage.said).removesuffix('.')}"
             if finding.is_intermittent:
                 seen += f". {FAILS_SOMETIMES}"
             yield Weakness(finding.code, seen, finding.remedy, finding.assessment.subject)

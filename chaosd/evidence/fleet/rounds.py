@@ -35,8 +35,8 @@ class Round(Struct, frozen=True, rename="camel"):
     def in_short(self) -> str:
         kills = round(self.kills_per_week, None if self.kills_per_week >= 10 else 1)
         pace = f"At {kills:,g} {nouns(self.action)[kills != 1]} a week"
-        has = "would have" if self.dry_run else "has"
-        return f"{pace}, each service {has} its turn {self._how_often}."
+        verb = "would be" if self.dry_run else "is"
+        return f"{pace}, each service {verb} tested {self._how_often}."
 
     @property
     def _how_often(self) -> str:
@@ -55,5 +55,5 @@ def describe_rounds(rounds: Sequence[Round]) -> Iterator[str]:
     longest = max(rounds, key=lambda each: (not each.dry_run, each.days))
     yield f"Dry run. {widest.in_short}" if widest.dry_run else widest.in_short
     if longest.is_too_long:
-        warning = f"Results can expire between turns: let policy {longest.policy} kill more."
+        warning = f"Results can expire between tests: let policy {longest.policy} kill more often."
         yield warning if longest is widest else f"{longest.in_short} {warning}"

@@ -42,19 +42,25 @@ def describe_untested(assessment: Assessment, workload: str) -> Iterator[str]:
     """Yield sentences on the most important blind spot and how to test it, and then on the rest."""
     worst = find_worst_blind_spot(assessment)
     whose = "" if worst.workload == workload else f" for {worst.workload}"
-    yield f"Not tested{whose}: {_spell_out(worst)}."
-    if worst.step:
-        # For a caller that stays on a frozen pod, the step may be a fix instead of a test.
-        label = "Next:" if worst.code is Blind.OPEN_CHANNELS else "To test that,"
-        yield f"{label} {worst.step.removesuffix('.')}."
-    elif worst.why:
-        yield as_sentence(worst.why)
+    yield f"Not tested{whose}: {spell_out(worst)}."
+    yield from describe_how_to_test(worst)
     rest = [spot for spot in assessment.blind_spots if spot != worst]
-    if same := [_spell_out(spot) for spot in rest if spot.workload == worst.workload]:
+    if same := [spell_out(spot) for spot in rest if spot.workload == worst.workload]:
         yield f"Also not tested: {'; '.join(same)}."
     if others := {spot.workload for spot in rest} - {worst.workload, workload}:
         yield f"chaosd didn't fully test {several(len(others), 'other workload')} either."
 
 
-def _spell_out(spot: BlindSpot) -> str:
+def describe_how_to_test(spot: BlindSpot) -> Iterator[str]:
+    """Yield a sentence on how to test a blind spot, or on why chaosd can't, if either is known."""
+    if spot.step:
+        # For a caller that stays on a frozen pod, the step may be a fix instead of a test.
+        label = "Next:" if spot.code is Blind.OPEN_CHANNELS else "To test that,"
+        yield f"{label} {spot.step.removesuffix('.')}."
+    elif spot.why:
+        yield as_sentence(spot.why)
+
+
+def spell_out(spot: BlindSpot) -> str:
+    """Name a blind spot in words that follow "Not tested:"."""
     return _QUESTIONS.get(spot.what, spot.what)

@@ -30,7 +30,7 @@ _CAUSE_SERVICES = Declared(
 )
 _OBSTACLE_SERVICES = Declared(
     "chaosd_obstacle_services{obstacle,heading,title}",
-    "How many services can't be judged, or are never killed, for one reason.",
+    "How many services have no clear result, or are never killed, for one reason.",
 )
 _FIXED = Declared(
     "chaosd_fixed_services",
@@ -43,7 +43,7 @@ _ROUND = Declared(
 )
 _NOTE_RANK = Declared(
     "chaosd_note_rank{note}",
-    "The position of a sentence of `chaosd report`, such as how often each service has its turn.",
+    "The position of a sentence of `chaosd report`, such as how often each service is tested.",
 )
 DECLARED = (
     _SERVICES,
@@ -110,6 +110,7 @@ def _list_notes(evidence: Evidence) -> Iterator[str | None]:
     yield overview.losses_in_short
     yield overview.fixes_in_short
     yield overview.blind_spots_in_short
+    yield overview.witness_note
     yield from evidence.pace
     yield overview.risks_in_short
     yield evidence.not_tried

@@ -100,24 +100,38 @@ def describe_recent(rows: Sequence[Killed]) -> str:
         return "No kill is on record for the last 24 hours."
     names = [row.workload for row in rows[:2]]
     who = " and ".join(names) if len(rows) <= 2 else f"{names[0]} and {len(rows) - 1:,} others"
-    back = sum(row.tone is Tone.GOOD for row in rows)
-    state = f"{back:,} of {len(rows):,} {'is' if back == 1 else 'are'} known to be back"
-    if back == len(rows):
-        state = {1: "It is back", 2: "Both are back"}.get(back, "All are back")
-    elif len(rows) == 1:
-        state = "It is not known to be back"
-    if failed := sum(row.has_failed and row.tone is Tone.GOOD for row in rows):
-        state += f", but {'it' if len(rows) == 1 else f'{failed:,}'} did not survive"
     first = next((row for row in rows if row.fixes), None)
     fixes = ""
     if first:
         title = next(iter(first.fixes))
         fixes = f" First, {title[0].lower()}{title[1:]} ({first.workload})."
-    hit = "may have hit" if any(row.last.unclear for row in rows) else "hit"
+    hit = (
+        "may have disrupted" if any(row.last.unclear for row in rows) else "deliberately disrupted"
+    )
     when = "In the last 24 hours"
     if old := sum(row.is_old for row in rows):
         when = "More than 24 hours ago" if old == len(rows) else f"{when} or earlier"
-    return f"{when}, chaosd {hit} {who}. {state}.{fixes}"
+    return f"{when}, chaosd {hit} {who}. {_describe_state(rows)}{fixes}"
+
+
+def _describe_state(rows: Sequence[Killed]) -> str:
+    """Say how many are Ready again, and what went wrong with the first of those that failed."""
+    ready = [row for row in rows if row.tone is Tone.GOOD]
+    state = f"{len(ready):,} of {len(rows):,} {'is' if len(ready) == 1 else 'are'} known to be"
+    if len(ready) == len(rows):
+        state = {1: "It is", 2: "Both are"}.get(len(rows), "All are")
+    elif len(rows) == 1:
+        state = "It is not known to be"
+    failed = [row for row in ready if row.has_failed]
+    if not failed:
+        return f"{state} Ready again."
+    worst = failed[0]
+    who = "it" if len(rows) == 1 else worst.workload
+    summary = f"{state} Ready again, but {who} failed a test."
+    if len(failed) > 1:
+        summary = f"{state} Ready again, but {len(failed):,} of those failed a test, such as {who}."
+    account = tell(worst.failed_before, worst.workload) if worst.failed_before else worst.account
+    return f"{summary} {account.cost}"
 
 
 def _list_open_fixes(

@@ -31,6 +31,7 @@ from chaosd.evidence.timeline.rows import (
     whole_seconds,
 )
 from chaosd.evidence.witness import describe_outage, describe_writes, is_too_long, why_incomplete
+from chaosd.history.kinds import nouns
 from chaosd.history.records import TAINT, Kill
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.ledger.ledger import Verdict
@@ -130,6 +131,7 @@ class _Timeline:
             why = "it was not confirmed" if self._kill.unclear else "its time was not recorded"
             return Unmeasured("the signal", why if self._times else NOT_RECORDED)
         if self._facts.lasts:  # by the clock of its node
+            label = f"The {nouns(self._kill.kind)[0]} began"
             return Row(
                 "signal", label, f"about {whole_seconds(hit)}", (Mark(Shape.SIGNAL, hit, hit),)
             )
@@ -152,7 +154,7 @@ class _Timeline:
             whose = "" if workload == self._kill.workload else f" of {workload}"
             why = why_incomplete(witnessed)
             if witnessed.outage or why is None:
-                yield self._outage(witnessed, f"Witness outage{whose}")
+                yield self._outage(witnessed, f"Outage{whose}, as your test client saw it")
             else:
                 yield Unmeasured(f"the witness's outage{whose}", why)
             if witnessed.lost is None and why is None:
@@ -196,8 +198,8 @@ class _Timeline:
     def _etcd(self) -> Iterator[Entry]:
         for name, cost in self._kill.etcd.items():
             note = (
-                f"{cost.failed:,} of {several(cost.reads, 'read')} failed. It had no leader for"
-                f" {in_seconds(cost.leaderless)}."
+                f"{cost.failed:,} of {several(cost.reads, 'test read')} failed. It had no leader"
+                f" for {in_seconds(cost.leaderless)}."
             )
             when = "no time recorded" if cost.failed else "none seen"
             yield Row("etcd", f"Failed reads of etcd {name}", when, note=note)
@@ -245,7 +247,7 @@ class _Timeline:
         if not others.hurt:
             note = f"chaosd watched {several(others.watched, 'stable workload')}."
             note += f" {describe_counted(others)}"
-            yield Row("others", "Also affected", "none seen", (), Tone.GOOD, note)
+            yield Row("others", "Harm to other workloads", "none seen", (), Tone.GOOD, note)
         # They are read once before the kill and once after it, so the moment is not known.
         marks = (Mark(Shape.SOMETIME, 0.0, others.seconds),)
         when = f"within {whole_seconds(others.seconds)}"
@@ -253,13 +255,13 @@ class _Timeline:
             symptoms = [f"{several(hurt.unready, 'pod')} lost readiness"] if hurt.unready else []
             symptoms += [several(hurt.restarts, "restart")] if hurt.restarts else []
             if hurt.errors:
-                failed = several(hurt.errors, "request")
+                failed = several(hurt.errors, "real request")
                 symptoms.append(f"{failed} failed within {whole_seconds(TRAFFIC_SECONDS)}")
             note = f"{', '.join(symptoms)}. That may be a coincidence."
             title = f"{hurt.workload} was affected"
             if hurt.unready or hurt.restarts:
                 yield Row("hurt", title, when, marks, Tone.OPEN, note)
             else:
-                yield Row("hurt", title, "its requests failed", (), Tone.OPEN, note)
+                yield Row("hurt", title, "real requests failed", (), Tone.OPEN, note)
         if others.more:
             yield Row("hurt", f"{others.more:,} more were affected", when, marks, Tone.OPEN)

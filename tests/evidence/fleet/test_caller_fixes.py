@@ -46,25 +46,28 @@ def report(evidence):
 
 def test_the_report_groups_by_caller():
     evidence = fleet(showed(20), *STUCK)
-    assert report(evidence).splitlines()[:8] == [
-        "3 services: 1 needs a fix, 2 can't be judged.",
-        "",
-        f"1. frontend stays on hung pods of 2 services: {FRONTEND}",
-        "   1 service did not survive a freeze. Once the server permits pings, set",
-        "     keepalive.",
-        f"   Details: chaosd report {FRONTEND}",
-        "",
-        "Can't be judged: 2 waiting for a fix in a caller.",
-    ]
+    counts, cause, rest = (" ".join(part.split()) for part in report(evidence).split("\n\n"))
+    assert counts.startswith("3 services: 1 needs a fix, 2 have no clear result.")
+    assert cause == (
+        f"1. frontend keeps calling hung pods of 2 services: {FRONTEND}"
+        " A real client kept sending to a frozen pod on its open connection."
+        " 1 service did not survive a freeze."
+        " Fix: Permit pings in the server, then turn on client keepalive."
+        f" Details: chaosd report {FRONTEND}"
+    )
+    assert rest.startswith("No clear result: 2 waiting for a fix in a calling service.")
     assert f"kept sending to a frozen pod of {WEB}" in report(evidence.of_owner("front"))
     assert f"Fix in {FRONTEND}." in report(evidence.only([entry(evidence, WEB)]))
     page = shown("workloads.html", NOW, matrix=lay_out(evidence, Selection()))
-    assert "frontend stays on hung pods of 2 services" in page.words
+    assert "frontend keeps calling hung pods of 2 services" in page.words
 
 
 def test_each_caller_is_a_cause_and_waiting_is_not_called_a_failure():
     causes = fleet(froze(1, SENDS, replace(WAITS, workload=API))).overview.causes
-    assert (causes[1].title, causes[1].harm) == ("api may stay on hung pods of 1 service", None)
+    assert (causes[1].title, causes[1].harm) == (
+        "api may keep calling hung pods of 1 service",
+        None,
+    )
     assert causes[0].id != causes[1].id
 
 
@@ -223,7 +226,10 @@ def test_the_queue_neither_waits_for_the_backend_nor_tries_for_ever():
 def test_an_old_pass_of_a_grpc_freeze_only_recovered():
     old = replace(froze(30), shown=Shown(checks={WEB: GRPC}))
     assert entry(fleet(old), WEB).status == "unjudged"
-    assert fleet(showed(31), old).overview.blind_spots_in_short == "Passed: 1 with unseen callers."
+    assert (
+        fleet(showed(31), old).overview.blind_spots_in_short
+        == "Passed, but not fully tested: 1 whose real clients weren't observed."
+    )
     assert not retests(old).sparing(WEB)
 
 

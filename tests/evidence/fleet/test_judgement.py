@@ -116,13 +116,15 @@ def test_kinds_of_failure_are_counted_apart() -> None:
 def test_a_weaker_method_is_explained() -> None:
     check = ServiceCheck(Served.YES, "db", Method.ENDPOINTS, why="no port speaks HTTP")
     assert judged(checked(1, check)).open_questions == [
-        "evictions only checked by reading the Service's endpoints: no port speaks HTTP"
+        "Evictions only checked by reading the Service's endpoints: no port speaks HTTP."
     ]
 
 
 def test_an_open_doubt_is_reported_until_a_kill_settles_it() -> None:
     unsure = kill(3, shown=Shown(unknown={DROPS.code: "why"}, checks={WEB: KEPT}))
-    assert judged(unsure).open_questions == ["dropsConnections not ruled out: why"]
+    assert judged(unsure).open_questions == [
+        'chaosd couldn\'t rule out "Drops requests at each deploy": why.'
+    ]
     assert judged(unsure, checked(2, KEPT)).unknown == {DROPS.code: "why"}
     assert judged(unsure, kill(2, shown=Shown(passed={DROPS.code: "no"}))).unknown == {}
     assert judged(unsure, kill(4, shown=Shown((DROPS,)))).unknown == {}
@@ -217,7 +219,7 @@ def test_worst_first_and_each_counted_once() -> None:
     assert (evidence.survived, evidence.recovered, evidence.weak) == (3, 4, 3)
     assert evidence.overview.with_risks == 1
     assert evidence.in_short == (
-        "9 services: 2 need a fix, 3 passed, 1 can't be judged, 3 are untested."
+        "9 services: 2 need a fix, 3 passed, 1 has no clear result, 3 are untested."
     )
 
 

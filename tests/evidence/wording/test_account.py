@@ -274,8 +274,7 @@ def test_errors_of_real_traffic_do_not_hide_the_cost_of_an_expected_outage():
 
 def test_a_fix_does_not_hide_unchecked_data():
     texts = texts_of(with_shown(KILLS["data, requests"], weaknesses=(DROPS,)))
-    assert [name for name in texts if "whether it lost data" not in texts[name]] == ["report"]
-    assert re.search("data[a-z ]* not checked", texts["report"])
+    assert [name for name in texts if "whether it lost data" not in texts[name]] == []
 
 
 def test_a_long_cause_pushes_nothing_out_of_an_event():

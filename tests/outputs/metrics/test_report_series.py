@@ -112,7 +112,7 @@ def test_each_kind_of_failure_has_its_own_result() -> None:
 
 @pytest.mark.parametrize(
     ("chart", "settings"),
-    [("base", f"For those from base: {SHORT_SLEEP}"), ("x" * 220, "")],
+    [("base", f"For those from chart base: {SHORT_SLEEP}"), ("x" * 220, "")],
     ids=["short", "too long"],
 )
 def test_a_patch_says_whom_it_is_for_and_is_never_cut(chart: str, settings: str) -> None:

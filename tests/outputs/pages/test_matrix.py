@@ -55,7 +55,12 @@ def linked_kills(page: Page) -> list[str]:
 @named_rows(
     ("kills", "status", "words", "linked"),
     {
-        "survived": (SURVIVED, FailureKindStatus.SURVIVED, "survived 5 of 5 back in 14 s", 0),
+        "survived": (
+            SURVIVED,
+            FailureKindStatus.SURVIVED,
+            "survived 5 of 5 Ready again in 14 s",
+            0,
+        ),
         "once": (
             [SURVIVED[0], kill(9)],
             FailureKindStatus.SURVIVED,
@@ -77,7 +82,7 @@ def linked_kills(page: Page) -> list[str]:
         "data not checked": (
             [checked(1, KEPT, with_data=(WEB,))],
             FailureKindStatus.RECOVERED,
-            "1 of 1 data not checked",
+            "1 of 1 data not tested",
             0,
         ),
         "not measured": (
@@ -130,7 +135,7 @@ def test_kinds_stay_apart_and_report_and_metrics_agree() -> None:
     for words, counts in (("survived 5 of 5", "5 of 5"), ("failed 1 of 1", "0 of 1")):
         assert words in page.words
         assert counts in report
-    assert f"CHANGED SINCE THE LAST TEST last failure workload Dec 07 freezes {WEB}" in report
+    assert f"CHANGED SINCE THE LAST TEST last test kind workload Dec 07 freezes {WEB}" in report
     gauges = list_evidence(evidence, {}, lambda _: None).series.families()
     (kills,) = (gauge for gauge in gauges if gauge.name == "chaosd_workload_kills")
     counted = {
@@ -213,7 +218,7 @@ def test_owners_that_could_not_be_read_are_not_called_missing() -> None:
 
 def test_the_page_names_what_it_leaves_out_as_a_witness() -> None:
     evidence = evidence_of().only([Judgement(WEB), Judgement(API, is_witness=True)])
-    assert f"chaosd.io/witness-for: {API}." in view(evidence).words
+    assert f"chaosd.io/witness-for): {API}." in view(evidence).words
 
 
 def test_a_patch_is_kept_apart_from_a_failure_of_another_kind() -> None:
@@ -225,10 +230,20 @@ def test_a_patch_is_kept_apart_from_a_failure_of_another_kind() -> None:
         to_fix=(ToFix(NOT_SERVED, FailureKind.FREEZE, has_failed=True), of_eviction),
     )
     page = view(evidence_of().only([judged]), Selection(target=WEB))
-    assert f"it hung it quit Fix for what the eviction showed: {patch}" in page.words
+    assert f"It hung. It quit. Fix for what the eviction showed: {patch}" in page.words
     assert len(page.all("hr")) == 1
 
     only_evicted = replace(judged, to_fix=(of_eviction,))
     page = view(evidence_of().only([only_evicted]), Selection(target=WEB))
-    assert f"it hung it quit {patch}" in page.words
+    assert f"It hung. It quit. Suggested fix: {patch}" in page.words
     assert not page.all("hr")
+
+
+def test_backticks_become_code_and_names_keep_their_spelling():
+    weakness = Weakness("staysBroken", "shop/web hung `<b>`", "Run `chaosd risks`.")
+    judged = Judgement(WEB, weaknesses=(weakness,), unknown={"staysBroken(dns)": "why"})
+    page = view(evidence_of().only([judged]), Selection(target=WEB))
+    assert "chaosd risks" in page.texts["code"]
+    assert "shop/web hung <b>" in page.words
+    assert ("`" in page.words, "staysBroken" in page.words, page.all("b")) == (False, False, [])
+    assert '" (dns): why.' in page.words

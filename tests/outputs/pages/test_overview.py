@@ -43,28 +43,38 @@ def view(evidence, **selection):
 def test_lost_data_comes_first_then_failures_then_numbers():
     assert report(FLEET).splitlines() == [
         "58 services: 53 need a fix, 5 passed.",
+        "These results are from evictions that chaosd caused on purpose. It measured with",
+        "  its own test requests.",
         "",
         "1. Loses acknowledged writes: shop/Deployment/redis.0",
-        "   It did not survive. Persist and replicate each write.",
+        "   Your own test client (a witness) could not read back a write that had been",
+        "     acknowledged.",
+        "   It did not survive the test. Fix: Persist and replicate each write.",
         "   Details: chaosd report shop/Deployment/redis.0",
         "2. Drops requests at each deploy: 12 services, all from chart base",
-        "   3 did not survive. Add a preStop sleep:",
+        "   3 did not survive the test. Fix: Add a preStop sleep:",
         "     terminationGracePeriodSeconds: 40",
         "     containers: [{name: CONTAINER,",
         "       lifecycle: {preStop: {sleep: {seconds: 10}}}}]",
         "   Example: chaosd report search/Deployment/base.0",
         "3. Doesn't exit on SIGTERM: 40 services, all from chart java",
-        "   Finish work and exit on SIGTERM.",
+        "   Fix: Finish work and exit on SIGTERM.",
         "   Example: chaosd report shop/Deployment/java.0",
         "",
         "Not tested at all: crashes, freezes, drains.",
     ]
 
 
+def test_it_mentions_test_requests_only_where_some_were_sent():
+    unsent = of_chart("mesh", 2, check=replace(KEPT, method=Method.ENDPOINTS))
+    assert "test requests" not in fleet_of(*unsent).source
+    assert "Where it could, it measured" in fleet_of(*unsent, *of_chart("good", 1)).source
+
+
 def test_a_patch_is_printed_only_for_those_that_it_fits():
     usual = of_chart("base", 5, drops())
     slow = of_chart("other", 1, drops(grace=300))
-    assert "For those from base:\n     terminationGracePeriodSeconds: 40" in report(
+    assert "For those from chart base:\n     terminationGracePeriodSeconds: 40" in report(
         fleet_of(*usual, *slow)
     )
     mixed = fleet_of(*usual, *of_chart("base", 1, drops(grace=300), namespace="search"))
@@ -165,9 +175,10 @@ def test_one_line_counts_the_passes_with_a_blind_spot():
         *of_chart("checked", 1),
         *of_chart("checked", 1, check=balanced, action=Action.CRASH),
     )
-    line = "Passed: 2 with an unchecked load balancer, 1 with unseen callers."
-    assert line in report(fleet).splitlines()
+    start = "Passed, but not fully tested: 2 whose load balancer wasn't tested"
+    line = f"{start}, 1 whose real clients weren't observed."
+    assert line in " ".join(report(fleet).split())
     assert line == fleet.overview.blind_spots_in_short
-    assert "Passed: 2 with an unchecked load balancer" in view(fleet).words
+    assert start in view(fleet).words
     [row] = lay_out(fleet, Selection(group="unseenCallers")).rows
     assert row.workload == "shop/Deployment/rpc.0"

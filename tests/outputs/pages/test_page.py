@@ -130,7 +130,7 @@ def test_the_page_shows_the_basic_facts() -> None:
     """Leader, windows and dry run, each in words; the worst in red."""
     words = home().words
     for text in (
-        *(f"Leader {LEADER.holder} this process, since", "Windows open no change"),
+        *(f"leader {LEADER.holder} this process, since", "windows for kills open no change"),
         "Dry run no: kills are real",
     ):
         assert text in words
@@ -138,7 +138,7 @@ def test_the_page_shows_the_basic_facts() -> None:
     paused = msgspec.structs.replace(led(), paused={"nope": STOP}, leader=None)
     words = home(configuration=known, ledger=paused).words
     for text in (
-        *("Leader none", "Windows open for 1 of 2 policies next change 22:00:00"),
+        *("leader none", "windows for kills open for 1 of 2 policies next change 22:00:00"),
         *("Dry run for 1 of 2 policies", "Policy nope paused by ann there is no policy of that"),
     ):
         assert text in words
@@ -155,7 +155,7 @@ def test_unrecovered_workloads_come_first_and_in_red() -> None:
         words.index(text)
         for text in (
             "shop/Deployment/web has not recovered",
-            "killed shop/Deployment/web at 10:00:00",
+            "disrupted shop/Deployment/web at 10:00:00",
             "kubectl describe deployment web -n shop",
             "chaosd forgive shop/Deployment/web",
             "can be killed now",

@@ -217,8 +217,8 @@ def test_the_last_day_lists_the_worst_first() -> None:
         (WEB, "yes, within 2m20s", []),
     ]
     assert describe_recent(rows).endswith(
-        "3 of 4 are known to be back, but 1 did not survive. First, find out why it didn't recover"
-        " (shop/Deployment/api)."
+        f"3 of 4 are known to be Ready again, but {rows[1].workload} failed a test."
+        f" {rows[1].account.cost} First, find out why it didn't recover (shop/Deployment/api)."
     )
     results = [row.account.word for row in rows]
     assert results == ["not recovered", "not survived", "not survived", "survived"]
@@ -233,7 +233,7 @@ def test_a_later_pass_has_its_own_word_and_does_not_hide_the_failure() -> None:
     drawn = home(recent=rows)
     assert f"survived {rows[0].account.cost} It failed an earlier kill, " in drawn.words
     assert "not survived" not in drawn.words
-    assert "It is back, but it did not survive" in drawn.words
+    assert "It is Ready again, but it failed a test. 9 of 160 test" in drawn.words
     assert {"kills/0", "kills/1"} <= {link["href"] for link in drawn.all("a")}
 
 
@@ -270,7 +270,9 @@ def test_a_later_survival_hides_a_failure_only_after_a_change(setup: str, fixes:
 
 def test_an_old_kill_that_is_still_open_is_not_called_recent() -> None:
     rows = recently_killed([record(INTENTS["down"], -72)], LATER)
-    assert describe_recent(rows).startswith(f"More than 24 hours ago, chaosd hit {WEB}.")
+    assert describe_recent(rows).startswith(
+        f"More than 24 hours ago, chaosd deliberately disrupted {WEB}."
+    )
 
 
 def test_a_late_drain_does_not_say_which_workload_was_late() -> None:

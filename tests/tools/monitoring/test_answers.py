@@ -83,7 +83,7 @@ def test_the_tiles_count_each_kill_once(
     prometheus: Prometheus, cluster: str, namespace: str, counts: tuple[int, ...]
 ) -> None:
     """Neither a pending kill counts, nor one from before the time range."""
-    for tile, count in zip(("Not survived", "Can't be judged", "Survived"), counts, strict=True):
+    for tile, count in zip(("Not survived", "No clear result", "Survived"), counts, strict=True):
         shown = rows(
             prometheus, f"{tile} A", "value", of=[DASHBOARD], cluster=cluster, namespace=namespace
         )
@@ -231,7 +231,7 @@ def test_an_owner_sees_their_own_workloads(prometheus: Prometheus) -> None:
 
 def test_weeks_reach_further_back_than_the_samples(prometheus: Prometheus) -> None:
     """A measured week without failures is 0, not missing."""
-    shares = rows(prometheus, "Share of requests that failed, by week A", "week value")
+    shares = rows(prometheus, "Share of test requests that failed, by week A", "week value")
     assert shares == [("2026-10-05", 0.25), ("2026-12-14", 0)]
 
 

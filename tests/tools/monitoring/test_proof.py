@@ -94,7 +94,7 @@ def test_the_results_agree_with_the_history(prometheus: Prometheus, day: Day) ->
     failed = tally["not survived"] + tally["not recovered"] + tally["lost data"]
     tiles = {
         "Not survived": failed,
-        "Can't be judged": tally.total() - failed - tally["survived"],
+        "No clear result": tally.total() - failed - tally["survived"],
         "Survived": tally["survived"],
     }
     assert all(tiles.values()), tally

@@ -87,11 +87,11 @@ def test_the_top_has_the_words_and_numbers_of_the_report(
     prometheus: Prometheus, evidence: Evidence
 ) -> None:
     report = " ".join(text("report.txt", NOW, "UTC", {"evidence": evidence}).split())
-    for title in ("Need a fix", "Await a retest", "Passed", "Can't be judged", "Untested"):
+    for title in ("Need a fix", "Await a retest", "Passed", "No clear result", "Untested"):
         [(count,)] = table(prometheus, title, "A")
-        assert re.search(rf" {count} (are )?{title.lower()}", report)
+        assert re.search(rf" {count} (are |have )?{title.lower()}", report)
     [(fixed,)] = table(prometheus, "Fixed in 30 days", "A")
-    assert f"Fixed in 30 days: {fixed}," in report
+    assert f"retests confirmed a fix in {fixed} services" in report
 
     causes = table(prometheus, "What to fix first", "A title affected B fix settings")
     assert [row[3:5] for row in causes] == [
@@ -101,13 +101,13 @@ def test_the_top_has_the_words_and_numbers_of_the_report(
         assert f"{rank}. {title}: {affected}" in report
     assert causes[1][-1] == SHORT_SLEEP
 
-    obstacles = table(prometheus, "Not judged, or never killed", "heading A title")
+    obstacles = table(prometheus, "No clear result, or never killed", "heading A title")
     headings = [heading for heading, groups in evidence.overview.obstacles for _ in groups]
     assert [heading for heading, *_ in obstacles] == headings != []
     for heading, count, title in obstacles:
         assert re.search(rf"{heading}:[^:]* {count} {re.escape(title)}", report)
     notes = " ".join(note for (note,) in table(prometheus, "Progress", "note"))
-    assert "each service has its turn every 13 weeks" in notes
+    assert "each service is tested every 13 weeks" in notes
     assert notes in report
 
 

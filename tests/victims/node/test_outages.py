@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import BudgetMode
 from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.kill.events import build_events
 from chaosd.ledger.ledger import Intent
@@ -85,6 +86,8 @@ def test_the_result_names_the_cause(drained: Intent, workload: str, cause: str, 
     for account in (tell_intent(intent), tell_intent(intent, workload)):
         assert cause in account.cost
         assert account.next_step.startswith(step)
+    [in_report] = Progress([assess_intent(intent).workloads[workload]]).weaknesses("UTC")
+    assert f"{in_report.said}.".endswith(cause)
 
 
 def test_a_store_is_not_simply_told_to_scale(drained: Intent) -> None:
