@@ -93,7 +93,8 @@ def why_unjudged(assessment: WorkloadAssessment) -> Unjudged:
         return Unjudged.ONLY_PROXY
     # For other causes, the workload's own report has the step.
     result = assessment.checks.result
-    can_path_help = result.cause in (None, CheckCause.OWNERS_PATH) and not result.lacks_http
+    causes = (None, CheckCause.OWNERS_PATH, CheckCause.TEMPORARY_ERROR)
+    can_path_help = result.cause in causes and not result.lacks_http
     if coverage.basis is Basis.ENDPOINTS and can_path_help:
         return Unjudged.ONLY_ENDPOINTS
     return Unjudged.ONLY_PROXY if result.stops_at_proxy else Unjudged.ONLY_RECOVERY
