@@ -1,8 +1,8 @@
 """Takes the pictures in docs/pictures: the status page, and the Grafana dashboard.
 
 Seeds and start times are fixed, so every run shows the same events; times differ by seconds. Run
-it again when the page or the dashboard changes. With the argument ``page``, it takes only the
-page's pictures, with ``kill`` only that of one kill, and with ``fleet`` those of the fleet.
+it again when the page or the dashboard changes. An argument takes only some pictures: ``demo``,
+``kill``, ``fleet``, ``page`` (those three) or ``dashboard``.
 """
 
 from __future__ import annotations
@@ -66,9 +66,9 @@ MARGIN = 10
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Take all pictures, or those of the page."""
-    if list(arguments) not in ([], ["page"], ["kill"], ["fleet"]):
-        sys.stderr.write("usage: python -m tools.pictures [page|kill|fleet]\n")
+    """Take all pictures, or those that the argument names."""
+    if list(arguments) not in ([], ["page"], ["demo"], ["kill"], ["fleet"], ["dashboard"]):
+        sys.stderr.write("usage: python -m tools.pictures [page|demo|kill|fleet|dashboard]\n")
         return 2
     executable = chromium()
     if executable is None:
@@ -77,12 +77,13 @@ def main(arguments: Sequence[str]) -> int:
     FOLDER.mkdir(parents=True, exist_ok=True)
     with ExitStack() as stack, tempfile.TemporaryDirectory() as folder:
         browser = stack.enter_context(running(executable))
-        single = {"kill": _kill_scene(), "fleet": _fleet_scene(Path(folder))}
-        scenes = single.get("".join(arguments)) or chain(_scenes(), *single.values())
-        for address, pictures in scenes:
+        scenes = {"demo": _scenes(), "kill": _kill_scene(), "fleet": _fleet_scene(Path(folder))}
+        wanted = "".join(arguments)
+        chosen = (scene for name, scene in scenes.items() if wanted in ("", "page", name))
+        for address, pictures in chain(*chosen):
             for picture in pictures:
                 _take(browser, address, picture, Path(folder))
-        if arguments:
+        if wanted not in ("", "dashboard"):
             return 0
         if problems := dashboard.missing():
             sys.stderr.write("\n".join((*problems, "The dashboard was not drawn.")) + "\n")
