@@ -188,16 +188,15 @@ class Evidence(Struct, frozen=True, rename="camel"):
             return None
         *others, last = (nouns(kind.action)[1] for kind in self.by_action)
         kinds = f"{', '.join(others)} and {last}" if others else last
-        caused = f"These results are from {kinds} that chaosd caused on purpose."
-        has_sent = [
-            any(method is not Method.ENDPOINTS for method in tally.methods)
-            for judgement in self.workloads
-            for tally in judgement.by_action
-        ]
-        if not any(has_sent):
-            return caused
-        subject = "It" if all(has_sent) else "Where it could, it"
-        return f"{caused} {subject} measured with its own test requests."
+        sentences = [f"These results are from {kinds} that chaosd caused on purpose."]
+        counted = [tally for judgement in self.workloads for tally in judgement.by_action]
+        has_sent = [bool({*tally.methods} - {Method.ENDPOINTS}) for tally in counted]
+        if any(has_sent):
+            subject = "It" if all(has_sent) else "Where it could, it"
+            sentences.append(f"{subject} measured with its own test requests.")
+        if self.services == 1 and any(tally.witnessed for tally in counted):
+            sentences.append("Outages and lost writes are those of your test client (the witness).")
+        return " ".join(sentences)
 
     @property
     def pace(self) -> list[str]:

@@ -131,9 +131,9 @@ class _Timeline:
             why = "it was not confirmed" if self._kill.unclear else "its time was not recorded"
             return Unmeasured("the signal", why if self._times else NOT_RECORDED)
         if self._facts.lasts:  # by the clock of its node
-            label = f"The {nouns(self._kill.kind)[0]} began"
+            label = f"{nouns(self._kill.kind)[0].capitalize()} began"
             return Row(
-                "signal", label, f"about {whole_seconds(hit)}", (Mark(Shape.SIGNAL, hit, hit),)
+                "signal", label, f"at about {whole_seconds(hit)}", (Mark(Shape.SIGNAL, hit, hit),)
             )
         return Row("signal", label, by_time(hit), (Mark(Shape.SIGNAL, 0.0, hit),))
 
