@@ -116,7 +116,7 @@ class Shop:
 def test_from_the_outage_to_the_confirmed_fix():
     shop = Shop()
     assert shop.freeze_all() == BACKENDS
-    stayed = "front/frontend stayed on a frozen pod of shop/"
+    stayed = "front/frontend stayed connected to a frozen pod of shop/"
     assert shop.read_news() == [("front", stayed + name) for name in ("ads", "cart", "pay")]
 
     shop.restart_after(days=3)
