@@ -21,25 +21,27 @@ seed: endurance
 pauseAfterOutage: 0s
 windows: {{allow: always}}
 helper: {{namespace: chaosd-helper, image: "chaosd@sha256:{digest}"}}
-limits: {{perHour: {kills}, perDay: {kills}, concurrent: 10}}
+limits: {{perHour: {kills}, perDay: {kills}, concurrent: 15}}
 policies:
   - &pods
-    name: evict
+    name: crash
     target: pod
-    action: evict
-    # Attempts queue up at this rate, and late ones take the shortest baseline.
-    schedule: {{every: 1s}}
+    action: crash
+    schedule: {{every: 10s}}
+    limits: {{perDay: 8}}
     select: {{minAge: 0s, minReplicas: 1, namespaces: ["team-*"]}}
     draw: evidence
+    after: [evict]
     cooldown: 10s
     spareFailed: false
-  - {{<<: *pods, name: crash, action: crash, schedule: {{every: 5s}}, limits: {{perDay: 12}},
-     after: [evict]}}
-  - {{<<: *pods, name: freeze, action: freeze, schedule: {{every: 8s}}, limits: {{perDay: 5}},
-     hold: 12s, tolerance: 6s}}
-  - {{<<: *pods, name: cut, action: cut, schedule: {{every: 10s}}, limits: {{perDay: 3}},
-     hold: 10s}}
-  - {{name: drain, target: node, action: drain, schedule: {{every: 15s}}, limits: {{perDay: 2}},
+  # Of the attempts with one scheduled time, all but the first take the shortest baseline.
+  - {{<<: *pods, name: evict, action: evict, schedule: {{every: 15s}}, count: 12, after: [],
+     limits: {{}}}}
+  - {{<<: *pods, name: freeze, action: freeze, schedule: {{every: 20s}}, limits: {{perDay: 3}},
+     hold: 12s, tolerance: 6s, after: []}}
+  - {{<<: *pods, name: cut, action: cut, schedule: {{every: 20s}}, limits: {{perDay: 2}},
+     hold: 10s, after: []}}
+  - {{name: drain, target: node, action: drain, schedule: {{every: 20s}}, limits: {{perDay: 1}},
      hold: 0s, cooldown: 0s}}
 """
 _TEAMS = 12
