@@ -22,7 +22,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .PHONY: help find-python venv test compile-tests lint types contracts tests test-slow test-real test-browser test-deploy \
 	test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts e2e-doors e2e-proxies e2e-callers e2e-apps e2e-churn e2e-kubeadm e2e-node truth-table \
-	tools tools-go tools-deploy walks planted fmt demo bench bench-fleet bench-page bench-largest bench-real soak-etcd docs site pictures monitoring manifests audit lock clean
+	tools tools-go tools-deploy walks planted fmt demo bench bench-endurance bench-fleet bench-page bench-largest bench-real soak-etcd docs site pictures monitoring manifests audit lock clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -153,6 +153,9 @@ fmt: $(READY) ## Format the code, and fix what can be fixed
 
 bench: $(READY) ## Measure what chaosd costs to run (docs/test-results.md)
 	$(BIN)/python -m tools.benchmarks
+
+bench-endurance: $(READY) ## Look for leaks in the daemon over 1,000 measured kills (needs a free core)
+	$(BIN)/python -m tools.benchmarks endurance
 
 bench-fleet: $(READY) ## Simulate a year of 300 services, and measure their report (12 minutes)
 	$(BIN)/python -m tools.benchmarks fleet

@@ -86,8 +86,8 @@ SMALL = Scale(
     largest=40,
     fleet=16,
     fleet_weeks=1,
-    measured_kills=4,
-    kills_per_day=3,
+    measured_kills=16,
+    kills_per_day=15,
 )
 """Just enough to see that everything runs."""
 
