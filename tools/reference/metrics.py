@@ -139,7 +139,7 @@ _LABELS: dict[str, str] = {
     "affected": "the services with a cause, in words: how many, and from which chart or owner",
     "settings": "what the suggested patch sets; empty if it is long, or differs among the services",
     "failed": "`true` for services that did not survive a kill that showed the cause, else `false`",
-    "obstacle": "why a service can't be judged: {unjudged}; why it is never killed: {spared}",
+    "obstacle": "why a service has no clear result: {unjudged}; why it is never killed: {spared}",
     "heading": "the words under which `chaosd report` lists an obstacle",
     "note": "a sentence of `chaosd report`",
     "chart": "the Helm chart of a service, if it names one",

@@ -78,7 +78,7 @@ def test_a_budget_that_is_bypassed_keeps_no_pod() -> None:
     ("workload", "cause", "step"),
     [
         (SINGLE, "Its only pod was on this node.", "Fix: run a second replica"),
-        (PAIR, "Both of its pods were on this node.", "Fix: spread its pods over nodes."),
+        (PAIR, "Both of its pods were on this node.", "Fix: spread its pods over nodes"),
     ],
 )
 def test_the_result_names_the_cause(drained: Intent, workload: str, cause: str, step: str) -> None:
