@@ -40,6 +40,7 @@ from tools.benchmarks.lab import Lab
 
 PEAK = 128.0
 """Goal: MiB."""
+_SCAN_TIMEOUT = 900.0
 _FILE = """
 seed: {seed}
 timezone: {zone}
@@ -75,7 +76,7 @@ def measure(lab: Lab) -> Iterator[Figure]:
             is_watched=True,
         )
         yield Figure("  memory after that", daemon.memory().peak, "MiB", at_most=PEAK)
-        until(lambda: daemon.ask("risks")["zones"], "the nightly scan", every=1)
+        until(lambda: daemon.ask("risks")["zones"], "the nightly scan", _SCAN_TIMEOUT, every=1)
         yield Figure("after a look for risks", daemon.memory().peak, "MiB", at_most=PEAK)
 
 
