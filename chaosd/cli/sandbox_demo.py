@@ -69,7 +69,7 @@ def tell_story(steps: Steps, *, has_traffic: bool) -> None:
     steps.roll_out(_WEB, patch)
     # The old pods had no sleep, so the rollout itself fails callers. That would spoil the baseline.
     steps.wait_for_routing(max(_TIMINGS.proxy))
-    _attempt(steps, _WEB, Word.SURVIVED)
+    _attempt(steps, _WEB, Word.SURVIVED, with_step=False)  # it would repeat api's
     _narrate("6. Now a database. Its witness, a test client, writes to it and reads back.")
     _attempt(steps, _DB, Word.LOST_DATA)
 
@@ -78,10 +78,12 @@ def _narrate(line: str) -> None:
     write(f"\n{line}", bold=True)
 
 
-def _attempt(steps: Steps, workload: WorkloadKey, expected: Word | Code) -> Answer:
+def _attempt(
+    steps: Steps, workload: WorkloadKey, expected: Word | Code, *, with_step: bool = True
+) -> Answer:
     """Print the account of an attempt. Raises Failed if the story can't go on from it."""
     answer, state = steps.attempt(workload)
-    print_account(state.account)
+    print_account(state.account, with_step=with_step)
     if expected not in (state.account.word, *(reason.code for reason in answer.request.reasons)):
         raise Failed(f'the demo expected "{expected}" for {workload}: try a lower --speed')
     return answer

@@ -24,10 +24,12 @@ def make_silent_reporter(metrics: Metrics, clock: AcceleratedClock) -> Reporter:
     return Reporter(metrics, configure(clock.now, stream=io.StringIO()), clock.now)
 
 
-def print_account(account: Account) -> None:
+def print_account(account: Account, *, with_step: bool = True) -> None:
     """Print an account, as wide as the report."""
+    cost, _, *warnings = account.body
+    body = account.body if with_step else (cost, *warnings)
     write("\n".join(wrap(account.headline, WIDTH)), color=_COLORS.get(account.shown_tone, "yellow"))
-    write("\n".join(part for line in account.body for part in wrap(f"  {line}", WIDTH)))
+    write("\n".join(part for line in body for part in wrap(f"  {line}", WIDTH)))
 
 
 def print_report(stage: Stage) -> None:
