@@ -423,7 +423,7 @@ class Policy(Keys):
     by default `40s` and at most `5m`. It is at most a third of `deadline`,
     which also shortens the default."""
     tolerance: types.Duration = timedelta(seconds=30)
-    """With `freeze`: how long callers may fail before the workload counts as not having survived.
+    """With `freeze`: how long requests may fail before the result is NOT SURVIVED.
     A `hold` that isn't longer than this proves nothing. With a leader that is found by `labels`:
     how long the failover may take."""
     node: NodeRules = NodeRules()
@@ -441,7 +441,7 @@ class Policy(Keys):
     probes: Annotated[tuple[types.Name, ...], OrWord("none", NO_PROBE)] = ()
     """Names of the `probes` that apply to this policy. Empty: all. `none`: none of them."""
     shutdown_probe: types.Flag = True
-    """Measure each kill that evicts or crashes pods: [what callers see](service-check.md) at the
+    """Measure each kill that evicts or crashes pods: [failed requests](service-check.md) at the
     Service, and [how an evicted pod stops](shutdown.md). Only HTTP and gRPC ports are checked."""
     service_check: ServiceCheckMode = "connections"
     """What the [Service check](service-check.md) sends: only `connections`, or also `requests` for

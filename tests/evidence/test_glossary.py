@@ -78,4 +78,5 @@ def test_every_word_has_the_outcome_and_exit_code_of_its_kills() -> None:
 def test_the_examples_are_real_accounts(page: str, kill: str, lines: int) -> None:
     account = tell_intent(KILLS[kill])
     example = "\n  ".join((account.headline, *account.body)[:lines])
-    assert f"```text\n{example}\n```" in (DOCS / page).read_text()
+    unwrapped = (DOCS / page).read_text().replace("\n    ", " ")
+    assert f"```text\n{example}\n```" in unwrapped

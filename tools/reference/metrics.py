@@ -95,7 +95,7 @@ _LABELS: dict[str, str] = {
     "result": "[the result of a kill](results.md#the-words): {kill_results} (only in the gauge)."
     " In `chaosd_kills_total`, whether it happened: {results}; in `chaosd_attempts_total` also"
     " `begun`, `unknown` and `skipped`",
-    "cost": "the second line of a result: what callers saw; empty while it is pending",
+    "cost": "the second line of a result: what happened; empty while it is pending",
     "next_step": "the title of the first fix, or else what would show more; may be empty",
     "reason": "[why nothing was killed](reasons.md); for candidates also `eligible`",
     "verdict": "{verdicts}; of a recent kill also `pending`, and `{unclear}` if chaosd may not"
@@ -133,7 +133,7 @@ _LABELS: dict[str, str] = {
     "fix": "the suggested fix in one line, if there is one",
     "status": "of a service: {statuses} (only in past weeks). In `chaosd_workloads`: `weak` (it"
     " has a known weakness), else `survived`, `unmeasured` or `untested`",
-    "cause": "the code of a weakness; `notServed-crash` and so on for failed callers that no"
+    "cause": "the code of a weakness; `notServed-crash` and so on for failed requests that no"
     " weakness explains",
     "title": "a cause or an obstacle, in words",
     "affected": "the services with a cause, in words: how many, and from which chart or owner",

@@ -455,7 +455,7 @@ COUNTED = (
     ),
     Declared(
         "chaosd_freeze_impact_seconds{policy}",
-        "For your own queries: how long callers kept failing during each freeze that was measured"
+        "For your own queries: how long test requests failed during each freeze that was measured"
         " with requests.",
         buckets=_FAULT_BUCKETS,
     ),
