@@ -21,7 +21,7 @@ seed: endurance
 pauseAfterOutage: 0s
 windows: {{allow: always}}
 helper: {{namespace: chaosd-helper, image: "chaosd@sha256:{digest}"}}
-limits: {{perHour: {kills}, perDay: {kills}, concurrent: 15}}
+limits: {{perHour: {kills}, perDay: {kills}, concurrent: 18}}
 policies:
   - &pods
     name: crash
@@ -35,7 +35,7 @@ policies:
     cooldown: 10s
     spareFailed: false
   # Of the attempts with one scheduled time, all but the first take the shortest baseline.
-  - {{<<: *pods, name: evict, action: evict, schedule: {{every: 15s}}, count: 12, after: [],
+  - {{<<: *pods, name: evict, action: evict, schedule: {{every: 15s}}, count: 16, after: [],
      limits: {{}}}}
   - {{<<: *pods, name: freeze, action: freeze, schedule: {{every: 20s}}, limits: {{perDay: 3}},
      hold: 12s, tolerance: 6s, after: []}}
