@@ -35,7 +35,7 @@ policies:
     cooldown: 10s
     spareFailed: false
   # Of the attempts with one scheduled time, all but the first take the shortest baseline.
-  - {{<<: *pods, name: evict, action: evict, schedule: {{every: 15s}}, count: 16, after: [],
+  - {{<<: *pods, name: evict, action: evict, schedule: {{every: 12s}}, count: 12, after: [],
      limits: {{}}}}
   - {{<<: *pods, name: freeze, action: freeze, schedule: {{every: 20s}}, limits: {{perDay: 3}},
      hold: 12s, tolerance: 6s, after: []}}
