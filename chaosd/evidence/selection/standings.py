@@ -37,13 +37,14 @@ class Standings:
         withdrawals: Sequence[int],
     ) -> Judgement:
         """Judge a workload by those of its ``kills`` that still count, oldest first."""
-        workload, now = kills[-1].workload, kills[-1].at
+        # As of the oldest kill, none has expired. A wrong clock may have dated the newest.
+        workload, as_of = kills[0].workload, kills[0].at
         digest = sha256(b"".join(kill.record or b"" for kill in kills)).digest()
         inputs = (digest, revision, tuple(withdrawals))
         known = self._known.get((workload, kind))
         if known and known[0] == inputs:
             return known[1]
-        progress = Progress.of_kills(workload, records_of(kills), now, revision, withdrawals)
+        progress = Progress.of_kills(workload, records_of(kills), as_of, revision, withdrawals)
         judgement = Judgement(progress.standing_of_failure(kind), progress.has_failure_to_withdraw)
         self._known[workload, kind] = inputs, judgement
         return judgement

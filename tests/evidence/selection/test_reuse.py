@@ -56,6 +56,11 @@ def test_any_change_is_judged_again(change, standing):
     assert judge(standings, **change).standing is standing
 
 
+def test_a_kill_dated_by_a_wrong_clock_does_not_expire_a_failure():
+    ahead = replace(PASSED, id="3", at=NOW + timedelta(days=365))
+    assert judge(Standings(), (FAILED, PASSED, ahead)).standing is Standing.INTERMITTENT
+
+
 def test_an_intent_is_summarized_again_only_if_it_changed_or_left_the_ledger():
     summaries, intent = LedgerSummaries(), over(NOW)
     (first,) = summaries.read([intent])
