@@ -420,7 +420,7 @@ class PolicyNow(Struct, frozen=True, rename="camel"):
             # An older attempt, or one for a single workload, doesn't explain this survey.
             reasons = last.reasons if last and last.at >= self.surveyed_at else ()
             counts = None if real_reasons(reasons) else summary_of(reasons)
-            return NoVictim("the last survey found no candidate", counts or "")
+            return NoVictim("no target was eligible when chaosd last looked", counts or "")
         if last is None:
             return None
         summary = "the last attempt found no victim"

@@ -92,9 +92,9 @@ def test_a_policy_whose_last_survey_found_no_victim_is_reported() -> None:
     scene.context.surveyed("web", {"rollout": 2})
     first, second, *_ = text_of(scene).splitlines()
     assert first == "Pods can be killed now, by policies web, other"
-    assert second == "  For policy web, the last survey found no candidate"
+    assert second == "  For policy web, no target was eligible when chaosd last looked"
     scene.context.surveyed("other", {})
-    assert "but the last survey found no candidate" in " ".join(text_of(scene).split())
+    assert "but no target was eligible when chaosd last looked" in " ".join(text_of(scene).split())
 
 
 def test_the_result_of_the_last_attempt_is_shown() -> None:

@@ -99,7 +99,8 @@ def test_the_page_says_when_there_is_no_victim() -> None:
         "Pods can be killed now, by policies a, b"
     )
     assert (
-        "b, the last survey found no candidate" in home(configuration=settings, known=known).words
+        "b, no target was eligible when chaosd last looked"
+        in home(configuration=settings, known=known).words
     )
 
 
