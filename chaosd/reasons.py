@@ -241,6 +241,9 @@ class Reason(Struct, frozen=True, order=True, rename="camel"):
 
 Reasons = tuple[Reason, ...]
 
+HALTED_BY_FILE = Reason(Code.HALTED, "by the configuration: halted: true")
+"""The one halt that ``chaosd resume`` doesn't end."""
+
 
 def not_checked_here(subject: str, error: str) -> Reason:
     """The reason of a command that lacks the files or the network of chaosd's pod."""

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 
-from chaosd.reasons import Code, Reason, Reasons
+from chaosd.reasons import HALTED_BY_FILE, Code, Reason, Reasons
 from chaosd.text import listed, several
 
 _CODES_FOLLOW = " ["
@@ -119,8 +119,8 @@ _ATTEMPT_STEPS = {
 _NODE_AND_ETCD_STEPS = {
     Code.UNSCHEDULABLE: "try again when that node is back in service",
     Code.MAX_UNAVAILABLE: "try again when the other nodes are back in service",
-    Code.MIN_NODES: "add nodes, or lower node.minNodes in the policy",
-    Code.LAST_OF_ZONE: "add a node to that zone, or set node.lastOfZone in the policy",
+    Code.MIN_NODES: "add nodes, or lower the policy's node.minNodes if fewer are enough",
+    Code.LAST_OF_ZONE: "add a node to that zone, or set node.lastOfZone if it may be without one",
     Code.NO_CAPACITY: "make room on the nodes, and try again",
     Code.NEEDS_SWITCHOVER: "choose another node, or use a full drain with node.switchover: true",
     Code.NO_STANDBY: "try again when all standbys are Ready on other nodes",
@@ -175,7 +175,7 @@ _NEXT_STEPS = {
     Code.TERMINATING: "try again when nothing is terminating",
     Code.MIN_GAP: "try again after that time",
     Code.COOLDOWN: "try again after that time",
-    Code.LOCKED: "try again when `chaosd status` shows nothing under way",
+    Code.LOCKED: "try again when that action has ended or been undone (see `chaosd status`)",
     Code.DISRUPTION_BUDGET: "try again when the budget allows it, which may need another replica",
     Code.DATA_LOST: "find and fix the cause of the loss; `chaosd forgive` then allows kills again",
     Code.UNRECOVERED: "fix what did not recover, or run `chaosd forgive` on it to stop waiting",
@@ -321,6 +321,8 @@ def find_step(reasons: Reasons) -> str | None:
     if not reasons:
         return None
     reason = min(reasons, key=_selection_first)
+    if reason == HALTED_BY_FILE:
+        return "when the halt is no longer needed, set `halted: false` in the configuration"
     return _ACCEPT_OUTAGE if reason.is_single_on_purpose else _NEXT_STEPS.get(reason.code)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from chaosd.reasons import Code, Reason
+from chaosd.reasons import HALTED_BY_FILE, Code, Reason
 from chaosd.refusals import Exclusions, describe_refusal, drawn_reasons, main_pod_reason
 
 FEW = Reason(Code.TOO_FEW_REPLICAS, "1 Ready, minReplicas is 3")
@@ -69,6 +69,11 @@ def test_only_a_fresh_halt_gets_a_step() -> None:
     halted = Reason(Code.HALTED, "by ann: incident")
     assert describe_refusal((halted,)) == (halted.text,)
     assert "chaosd resume" in describe_refusal((halted,), is_fresh=True)[1]
+
+
+def test_a_halt_in_the_configuration_is_ended_there() -> None:
+    stored = msgspec.json.decode(msgspec.json.encode(HALTED_BY_FILE), type=Reason)
+    assert "set `halted: false`" in describe_refusal((stored,), is_fresh=True)[1]
 
 
 def test_every_fresh_refusal_has_a_step() -> None:

@@ -45,7 +45,7 @@ from chaosd.ledger.verbs import describe_victim, verb
 from chaosd.ledger.witness_rules import awaited_workloads
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.outputs.status import LEASE_LOST
-from chaosd.refusals import next_step
+from chaosd.refusals import next_step, summary_of
 from chaosd.text import as_sentence
 
 _AFTER_DEADLINE = timedelta(minutes=3)
@@ -173,11 +173,18 @@ def _judge_request(answer: Answer, now: datetime) -> AttemptState:
             PipelineOutcome.INCONCLUSIVE, Account(Word.INCONCLUSIVE, _title(request), cost, step)
         )
     if request.answer or (now - request.at).total_seconds() > ANSWER_SECONDS:
-        state = _not_killed(request, answer.refusal[0], _step_after_refusal(request))
+        state = _not_killed(request, _why_refused(answer), _step_after_refusal(request))
         return replace(state, more=tuple(reason.text for reason in request.reasons))
     cost = "chaosd has not answered yet, and may still kill."
     account = Account(Word.PENDING, _title(request), cost, WAIT, Tone.OPEN)
     return AttemptState(PipelineOutcome.INCONCLUSIVE, account, waiting="waiting for an answer")
+
+
+def _why_refused(answer: Answer) -> str:
+    """Give the first reason, and name what was skipped if chaosd chose it."""
+    why, *rest = answer.refusal
+    skipped = summary_of(answer.request.reasons)
+    return f"{why}; {skipped}" if skipped in rest else why
 
 
 def _step_after_refusal(request: Request) -> str:

@@ -14,7 +14,7 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.limits import limit_reasons, rolling_limits
 from chaosd.ledger.ledger import AHEAD, Intent, Ledger
 from chaosd.probes.judge import Answer, against_kill, failures
-from chaosd.reasons import Code, Reason, Reasons
+from chaosd.reasons import HALTED_BY_FILE, Code, Reason, Reasons
 from chaosd.schedule.times import intent_id
 from chaosd.schedule.windows import opening
 from chaosd.text import local
@@ -22,7 +22,6 @@ from chaosd.text import local
 MAX_LATE = timedelta(seconds=30)
 """How long after its scheduled time an attempt may still start."""
 _NO_CONFIGURATION = Reason(Code.CONFIGURATION_INVALID, "there is no valid configuration")
-_HALTED_BY_FILE = Reason(Code.HALTED, "by the configuration: halted: true")
 
 
 class Conditions(Struct, frozen=True):
@@ -97,7 +96,7 @@ def send_reasons(
         return (Reason(Code.CONFIGURATION_INVALID, conditions.problems[0]),)
     if configuration is None:
         return (_NO_CONFIGURATION,)
-    halted = (_HALTED_BY_FILE,) if configuration.halted else ()
+    halted = (HALTED_BY_FILE,) if configuration.halted else ()
     return (
         *halted,
         *_moved_helper_reasons(configuration, intent),
@@ -199,7 +198,7 @@ def _halt_reasons(conditions: Conditions, configuration: Configuration, policy: 
         why = conditions.annotation_halt or "no reason given"
         reasons.append(Reason(Code.HALTED, f"by annotation: {why}"))
     if configuration.halted:
-        reasons.append(_HALTED_BY_FILE)
+        reasons.append(HALTED_BY_FILE)
     if pause := ledger.paused_now(conditions.now).get(policy):
         reasons.append(Reason(Code.POLICY_PAUSED, f"by {pause.who}: {pause.reason(zone)}"))
     return tuple(reasons)

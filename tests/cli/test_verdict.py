@@ -22,6 +22,7 @@ from chaosd.ledger.store import LedgerStore
 from tests.cli.shop import WEB, Shop, leading
 from tests.cli.support import Answer, chaosd
 from tests.daemon.launch import Forked
+from tests.support import scenarios
 from tests.support.waiting import PATIENCE, until
 
 API = "shop/Deployment/api"
@@ -163,6 +164,13 @@ def test_a_skipped_attempt_does_not_pass(shop: Shop, arguments: tuple[str, ...],
         answer = shop.say("attempt", *arguments, "--verdict")
     assert (answer.code, answer.out.startswith("NOT KILLED  ")) == (1, True)
     assert why in answer.out
+
+
+def test_a_refusal_names_the_workload_that_chaosd_chose(shop: Shop) -> None:
+    scenarios.pdb(shop.cluster, "shop", "web", min_available=3)
+    with leading(shop):
+        answer = shop.say("attempt", "web", "--verdict")
+    assert f"]; {WEB} was skipped." in " ".join(answer.out.split())
 
 
 def test_without_a_leader_there_is_still_a_report(shop: Shop) -> None:
