@@ -17,7 +17,9 @@ class Step(Enum):
     Each value follows "To check callers,". Names in braces are filled in.
     """
 
-    ADD_PATH = "name a path for HTTP test requests in the annotation chaosd.io/check-path"
+    ADD_PATH = (
+        "name a path for HTTP test requests in the workload's annotation chaosd.io/check-path"
+    )
     FIX_PATH = "name a working path in the annotation chaosd.io/check-path, and let chaosd call it"
     OTHER_PATH = "name a path other than the readiness probe's in chaosd.io/check-path"
     PATH_PAST_PROXY = (
@@ -26,7 +28,7 @@ class Step(Enum):
     ADMIT_TO_MESH = f"let chaosd call it through the mesh (docs/meshes.md), or else run {_WITNESS}"
     ADD_CALLS = "set serviceCheck: requests in the policy"
     ADD_SLOW_PATH = (
-        "name a slow path (one that takes seconds) in the annotation chaosd.io/slow-path"
+        "name a slow path (one that takes seconds) in the workload's annotation chaosd.io/slow-path"
     )
     EVICT_WITH_SLOW_PATH = f"{ADD_SLOW_PATH}, and evict one pod"
     OPT_IN = "opt in all its pods, with the label chaosd.io/enabled=true"
@@ -46,10 +48,10 @@ class Step(Enum):
     FIX_CAUSE = "fix this first: {why}"
     REPEAT = "repeat the test"
 
-    ADD_WITNESS = f"run {_WITNESS}, and name it in the annotation chaosd.io/witness"
+    ADD_WITNESS = f"run {_WITNESS}, and name it in the workload's annotation chaosd.io/witness"
     ADD_DATA_WITNESS = (
-        "run a client that writes and reads back (a witness), and name it in the annotation"
-        " chaosd.io/witness (docs/databases.md)"
+        "run a client that writes and reads back (a witness), and name it in the workload's"
+        " annotation chaosd.io/witness (docs/databases.md)"
     )
     ADD_READ_BACK = "let its witness read its writes back (docs/witness.md)"
     ADD_SAFE = "make its witness export chaosd_witness_safe, as --replicas does (docs/witness.md)"
@@ -64,7 +66,7 @@ class Step(Enum):
     REPEAT_FOR_WITNESS = "repeat the test: its witness may have used another pod"
 
     ADD_DEPENDENT_PATH = (
-        "name a path that needs {dependency} in the annotation chaosd.io/check-path"
+        "name a path that needs {dependency} in the workload's annotation chaosd.io/check-path"
     )
     SERVE_DEPENDENT_PATH = (
         "serve a path that needs {dependency} on a port named http, and set chaosd.io/check-path"

@@ -26,7 +26,7 @@ def test_all_blind_spots_are_named_and_only_one_step() -> None:
     assert said(check) == (
         "Checked by test connections to the Service on port http; responses, requests in flight and"
         " port grpc not checked. To check responses, name a path for HTTP test requests in the"
-        " annotation"
+        " workload's annotation"
         " chaosd.io/check-path."
     )
 
@@ -52,7 +52,10 @@ def test_a_slow_request_leaves_no_blind_spot(shown: Shown) -> None:
     [
         (
             Shown(),
-            "name a slow path (one that takes seconds) in the annotation chaosd.io/slow-path.",
+            (
+                "name a slow path (one that takes seconds) in the workload's annotation"
+                " chaosd.io/slow-path."
+            ),
         ),
         (Shown(unknown={CUTS_REQUESTS: "it answers 404"}), "fix this first: it answers 404."),
         (Shown(passed={CLOSES_WITHOUT_GOAWAY: "it sent one"}), "requests in flight not checked."),

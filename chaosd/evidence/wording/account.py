@@ -35,6 +35,10 @@ from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import as_sentence, one_line
 
 _END_DRY_RUN = "Next: to do it for real, set dryRun: false in the policy."
+_AVOID_OUTAGES = (
+    "Next: before you set dryRun: false, give each of those workloads a pod on another node,"
+    " unless it may go down."
+)
 
 
 class Word(StrEnum):
@@ -162,7 +166,7 @@ def tell_intent(
             would = " ".join((f"It would have moved {moved}.", *describe_full_drain(drain)))
         cost = f"The policy is a dry run. {would}"
         if outages := describe_outages(intent.outages):
-            cost += f" {as_sentence(outages)}"
+            return Account(Word.NOT_KILLED, title, f"{cost} {as_sentence(outages)}", _AVOID_OUTAGES)
         return Account(Word.NOT_KILLED, title, cost, _END_DRY_RUN)
     if intent.result is None:
         return Account(Word.PENDING, title, "Nothing has been killed yet.", WAIT)
