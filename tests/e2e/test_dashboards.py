@@ -67,6 +67,7 @@ def test_the_dashboards_show_the_kills_that_the_cluster_saw(
 
         check_kills(prometheus, lost, ids, began)
         check_evidence(prometheus, chaosd)
+        assert set(_NEED_DATA) <= {expression.place for expression in of_panels()}
         for expression in (*of_panels(), *of_variables()):
             series = prometheus.query(expression.asked)
             assert series or expression.place not in _NEED_DATA, expression.place
