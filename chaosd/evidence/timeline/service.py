@@ -145,8 +145,8 @@ class ServiceRows:
             marks.insert(0, Mark(Shape.WATCHED, 0.0, moments.tried))
         if not is_own and moments.hit is not None:
             marks.append(Mark(Shape.SIGNAL, moments.hit, moments.hit))
-        if check.method in (None, Method.ENDPOINTS) and is_own:
-            label = "No serving pod"
+        if check.method in (None, Method.ENDPOINTS):
+            label = "No serving pod" if is_own else f"No serving pod in {workload}"
         note = as_sentence(figures(check))
         if check.served is Served.NOT_MEASURED:
             note += f" That is inconclusive, because {check.why}."

@@ -15,7 +15,7 @@ from chaosd.evidence.interference import describe_interference
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.timeline.rows import whole_seconds
-from chaosd.evidence.witness import cost_to_witness
+from chaosd.evidence.witness import cost_to_witness, is_too_long
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import nouns
 from chaosd.history.records import TAINT, Kill
@@ -100,7 +100,7 @@ def _of_result(
         return
     if stayed_down and assessed is own and not (assessed.witnessed or assessed.checks.is_measured):
         if not kill.etcd and kill.planned is None:
-            yield "chaosd can't tell whether any requests failed"
+            yield "chaosd can't tell whether it kept serving"
     elif has_callers(kill, assessed.workload):
         first, *more = _of_measurement(assessed.measurement)
         yield first if assessed is own else f"{assessed.workload}: {first}"
@@ -168,7 +168,8 @@ def _of_measurement(measurement: Measurement) -> Iterator[str]:
     if not measurement.is_check_judged or checks.result.served is Served.YES:
         reported.insert(0, checks)
     elif checks.is_measured or not witnessed.lost:  # a loss may be all that is known
-        yield _of_checks(checks)
+        would_deny_outage = not checks.is_measured and is_too_long(witnessed, checks.main.kind)
+        yield ("apart from that outage, " if would_deny_outage else "") + _of_checks(checks)
     for other in reported:
         if other.is_measured:
             clause = other.cost_beside_witness(witnessed)

@@ -17,7 +17,7 @@ from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import TAINT, Kill
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.witnessed import WitnessFault
-from chaosd.ledger.worker import Hang
+from chaosd.ledger.worker import SIGKILLED, Hang
 from chaosd.text import as_sentence, several
 
 WAIT = "Next: wait for the result."
@@ -129,7 +129,9 @@ def _advise(fix: Fix, assessed: WorkloadAssessment) -> str:
     facts = facts_of_weakness(fix.code)
     if facts.has_short_remedy and fix.remedy:
         return fix.remedy
-    if fix.code == IGNORES_SIGTERM and assessed.measurement.runs_jobs:
+    worker = assessed.checks.main.result.worker
+    was_worker_killed = worker and worker.exit_code == SIGKILLED  # and not only a sidecar
+    if fix.code == IGNORES_SIGTERM and was_worker_killed and assessed.measurement.runs_jobs:
         return _LET_JOBS_FINISH
     return facts.advice or fix.title
 

@@ -16,7 +16,7 @@ from chaosd.evidence.checks.failover import FailoverCheck
 from chaosd.evidence.checks.freeze import FreezeCheck
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.checks.table import check_types, checks_of
-from chaosd.evidence.codes import CUTS_REQUESTS, KEEPS_FAILING
+from chaosd.evidence.codes import CUTS_REQUESTS, IGNORES_SIGTERM, KEEPS_FAILING
 from chaosd.evidence.completeness import kills_being_measured
 from chaosd.evidence.wording.account import tell, tell_intent
 from chaosd.evidence.wording.history_answer import judge_kill, judge_kills
@@ -36,6 +36,7 @@ from chaosd.ledger.shown import (
     Shown,
     Weakness,
 )
+from chaosd.ledger.worker import Worker
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.outputs.pages.recent import recently_killed
 from chaosd.outputs.pages.story import story_of_intent
@@ -43,7 +44,7 @@ from chaosd.outputs.status import KillView
 from tests.evidence.every_kill import ENDPOINTS, GOOD, KILLS, NOW, REQUESTS
 from tests.evidence.outputs import UNMEASURED, answer_of, ledger_of, outputs, record_of, texts_of
 from tests.outputs.stories import CART, DROPS, SERVED
-from tests.outputs.witness_stories import SOUND, witnessed
+from tests.outputs.witness_stories import SLOW, SOUND, witnessed
 from tests.support.intents import WEB
 from tests.support.tables import named_rows
 
@@ -256,6 +257,27 @@ def test_a_drain_that_tested_no_workload_says_so_once():
     assert cost == "Both workloads are Ready again. chaosd didn't test whether they kept serving."
 
 
+def test_a_drains_timeline_speaks_of_test_requests_only_where_some_were_sent():
+    intent = with_shown(KILLS["drain"], checks={WEB: REQUESTS, CART: ENDPOINTS})
+    labels = {row.label for row in story_of_intent(intent, NOW).timeline}
+    assert {f"Failed test requests to {WEB}", f"No serving pod in {CART}"} <= labels
+
+
+@pytest.mark.parametrize(("exit_code", "blamed"), [(137, "the worker"), (0, "each container")])
+def test_a_worker_is_not_blamed_for_a_sidecar_that_ignores_sigterm(exit_code, blamed):
+    check = ServiceCheck(Served.NO_SERVICE, worker=Worker(program="Celery", exit_code=exit_code))
+    weakness = Weakness(IGNORES_SIGTERM, "a container was killed", "Handle SIGTERM.")
+    intent = with_shown(GOOD, checks={WEB: check}, weaknesses=(weakness,))
+    assert f"make {blamed} finish" in tell_intent(intent).next_step
+
+
+def test_a_check_without_a_result_does_not_deny_the_outage_that_a_witness_saw():
+    doubted = with_shown(GOOD, weaknesses=(Weakness(KEEPS_FAILING, "it had 90 errors"),))
+    cost = tell_intent(witnessed(doubted, SLOW)).cost
+    assert "saw an outage of 70 s" in cost
+    assert "Apart from that outage, chaosd can't tell whether it kept serving" in cost
+
+
 def test_a_leadership_transfer_is_told_plainly_and_keeps_its_event_reason():
     intent = KILLS["moveLeader"]
     assert "leadership transfer from the member" in tell_intent(intent).title
@@ -315,3 +337,9 @@ def test_the_next_step_after_a_freeze_that_was_too_short_for_an_election(lease, 
     assert step in assess_intent(witnessed(intent, SOUND)).describe_coverage()
     unread = with_shown(intent, failover=Failover(why="the Lease can't be read"))
     assert "repeat the test" in tell_intent(unread).next_step
+
+
+def test_a_missed_deadline_does_not_deny_failed_requests_that_decided_nothing():
+    check = replace(REQUESTS, served=Served.NOT_MEASURED, failed=9, why="it had gaps")
+    cost = tell_intent(with_shown(KILLS["down"], checks={WEB: check})).cost
+    assert cost.endswith("chaosd can't tell whether it kept serving.")
