@@ -108,9 +108,9 @@ def _describe_settings(cause: Cause) -> str | None:
 def _list_notes(evidence: Evidence) -> Iterator[str | None]:
     overview = evidence.overview
     yield overview.losses_in_short
+    yield overview.witness_note
     yield overview.fixes_in_short
     yield overview.blind_spots_in_short
-    yield overview.witness_note
     yield from evidence.pace
     yield overview.risks_in_short
     yield evidence.not_tried
