@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 
@@ -10,6 +11,7 @@ from msgspec import Struct
 from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration, Policy
 from chaosd.k8s.meta import LONG_AGO
+from chaosd.kill.admission import MAX_LATE
 from chaosd.kill.context import Context
 from chaosd.kill.expectation import kill_intervals
 from chaosd.kill.forecast import WEEK, YEAR, slot_order
@@ -25,6 +27,9 @@ _MAX_STEP = timedelta(seconds=5)
 """After so long, a step hands over its slots. More surveys would make them late."""
 _MANY_WORKLOADS = 300
 """With this many workloads, the search for the next slot goes a week ahead instead of a year."""
+_MAX_MISSED = 100
+"""How many of a policy's missed slots are reported. After a machine was suspended for a day,
+reporting all of them would hold up the attempts that are due."""
 
 
 class Planned(Struct, frozen=True):
@@ -115,9 +120,13 @@ class Planner:
         self._ahead[name] = ahead
         horizon = YEAR if len(rates) < _MANY_WORKLOADS else WEEK
         planned = []
+        missed = deque[Slot](maxlen=_MAX_MISSED)
         for slot in slots(policy, seed, rates, begin, until + horizon):
+            if now - slot.at > MAX_LATE:
+                missed.append(slot)
+                continue
             ahead.append(slot.at)
             if slot.at > until:
                 break
             planned.append(slot)
-        return planned
+        return [*missed, *planned]
