@@ -37,11 +37,11 @@ policies:
   # Of the attempts with one scheduled time, all but the first take the shortest baseline.
   - {{<<: *pods, name: evict, action: evict, schedule: {{every: 12s}}, count: 12, after: [],
      limits: {{}}}}
-  - {{<<: *pods, name: freeze, action: freeze, schedule: {{every: 20s}}, limits: {{perDay: 3}},
+  - {{<<: *pods, name: freeze, action: freeze, schedule: {{every: 6s}}, limits: {{perDay: 3}},
      hold: 12s, tolerance: 6s, after: []}}
-  - {{<<: *pods, name: cut, action: cut, schedule: {{every: 20s}}, limits: {{perDay: 2}},
+  - {{<<: *pods, name: cut, action: cut, schedule: {{every: 6s}}, limits: {{perDay: 2}},
      hold: 10s, after: []}}
-  - {{name: drain, target: node, action: drain, schedule: {{every: 20s}}, limits: {{perDay: 1}},
+  - {{name: drain, target: node, action: drain, schedule: {{every: 6s}}, limits: {{perDay: 1}},
      hold: 0s, cooldown: 0s}}
 """
 _TEAMS = 12
