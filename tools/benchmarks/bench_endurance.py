@@ -54,7 +54,7 @@ def measure(lab: Lab) -> Iterator[Figure]:
     """Run day after day, until enough kills were measured."""
     wanted, per_day = lab.scale.measured_kills, lab.scale.kills_per_day
     configuration = CONFIGURATION.format(kills=per_day, digest="1" * 64)
-    results: Counter[tuple[str, Word]] = Counter()
+    results: Counter[tuple[str, str]] = Counter()
     readings: list[Reading] = []
     measured = 0
     with TemporaryDirectory(prefix="chaosd-bench-") as name:
