@@ -14,6 +14,9 @@ from chaosd.cli.sandbox import NAMESPACE, SCENARIOS, SPEED, START, Stage
 from tests.support.waiting import until
 from tools.benchmarks.crowd import silent
 
+_TLS = httpx.create_ssl_context()
+"""Shared, because loading the certificates for each poll takes CPU from the daemon."""
+
 
 def staged(
     file: Path | None = None,
@@ -28,7 +31,7 @@ def staged(
 
 def asked(stage: Stage, path: str) -> dict[str, Any]:
     """What the API answers."""
-    answer = httpx.get(f"{stage.address}/api/v1/{path}", timeout=30)
+    answer = httpx.get(f"{stage.address}/api/v1/{path}", timeout=30, verify=_TLS)
     result: dict[str, Any] = answer.raise_for_status().json()
     return result
 

@@ -29,9 +29,11 @@ from tools.pictures.files import FOLDER, ROOT
 from tools.pictures.history import add_history
 
 KILLS = 14
-"""Recovered kills to wait for before taking pictures. They take a minute and a half."""
+"""Recovered kills to wait for before taking pictures. They take about three minutes."""
+SPEED = 4
+"""Of the demo's clock. At its usual speed, a busy machine makes too few kills."""
 MIN_TIME_TO_NEXT_SLOT = timedelta(seconds=10)
-"""In the demo's time, which runs ten times as fast."""
+"""In the demo's time."""
 COLOURS = 256
 _SCREEN_HEIGHT = 844
 
@@ -94,8 +96,9 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def _scenes() -> Iterator[tuple[str, Sequence[Picture]]]:
-    with staged() as stage:
-        recovered(stage, KILLS)
+    with staged(speed=SPEED) as stage:
+        for count in range(1, KILLS + 1):
+            recovered(stage, count)
         add_history(stage)
         for picture in OF_THE_DEMO:
             if picture is not _KILL:
@@ -112,7 +115,7 @@ def _kill_scene() -> Iterator[tuple[str, Sequence[Picture]]]:
 
 
 def _fleet_scene(folder: Path) -> Iterator[tuple[str, Sequence[Picture]]]:
-    """Two weeks after the first chart was fixed. That takes three minutes to play."""
+    """Two weeks after the first chart was fixed. That takes several minutes to play."""
     evidence = Fleet().play(105).read_report()
     yield fleet.write_page(evidence, folder), OF_THE_FLEET
 
