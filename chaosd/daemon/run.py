@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import secrets
 import signal
@@ -18,6 +19,7 @@ import tzdata
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.api_client.transport import is_in_pod
+from chaosd.daemon.garbage import COLLECT_SECONDS, GarbageCollector
 from chaosd.daemon.process import Process, make_process
 from chaosd.daemon.web import Answers, serve
 from chaosd.daemon.wiring import connect
@@ -74,11 +76,18 @@ def run_daemon(
     address = _serve(process, process.answers(metrics), listen, page_port, page_names)
     if not address and not is_in_pod():
         return _EXIT_FAILURE
-    process.start()
-    reporter.noted("started", address=address)
-    ended.wait()
-    _stop(process)
+    _run_until(ended, process, address)
     return 0
+
+
+def _run_until(ended: Event, process: Process, address: str) -> None:
+    gc.freeze()  # a collection pauses the samplers, so it must not scan all imported code
+    process.start()
+    process.context.report.noted("started", address=address)
+    collector = GarbageCollector(process.context.store)
+    while not ended.wait(COLLECT_SECONDS):
+        collector.step()
+    _stop(process)
 
 
 def _raise_open_file_limit() -> None:
