@@ -164,6 +164,6 @@ def table_lines(
 def as_sentence(text: str) -> str:
     """Give a phrase a capital and a full stop. A name at its start keeps its spelling."""
     word = text.partition(" ")[0]
-    is_word = word.removesuffix(",").isalpha() and word not in ("chaosd", "etcd")
+    is_word = word.removesuffix(",").isalpha() and word not in ("chaosd", "etcd", "gRPC")
     first = text[:1].upper() if is_word else text[:1]
     return f"{first}{text[1:].removesuffix('.')}."

@@ -154,7 +154,7 @@ CUTS_REQUESTS = _add(
         page="shutdown.md#how-to-stop-gracefully",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
-        hidden_cost="slow requests were cut off",
+        hidden_cost="the pod cut off a slow request that chaosd sent separately",
     )
 )
 CLOSES_WITHOUT_GOAWAY = _add(
@@ -167,7 +167,7 @@ CLOSES_WITHOUT_GOAWAY = _add(
         page="shutdown.md#grpc",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
-        hidden_cost="gRPC connections were closed without warning",
+        hidden_cost="the pod closed chaosd's gRPC connection without warning",
     )
 )
 READY_TOO_EARLY = _add(

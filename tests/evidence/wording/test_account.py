@@ -126,8 +126,8 @@ FROZEN = with_shown(
     ("intent", "cost"),
     {
         "freeze": (FROZEN, "59 of 271 test requests failed, over 28 s, which is within the limit"),
-        "slow requests": (SLOW_CUT, "Slow requests were cut off"),
-        "beside a witness": (witnessed(SLOW_CUT, SOUND), "Slow requests were cut off"),
+        "slow requests": (SLOW_CUT, "a slow request that chaosd sent"),
+        "beside a witness": (witnessed(SLOW_CUT, SOUND), "a slow request that chaosd sent"),
         "more than its witness saw": (
             witnessed(KILLS["dropped"], UNFELT),
             "9 of 160 test connections failed, over 1.6 s",
