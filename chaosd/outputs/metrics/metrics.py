@@ -426,7 +426,8 @@ COUNTED = (
     ),
     Declared(
         "chaosd_slots_missed_total{policy}",
-        "Scheduled times that were dropped, because the attempt couldn't start within 30 s.",
+        "Scheduled times that were dropped, because the attempt couldn't start within 30 s."
+        " If chaosd was suspended, it counts at most 100 for that gap.",
     ),
     Declared(
         "chaosd_kills_total{target,policy,namespace,action,result}",
