@@ -195,7 +195,9 @@ class Evidence(Struct, frozen=True, rename="camel"):
             subject = "It" if all(has_sent) else "Where it could, it"
             sentences.append(f"{subject} measured with its own test requests.")
         if self.services == 1 and any(tally.witnessed for tally in counted):
-            sentences.append("Outages and lost writes are those of your test client (the witness).")
+            sentences.append(
+                "Some figures, including any lost writes, are from your test client (the witness)."
+            )
         return " ".join(sentences)
 
     @property
