@@ -156,3 +156,32 @@ def test_a_later_rate_limit_is_no_dead_end(status, is_repeated):
     assert is_crashed_again(TO_APPLICATION, answer) is is_repeated
     only_proxy_is_probed = {"unprobed": "main has no readiness probe", "has_http_readiness": True}
     assert is_crashed_again(TO_APPLICATION, answer, **only_proxy_is_probed) is is_repeated
+
+
+RATE_LIMITED = NO_REQUEST.with_why("429", CheckCause.TEMPORARY_ERROR)
+
+
+def kill_again(scene, process, check):
+    intent = process.attempt().intent
+    scene.run(90)
+    process.context.showed(intent.id, Shown(checks={WEB: check}))
+
+
+@pytest.mark.parametrize(("between", "is_repeated"), [(RATE_LIMITED, False), (PASSED, True)])
+def test_an_error_in_three_kills_in_a_row_is_a_dead_end(between, is_repeated):
+    scene, process = after_one("crash", RATE_LIMITED)
+    kill_again(scene, process, between)
+    kill_again(scene, process, RATE_LIMITED)
+    ended = process.attempt()
+    assert (ended.intent is not None) is is_repeated
+    assert ("nothingToShow" not in str(ended.reasons)) is is_repeated
+
+
+def test_errors_under_an_earlier_setup_do_not_count():
+    scene, process = after_one("crash", RATE_LIMITED)
+    kill_again(scene, process, RATE_LIMITED)
+    with scene.cluster.edit("deployments.apps", "shop", "web") as web:
+        web["spec"]["template"]["spec"]["containers"][0] |= PROBED
+    scene.run(120)
+    kill_again(scene, process, RATE_LIMITED)
+    assert process.attempt().intent

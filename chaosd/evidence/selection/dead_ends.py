@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Mapping
+from enum import Enum, auto
 
 from chaosd.actions import facts_of_policy
 from chaosd.config.model import Policy
@@ -23,9 +24,18 @@ _NOT_ITS_SETUP = (
     CheckCause.UNREACHABLE,
     CheckCause.NOT_OPTED_IN,
     CheckCause.SIBLING_REFUSES,
-    CheckCause.TEMPORARY_ERROR,
 )
 """These can end at any time, without a change to the workload."""
+MAX_TEMPORARY_ERRORS = 3
+"""An error that this many kills met in a row is taken to last."""
+
+
+class DeadEnd(Enum):
+    """Whether the same kill, with the same setup and settings, would again have no verdict."""
+
+    NO = auto()
+    YES = auto()
+    IF_ERROR_LASTS = auto()
 
 
 def hash_check_settings(policy: Policy, annotations: Mapping[str, str]) -> str | None:
@@ -38,21 +48,32 @@ def hash_check_settings(policy: Policy, annotations: Mapping[str, str]) -> str |
     return hashlib.sha256(ascii(settings).encode()).hexdigest()[:8]
 
 
-def is_dead_end(assessed: WorkloadAssessment) -> bool:
-    """Whether the same kill, with the same setup and settings, would again have no verdict."""
+def dead_end_of(assessed: WorkloadAssessment) -> DeadEnd:
+    """Judge one kill alone."""
+    if _may_show_more(assessed):
+        return DeadEnd.NO
+    if assessed.checks.main.result.cause is CheckCause.TEMPORARY_ERROR:
+        return DeadEnd.IF_ERROR_LASTS
+    return DeadEnd.YES if _lacks_usable_check(assessed) else DeadEnd.NO
+
+
+def _may_show_more(assessed: WorkloadAssessment) -> bool:
     if assessed.outcome not in (Outcome.RECOVERED, Outcome.UNMEASURED):
-        return False
+        return True
     if assessed.witnessed or assessed.kind.costs_an_outage:
-        return False
+        return True
     callers = assessed.shown.callers
     if callers and any(caller.is_judged and caller.has_opted_in for caller in callers.seen):
-        return False  # such a caller can fail the next freeze
+        return True  # such a caller can fail the next freeze
+    check = assessed.checks.main.result
+    if check.was_slow or check.is_failover or check.cause in _NOT_ITS_SETUP:
+        return True
+    return check.proxied is not None and check.proxied.reach is Reach.UNCLEAR
+
+
+def _lacks_usable_check(assessed: WorkloadAssessment) -> bool:
     main = assessed.checks.main
     check = main.result
-    if check.was_slow or check.is_failover or check.cause in _NOT_ITS_SETUP:
-        return False
-    if check.proxied and check.proxied.reach is Reach.UNCLEAR:
-        return False
     if check.served is Served.NOT_MEASURED:
         lacks_request = check.method is Method.ENDPOINTS and assessed.shown.freeze is not None
         return lacks_request or check.cause is CheckCause.UNPROBED

@@ -15,7 +15,7 @@ from chaosd.evidence.codes import CALLER_STAYS
 from chaosd.evidence.hit import Tested
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.proxy_doubts import ProxyDoubts, method_of_pass, proxy_of
-from chaosd.evidence.selection.dead_ends import is_dead_end
+from chaosd.evidence.selection.dead_ends import DeadEnd, dead_end_of
 from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import FailureKind
@@ -54,7 +54,7 @@ class PastKill(Struct, frozen=True, gc=False):
     """Whether it passed a fault in a sidecar that the policy names."""
     allows_harsher: bool = False
     """Whether it meets a policy's ``after``, judged alone."""
-    is_dead_end: bool = False
+    dead_end: DeadEnd = DeadEnd.NO
     """Whether it would have no verdict again, with the same setup and ``check_settings``."""
     check_settings: str | None = None
     may_have_missed: bool = False
@@ -124,7 +124,7 @@ def summarize_kill(kill: Kill, dictionary: bytes = b"") -> Iterator[PastKill]:
             is_unproxied=assessed.checks.main.result.is_unproxied,
             is_sidecar_pass=outcome.has_passed and assessed.aim.tested is Tested.NAMED_SIDECAR,
             allows_harsher=assessed.allows_harsher,
-            is_dead_end=is_dead_end(assessed) and not assessment.caveats,
+            dead_end=DeadEnd.NO if assessment.caveats else dead_end_of(assessed),
             check_settings=assessed.shown.check_settings,
             may_have_missed=not assessed.aim.tested.can_survive,
             record=record,

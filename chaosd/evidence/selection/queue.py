@@ -10,13 +10,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from enum import IntEnum
+from itertools import islice
 
 from msgspec import Struct, field
 
 from chaosd.config.model import Policy
 from chaosd.evidence.outcome import EVIDENCE_SPAN, Outcome
 from chaosd.evidence.selection.caller_retests import CallerRetests
-from chaosd.evidence.selection.dead_ends import hash_check_settings
+from chaosd.evidence.selection.dead_ends import MAX_TEMPORARY_ERRORS, DeadEnd, hash_check_settings
 from chaosd.evidence.selection.past_kills import PastKill, PastKills
 from chaosd.history.kinds import intended_kind
 from chaosd.history.revision import has_new_release, has_new_setup, releases_since
@@ -212,7 +213,9 @@ class Turns:
             if (kill.kind, kill.check_settings) == (self._kind, settings)
         )
         last = next(same, None)
-        if last is None or not last.is_dead_end or self._now - last.at > EVIDENCE_SPAN:
+        if last is None or last.dead_end is DeadEnd.NO or self._now - last.at > EVIDENCE_SPAN:
+            return False
+        if last.dead_end is DeadEnd.IF_ERROR_LASTS and not _has_error_lasted(last, same):
             return False
         if last.may_have_missed and has_new_release(last.revision, revision):
             return False  # the annotation that names the application is no part of the setup
@@ -265,3 +268,12 @@ class Turns:
 def _groups(workload: str, chart: str | None) -> list[tuple[str, str]]:
     namespace = ("namespace", workload.partition("/")[0])
     return [namespace, ("chart", chart)] if chart else [namespace]
+
+
+def _has_error_lasted(last: PastKill, earlier: Iterable[PastKill]) -> bool:
+    """Whether enough kills of one setup met an error in a row. ``earlier`` is newest first."""
+    latest = (last, *islice(earlier, MAX_TEMPORARY_ERRORS - 1))
+    return len(latest) == MAX_TEMPORARY_ERRORS and all(
+        kill.dead_end is DeadEnd.IF_ERROR_LASTS and not has_new_setup(kill.revision, last.revision)
+        for kill in latest
+    )
