@@ -18,6 +18,7 @@ _SERVERS = frozenset(
     | {row.names for row in PROGRAMS if row.role in (Role.BACKEND, Role.WEB_SERVER)}
 )
 """Words of a command that starts a server, even if it names a job runner: ``celery flower``."""
+_RUNNER_WORDS = tuple((row.words.split(), row) for row in JOB_RUNNERS)
 _WORKER_WORDS = frozenset({"beat", "consumer", "cron", "scheduler", "worker"})
 _SERVER_PHRASES = frozenset(
     {("rails", "server"), ("rails", "s"), ("karafka", "web"), ("resque", "web"), ("sidekiq", "web")}
@@ -54,14 +55,13 @@ def find_job_runner(command: Sequence[str]) -> JobRunner | None:
     words = list(_split_words(command))
     if _starts_server(words):
         return None
-    return next((row for row in JOB_RUNNERS if _has_in_order(words, row.words.split())), None)
+    return next(_job_runners_in(words), None)
 
 
 def find_scheduler(command: Sequence[str]) -> JobRunner | None:
     """Find a well-known scheduler in a command line, even if that also starts a server."""
     words = list(_split_words(command))
-    schedulers = (row for row in JOB_RUNNERS if row.is_scheduler)
-    return next((row for row in schedulers if _has_in_order(words, row.words.split())), None)
+    return next((row for row in _job_runners_in(words) if row.is_scheduler), None)
 
 
 def find_worker_hint(command: Sequence[str], *names: str) -> str | None:
@@ -74,6 +74,13 @@ def find_worker_hint(command: Sequence[str], *names: str) -> str | None:
         return None
     words += (word for name in names for word in name.split("-"))
     return next((word for word in words if word.removesuffix("s") in _WORKER_WORDS), None)
+
+
+def _job_runners_in(words: Sequence[str]) -> Iterator[JobRunner]:
+    present = set(words)
+    for wanted, row in _RUNNER_WORDS:
+        if wanted[0] in present and _has_in_order(words, wanted):
+            yield row
 
 
 def _starts_server(words: Sequence[str]) -> bool:
