@@ -185,3 +185,14 @@ def test_errors_under_an_earlier_setup_do_not_count():
     scene.run(120)
     kill_again(scene, process, RATE_LIMITED)
     assert process.attempt().intent
+
+
+def test_each_release_may_have_fixed_a_lasting_error():
+    scene, process = after_one("crash", RATE_LIMITED)
+    for _ in range(2):
+        kill_again(scene, process, RATE_LIMITED)
+    with scene.cluster.edit("deployments.apps", "shop", "web") as web:
+        web["spec"]["template"]["spec"]["containers"][0]["image"] = "web:2"
+    scene.run(120)
+    kill_again(scene, process, RATE_LIMITED)
+    assert "nothingToShow" in str(process.attempt().reasons)

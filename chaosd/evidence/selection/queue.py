@@ -215,10 +215,11 @@ class Turns:
         last = next(same, None)
         if last is None or last.dead_end is DeadEnd.NO or self._now - last.at > EVIDENCE_SPAN:
             return False
-        if last.dead_end is DeadEnd.IF_ERROR_LASTS and not _has_error_lasted(last, same):
+        has_met_error = last.dead_end is DeadEnd.IF_ERROR_LASTS
+        if has_met_error and not _has_error_lasted(last, same):
             return False
-        if last.may_have_missed and has_new_release(last.revision, revision):
-            return False  # the annotation that names the application is no part of the setup
+        if (last.may_have_missed or has_met_error) and has_new_release(last.revision, revision):
+            return False  # the fix may be in an annotation or the image, which the setup omits
         has_changed = has_new_setup(last.revision, revision)
         return not has_changed and self.possible_fix(workload, revision) is None
 
