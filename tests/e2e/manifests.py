@@ -10,7 +10,7 @@ Json = dict[str, Any]
 HOSTNAME = "kubernetes.io/hostname"
 NGINX = ("nginx", "-c", "/srv/nginx.conf")
 NODE_JS = ("node", "server.js")
-PYTHON_WITHOUT_HANDLER = ("python3", "-m", "http.server", "8080")
+PYTHON_WITHOUT_HANDLER = ("python3", "http_server.py", "--no-handler")
 """As PID 1 it ignores SIGTERM."""
 SLEEP = ("sleep", "infinity")
 

@@ -8,10 +8,12 @@ from tests.e2e.truth.callers import Met, judge
 from tests.e2e.truth.outcomes import Outcome
 
 
-def meet(seconds, control_fails_at):
+def meet(seconds, control_fails_at, asked_at=100):
     """Requests fail from second 100 on."""
     service = [(100 + tenth / 10, "TimeoutError") for tenth in range(10 * seconds + 1)]
-    return judge("evict", service, [(100, None), (control_fails_at, "TimeoutError")])
+    return judge(
+        "evict", service, [(100, None), (control_fails_at, "TimeoutError")], asked_at=asked_at
+    )
 
 
 def explained(name, met, said, spots=(), is_fixed=False):
@@ -29,6 +31,11 @@ def test_a_control_explains_only_the_failures_of_its_time():
     assert explained("nginx-prestop", meet(2, control_fails_at=101), "yes") == [True]
     assert explained("nginx-prestop", meet(2, control_fails_at=110), "yes") == [False]
     assert explained("nginx-prestop", meet(8, control_fails_at=101), "yes") == [False]
+
+
+@pytest.mark.parametrize(("asked_at", "served"), [(90, "no"), (103, "no"), (127, "yes")])
+def test_an_outage_while_the_kill_waits_for_its_turn_does_not_count(asked_at, served):
+    assert meet(2, control_fails_at=200, asked_at=asked_at).served == served
 
 
 def test_a_disturbance_excuses_no_missed_outage_and_no_invented_one():

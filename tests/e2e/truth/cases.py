@@ -80,7 +80,8 @@ CASES = (
     ),
     Case(Workload("python-prestop", python(), pre_stop=8), "evict", "yes"),
     Case(
-        Workload("python-pid1", PYTHON_WITHOUT_HANDLER, grace=12),
+        # Beside other tests, 10m starves Python, but not the nginx that is its control.
+        Workload("python-pid1", PYTHON_WITHOUT_HANDLER, grace=12, cpu="100m"),
         "evict",
         "yes",
         has=("ignoresSigterm",),

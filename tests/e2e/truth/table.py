@@ -138,7 +138,9 @@ class Table:
             if action == "drain":
                 target = f"Node/{self._cluster.spare_node}"
             policy = cases[0].policy or action
-            intent = until(lambda: self._attempt(policy, target), f"the turn of {target}", PATIENCE)
+            intent, asked_at = until(
+                lambda: self._attempt(policy, target), f"the turn of {target}", PATIENCE
+            )
             for case, processes in zip(cases, before, strict=True):
                 self._intents[case.workload.key(self._shop)] = intent
                 if action == "freeze":
@@ -152,17 +154,19 @@ class Table:
             for case, client in reversed(clients):
                 requests[case] |= client.stop()
         for case in cases:
-            met = judge(action, **requests[case]) if case in requests else Met("noService")
+            sent = requests.get(case)
+            met = judge(action, **sent, asked_at=asked_at) if sent else Met("noService")
             self._met[case.workload.name] = met
             self._load[case.workload.name] = os.getloadavg()[0]
 
-    def _attempt(self, policy: str, target: str) -> str | None:
-        """Ask for a kill, and return its ID. None if another one's outcome has to come first."""
+    def _attempt(self, policy: str, target: str) -> tuple[str, float] | None:
+        """Ask for a kill. Return its ID and when it was asked for, or None if it has to wait."""
+        asked_at = time.time()
         answer = self._chaosd.ask("attempt", policy, "--target", target, check=False)
         if "unsettledIntent" in [reason["code"] for reason in answer["reasons"]]:
             return None
         assert answer["result"] in ("killed", "begun"), answer
-        return answer["intent"]
+        return answer["intent"], asked_at
 
     def _processes(self, case: Case) -> set[tuple[str, int]] | None:
         """Identify the running containers of a workload; None unless it is healthy."""

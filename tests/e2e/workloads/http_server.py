@@ -1,4 +1,4 @@
-"""An HTTP server that may be slow to start. It exits on SIGTERM."""
+"""An HTTP server that may be slow to start. By default, it exits on SIGTERM."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ parser.add_argument("--refuse", type=float, default=0, help="seconds before it l
 parser.add_argument("--unavailable", type=float, default=0, help="seconds of 503 after that")
 parser.add_argument("--needs", help="a Service that must answer for /live to succeed")
 parser.add_argument("--peers", help="a headless Service that must list 3 pods for / to succeed")
+parser.add_argument("--no-handler", action="store_true", help="as PID 1, ignore SIGTERM")
 options = parser.parse_args()
 
 
@@ -57,7 +58,8 @@ class Server(ThreadingHTTPServer):
     request_queue_size = 128
 
 
-signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+if not options.no_handler:
+    signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
 time.sleep(options.refuse)
 warm_at = time.monotonic() + options.unavailable
 Server(("", 8080), Handler).serve_forever()
