@@ -37,7 +37,8 @@ from chaosd.text import as_sentence, one_line
 _END_DRY_RUN = "Next: to do it for real, set dryRun: false in the policy."
 _AVOID_OUTAGES = (
     "Next: before you set dryRun: false, check that each of those workloads may go down. If"
-    " not, opt it out, or run chaosd risks to see whether it can have a pod on another node."
+    " not, label it chaosd.io/enabled=false, or run chaosd risks to see whether it can have a pod"
+    " on another node."
 )
 
 

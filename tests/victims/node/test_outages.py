@@ -68,6 +68,7 @@ def test_a_dry_run_names_the_workloads_that_would_have_no_ready_pod() -> None:
     forecast = f"would leave no Ready pod of {', '.join(sorted(FORESEEN))}"
     assert forecast in tell_intent(intent).cost
     assert tell_intent(intent).next_step.startswith("Next: before you set dryRun: false, check")
+    assert "label it chaosd.io/enabled=false" in tell_intent(intent).next_step
     assert "whether it can have a pod on another node" in tell_intent(intent).next_step
     assert forecast in build_events(intent, verdict=False)[0].message
 
