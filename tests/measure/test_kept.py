@@ -12,8 +12,10 @@ from msgspec.structs import replace
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.codes import DROPS_CONNECTIONS, PROXY_KEEPS_CONNECTIONS, STOPS_BEFORE_PROXY
+from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.wording.account import tell
-from chaosd.ledger.shown import Burst, Method, Moments, Shown, Weakness
+from chaosd.ledger.ledger import Revision
+from chaosd.ledger.shown import Burst, Method, Moments, Served, Shown, Weakness
 from chaosd.measure.service.application_port import ApplicationPort
 from chaosd.measure.service.containers import ServingPod
 from chaosd.measure.service.readiness_path import Senders
@@ -91,6 +93,30 @@ def test_an_eviction_passes_only_if_the_kept_connection_agrees(record, outcome, 
     assert assessed.outcome == outcome
     assert assessed.allows_harsher == (outcome == "survived")
     assert words in tell(record).cost
+
+
+@pytest.mark.parametrize("served", [Served.YES, Served.NO, Served.NOT_MEASURED])
+@pytest.mark.parametrize(
+    ("then", "now", "status"),
+    [
+        (Method.PROBE_PATH, Method.PROBE_PATH, "passed"),
+        (Method.PROBE_PATH, Method.PATH, "passed"),
+        (Method.PATH, Method.PATH, "passed"),
+        (Method.PATH, Method.PROBE_PATH, "changed"),
+        (Method.PROBE_PATH, Method.ENDPOINTS, "changed"),
+    ],
+)
+def test_the_same_requests_confirm_a_fix_whatever_the_service_check_said(served, then, now, status):
+    failed = evicted(calls(OF_PROXY, 9), STOPS_BEFORE_PROXY).shown
+    failed = replace(failed, checks={WEB: replace(CHECK, served=served, method=then)})
+    passed = Shown(
+        passed={STOPS_BEFORE_PROXY: "no error"}, checks={WEB: replace(CHECK, method=now)}
+    )
+    kills = (
+        kill(2, shown=failed, revision=Revision("1", "flawed")),
+        kill(1, shown=passed, revision=Revision("2", "fixed")),
+    )
+    assert Progress(assess(each).workloads[WEB] for each in kills).status == status
 
 
 def test_a_connection_that_failed_before_the_kill_shows_nothing():

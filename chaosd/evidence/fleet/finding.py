@@ -13,7 +13,7 @@ from chaosd.evidence.codes import (
     WeaknessFacts,
     facts_of_weakness,
 )
-from chaosd.evidence.coverage import Blind
+from chaosd.evidence.coverage import Basis, Blind
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.ledger.ledger import UNKNOWN, Revision
@@ -145,6 +145,9 @@ class Finding(Struct, frozen=True):
         if later.worker and later.checks.result.method is earlier.checks.result.method:
             return True  # an earlier release didn't list a worker's jobs as unchecked
         was_blind = _blind_spots(earlier)
+        if not earlier.checks.main.is_measured and earlier.coverage.basis is not Basis.PATH:
+            # Another check saw the failure. Only a Service check with a result lists this spot.
+            was_blind |= {Blind.REQUESTS}
         return Blind.CALLERS in was_blind or _blind_spots(later) <= was_blind
 
 
