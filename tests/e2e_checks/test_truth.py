@@ -11,6 +11,7 @@ from tests.e2e.truth.outcomes import Outcome
 def meet(seconds, control_fails_at, asked_at=100):
     """Requests fail from second 100 on."""
     service = [(100 + tenth / 10, "TimeoutError") for tenth in range(10 * seconds + 1)]
+    service.append((130, None))
     return judge(
         "evict", service, [(100, None), (control_fails_at, "TimeoutError")], asked_at=asked_at
     )

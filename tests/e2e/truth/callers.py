@@ -28,6 +28,7 @@ _BOUNDS = {
 limits are 1 s, 3 s and 15 s. Near them, two clients that sample may fairly differ."""
 _TIMEOUT = 2
 """Seconds that the client waits for an answer."""
+_SLOW_TIMEOUT = 10
 _LEAD = 3
 """Requests count from this many seconds before the kill. Earlier ones have ended by then."""
 CONTROL_FAILED = "requests for the control failed at the same time"
@@ -67,6 +68,8 @@ def judge(
 ) -> Met:
     """Grade the requests that the kill can have hit. It was asked for at ``asked_at``."""
     service = [(started, error) for started, error in service if started >= asked_at - _LEAD]
+    assert service, "the client sent nothing during the kill"
+    slow = [(started, error) for started, error in slow if started >= asked_at - _SLOW_TIMEOUT]
     failed_at = [started for started, error in service if error]
     stalls = [(started, started + _TIMEOUT) for started, error in control if error]
     unexplained = [at for at in failed_at if not overlaps(stalls, at, at + _TIMEOUT)]
