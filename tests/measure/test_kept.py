@@ -50,6 +50,14 @@ def evicted(calls, *codes, in_mesh=False, **more):
     return kill(1, shown=Shown(weaknesses, checks=checks, kept=record_calls(calls, 0), **more))
 
 
+def status_after(failed, retest):
+    kills = (
+        kill(2, shown=failed, revision=Revision("1", "flawed")),
+        kill(1, shown=retest, revision=Revision("2", "fixed")),
+    )
+    return Progress(assess(each).workloads[WEB] for each in kills).status
+
+
 def crashed(calls):
     shown = replace(evaluate_crash(calls, 0, "nginx"), checks={WEB: CHECK})
     return kill(1, action=Action.CRASH, shown=shown)
@@ -112,11 +120,26 @@ def test_the_same_requests_confirm_a_fix_whatever_the_service_check_said(served,
     passed = Shown(
         passed={STOPS_BEFORE_PROXY: "no error"}, checks={WEB: replace(CHECK, method=now)}
     )
-    kills = (
-        kill(2, shown=failed, revision=Revision("1", "flawed")),
-        kill(1, shown=passed, revision=Revision("2", "fixed")),
+    assert status_after(failed, passed) == status
+
+
+@pytest.mark.parametrize("served", [Served.YES, Served.NOT_MEASURED])
+@named_rows(
+    ("seen", "method", "status"),
+    {
+        "no error": (calls(SERVED, 9), Method.PROBE_PATH, "passed"),
+        "errors within the limit": (calls(OF_PROXY, 0.4), Method.PROBE_PATH, "passed"),
+        "the same errors": (calls(OF_PROXY, 9, then=[SERVED]), Method.PROBE_PATH, "changed"),
+        "no requests": (Calls(), Method.CONNECTIONS, "changed"),
+    },
+)
+def test_its_failure_is_fixed_only_if_requests_succeed(served, seen, method, status):
+    failed = evicted(calls(OF_PROXY, 9), DROPS_CONNECTIONS).shown
+    failed = replace(failed, checks={WEB: replace(CHECK, served=served)})
+    retest = evicted(seen, passed={DROPS_CONNECTIONS: "it sleeps"}).shown
+    assert (
+        status_after(failed, replace(retest, checks={WEB: replace(CHECK, method=method)})) == status
     )
-    assert Progress(assess(each).workloads[WEB] for each in kills).status == status
 
 
 def test_a_connection_that_failed_before_the_kill_shows_nothing():

@@ -109,6 +109,10 @@ class AdditionalCheck(ABC):
             return False
         return self.result.seconds <= witnessed.tolerance
 
+    def is_cleared_by(self, later: Check, witnessed: Witnessed | None) -> bool:
+        """Whether a later pass, with this main check and witness, rules out what it saw."""
+        return True
+
     @property
     def has_whole_cost(self) -> bool:
         """Whether the main check's cost would add nothing to its own."""

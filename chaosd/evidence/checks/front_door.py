@@ -16,6 +16,7 @@ from chaosd.evidence.steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, Tone, Unmeasured, time_span
 from chaosd.ledger.shown import DoorCause, DoorResult, Method, Served
+from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import as_sentence, several
 
 MAX_PODS_TO_FAIL = 10
@@ -118,6 +119,13 @@ class FrontDoorCheck(AdditionalCheck):
             return seen
         step = Step.OTHER_PATH.text() if door.cause is DoorCause.READINESS_PATH else READ_LOG
         return replace(seen, effect=Effect.DOUBTS, step=step if door.cause else seen.step)
+
+    def is_cleared_by(self, later: Check, witnessed: Witnessed | None) -> bool:
+        # If the Service failed too, the door may only have passed its errors on.
+        if self.main.result.served is Served.NO:
+            return True
+        door = later.shown.front_door
+        return door is not None and door.served in (Served.YES, Served.NO)
 
     @property
     def has_figures(self) -> bool:

@@ -18,6 +18,7 @@ from chaosd.evidence.steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, Tone, time_span
 from chaosd.ledger.shown import KeptConnection, Method
+from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import as_sentence, several
 
 _READ_LOGS = "read the logs of the pod's containers for that time"
@@ -93,6 +94,13 @@ class KeptConnectionCheck(AdditionalCheck):
         if self._has_stopped_before_proxy and self.main.has_weakness(STOPS_BEFORE_PROXY):
             limit = EVICTION_LIMIT
         return run.first + limit if run else None
+
+    def is_cleared_by(self, later: Check, witnessed: Witnessed | None) -> bool:
+        had_requests = self.main.result.method in (Method.PROBE_PATH, Method.PATH)
+        if had_requests and later.result.method is Method.CONNECTIONS:
+            return False
+        retest = KeptConnectionCheck(later)
+        return retest.result.effect is not Effect.SUSPECTS or retest.is_excused_by(witnessed)
 
     @property
     def has_figures(self) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from chaosd.evidence.checks.additional import Effect
 from chaosd.evidence.codes import (
     IGNORES_SIGTERM,
     NOT_SERVED,
@@ -135,6 +136,9 @@ class Finding(Struct, frozen=True):
         earlier = self.assessment
         if self.weakness:
             return True
+        failed = earlier.checks.with_effect(Effect.FAILS)
+        if not all(check.is_cleared_by(later.checks.main, later.witnessed) for check in failed):
+            return False
         if earlier.witness_failures:
             witnessed = later.witnessed
             return witnessed is not None and (witnessed.lost == 0 or not earlier.has_lost_data)
@@ -144,11 +148,16 @@ class Finding(Struct, frozen=True):
             return False
         if later.worker and later.checks.result.method is earlier.checks.result.method:
             return True  # an earlier release didn't list a worker's jobs as unchecked
-        was_blind = _blind_spots(earlier)
-        if not earlier.checks.main.is_measured and earlier.coverage.basis is not Basis.PATH:
-            # Another check saw the failure. Only a Service check with a result lists this spot.
-            was_blind |= {Blind.REQUESTS}
-        return Blind.CALLERS in was_blind or _blind_spots(later) <= was_blind
+        return _sees_as_much(earlier, later)
+
+
+def _sees_as_much(earlier: WorkloadAssessment, later: WorkloadAssessment) -> bool:
+    """Whether the later kill has no new blind spot that can hide a failure."""
+    was_blind = _blind_spots(earlier)
+    if not earlier.checks.main.is_measured and earlier.coverage.basis is not Basis.PATH:
+        # Another check saw the failure, and a Service check without a result omits this spot.
+        was_blind |= {Blind.REQUESTS}
+    return Blind.CALLERS in was_blind or _blind_spots(later) <= was_blind
 
 
 def _has_shown_exit(assessment: WorkloadAssessment) -> bool:

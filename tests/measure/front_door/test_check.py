@@ -318,6 +318,14 @@ def test_only_a_pass_at_the_same_door_confirms_the_fix():
     assert progress(failed, again, passed).status == "passed"
 
 
+def test_a_failure_at_the_door_needs_a_pass_there_even_without_a_weakness():
+    failed = replace(showed(lagging(13)), weaknesses=())
+    cached = replace(SOUND, front_door=DoorResult(why="a cache", cause=DoorCause.CACHE))
+    for blind in (SOUND, cached):
+        assert progress(failed, blind).status == "changed"
+    assert progress(failed, showed(lagging(0))).status == "passed"
+
+
 def test_an_unchecked_door_does_not_bring_the_short_sleep_back():
     dropping = replace(SOUND, weaknesses=(drops(),))
     kills = kill(2, shown=showed(lagging(25, sleep=0), shown=dropping)), kill(1, shown=dropping)
