@@ -125,7 +125,10 @@ class FrontDoorCheck(AdditionalCheck):
         if self.main.result.served is Served.NO:
             return True
         door = later.shown.front_door
-        return door is not None and door.served in (Served.YES, Served.NO)
+        if door is None or door.served not in (Served.YES, Served.NO):
+            return False
+        # With several routes, the one that failed may still be there.
+        return door.route == self._door.route or not door.other
 
     @property
     def has_figures(self) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from chaosd.evidence.checks.additional import Effect
+from chaosd.evidence.checks.additional import AdditionalCheck, Effect
 from chaosd.evidence.codes import (
     IGNORES_SIGTERM,
     NOT_SERVED,
@@ -32,6 +32,19 @@ class Finding(Struct, frozen=True):
     """Whether the workload has passed the same test since, without the change that a fix needs."""
     is_established: bool = False
     """Whether an earlier kill, which nobody can withdraw, has shown it too."""
+    inherited: tuple[AdditionalCheck, ...] = ()
+    """The ``failed_checks`` of the finding that it has replaced."""
+
+    @property
+    def failed_checks(self) -> tuple[AdditionalCheck, ...]:
+        """The additional checks that a retest must clear."""
+        if self.weakness:
+            return ()
+        failed = self.assessment.checks.with_effect(Effect.FAILS)
+        own = [check for check in failed if not check.is_excused_by(self.assessment.witnessed)]
+        # A check that failed alone asks more of a retest. The newest of each sort is enough.
+        newest = {(type(each), each.main.result.served): each for each in (*self.inherited, *own)}
+        return tuple(newest.values())
 
     @property
     def may_be_withdrawn(self) -> bool:
@@ -136,8 +149,8 @@ class Finding(Struct, frozen=True):
         earlier = self.assessment
         if self.weakness:
             return True
-        failed = earlier.checks.with_effect(Effect.FAILS)
-        if not all(check.is_cleared_by(later.checks.main, later.witnessed) for check in failed):
+        retest = later.checks.main
+        if not all(check.is_cleared_by(retest, later.witnessed) for check in self.failed_checks):
             return False
         if earlier.witness_failures:
             witnessed = later.witnessed

@@ -245,13 +245,7 @@ class Progress:
                 or finding.facts.explains is not Explains.FAILURES_AT_STOP
             ]
         for finding in findings:
-            earlier = self._open.get(finding.key)
-            is_established = earlier is not None and not earlier.may_be_withdrawn
-            self._open[finding.key] = replace(finding, is_established=is_established)
-            self._unconfirmed.pop(finding.key, None)
-            self._withdrawn.pop(finding.key, None)
-            self._confirmed.pop(finding.key, None)
-            self._confirmed.pop((finding.sort, frozenset()), None)
+            self._record(finding)
         self._unknown |= assessment.shown.unknown
         withdraws_pass = assessment.is_forgiven and self._best is ServiceStatus.PASSED
         if not (assessment.outcome.is_conclusive or withdraws_pass):
@@ -265,6 +259,20 @@ class Progress:
             self._best = ServiceStatus.UNJUDGED
         if is_first_of_setup or self.changes[-1].status is not self.status:
             self.changes.append(StatusChange(assessment.at, self.status))
+
+    def _record(self, finding: Finding) -> None:
+        """Open a finding, in place of any earlier one with its key."""
+        key = finding.key
+        earlier = self._open.get(key)
+        replaced = self._unconfirmed.pop(key, earlier)
+        self._open[key] = replace(
+            finding,
+            is_established=earlier is not None and not earlier.may_be_withdrawn,
+            inherited=replaced.failed_checks if replaced else (),
+        )
+        self._withdrawn.pop(key, None)
+        self._confirmed.pop(key, None)
+        self._confirmed.pop((finding.sort, frozenset()), None)
 
     def _forget_balancer(self) -> None:
         for findings in (self._open, self._unconfirmed):

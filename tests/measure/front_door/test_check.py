@@ -17,6 +17,7 @@ from chaosd.evidence.wording.account import details_of, tell
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.refusing_hosts import MAX_REFUSING_HOSTS, hosts_to_leave_alone, with_refusal
 from chaosd.ledger.shown import DoorCause, DoorResult, Method, Served, Shown, Weakness
+from chaosd.ledger.witnessed import Witnessed
 from chaosd.measure.front_door.advice import Evicted, with_front_door
 from chaosd.measure.front_door.check import (
     Observed,
@@ -294,10 +295,10 @@ def test_no_longer_sleep_is_suggested_once_one_has_not_helped(earlier, now, code
     assert (weakness.code, "seconds:" in weakness.remedy) == (code, code == "balancerLags")
 
 
-def progress(*results):
+def progress(*results, **more):
     """Each kill has another setup."""
     kills = (
-        kill(9 - day, shown=shown, revision=Revision(f"{day}", f"{day}"))
+        kill(9 - day, shown=shown, revision=Revision(f"{day}", f"{day}"), **more)
         for day, shown in enumerate(results)
     )
     return Progress(assess(each).workloads[WEB] for each in kills)
@@ -321,9 +322,20 @@ def test_only_a_pass_at_the_same_door_confirms_the_fix():
 def test_a_failure_at_the_door_needs_a_pass_there_even_without_a_weakness():
     failed = replace(showed(lagging(13)), weaknesses=())
     cached = replace(SOUND, front_door=DoorResult(why="a cache", cause=DoorCause.CACHE))
-    for blind in (SOUND, cached):
-        assert progress(failed, blind).status == "changed"
-    assert progress(failed, showed(lagging(0))).status == "passed"
+    passed = showed(lagging(0))
+    elsewhere = replace(passed.front_door, route="Ingress inner", other="Ingress web")
+    worse = replace(failed, checks={WEB: replace(INSIDE, served=Served.NO)})
+    for failures in ([failed], [failed, worse], [failed, worse, worse]):
+        for blind in (SOUND, cached, replace(passed, front_door=elsewhere)):
+            assert progress(*failures, blind).status == "changed"
+        assert progress(*failures, passed).status == "passed"
+
+
+def test_errors_at_the_door_that_a_witness_tolerates_do_not_hold_up_another_fix():
+    intact = Witnessed(ok=500, lost=0, is_read_back=True, is_final=True, tolerance=30)
+    lossy = replace(showed(lagging(13)), weaknesses=(), witnesses={WEB: replace(intact, lost=3)})
+    retested = progress(lossy, replace(SOUND, witnesses={WEB: intact}), with_data=(WEB,))
+    assert [each.code for each in retested.fixed] == ["losesData"]
 
 
 def test_an_unchecked_door_does_not_bring_the_short_sleep_back():
