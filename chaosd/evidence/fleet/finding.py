@@ -21,6 +21,7 @@ from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import MAX_UNCHECKED, Method, Served, Weakness
 
 _CAN_HIDE_A_FAILURE = frozenset({Blind.DATA, Blind.CALLERS, Blind.REQUESTS, Blind.RECONNECTING})
+_MAX_INHERITED = 8  # a tenant can fail at a new route in every kill
 
 
 class Finding(Struct, frozen=True):
@@ -40,11 +41,18 @@ class Finding(Struct, frozen=True):
         """The additional checks that a retest must clear."""
         if self.weakness:
             return ()
+        main, witnessed = self.assessment.checks.main, self.assessment.witnessed
         failed = self.assessment.checks.with_effect(Effect.FAILS)
-        own = [check for check in failed if not check.is_excused_by(self.assessment.witnessed)]
-        # A check that failed alone asks more of a retest. The newest of each sort is enough.
-        newest = {(type(each), each.main.result.served): each for each in (*self.inherited, *own)}
-        return tuple(newest.values())
+        own = [check for check in failed if not check.is_excused_by(witnessed)]
+        # A check that failed alone asks more of a retest than one that failed with the Service.
+        repeated = {(type(check), main.result.served) for check in own}
+        others = [
+            check
+            for check in self.inherited
+            if (type(check), check.main.result.served) not in repeated
+            or not check.is_cleared_by(main, witnessed)
+        ]
+        return *others[:_MAX_INHERITED], *own
 
     @property
     def may_be_withdrawn(self) -> bool:

@@ -331,6 +331,16 @@ def test_a_failure_at_the_door_needs_a_pass_there_even_without_a_weakness():
         assert progress(*failures, passed).status == "passed"
 
 
+def test_a_failure_at_a_second_door_does_not_replace_that_at_the_first():
+    failed = replace(showed(lagging(13)), weaknesses=())
+    at_second = [
+        replace(each, front_door=replace(each.front_door, route="Ingress b", other="Ingress web"))
+        for each in (failed, showed(lagging(0)))
+    ]
+    assert progress(*at_second).status == "passed"
+    assert progress(failed, *at_second).status == "changed"
+
+
 def test_errors_at_the_door_that_a_witness_tolerates_do_not_hold_up_another_fix():
     intact = Witnessed(ok=500, lost=0, is_read_back=True, is_final=True, tolerance=30)
     lossy = replace(showed(lagging(13)), weaknesses=(), witnesses={WEB: replace(intact, lost=3)})
