@@ -409,8 +409,8 @@ class ClusterClient:
         with suppress(NotFound, Conflict):  # a conflict: another pod has its name now
             self._api.delete(resources.PODS, namespace, name, options)
 
-    def taint(self, victim: Victim, value: str, timeout: float) -> None:
-        """Add the taint ``<key>=<value>:NoSchedule`` to the node. The key is the victim's
+    def taint(self, victim: Victim, value: str, timeout: float, effect: str = "NoSchedule") -> None:
+        """Add the taint ``<key>=<value>:<effect>`` to the node. The key is the victim's
         ``identity``, or else ``chaosd.io/drain``.
 
         Raises Conflict if its UID or resourceVersion no longer matches ``victim``.
@@ -421,7 +421,7 @@ class ClusterClient:
             )
         if node.uid != victim.uid or node.resource_version != victim.resource_version:
             raise Conflict(409, "Conflict", f"node {victim.name} has changed since it was chosen")
-        taint = {"key": victim.identity or DRAIN_TAINT, "value": value, "effect": "NoSchedule"}
+        taint = {"key": victim.identity or DRAIN_TAINT, "value": value, "effect": effect}
         add = (
             {"op": "add", "path": f"{_TAINTS}/-", "value": taint}
             if node.taints
