@@ -29,6 +29,10 @@ LEDGERS += [
     f"4-c37f83af-{state}"
     for state in "draining loss frozen callers proxied crashed refuted stranded".split()
 ]
+LEDGERS += [
+    f"4-d919e2ac-{state}"
+    for state in "draining loss frozen partial moved stuck full paused stalled".split()
+]
 WRITTEN = datetime(2026, 12, 26, 1, 40, tzinfo=UTC)
 NAMES_OF_PROCESSES = {"holder", "term", "told", "verdictTold", "takenBy"}
 

@@ -31,7 +31,7 @@ from tests.evidence.every_kill import KILLS
 from tests.measure.aftermath import SELDOM
 from tests.stored import stored
 from tests.support import scenarios
-from tests.support.releases import FIFTH, FIRST, FOURTH, LATEST, SECOND, THIRD, check_out
+from tests.support.releases import FIFTH, FIRST, FOURTH, LATEST, SECOND, SIXTH, THIRD, check_out
 from tests.support.scenes import cuts, partial_drains
 from tests.support.scenes.cluster_side import NAMESPACE, cordon
 from tests.support.scenes.drains import drains, held, pods_on, taints
@@ -76,7 +76,9 @@ def upgraded(version: str, **step: Any) -> tuple[Scene, str]:
     return scene, drain["id"]
 
 
-@pytest.mark.parametrize("version", ["2", "3", "4", "4-61055ed7", "4-311aa7c9", "4-c37f83af"])
+@pytest.mark.parametrize(
+    "version", ["2", "3", "4", "4-61055ed7", "4-311aa7c9", "4-c37f83af", "4-d919e2ac"]
+)
 def test_a_drain_that_a_release_began_is_finished(version: str) -> None:
     scene, drain = upgraded(version)
     scene.run(20)
@@ -86,6 +88,22 @@ def test_a_drain_that_a_release_began_is_finished(version: str) -> None:
     assert taints(scene, NODE) == []
     assert ledger.outcomes[drain].verdict is Verdict.RECOVERED
     assert (ledger.version, ledger.halt) == (VERSION, None)
+
+
+def test_a_partial_drain_that_a_release_began_stays_partial() -> None:
+    text = stored("ledger-4-d919e2ac-partial.json")
+    (drain,) = decode(text).intents.values()
+    deploys = partial_drains.deploys
+    scene, old = partial_drains.scene_of(deploys("web"), deploys("vetoed", 1, opt_in=False))
+    old.stop()
+    with scene.cluster.edit("nodes", "", "n1") as node:
+        taint = {"key": "chaosd.io/drain", "value": drain.id, "effect": "NoSchedule"}
+        node["spec"]["taints"] = [taint]
+    scene.write(text)  # the same scene gives its objects the same uids
+    scene.process("new", without=["timetable"])
+    scene.run(120)
+    assert (partial_drains.evicted(scene), taints(scene)) == (["web"], [])
+    assert scene.ledger().outcomes[drain.id].verdict is Verdict.RECOVERED
 
 
 def test_an_unknown_step_blocks_until_a_helper_would_be_too_late() -> None:
@@ -129,7 +147,7 @@ def upgraded_during_a_freeze(version: str) -> tuple[Scene, str]:
     return scene, freeze.id
 
 
-@pytest.mark.parametrize("version", ["4", "4-c37f83af"])
+@pytest.mark.parametrize("version", ["4", "4-c37f83af", "4-d919e2ac"])
 def test_a_freeze_that_a_release_began_is_held_to_its_end_and_judged(version: str) -> None:
     scene, freeze = upgraded_during_a_freeze(version)
     scene.run(15)
@@ -142,7 +160,7 @@ def test_a_freeze_that_a_release_began_is_held_to_its_end_and_judged(version: st
     assert (helpers(scene), lost(scene)) == ([], [])
 
 
-@pytest.mark.parametrize("version", ["4", "4-c37f83af"])
+@pytest.mark.parametrize("version", ["4", "4-c37f83af", "4-d919e2ac"])
 def test_a_halt_ends_a_freeze_that_a_release_began(version: str) -> None:
     scene, _ = upgraded_during_a_freeze(version)
     scene.run(5)
@@ -195,7 +213,7 @@ def test_the_history_of_witnesses_and_cuts_opens_without_loss(name: str) -> None
     assert [msgspec.json.encode(kill).decode()] == with_unknown_stable_setup(piece.lines)
 
 
-@pytest.mark.parametrize("release", [FOURTH, FIFTH, LATEST])
+@pytest.mark.parametrize("release", [FOURTH, FIFTH, SIXTH, LATEST])
 def test_a_loss_that_a_release_recorded_still_spares_its_workload(release) -> None:
     scene, old, _ = scene_of()
     old.stop()
@@ -246,6 +264,30 @@ def test_the_history_of_callers_opens_without_loss_and_keeps_its_results():
     lines = [msgspec.json.encode(kill).decode() for kill in piece.kills()]
     assert lines == with_unknown_stable_setup(piece.lines)
     assert [result_of(assess(kill)) for kill in piece.kills()] == CALLERS
+
+
+@pytest.mark.parametrize(
+    ("name", "result"),
+    [
+        ("moved", ("unmeasured",)),
+        ("stuck", ("failed",)),
+        ("full", ("failed",)),
+        ("paused", ("survived",)),
+        ("stalled", ("failed", "apiStalls")),
+    ],
+)
+def test_drains_and_api_stalls_keep_the_results_of_their_release(name, result):
+    (intent,) = decode(stored(f"ledger-4-d919e2ac-{name}.json")).all_intents()
+    assert result_of(assess_intent(intent)) == result
+
+
+@pytest.mark.parametrize("name", ["loss", "moved", "stalled"])
+def test_the_history_of_drains_and_api_stalls_opens_without_loss_and_keeps_its_results(name):
+    piece = read_piece(stored(f"history-1-d919e2ac-{name}.txt"))
+    (kill,) = piece.kills()
+    assert (msgspec.json.encode(kill).decode(),) == piece.lines
+    (intent,) = decode(stored(f"ledger-4-d919e2ac-{name}.json")).all_intents()
+    assert result_of(assess(kill)) == result_of(assess_intent(intent))
 
 
 def test_an_application_that_a_release_saw_stop_before_its_proxy_keeps_that_weakness():
@@ -383,7 +425,7 @@ print(json.dumps([take_over(text) for text in json.load(sys.stdin)]))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", [THIRD, FOURTH, FIFTH, LATEST])
+@pytest.mark.parametrize("release", [THIRD, FOURTH, FIFTH, SIXTH, LATEST])
 def test_a_release_calls_a_partial_drain_off(release, tmp_path):
     """Its policy of the same name is a full drain, which it finishes if ``drill`` is missing."""
     scene, process = partial_drains.scene_of(partial_drains.deploys("web", stop_seconds=20))
@@ -410,7 +452,7 @@ print(json.dumps([record.workload for record in (*decode(ledger).all_intents(), 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", [THIRD, FOURTH, FIFTH, LATEST])
+@pytest.mark.parametrize("release", [THIRD, FOURTH, FIFTH, SIXTH, LATEST])
 def test_a_release_reads_the_ledger_and_history_of_a_witnessed_kill(
     release: str, tmp_path: Path
 ) -> None:
@@ -441,7 +483,7 @@ print(json.dumps([record.workload for record in (*intents, *kills)]))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", [FOURTH, FIFTH, LATEST])
+@pytest.mark.parametrize("release", [FOURTH, FIFTH, SIXTH, LATEST])
 def test_a_release_reads_the_records_of_every_kind_of_kill(release, tmp_path):
     intents = list(KILLS.values())
     kills = list(filter(None, map(Kill.of, intents)))
@@ -465,7 +507,7 @@ print(json.dumps({name: schema["enum"] for name, schema in types.items() if "enu
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", [FOURTH, FIFTH, LATEST])
+@pytest.mark.parametrize("release", [FOURTH, FIFTH, SIXTH, LATEST])
 def test_no_closed_enum_has_a_value_that_a_release_takes_for_damage(release, tmp_path):
     known = run_release(release, STORED_ENUMS, "", tmp_path)
     today = json.loads(subprocess.check_output([sys.executable, "-c", STORED_ENUMS]))

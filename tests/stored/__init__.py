@@ -2,7 +2,8 @@
 
 | Files | Release | State |
 | --- | --- | --- |
-| *-c37f83af-* | 0.2.0 | see below; on a simulated cluster |
+| *-d919e2ac-* | 0.3.0 | see below; on a simulated cluster |
+| *-c37f83af-* | 0.2.0 | likewise |
 | *-311aa7c9-* | 311aa7c9 | likewise |
 | *-61055ed7-* | 61055ed7 | likewise |
 | other ledger-4-*, helper-4-*, history-1-657edd85-* | 657edd85 | likewise |
@@ -29,6 +30,11 @@ Release 0.2.0. `draining` and `loss`: as in 61055ed7. `frozen`: the helper pod h
 ads; then everything was halted. Those three Service checks were scripted. The others measured web
 behind a stand-in proxy. `proxied`: an eviction. `crashed`: a crash. `refuted`: the proxy answered
 for a frozen application. `stranded`: an eviction in which only the proxy slept.
+
+Release 0.3.0. `draining`, `loss` and `frozen`: as in 0.2.0. `partial`: node n1 was just tainted for
+a partial drain, which may move one pod of web and must leave vetoed. `moved`: that drain is over.
+`stuck`: slow missed the deadline of a full drain. `full`: no node had room for a new pod of web.
+`paused` and `stalled`: a kill of etcd's leader stalled scripted API servers for 2 s, and for 12 s.
 """
 
 from __future__ import annotations

@@ -14,9 +14,11 @@ SECOND = "0b362c58"
 THIRD = "657edd85"
 FOURTH = "61055ed7"
 FIFTH = "311aa7c9"
-LATEST = "c37f83af"
+SIXTH = "c37f83af"
 """Version 0.2.0. The earlier releases all report 0.1.0."""
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, LATEST)
+LATEST = "d919e2ac"
+"""Version 0.3.0."""
+RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, LATEST)
 
 
 def check_out(commit: str, folder: Path, *paths: str) -> Path:
