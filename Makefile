@@ -83,7 +83,7 @@ test-e2e-full: ## The same, and all that is slow (GROUP=scenarios, truth, stores
 	$(MAKE) -j1 $(addprefix e2e-,$(GROUP))
 
 e2e-scenarios: $(READY)
-	E2E_RELEASES="8e440519 0b362c58 657edd85 61055ed7 311aa7c9 c37f83af" tools/cluster/run.sh sh -c \
+	E2E_RELEASES="8e440519 0b362c58 657edd85 61055ed7 311aa7c9 c37f83af d919e2ac" tools/cluster/run.sh sh -c \
 		'$(E2E) $(addprefix --ignore tests/e2e/,truth stores cuts doors proxies callers apps churn kubeadm node test_try.py) && \
 		$(BIN)/pytest -q --e2e tests/e2e/test_advice.py tests/e2e/test_zones.py'
 

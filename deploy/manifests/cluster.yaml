@@ -23,7 +23,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 # Only chaosd's own pods get a token, by requesting it in their spec.
 automountServiceAccountToken: false
 
@@ -37,7 +37,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 data:
   chaosd.yaml: |
     policies:
@@ -56,7 +56,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 rules:
   # For opt-in and veto by namespace.
   - apiGroups: [""]
@@ -132,7 +132,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -152,7 +152,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 rules:
   # For the ledger.
   - apiGroups: [""]
@@ -201,7 +201,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -221,7 +221,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   selector:
     app.kubernetes.io/name: chaosd
@@ -242,7 +242,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   annotations:
     # A gap is safe: nothing is killed while chaosd is down.
     chaosd.io/ignore-risks: one-replica,no-budget
@@ -258,7 +258,7 @@ spec:
       labels:
         app.kubernetes.io/instance: chaosd
         app.kubernetes.io/name: chaosd
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
     spec:
       serviceAccountName: chaosd
       automountServiceAccountToken: true
@@ -274,7 +274,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: chaosd
-          image: chaosd:0.3.0
+          image: chaosd:0.4.0
           imagePullPolicy: IfNotPresent
           args:
             - run

@@ -40,7 +40,7 @@ export E2E_IMAGE=registry.example/chaosd:$version
 export E2E_WORKLOAD_IMAGE=registry.example/workloads:e2e
 export E2E_EXTRA_IMAGES=${E2E_EXTRA_IMAGES:-}
 # The releases, by commit, that the tests upgrade from.
-export E2E_RELEASES=${E2E_RELEASES-c37f83af}
+export E2E_RELEASES=${E2E_RELEASES-d919e2ac}
 work=$(mktemp -d "${TMPDIR:-/tmp}/e2e-XXXXXX")
 archives=${E2E_ARCHIVES:-$work}
 cluster=(tools/cluster/"$E2E_CLUSTER".sh "$work")
