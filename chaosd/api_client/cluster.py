@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from http import HTTPStatus
 from itertools import chain, islice, product
@@ -21,9 +21,10 @@ from chaosd.k8s.endpoints import EndpointSlice
 from chaosd.k8s.leases import Lease
 from chaosd.k8s.meta import LONG_AGO, Event, Object, ObjectMeta, Owner, Record, WorkloadKey
 from chaosd.k8s.nodes import DRAIN_TAINT, DRAIN_TAINTS, Node, NodeSpec
-from chaosd.k8s.pods import Pod, RuntimeClass
+from chaosd.k8s.pods import NodeTerms, Pod, RuntimeClass
+from chaosd.k8s.scheduling import selector_text
 from chaosd.k8s.services import SelectingService
-from chaosd.k8s.volumes import PersistentVolume, VolumeAttachment
+from chaosd.k8s.volumes import PersistentVolume, VolumeAttachment, has_several_nodes
 from chaosd.k8s.workloads import WORKLOADS, Workload, WorkloadSpec, known_by_name
 from chaosd.ledger.ledger import Victim
 from chaosd.reasons import Code, Reason
@@ -310,14 +311,30 @@ class ClusterClient:
                 return None
             raise
 
-    def _volumes(self) -> Sequence[PersistentVolume]:
-        return self._list_unique(resources.PERSISTENT_VOLUMES, None, PersistentVolume)
+    def _volumes(self) -> Iterator[PersistentVolume]:
+        pages = self._api.pages(resources.PERSISTENT_VOLUMES, None, PersistentVolume)
+        return chain.from_iterable(pages)
 
-    def local_claims(self) -> frozenset[str]:
-        """The claims (``namespace/name``) bound to volumes that live on one node."""
+    def local_claims(self, pods: Iterable[Pod], most: int | None = None) -> frozenset[str]:
+        """The claims (``namespace/name``) of these pods whose volumes only one node can use.
+
+        That includes a zonal volume whose zone has no other node. Without claims, nothing is read.
+        Only the first ``most`` volumes of the cluster are checked.
+        """
+        claims = {f"{pod.namespace}/{claim}" for pod in pods for claim in pod.claims}
+        if not claims:
+            return frozenset()
+        volumes = [volume for volume in islice(self._volumes(), most) if volume.claim in claims]
+        affinities = dict.fromkeys(volume.affinity for volume in volumes if not volume.local)
+        pinned = {each for each in affinities if each and not self._has_several_nodes(each)}
         return frozenset(
-            volume.claim for volume in self._volumes() if volume.claim and volume.local
+            volume.claim for volume in volumes if volume.local or volume.affinity in pinned
         )
+
+    def _has_several_nodes(self, affinity: NodeTerms) -> bool:
+        labels = selector_text(None, affinity)
+        pages = self._api.pages(resources.NODES, None, Object, labels=labels, limit=SMALL_PAGE_SIZE)
+        return has_several_nodes(affinity, pages)
 
     def attached(self, node: str, staying: Collection[str]) -> Sequence[str]:
         """List the volumes attached to a node, except those of the claims in ``staying``."""

@@ -12,13 +12,22 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from functools import reduce
 from itertools import accumulate
 from operator import or_
 from typing import NamedTuple, Protocol
 
+import msgspec
+
 from chaosd.k8s.pods import Affinity, NodeRequirement, NodeTerm, NodeTerms, Taint, Toleration
-from chaosd.k8s.selector import key_problem, label_number, value_problem
+from chaosd.k8s.selector import (
+    MAX_SENT_SELECTOR,
+    from_label_selector,
+    key_problem,
+    label_number,
+    value_problem,
+)
 
 BLOCKING_EFFECTS = ("NoSchedule", "NoExecute")
 CORDON = Taint("node.kubernetes.io/unschedulable", effect="NoSchedule")
@@ -41,6 +50,18 @@ def required_terms(spec: NodeConstraints) -> NodeTerms | None:
     """Its required node affinity. None allows every node."""
     node_affinity = spec.affinity.node_affinity if spec.affinity else None
     return node_affinity.required if node_affinity else None
+
+
+def selector_text(labels: Mapping[str, str] | None, affinity: NodeTerms | None) -> str:
+    """A label selector that matches at least the nodes with these labels and this affinity."""
+    terms = (affinity.node_selector_terms if affinity else None) or ()
+    expressions = terms[0].match_expressions if len(terms) == 1 else None
+    written = {"matchLabels": labels, "matchExpressions": expressions}
+    with suppress(ValueError):  # such as Gt, which only an affinity has
+        selector = from_label_selector(msgspec.json.decode(msgspec.json.encode(written)))
+        if selector and len(selector.text) <= MAX_SENT_SELECTOR:
+            return selector.text
+    return ""
 
 
 class _Ranking(NamedTuple):

@@ -14,6 +14,8 @@ from msgspec import Struct
 
 from chaosd.k8s.meta import Texts
 
+MAX_SENT_SELECTOR = 2000
+"""Characters. A selector can have a megabyte, and proxies refuse a URL of more than 8 KiB."""
 _NAME = re.compile(r"[A-Za-z0-9](?:[-A-Za-z0-9_.]*[A-Za-z0-9])?")
 _EXPECTED = (
     "expected at most 63 letters, digits, '-', '_' and '.', with a letter or digit first and last"

@@ -2,17 +2,28 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from msgspec import field
 
 from chaosd.k8s.meta import Object, Record
+from chaosd.k8s.pods import NodeTerms
+from chaosd.k8s.scheduling import NodeIndex, numbers_in
+
+_HOST_KEYS = frozenset({"kubernetes.io/hostname", "metadata.name"})
+_AREAS = ("zone", "region")
+"""How the keys of zones and regions end, also those of drivers, like ``topology.gke.io/zone``."""
+
+
+class VolumeAffinity(Record, frozen=True):
+    required: NodeTerms | None = None
 
 
 class PersistentVolumeSpec(Record, frozen=True):
     local: Record | None = None
     host_path: Record | None = None
-    node_affinity: dict[str, Any] | None = None
+    node_affinity: VolumeAffinity | None = None
     claim_ref: dict[str, Any] | None = None
 
 
@@ -28,19 +39,49 @@ class PersistentVolume(Object, frozen=True):
         return f"{claim['namespace']}/{claim['name']}" if claim else ""
 
     @property
-    def local(self) -> bool:
-        """Whether it lives on one node, by its node affinity
+    def affinity(self) -> NodeTerms | None:
+        """The nodes that can use it; None for all
         (https://kubernetes.io/docs/concepts/storage/persistent-volumes/#node-affinity)."""
-        spec = self.spec
-        required = (spec.node_affinity or {}).get("required") or {}
-        keys = {
-            requirement.get("key")
-            for term in required.get("nodeSelectorTerms") or ()
-            for part in ("matchExpressions", "matchFields")
-            for requirement in term.get(part) or ()
+        required = self.spec.node_affinity.required if self.spec.node_affinity else None
+        return required if required and required.node_selector_terms else None
+
+    @property
+    def _keys(self) -> set[str]:
+        terms = (self.affinity.node_selector_terms if self.affinity else None) or ()
+        return {
+            requirement.key
+            for term in terms
+            for requirement in (*(term.match_expressions or ()), *(term.match_fields or ()))
         }
-        is_pinned_to_host = not keys.isdisjoint({"kubernetes.io/hostname", "metadata.name"})
+
+    @property
+    def local(self) -> bool:
+        """Whether its own object shows that it lives on one node.
+
+        Drivers such as TopoLVM and OpenEBS pin by their own keys. That shows only in the nodes
+        that match its ``affinity``.
+        """
+        spec = self.spec
+        is_pinned_to_host = not self._keys.isdisjoint(_HOST_KEYS)
         return is_pinned_to_host or spec.local is not None or spec.host_path is not None
+
+    @property
+    def is_zonal(self) -> bool:
+        """Whether its affinity names only zones or regions, so that a new node could use it."""
+        return all(key.endswith(_AREAS) for key in self._keys)
+
+
+def has_several_nodes(affinity: NodeTerms, pages: Iterable[Sequence[Object]]) -> bool:
+    """Whether two nodes meet an affinity. It keeps one page at a time, and stops at the second."""
+    names: set[str] = set()
+    for page in pages:
+        index = NodeIndex()
+        for node in page:
+            index.add_node(node.name, node.labels, ())
+        names.update(page[number].name for number in numbers_in(index.selected((), affinity)))
+        if len(names) > 1:
+            return True
+    return False
 
 
 class AttachmentSpec(Record, frozen=True):

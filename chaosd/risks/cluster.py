@@ -167,7 +167,7 @@ class Cluster(Struct, kw_only=True):
     places: dict[tuple[type[Object], str, str], str] = field(default_factory=dict)
     """Where each object begins, by type, namespace and name, if findings are to name fields."""
     node_index: NodeIndex = field(default_factory=NodeIndex)
-    """Filled from ``nodes`` by the first call of :meth:`allowed_nodes`."""
+    """Filled from ``nodes`` by the first call of :meth:`index_nodes`."""
     placements: dict[NodeSet, Placement] = field(default_factory=dict)
     divisions: dict[tuple[NodeSet, str], Domains] = field(default_factory=dict)
     selectors: dict[str, Selector | None] = field(default_factory=dict)
@@ -270,10 +270,14 @@ class Cluster(Struct, kw_only=True):
 
     def allowed_nodes(self, spec: TemplateSpec) -> NodeSet:
         """The nodes on which such pods may start."""
+        return self.index_nodes().allowed(spec)
+
+    def index_nodes(self) -> NodeIndex:
+        """Return ``node_index``, which the first call fills."""
         if not self.node_index.numbers:
             for name, node in self.nodes.items():
                 self.node_index.add_node(name, node.labels, node.taints)
-        return self.node_index.allowed(spec)
+        return self.node_index
 
     def domains(self, nodes: NodeSet, key: str) -> Domains | None:
         """Divide nodes by a label. None if one lacks it: anti-affinity keeps no pod off that."""

@@ -20,12 +20,18 @@ def has_consent(workload: Workload) -> bool:
     return owner_keys.has_consent(workload, ALLOW_OUTAGE)
 
 
-def majority_reason(workload: Workload, left: int) -> Reason | None:
-    """Why ``workload`` may not go down to ``left`` Ready pods, or None. One pod may always go."""
+def pods_to_keep(workload: Workload) -> int:
+    """How many Ready pods ``workload`` needs for its majority, or 0. One pod may always go."""
     desired = workload.desired or 0
     if workload.kind != STATEFUL_SET or has_consent(workload):
+        return 0
+    return max(0, min(desired - 1, desired // 2 + 1))
+
+
+def majority_reason(workload: Workload, left: int) -> Reason | None:
+    """Why ``workload`` may not go down to ``left`` Ready pods, or None."""
+    left = max(left, 0)
+    if left >= pods_to_keep(workload):
         return None
-    if desired - left < 2 or 2 * left > desired:
-        return None
-    kept = f"StatefulSet {workload.name} would keep {max(left, 0)} of {desired} pods"
+    kept = f"StatefulSet {workload.name} would keep {left} of {workload.desired} pods"
     return Reason(Code.OUTAGE_NOT_ALLOWED, f"{kept} and lose its majority, which needs {CONSENT}")

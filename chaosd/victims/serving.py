@@ -1,6 +1,7 @@
-"""What still serves if a pod goes: the one place that decides it, for every action on pods. Pure.
+"""What still serves if a pod goes: the one place that decides it, for every action on pods.
 
-It is asked at the draw, at the last check, while a helper is pending, and while a fault lasts.
+It is asked at the draw, at the last check, while a helper is pending, and while a fault lasts. Only
+:class:`TaintedNodes` reads the cluster.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from chaosd.actions import facts_of_policy
 from chaosd.k8s.pods import Pod
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.majority import majority_reason
+from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Scope
 from chaosd.victims.workloads import WorkloadPods
 
@@ -23,13 +25,31 @@ def find_broken_pod(scope: Scope, members: WorkloadPods) -> Pod | None:
     return next((pod for pod in members.pods if broken.is_still(pod) and not pod.finished), None)
 
 
-def count_serving(scope: Scope, members: WorkloadPods, without: Collection[str] = ()) -> int:
-    """Count the pods that are Ready, stay, and aren't broken, ``without`` those with these UIDs."""
+def list_serving(scope: Scope, members: WorkloadPods, without: Collection[str] = ()) -> list[Pod]:
+    """List the pods that are Ready, stay, and aren't broken, ``without`` those with these UIDs."""
     broken = find_broken_pod(scope, members)
-    return sum(
-        pod.ready and not (pod.deleting or pod.finished or pod is broken or pod.uid in without)
+    return [
+        pod
         for pod in members.pods
-    )
+        if pod.ready and not (pod.deleting or pod.finished or pod is broken or pod.uid in without)
+    ]
+
+
+def count_serving(scope: Scope, members: WorkloadPods, without: Collection[str] = ()) -> int:
+    """Count the pods of :func:`list_serving`, whatever the taints of their nodes."""
+    return len(list_serving(scope, members, without))
+
+
+def lost_majority_reasons(
+    scope: Scope, members: WorkloadPods, victim_uids: Collection[str], nodes: TaintedNodes
+) -> Reasons:
+    """Why a StatefulSet needs these pods for its majority. Raises CallFailed."""
+    remaining = list_serving(scope, members, without=victim_uids)
+    if len(remaining) == count_serving(scope, members):
+        return ()
+    if reason := majority_reason(members.workload, len(remaining)):
+        return (reason,)
+    return nodes.reasons(members.workload, remaining, at_least=0)
 
 
 def broken_pod_reasons(scope: Scope, workloads: Sequence[WorkloadPods], victim_uid: str) -> Reasons:
@@ -52,22 +72,26 @@ def outage_reasons(
     siblings: Sequence[WorkloadPods],
     victim_uid: str,
     desired: int,
+    nodes: TaintedNodes,
 ) -> Reasons:
-    """Why the workload can't do without this one pod now.
+    """Why the workload can't do without this one pod now. Raises CallFailed.
 
     ``siblings`` can take over for it. ``desired`` is how many pods it wanted at the draw.
     """
     if broken := broken_pod_reasons(scope, (members, *siblings), victim_uid):
         return broken
-    left = count_serving(scope, members, without=[victim_uid])
+    remaining = list_serving(scope, members, without=[victim_uid])
+    left = len(remaining)
     others_wanted = max(desired, members.workload.desired or 0) - 1
     # An isolated pod's locks and delayed writes can hurt the others, which must carry its load.
     if facts_of_policy(scope.policy).isolates and left < others_wanted:
         return (Reason(Code.NOT_ALL_READY, f"{left} of the {others_wanted} other pods are Ready"),)
-    if left or any(count_serving(scope, sibling) for sibling in siblings):
-        no_majority = majority_reason(members.workload, left)
-        return (no_majority,) if no_majority else ()
     is_only_pod = others_wanted < 1 and not siblings
     if is_only_pod and scope.policy.select.min_replicas <= 1:
         return ()
-    return (Reason(Code.LAST_SERVING_POD, f"no other pod of {members.workload.key} serves"),)
+    remaining += (pod for sibling in siblings for pod in list_serving(scope, sibling))
+    if not remaining:
+        return (Reason(Code.LAST_SERVING_POD, f"no other pod of {members.workload.key} serves"),)
+    if no_majority := majority_reason(members.workload, left):
+        return (no_majority,)
+    return nodes.reasons(members.workload, remaining)

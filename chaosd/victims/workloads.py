@@ -18,6 +18,7 @@ from chaosd.k8s.meta import LONG_AGO, PARTS, Object, Owner, Texts, WorkloadKey
 from chaosd.k8s.owner_keys import ANNOTATIONS, PREFIX, WINDOWS, read_each, read_keys, written_on
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.seen import Seen
+from chaosd.k8s.selector import MAX_SENT_SELECTOR
 from chaosd.k8s.workloads import Workload, current_part, known_by_name, template_of
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import listed
@@ -41,8 +42,6 @@ _MANY_NAMESPACES = 100
 _HASH_LABEL = "pod-template-hash"
 _MAX_LABEL_SETS = 100
 _MAX_REFUSALS = 5
-MAX_SENT_SELECTOR = 2000
-"""Characters. A selector can have a megabyte, and proxies refuse a URL of more than 8 KiB."""
 _ONLY_LABELS = frozenset({Code.LABELS_NOT_SELECTED})
 _SELECTORS = _ONLY_LABELS | {
     Code.NAMESPACE_NOT_SELECTED,

@@ -11,7 +11,9 @@ import pytest
 
 from chaosd.api_client.cluster import FENCED, ClusterClient
 from chaosd.calls import Conflict, Invalid, NotFound
+from chaosd.k8s.meta import LONG_AGO, ObjectMeta
 from chaosd.k8s.nodes import DRAIN_TAINT, Node
+from chaosd.k8s.pods import Pod, PodSpec, Volume
 from chaosd.k8s.quantity import Resources
 from chaosd.ledger.ledger import Victim
 from tests.contract.manifests import Json, pod
@@ -294,7 +296,7 @@ def test_volumes_that_are_attached_to_a_node(place: Place, reads: ClusterClient)
     assert reads.attached(place.name, ()) == []
 
 
-def test_volumes_that_live_on_one_node(place: Place, reads: ClusterClient) -> None:
+def test_volumes_that_live_on_one_node(place: Place, reads: ClusterClient, name: str) -> None:
     """By their kind, or by the nodes that can reach them."""
     host, zone = near("kubernetes.io/hostname"), near("topology.kubernetes.io/zone")
     driver = {"driver": "csi.example", "volumeHandle": "v"}
@@ -304,8 +306,21 @@ def test_volumes_that_live_on_one_node(place: Place, reads: ClusterClient) -> No
         volume(place, "near", csi=driver, nodeAffinity=host),
         volume(place, "zone", csi=driver, nodeAffinity=zone),
         volume(place, "far", csi=driver),
+        volume(place, "own-key", csi=driver, nodeAffinity=near("topology.topolvm.io/node")),
     ]
-    claims = {claim for claim in reads.local_claims() if claim.startswith(f"{place.name}/")}
-    assert claims == {f"{place.name}/{claim}" for claim in ("local", "path", "near")}
-    for name in names:
-        place.admin.ok("DELETE", f"/api/v1/persistentvolumes/{name}")
+    claims = [each.removeprefix(f"{place.name}-") for each in names]
+    mounts = tuple(Volume(persistent_volume_claim={"claimName": claim}) for claim in claims)
+    user = Pod(ObjectMeta("user", LONG_AGO, place.name), PodSpec(volumes=mounts))
+
+    def read_local() -> set[str]:
+        return {claim.partition("/")[2] for claim in reads.local_claims([user])}
+
+    labels = {"topology.kubernetes.io/zone": "here", "topology.topolvm.io/node": "here"}
+    place.admin.ok("PATCH", f"/api/v1/nodes/{name}", {"metadata": {"labels": labels}}, kind=MERGE)
+    assert read_local() == {"local", "path", "near", "own-key", "zone"}
+    second = {"name": f"{name}-b", "labels": {"topology.kubernetes.io/zone": "here"}}
+    place.admin.ok("POST", "/api/v1/nodes", {"metadata": second, "spec": {"taints": [OTHERS]}})
+    assert read_local() == {"local", "path", "near", "own-key"}
+    place.admin.ok("DELETE", f"/api/v1/nodes/{name}-b")
+    for each in names:
+        place.admin.ok("DELETE", f"/api/v1/persistentvolumes/{each}")

@@ -14,6 +14,7 @@ from chaosd.reasons import Code, Reasons
 from chaosd.victims.eligibility import Filter, unhealthy_reasons
 from chaosd.victims.opt_in import UNMARKED, OptInState
 from chaosd.victims.pod.drawn import DrawnWorkload
+from chaosd.victims.tainted_nodes import TaintedNodes
 from tests.support.tables import named_rows
 from tests.victims.node_subjects import DRAINED
 from tests.victims.subjects import (
@@ -35,7 +36,7 @@ BARE = Select(kinds=("Pod",), min_replicas=1)
 
 def drawn(by: Filter, of: Workload, namespace: OptInState | None = UNMARKED) -> DrawnWorkload:
     """A workload without any pods."""
-    return DrawnWorkload(of, (), namespace=namespace, rules=by)
+    return DrawnWorkload(of, (), namespace=namespace, rules=by, nodes=TaintedNodes(None, by.scope))
 
 
 def judged(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
 from operator import attrgetter
 from sys import intern
 from typing import TypeVar
@@ -21,7 +22,7 @@ from chaosd.risks.blockers.blockers import Blocker, permanent_blockers
 from chaosd.risks.blockers.drain import Cause, CoveredPods, DrainedPod, DrainedStatus, Survey
 from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT
 from chaosd.risks.blockers.unblock import add_fixes, is_about_budgets
-from chaosd.risks.cluster import KARPENTER, NodeSummary, manager_of
+from chaosd.risks.cluster import KARPENTER, Cluster, NodeSummary, manager_of
 from chaosd.risks.compactor import Compactor, only_readiness, pod_metadata
 from chaosd.risks.objects import Budget, Service
 from chaosd.risks.scan import MAX_FINDINGS_PER_RULE, Reader
@@ -67,7 +68,9 @@ def read_survey(reader: Reader, *, all_nodes: bool) -> Survey:
         if service.ports and (selector := from_label_selector(service.label_selector)):
             survey.services.add(service.namespace, selector, None)
     volumes = reader.unique_items(resources.PERSISTENT_VOLUMES, PersistentVolume)
-    survey.local_claims = frozenset(volume.claim for volume in volumes if volume.local)
+    survey.local_claims = frozenset(
+        each.claim for each in volumes if _is_local(each, survey.cluster)
+    )
     used_nodes = set()
     for pod in reader.unique_items(resources.PODS, DrainedPod):
         survey.add_pod(pod)
@@ -77,6 +80,20 @@ def read_survey(reader: Reader, *, all_nodes: bool) -> Survey:
     for resource in _WORKLOADS:
         _add_workloads(survey, resource.kind, reader.unique_items(resource, _Workload))
     return survey
+
+
+def _is_local(volume: PersistentVolume, cluster: Cluster) -> bool:
+    """Whether no other node can use a volume. A manager adds a node to its zone in an upgrade."""
+    if volume.local or volume.affinity is None or "nodes" in cluster.unread_resources:
+        return volume.local
+    index = cluster.index_nodes()
+    nodes = index.selected((), volume.affinity)
+    if nodes.bit_count() > 1:
+        return False
+    if not (volume.is_zonal and nodes):
+        return True
+    only_node = next(islice(cluster.nodes.values(), nodes.bit_length() - 1, None))
+    return not only_node.manager
 
 
 def read_fixes(api: Api, blockers: Sequence[Blocker], *, cluster_wide: bool) -> tuple[Blocker, ...]:

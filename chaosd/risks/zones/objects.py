@@ -9,7 +9,7 @@ from msgspec import field
 from chaosd.k8s import pods
 from chaosd.k8s.meta import Object, Record
 from chaosd.k8s.nodes import NodeSpec
-from chaosd.k8s.pods import NodeTerms
+from chaosd.k8s.volumes import VolumeAffinity
 from chaosd.k8s.workloads import Strategy
 from chaosd.risks.pod_template import REQUIRED, Verbatim
 
@@ -86,10 +86,6 @@ class NodeStatus(Record, frozen=True):
 class Node(Object, frozen=True):
     spec: NodeSpec = NodeSpec()
     status: NodeStatus = NodeStatus()
-
-
-class VolumeAffinity(Record, frozen=True):
-    required: NodeTerms | None = None
 
 
 class ClaimReference(Record, frozen=True):

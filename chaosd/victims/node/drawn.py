@@ -19,7 +19,7 @@ from chaosd.ledger.ledger import StepAction
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.helper_reach import room_reasons
-from chaosd.victims.majority import STATEFUL_SET, majority_reason
+from chaosd.victims.majority import STATEFUL_SET
 from chaosd.victims.node.blockers import (
     Owned,
     Surroundings,
@@ -37,7 +37,8 @@ from chaosd.victims.node.quorum import control_plane_reasons
 from chaosd.victims.node.recovery import pool_lock
 from chaosd.victims.node.switchover import standby_reasons, unplanned_reasons
 from chaosd.victims.opt_in import eviction_opt_outs, opt_in_state
-from chaosd.victims.serving import count_serving
+from chaosd.victims.serving import lost_majority_reasons
+from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Examined, Impact, Scope, node_victim
 from chaosd.victims.timing import CONTROL_PLANE_LOCK
 from chaosd.victims.unseen import read_budgets
@@ -139,6 +140,7 @@ class DrawnNode:
         return (
             reasons
             or majority_reasons(owned, self._workloads, budgets)
+            or self.read_majority_reasons(self._first_victims(owned))
             or self._read_standby_reasons(self._primaries(pods))
             or self._capacity_reasons(pods)
         )
@@ -208,7 +210,7 @@ class DrawnNode:
                 if workload
             },
             unreadable={key: workload.against for key, workload in workloads.items() if workload},
-            local_claims=reads.local_claims() if has_claims else frozenset(),
+            local_claims=reads.local_claims(pod for pod, _ in owned if has_claims),
             members=declared_pods(scope.configuration, [pod for pod, _ in owned]),
             own=self._own,
             jobs=self._jobs,
@@ -258,16 +260,20 @@ class DrawnNode:
 
         Its pods are counted, since its status may not show the last eviction yet.
         """
-        reasons = []
+        reasons: list[Reason] = []
+        nodes = TaintedNodes(self._reads, self._scope, drained=self._name)
         for key in dict.fromkeys(workloads.values()):
             members = read_workload(self._reads, key) if key and key.kind == STATEFUL_SET else None
-            if members is None:
-                continue
-            left = count_serving(self._scope, members, without=workloads)
-            is_hit = left < count_serving(self._scope, members)
-            if is_hit and (reason := majority_reason(members.workload, left)):
-                reasons.append(reason)
+            if members:
+                reasons += lost_majority_reasons(self._scope, members, workloads, nodes)
         return tuple(reasons)
+
+    def _first_victims(self, owned: Sequence[Owned]) -> dict[str, WorkloadKey | None]:
+        """The Ready pods that go first, by UID. A drain can take one pod of each at a time."""
+        ready = [(pod, key) for pod, key in owned if pod.ready and not pod.deleting]
+        if self._drains:
+            return {uid: key for key, uid in {key: pod.uid for pod, key in ready}.items()}
+        return {pod.uid: key for pod, key in ready}
 
     def read_budgets(self, namespace: str) -> Sequence[Budget]:
         """A namespace's budgets, less what chaosd's other kills have used up."""

@@ -36,6 +36,7 @@ from chaosd.victims.pod.eviction import recheck_pod
 from chaosd.victims.pod.replacement import closed_domains, read_replacement_reasons
 from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.serving import outage_reasons
+from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Candidate, Examined, Scope
 from chaosd.victims.unseen import read_budgets
 from chaosd.victims.workloads import pods_on, read_namespace_states
@@ -170,7 +171,7 @@ class PodChoice:
 
     @cached_property
     def _local_claims(self) -> frozenset[str]:
-        return self._reads.local_claims()
+        return self._reads.local_claims(self._pods_here)
 
     def why_nothing_moves(self) -> Reason:
         """Say why no pod was chosen, with the step that would change that."""
@@ -232,8 +233,9 @@ def recheck_move(
     pod = next((pod for pod in drawn.pods if pod.uid == step.victim.uid), None)
     if pod is None:
         return (_GONE,)
+    nodes = TaintedNodes(reads, scope, drained=node.name)
     return (
-        outage_reasons(scope, drawn, (), pod.uid, drawn.desired)
+        outage_reasons(scope, drawn, (), pod.uid, drawn.desired, nodes)
         or (*drawn.shared(), *drawn.reasons(pod), *_role_reasons(scope, pod))
         or read_replacement_reasons(reads, drawn, pod, node)
         or budget_reasons(pod, read_budgets(reads, scope, pod.namespace))

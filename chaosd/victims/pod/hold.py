@@ -16,6 +16,7 @@ from chaosd.victims.pod.drawn import CAUSED_BY_KILL
 from chaosd.victims.pod.eviction import recheck_pod
 from chaosd.victims.pod.siblings import read_standbys
 from chaosd.victims.serving import outage_reasons
+from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Scope
 from chaosd.victims.workloads import WorkloadPods
 
@@ -34,7 +35,8 @@ def recheck_hold(
     if reasons or current is None:
         return reasons
     siblings = read_standbys(reads, current)
-    return outage_reasons(scope, current, siblings, step.victim.uid, intent.desired)
+    nodes = TaintedNodes(reads, scope)
+    return outage_reasons(scope, current, siblings, step.victim.uid, intent.desired, nodes)
 
 
 def _read_broken_budgets(reads: ClusterClient, victim: Victim) -> Reasons:

@@ -15,6 +15,7 @@ from chaosd.victims.pod.rollout import recheck_spec
 from chaosd.victims.pod.siblings import read_standbys
 from chaosd.victims.pod.take import recheck_consent
 from chaosd.victims.serving import outage_reasons
+from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Scope
 from chaosd.victims.unseen import recheck_budgets
 from chaosd.victims.workloads import WorkloadPods, read_workload
@@ -51,4 +52,6 @@ def _recheck_workload(
     if intent.group or intent.drill > 1:
         return recheck_consent(reads, scope, intent, step, current) or changed
     siblings = roles.siblings if scope.policy.has_role else read_standbys(reads, current)
-    return changed or outage_reasons(scope, current, siblings, step.victim.uid, intent.desired)
+    return changed or outage_reasons(
+        scope, current, siblings, step.victim.uid, intent.desired, TaintedNodes(reads, scope)
+    )

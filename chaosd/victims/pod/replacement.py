@@ -11,21 +11,21 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 
-import msgspec
-
 from chaosd.api_client.cluster import ClusterClient
+from chaosd.calls import Forbidden
 from chaosd.history.revision import FullTemplateSpec
 from chaosd.k8s.nodes import Node
 from chaosd.k8s.pods import REQUIRED, Pod
-from chaosd.k8s.scheduling import CORDON, NodeIndex, numbers_in, required_terms
+from chaosd.k8s.scheduling import CORDON, NodeIndex, numbers_in, required_terms, selector_text
 from chaosd.k8s.selector import from_label_selector
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.node.capacity import capacity_reasons
-from chaosd.victims.workloads import MAX_SENT_SELECTOR, WorkloadPods, pods_on
+from chaosd.victims.workloads import WorkloadPods, pods_on
 
 _MAX_NODES = 100
 _MAX_NODES_CHECKED_FOR_ROOM = 5
 _MAX_TERMS = 10
+_MAX_VOLUMES = 500
 
 
 def read_replacement_reasons(
@@ -37,25 +37,43 @@ def read_replacement_reasons(
     """
     if pod.owner is None or not node.ready or _select_allowed(pod, [node]):
         return ()
-    nodes = reads.few_nodes(_label_selector(pod), _MAX_NODES)
-    if nodes is None:
-        return ()
-    allowed = _select_allowed(pod, nodes)
-    taken = set(_taken_domains(owner, pod, nodes))
-    free = [other for other in allowed if taken.isdisjoint(other.labels.items())]
-    if not allowed:
-        why = "no other Ready node matches its node selector, affinity and tolerations"
-    elif not free:
-        why = "its required anti-affinity keeps it off the other nodes"
-    elif len(free) <= _MAX_NODES_CHECKED_FOR_ROOM and capacity_reasons(
-        [pod], free, partial(pods_on, reads)
-    ):
-        why = "the other nodes have no room for its requests"
-    else:
+    why = "no other node can use its volume" if _has_local_volume(reads, pod) else None
+    why = why or _read_why_others_refuse(reads, owner, pod)
+    if why is None:
         return ()
     state = "is cordoned" if node.spec.unschedulable else "has labels or taints that keep it off"
     detail = f"no node can take its replacement now: {node.name} {state}, and {why}"
     return (Reason(Code.NO_CAPACITY, detail),)
+
+
+def _has_local_volume(reads: ClusterClient, pod: Pod) -> bool:
+    """Whether a claim ties it to its node. An ephemeral volume is made again anywhere."""
+    sources = (volume.persistent_volume_claim for volume in pod.spec.volumes or ())
+    claims = {f"{pod.namespace}/{source['claimName']}" for source in sources if source}
+    try:
+        return bool(claims and claims & reads.local_claims([pod], _MAX_VOLUMES))
+    except Forbidden:  # only node policies and the risk scan come with that permission
+        return False
+
+
+def _read_why_others_refuse(reads: ClusterClient, owner: WorkloadPods, pod: Pod) -> str | None:
+    """Say in a clause why no other node takes such a pod; None if one may."""
+    labels = selector_text(pod.spec.node_selector, required_terms(pod.spec))
+    nodes = reads.few_nodes(labels, _MAX_NODES)
+    if nodes is None:
+        return None
+    allowed = _select_allowed(pod, nodes)
+    taken = set(_taken_domains(owner, pod, nodes))
+    free = [other for other in allowed if taken.isdisjoint(other.labels.items())]
+    if not allowed:
+        return "no other Ready node matches its node selector, affinity and tolerations"
+    if not free:
+        return "its required anti-affinity keeps it off the other nodes"
+    if len(free) <= _MAX_NODES_CHECKED_FOR_ROOM and capacity_reasons(
+        [pod], free, partial(pods_on, reads)
+    ):
+        return "the other nodes have no room for its requests"
+    return None
 
 
 def _select_allowed(pod: Pod, nodes: Sequence[Node]) -> list[Node]:
@@ -66,19 +84,6 @@ def _select_allowed(pod: Pod, nodes: Sequence[Node]) -> list[Node]:
         index.add_node(node.name, node.labels, (*node.taints, *cordon))
     allowed = (nodes[number] for number in numbers_in(index.allowed(pod.spec)))
     return [node for node in allowed if node.ready]
-
-
-def _label_selector(pod: Pod) -> str:
-    """A selector that matches at least the nodes on which the pod may run."""
-    required = required_terms(pod.spec)
-    terms = (required.node_selector_terms if required else None) or ()
-    expressions = terms[0].match_expressions if len(terms) == 1 else None
-    written = {"matchLabels": pod.spec.node_selector, "matchExpressions": expressions}
-    with suppress(ValueError):  # such as Gt, which only an affinity has
-        selector = from_label_selector(msgspec.json.decode(msgspec.json.encode(written)))
-        if selector and len(selector.text) <= MAX_SENT_SELECTOR:
-            return selector.text
-    return ""
 
 
 def closed_domains(owner: WorkloadPods, pod: Pod, nodes: Sequence[Node]) -> set[tuple[str, str]]:

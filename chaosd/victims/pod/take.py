@@ -25,7 +25,8 @@ from chaosd.victims.majority import CONSENT, has_consent, majority_reason
 from chaosd.victims.pod.drawn import CAUSED_BY_KILL, DrawnWorkload, read_pod_reasons
 from chaosd.victims.pod.eviction import removal_action
 from chaosd.victims.recovery import spec_change
-from chaosd.victims.serving import count_serving
+from chaosd.victims.serving import list_serving
+from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Next, Scope, pod_victim
 from chaosd.victims.unseen import read_budgets
 from chaosd.victims.workloads import WorkloadPods
@@ -61,7 +62,7 @@ def choose_drill(
     if len(pods) < allowed:
         detail = f"its budget lets {allowed} pods go at once, and only {len(pods)} may be killed"
         return Reason(Code.DISRUPTION_BUDGET, detail)
-    return majority_reason(drawn.workload, drawn.desired - allowed) or pods
+    return _read_shortage(drawn, pods) or pods
 
 
 def choose_group(
@@ -84,12 +85,21 @@ def choose_group(
     if refusal and not bypasses:
         return refusal
     is_outage = is_all or (count > 1 and refusal is not None)
-    if is_outage and not (bypasses and has_consent(drawn.workload)):
+    may_go_down = bypasses and has_consent(drawn.workload)
+    if is_outage and not may_go_down:
         what = "all of its pods" if is_all else f"{count} pods, more than its budget allows"
         return _no_consent(f"the policy would take {what}", bypasses=bypasses)
-    if no_majority := majority_reason(drawn.workload, drawn.desired - count):
-        return no_majority
+    if not may_go_down and (shortage := _read_shortage(drawn, pods)):
+        return shortage
     return pods, Group(count, is_all, is_outage)
+
+
+def _read_shortage(drawn: DrawnWorkload, victims: Sequence[Pod]) -> Reason | None:
+    """Why the pods that would remain are too few."""
+    if no_majority := majority_reason(drawn.workload, drawn.desired - len(victims)):
+        return no_majority
+    remaining = list_serving(drawn.rules.scope, drawn, without={pod.uid for pod in victims})
+    return next(iter(drawn.nodes.reasons(drawn.workload, remaining)), None)
 
 
 def _never_fits(scope: Scope, count: int) -> Reason | None:
@@ -232,7 +242,8 @@ def recheck_consent(
         return ()
     if intent.group and intent.group.is_outage:
         return (_no_consent("the policy would cause an outage"),)
-    serving = count_serving(scope, workload, without=[pod.uid])
+    remaining = list_serving(scope, workload, without=[pod.uid])
+    serving = len(remaining)
     if not serving:
         return (_no_consent("the policy would take its last Ready pod", bypasses=bypasses),)
     steps_to_come = max(0, intent.pods_planned - len(intent.steps))
@@ -242,7 +253,8 @@ def recheck_consent(
     down = (workload.workload.desired or intent.desired) - serving
     if bypasses and intent.pods_planned > 1 and _is_beyond_budget(reads, scope, pod, down):
         return (_no_consent("the policy would take more pods than its budget allows now"),)
-    return ()
+    # The pods of later steps still count. Each of those steps is checked in its turn.
+    return TaintedNodes(reads, scope).reasons(workload.workload, remaining)
 
 
 def _is_beyond_budget(reads: ClusterClient, scope: Scope, pod: Pod, down: int) -> bool:

@@ -36,6 +36,7 @@ from chaosd.victims.pod.strays import end_strays
 from chaosd.victims.pod.take import next_pod
 from chaosd.victims.recovery import read_recovery
 from chaosd.victims.serving import outage_reasons
+from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Candidate, Examined, Next, Recovery, Scope, Struck, Target, Undone
 from chaosd.victims.unseen import read_budgets
 from chaosd.victims.witness.identity import read_witness_pod_reasons
@@ -141,7 +142,7 @@ class PodTarget(Target):
         if reasons:
             return Examined(tuple(dict.fromkeys(reasons)))
         siblings = drawn.roles.siblings if policy.has_role else read_standbys(self._reads, drawn)
-        outage = outage_reasons(scope, drawn, siblings, pod.uid, drawn.desired)
+        outage = outage_reasons(scope, drawn, siblings, pod.uid, drawn.desired, drawn.nodes)
         if outage and not policy.take:  # which asks for the owner's consent instead
             return Examined(outage)
         if container and (reasons := read_helper_reasons(self._reads, drawn, pod, node, container)):
@@ -210,6 +211,7 @@ class PodTarget(Target):
             *astuple(workload_pods),
             namespace=namespace,
             rules=rules,
+            nodes=TaintedNodes(self._reads, scope),
             roles=roles,
             witnesses=WitnessSearch(self._reads),
         )

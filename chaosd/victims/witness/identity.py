@@ -13,13 +13,14 @@ from chaosd.k8s.meta import PARTS, WorkloadKey
 from chaosd.k8s.owner_keys import WITNESS, WITNESS_FOR, read_key
 from chaosd.k8s.owner_values import parse_local_service_port
 from chaosd.k8s.pods import Pod
+from chaosd.k8s.selector import MAX_SENT_SELECTOR
 from chaosd.k8s.services import SelectingService
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped
 from chaosd.victims.pod.siblings import Siblings
 from chaosd.victims.witness.search import read_named_witness
 from chaosd.victims.witness.served import Served, is_witness_for, served_by
-from chaosd.victims.workloads import MAX_SENT_SELECTOR, WorkloadPods, read_workload, workload_of
+from chaosd.victims.workloads import WorkloadPods, read_workload, workload_of
 
 
 class WitnessPod(Struct, frozen=True):

@@ -103,3 +103,14 @@ def connection(
     return connected(
         transport, ServerClock(clock.now, clock.boot), ExternalClients(gateway=gateway)
     )
+
+
+DISRUPTED = "karpenter.sh/disrupted"
+
+
+def add_taint(
+    cluster: Cluster, name: str, key: str = DISRUPTED, effect: str = "NoSchedule"
+) -> None:
+    """Taint a node, as Karpenter does before it evicts the node's pods."""
+    with cluster.edit("nodes", "", name) as item:
+        item["spec"]["taints"] = [*item["spec"].get("taints", ()), {"key": key, "effect": effect}]

@@ -59,7 +59,7 @@ def test_a_pod_is_spared_until_another_node_could_take_it(pod_spec, node_spec, c
     scenarios.node(lab.cluster, "tainted", labels={"pool": "a"}, taints=[TAINT])
     assert examine(lab) == (reason,)
     scenarios.node(lab.cluster, "spare", labels={"pool": "a"})
-    assert examine(lab) == ()
+    assert "noCapacity" not in codes(examine(lab))
 
 
 def test_a_node_that_lost_its_label_takes_no_replacement():

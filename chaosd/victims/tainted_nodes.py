@@ -1,0 +1,86 @@
+"""Discount the pods that would remain after a kill, if their nodes may be about to be emptied.
+
+Autoscalers, upgrades and ``kubectl drain`` taint a node before they evict its pods. Each has its
+own key, so the sign is any blocking taint that the pod doesn't tolerate.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from chaosd.api_client.cluster import ClusterClient
+from chaosd.calls import Forbidden
+from chaosd.k8s.nodes import DRAIN_TAINTS, Node
+from chaosd.k8s.pods import Pod
+from chaosd.k8s.scheduling import CORDON, are_tolerated
+from chaosd.k8s.workloads import Workload
+from chaosd.reasons import Code, Reason, Reasons
+from chaosd.victims.majority import majority_reason, pods_to_keep
+from chaosd.victims.target import Scope
+
+_MAX_NODES = 10
+"""How many nodes one decision reads. A freeze repeats it every two seconds."""
+
+
+class TaintedNodes:
+    """Reads the nodes of remaining pods, each at most once. In namespaced mode it reads none.
+
+    ``drained`` is the node of the drain that asks. chaosd's own taint there is ignored.
+    """
+
+    def __init__(self, reads: ClusterClient, scope: Scope, drained: str | None = None) -> None:
+        self._reads = reads
+        self._is_readable = scope.configuration.namespaces is None
+        self._drained = drained
+        self._nodes: dict[str, Node | None] = {}
+
+    def reasons(self, workload: Workload, remaining: Iterable[Pod], at_least: int = 1) -> Reasons:
+        """Why too few of the ``remaining`` pods are on nodes that keep them. Raises CallFailed.
+
+        The workload needs ``at_least`` so many, and a StatefulSet its majority. The nodes with the
+        most pods are read first, and only until the answer is known. Pods beyond ``_MAX_NODES``
+        count, unless none on the nodes that were read does.
+        """
+        needed = max(at_least, pods_to_keep(workload))
+        by_node: dict[str, list[Pod]] = {}
+        for pod in remaining:
+            by_node.setdefault(pod.node, []).append(pod)
+        names = sorted(by_node, key=lambda name: (-len(by_node[name]), name))
+        unread = sum(len(by_node[name]) for name in names[_MAX_NODES:])
+        kept = 0
+        first_threat = None
+        for name in names[:_MAX_NODES] if needed else ():
+            threats = [self._read_threat(pod) for pod in by_node[name]]
+            kept += threats.count(None)
+            if kept and kept + unread >= needed:
+                return ()
+            first_threat = first_threat or next(filter(None, threats), None)
+        if first_threat is None:
+            return ()
+        if not kept and at_least:
+            detail = f"chaosd found no other pod of {workload.key} to rely on: {first_threat}"
+            return (Reason(Code.LAST_SERVING_POD, detail),)
+        no_majority = majority_reason(workload, kept + unread if kept else 0)
+        if no_majority is None:
+            return ()
+        return (Reason(no_majority.code, f"{first_threat}. Without it, {no_majority.detail}"),)
+
+    def _read_threat(self, pod: Pod) -> str | None:
+        """Say in a clause why the pod may soon be gone; None if its node shows no such sign."""
+        if pod.node and self._is_readable and pod.node not in self._nodes:
+            try:
+                self._nodes[pod.node] = self._reads.node(pod.node)
+            except Forbidden:
+                self._is_readable = False
+        if pod.node not in self._nodes:
+            return None
+        where = f"{pod.name} runs on node {pod.node}"
+        node = self._nodes[pod.node]
+        if node is None:
+            return f"{where}, which is gone"
+        # A controller adds the taint of a cordon a moment later.
+        for taint in (*node.taints, *((CORDON,) if node.spec.unschedulable else ())):
+            is_own = node.name == self._drained and taint.key in DRAIN_TAINTS
+            if not (is_own or are_tolerated([taint], pod.spec.tolerations or ())):
+                return f"{where}, and doesn't tolerate its taint {taint.key}:{taint.effect}"
+        return None
