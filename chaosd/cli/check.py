@@ -180,7 +180,7 @@ def _check_api_servers(
     session: Session, configuration: Configuration, etcd: Iterable[ClusterHealth]
 ) -> list[str]:
     connection = session.connection
-    reader = connection.new_lease_reader() if connection.in_cluster else None
+    reader = connection.new_api_reader() if connection.in_cluster else None
     return describe_api_readiness(session.reads, configuration, etcd, reader)
 
 

@@ -217,7 +217,7 @@ def _make_api_meter(context: Context, connection: Connection) -> ApiMeter | None
     """Outside the cluster, the address of an endpoint may be another machine's."""
     if not connection.in_cluster:
         return None
-    new_reader = connection.new_lease_reader
+    new_reader = connection.new_api_reader
     reads = ClusterClient(connection.api)
     return ApiMeter(context, reads, connection.etcd, new_reader, run_in_background, time.sleep)
 

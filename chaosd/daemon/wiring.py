@@ -25,7 +25,7 @@ from chaosd.kill.context import Context, Report
 from chaosd.kill.state import ConfigState
 from chaosd.ledger.store import LedgerStore
 from chaosd.loading.kinds import Targets
-from chaosd.measure.kubernetes_api.reader import LeaseReader
+from chaosd.measure.kubernetes_api.reader import ApiReader
 from chaosd.victims.control_plane.target import ControlPlaneTarget
 from chaosd.victims.etcd.backup_gate import BackupGate, BackupGuard
 from chaosd.victims.etcd.clusters import EtcdClusters, EtcdGuard
@@ -112,9 +112,9 @@ class Connection(Access):
         access = Access(api, self.server, self.namespace, self.pod)
         return Connection(access, etcd, self._outside, backups, is_remote=True)
 
-    def new_lease_reader(self) -> LeaseReader:
+    def new_api_reader(self) -> ApiReader:
         """Return a client for test reads from single API servers. It works only in a pod."""
-        return LeaseReader(self.server.at, self.namespace, parallel_map)
+        return ApiReader(self.server.at, self.namespace, parallel_map)
 
     def needs(self, configuration: Configuration) -> list[Right]:
         """List the permissions that a configuration needs in this cluster."""

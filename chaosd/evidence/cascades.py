@@ -13,18 +13,19 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from chaosd.evidence.codes import FALLS_WITH_OTHERS
+from chaosd.evidence.figures import in_seconds
 from chaosd.history.kinds import nouns
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import NODE
 from chaosd.ledger.cascades import CascadePlacebos
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Intent, Result
-from chaosd.ledger.shown import Bystanders, Hurt, Weakness
-from chaosd.text import several
+from chaosd.ledger.shown import Bystanders, Hurt, Shown, Weakness
+from chaosd.text import as_sentence, several
 
-"""The code of the weakness of a workload that keeps failing when another one is killed."""
 TRAFFIC_SECONDS = 240.0
 """For how long after a kill real requests are counted."""
 _MAX_KILLS = 10
@@ -34,6 +35,8 @@ _CLEARING_KILLS = 5
 _MAX_CHANCE = 0.001
 _MAX_CALM_SECONDS = 86_400
 """A longer calm counts no more. Otherwise one coincidence would be nearly enough."""
+_READINESS_TIMEOUT = 2.0
+"""Seconds that an API server's readiness check waits for etcd (``--etcd-readycheck-timeout``)."""
 
 
 def may_traffic_come(intent: Intent, now: datetime) -> bool:
@@ -41,6 +44,41 @@ def may_traffic_come(intent: Intent, now: datetime) -> bool:
     killed_at = intent.settled_at if intent.result is Result.KILLED else None
     wait = timedelta(seconds=TRAFFIC_SECONDS, minutes=2)
     return killed_at is not None and killed_at <= now < killed_at + wait
+
+
+def explain_hurt(hurt: Hurt, shown: Shown) -> str | None:
+    """Say why the fall of an API server is no coincidence: chaosd saw it stall. Else return None.
+
+    A static pod's name ends with its node's. Tenants have no pods in kube-system.
+    """
+    api = shown.kubernetes_api
+    if api is None or hurt.restarts or hurt.errors:
+        return None
+    for server in api.servers:
+        is_same = hurt.workload == f"kube-system/Pod/kube-apiserver-{server.node}"
+        if is_same and server.stall >= _READINESS_TIMEOUT:
+            is_with_member = server.is_excused and api.role
+            how = f"for {in_seconds(server.stall)}"
+            how = "with the etcd member on its node" if is_with_member else how
+            return as_sentence(
+                f"{server} lost readiness. That is expected, because it stalled {how}"
+            )
+    return None
+
+
+def list_unexplained(shown: Shown) -> tuple[Hurt, ...]:
+    """List the workloads that were hurt during a kill, perhaps by chance."""
+    fallen = shown.bystanders.hurt if shown.bystanders else ()
+    return tuple(hurt for hurt in fallen if explain_hurt(hurt, shown) is None)
+
+
+def _list_explanations(shown: Shown) -> list[str]:
+    fallen = shown.bystanders.hurt if shown.bystanders else ()
+    return [text for hurt in fallen if (text := explain_hurt(hurt, shown))]
+
+
+def _without_explained(shown: Shown) -> Bystanders | None:
+    return shown.bystanders and replace(shown.bystanders, hurt=list_unexplained(shown))
 
 
 class Falls(Struct, frozen=True):
@@ -84,7 +122,7 @@ class Cascades:
 
     def note(self, kill: Kill) -> None:
         """Add a kill. All nodes count as one victim, since the same one is rarely drawn twice."""
-        bystanders = kill.shown.bystanders
+        bystanders = _without_explained(kill.shown)
         if bystanders is None or not bystanders.watched or kill.unclear:
             return
         if kill.shown.changes:  # a bad release hurts its neighbors too
@@ -161,8 +199,20 @@ def _advice(falls: Falls, victim: str | None) -> str:
     )
 
 
+def warn_of_hurt(shown: Shown) -> Iterator[str]:
+    """Yield the lines of a result that name other workloads that were hurt."""
+    yield from _list_explanations(shown)
+    if (bystanders := _without_explained(shown)) and bystanders.hurt:
+        yield f"At the same time, maybe by chance: {describe_hurt(bystanders)}."
+
+
+def describe_others(shown: Shown) -> str:
+    """Say what happened to other workloads during one kill, and first what its stall explains."""
+    return " ".join((*_list_explanations(shown), describe_bystanders(_without_explained(shown))))
+
+
 def describe_bystanders(bystanders: Bystanders | None) -> str:
-    """Say in a sentence or two what happened to other workloads during one kill."""
+    """Say in a sentence or two which workloads were hurt, perhaps by chance."""
     if bystanders is None or (bystanders.why and not bystanders.watched):
         why = f" ({bystanders.why})" if bystanders else ""
         return f"Other workloads were not measured{why}."

@@ -81,6 +81,10 @@ class Blind(StrEnum):
     """For how long callers that keep a connection open stayed on a frozen pod."""
     LOAD_BALANCER = "loadBalancer"
     """For how long a load balancer went on using the pod."""
+    STAYS_DOWN = "staysDown"
+    """What happens if the victim doesn't come back."""
+    WRITES = "writes"
+    """For how long writes hung, where chaosd sent only reads."""
 
 
 class BlindSpot(Struct, frozen=True, rename="camel"):

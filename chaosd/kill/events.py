@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from chaosd.calls import CallFailed, Forbidden, Invalid, NotFound
 from chaosd.config.model import TargetKind
 from chaosd.evidence.assessment import assess_intent
-from chaosd.evidence.cascades import describe_bystanders
+from chaosd.evidence.cascades import describe_others
 from chaosd.evidence.completeness import complete_by
 from chaosd.evidence.outages import describe_outages
 from chaosd.evidence.outcome import Outcome
@@ -319,7 +319,7 @@ def _build_later_events(intent: Intent, stage: _Stage, now: datetime) -> list[Ku
     else:
         reason = "ChaosOthersHurt"
         kill = f"{policy} {verb(intent.performed).past} {describe_victims(intent)}"
-        message = f"{kill}. {describe_bystanders(intent.shown.bystanders)}"
+        message = f"{kill}. {describe_others(intent.shown)}"
     return _build_stage_events(intent, stage, reason, message, at)
 
 

@@ -49,3 +49,5 @@ class ApiReads(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Why the reads can't show a pass, unless the reason lies with one server."""
     role: str | None = None
     """The role of the etcd member that was hit. None if the victim is an API server."""
+    reads_namespace: bool = False
+    """Whether chaosd reads its Namespace instead of its Lease, because another etcd has Leases."""

@@ -26,7 +26,8 @@ def test_a_stall_is_reported_until_it_is_forgiven(shop: Shop) -> None:
     record(shop, (30, "leader"))
     words = " ".join(shop.say("report").out.split())
     assert "Etcd/main needs a fix: it did not survive" in words
-    assert "the Kubernetes API stalled for 30 s" in words
+    assert "reads from the Kubernetes API stalled for 30 s" in words
+    assert "writes weren't tested, and can hang for longer" in words
     assert "chaosd history Etcd/main --verbose" in words
     assert "Etcd" not in shop.say("report", "shop").out + shop.say("report", "--owner", "-").out
     assert "chaosd history Etcd/main" in shop.say("report", "Etcd/main").err

@@ -17,7 +17,11 @@ SELDOM = Every(timedelta(days=300))
 
 def measuring(scene: Scene, name: str = "a", **options: Any) -> Process:
     """A started process with the loop ``aftermath``. It reads before a kill without a thread."""
-    process = scene.process(name, without=("plan", "reload"), **options).start()
+    return measure_aftermath(scene.process(name, without=("plan", "reload"), **options).start())
+
+
+def measure_aftermath(process: Process) -> Process:
+    """Add the loop ``aftermath`` to a started process."""
     aftermath = Aftermath(process.context, ClusterClient(process.connection.api), lambda do: do())
     process.context.instruments.bystanders = aftermath
     process.process.steps = {**process.process.steps, "aftermath": aftermath.step}

@@ -72,11 +72,14 @@ class FakeMember:
     lists: tuple[str, ...] | None = None
     silent: bool = False
     peer: str = ""
+    advertised: str = ""
+    """Its client URL in the member list, if that isn't ``client``, where it is asked."""
 
     def listed(self) -> Listed:
         """As others list it."""
         peer = self.peer or f"{self.client.rpartition(':')[0]}:2380"
-        return Listed(int(self.id, 16), self.name, self.learner, (peer,))
+        clients = (self.advertised or self.client,)
+        return Listed(int(self.id, 16), self.name, self.learner, (peer,), clients)
 
 
 @dataclass

@@ -56,10 +56,11 @@ _GAPS = PanelInfo(
     width=8,
 )
 _API_STALLS = PanelInfo(
-    "Kubernetes API: stall after a kill",
+    "Kubernetes API: stall of reads after a kill",
     "How long the API servers on other nodes answered no read, after a kill of the cluster's own "
     "etcd or of an API server (average over the last day). At 10 s controllers give up their "
-    "Leases, and the result is NOT SURVIVED. See docs/control-plane.md.",
+    "Leases, and the result is NOT SURVIVED. Writes aren't tested, and can hang for longer. See "
+    "docs/control-plane.md.",
     width=24,
     height=6,
 )

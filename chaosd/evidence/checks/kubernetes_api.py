@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import datetime
+from functools import partial
 
 from chaosd.config.model import ETCD
 from chaosd.evidence.checks.base import REPEAT, STORE_TIME, Check
@@ -23,6 +24,8 @@ _NOTICEABLE = 0.5
 """A shorter wait, in seconds, is ordinary latency."""
 _MAX_UNSEEN = 2.0
 """By how many seconds a stall may have been longer than it was seen to be, without a mention."""
+_READS_ONLY = "chaosd sent only reads: writes weren't tested, and can hang for longer"
+"""A write that was on its way to a killed leader waits for etcd's timeout, 7 seconds by default."""
 _ETCD_FIX = (
     "Check etcd's --election-timeout (1000 ms by default), the members' disk latency, and their"
     " logs for repeated elections. If only some API servers stalled, check that their"
@@ -87,13 +90,12 @@ class KubernetesApiCheck(Check):
 
     @property
     def coverage(self) -> Coverage:
-        if self._is_of_etcd:
-            what, why = "a member that stays down, and the API servers' load balancer", None
-        else:
-            what = "the API servers' load balancer"
-            why = "make sure that it drops an API server that is down"
-        spot = BlindSpot(self.workload, Blind.LOAD_BALANCER, what, why=why)
-        return Coverage(Basis.API_READS, blind_spots=(spot,))
+        spot = partial(BlindSpot, self.workload)
+        spots = [spot(Blind.STAYS_DOWN, "a member that stays down")] if self._is_of_etcd else []
+        why = None if self._is_of_etcd else "make sure that it drops an API server that is down"
+        spots.append(spot(Blind.LOAD_BALANCER, "the API servers' load balancer", why=why))
+        spots.append(spot(Blind.WRITES, "writes", why="they can hang for longer than reads"))
+        return Coverage(Basis.API_READS, blind_spots=tuple(spots))
 
     @property
     def failure(self) -> Weakness:
@@ -120,28 +122,30 @@ class KubernetesApiCheck(Check):
             stalled = [server for server in self._judged if server.stall >= STALL_LIMIT]
             subject = str(stalled[0]) if len(stalled) == 1 < len(self._judged) else subject
             limit = f"after {STALL_LIMIT:g} s, controllers can lose their leader election"
-            return f"{subject} {_describe_stall(worst)} ({limit})"
+            if self._reads.reads_namespace:  # their Leases are in another etcd
+                limit = f"the limit is {STALL_LIMIT:g} s"
+            return f"{_describe_stall(subject, worst)} ({limit})"
         at_most = max((server.at_most for server in self._judged), default=0.0)
         if at_most - worst.stall > _MAX_UNSEEN:
-            return f"chaosd missed some reads, but {subject} stalled for {at_most:.1f} s at most"
-        return f"{subject} {_describe_stall(worst)}"
+            return f"reads from {subject} stalled for {at_most:.1f} s at most (chaosd missed some)"
+        return _describe_stall(subject, worst)
 
     def cost(self) -> str:
         # "Kept answering" alone would deny a stall that chaosd saw.
         has_stalled = any(server.stall >= _NOTICEABLE for server in self._judged)
         worth_naming = STALL_LIMIT if has_stalled else _NOTICEABLE
         excused_stalls = (
-            f", but {server} {_describe_stall(server)}, which doesn't count because it shares the"
-            " member's node"
+            f", but {_describe_stall(str(server), server)}, which doesn't count because it shares"
+            " the member's node"
             for server in self._reads.servers
             if server.is_excused and server.stall >= worth_naming
         )
         is_surprising = self._is_of_etcd and self.result.served is Served.YES
         excused = next(excused_stalls, "") if is_surprising else ""
-        return f"{self._stall}{excused}. chaosd measured this with its own test reads"
+        return f"{self._stall}{excused}. {_READS_ONLY}"
 
     def describe_failure(self, kill: str) -> str:
-        return f"did not survive {kill}, because {self._stall}"
+        return f"did not survive {kill}, because {self._stall}. {_READS_ONLY}"
 
     def describe_recovery(self, seconds: str) -> str:
         if self.kind is FailureKind.MOVE_LEADER:
@@ -152,14 +156,14 @@ class KubernetesApiCheck(Check):
 
     def describe(self, *, is_proof: bool) -> str:
         figures = [
-            f"{server} {_describe_stall(server)} ({_describe_reads(server)})"
+            f"{_describe_stall(str(server), server)} ({_describe_reads(server)})"
             for server in self._reads.servers
             if server.reads
         ]
         if not self.is_measured:
             return "; ".join((f"{self.measures} not measured: {self.why_unmeasured}", *figures))
         kept = "kept" if self.result.served is Served.YES else "did not keep"
-        return f"{kept} the Kubernetes API available: {'; '.join(figures)}"
+        return f"{kept} the Kubernetes API readable: {'; '.join(figures)}. {_READS_ONLY}"
 
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         for server in self._reads.servers:
@@ -168,7 +172,7 @@ class KubernetesApiCheck(Check):
                 has_failed = server.stall >= STALL_LIMIT and not server.is_excused
                 yield Row(
                     "apiStall",
-                    f"{str(server).removeprefix('the ')} stalled",
+                    f"Reads from {server} stalled",
                     time_span(start, end),
                     (Mark(Shape.FAILING if has_failed else Shape.WAITING, start, end),),
                     Tone.BAD if has_failed else Tone.NEUTRAL,
@@ -187,12 +191,14 @@ class KubernetesApiCheck(Check):
         return judged_at + STORE_TIME
 
 
-def _describe_stall(server: ServerReads) -> str:
+def _describe_stall(subject: str, server: ServerReads) -> str:
     has_gaps = server.at_most - server.stall > _MAX_UNSEEN
     if server.stall < _NOTICEABLE:
-        return "was not seen to stall" if has_gaps else "kept answering"
+        if has_gaps:
+            return f"reads from {subject} were not seen to stall"
+        return f"{subject} kept answering reads"
     at_least = "at least " if has_gaps or server.is_unfinished else ""
-    return f"stalled for {at_least}{in_seconds(server.stall)}"
+    return f"reads from {subject} stalled for {at_least}{in_seconds(server.stall)}"
 
 
 def _describe_reads(server: ServerReads) -> str:

@@ -11,7 +11,7 @@ from enum import StrEnum
 from msgspec import Struct
 
 from chaosd.evidence.assessment import Assessment, assess, assess_intent
-from chaosd.evidence.cascades import describe_bystanders, describe_hurt
+from chaosd.evidence.cascades import describe_others, warn_of_hurt
 from chaosd.evidence.checks.table import checks_of, checks_of_intent
 from chaosd.evidence.coverage import Blind, BlindSpot
 from chaosd.evidence.hit import describe_hit
@@ -233,9 +233,7 @@ def _warnings(kill: Kill, assessment: Assessment, workload: str) -> Iterator[str
         yield from describe_full_drain(kill.shown.partial_drain)
     if hit := describe_hit(checks_of(kill)[0]):
         yield hit
-    bystanders = kill.shown.bystanders
-    if bystanders and bystanders.hurt:
-        yield f"At the same time, maybe by chance: {describe_hurt(bystanders)}."
+    yield from warn_of_hurt(kill.shown)
     yield from (as_sentence(f"Ignored: {text}") for text in kill.shown.ignored)
 
 
@@ -254,5 +252,5 @@ def details_of(kill: Kill) -> tuple[str, ...]:
             texts.append(f"Weakness{whose}: {weakness.said}")
             if kill.shown.kubernetes_api:  # other fixes are in the report, which lists no etcd
                 texts.append(weakness.remedy)
-        texts.append(describe_bystanders(kill.shown.bystanders))
+        texts.append(describe_others(kill.shown))
     return tuple(as_sentence(text) for text in texts if text)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from chaosd.actions import facts_of
 from chaosd.evidence.assessment import Assessment, has_callers
+from chaosd.evidence.cascades import list_unexplained
 from chaosd.evidence.codes import IGNORES_SIGTERM, NO_CAPACITY, NOT_RECOVERED, facts_of_weakness
 from chaosd.evidence.coverage import OPEN_CONNECTIONS
 from chaosd.evidence.fixes.weaknesses import Fix, fixes_after
@@ -99,8 +100,8 @@ def _introduce_untested(kill: Kill, assessment: Assessment) -> str | None:
     workers = (assessed.worker for assessed in assessment.workloads.values())
     if any(worker and worker.hang is Hang.NO_PROBE for worker in workers):
         return "Consider a liveness probe that fails when it hangs."
-    drain, bystanders = kill.shown.partial_drain, kill.shown.bystanders
-    has_warning = (drain and any(describe_full_drain(drain))) or (bystanders and bystanders.hurt)
+    drain = kill.shown.partial_drain
+    has_warning = (drain and any(describe_full_drain(drain))) or list_unexplained(kill.shown)
     is_clean = assessment.outcome is Outcome.SURVIVED and not has_warning
     return "Found nothing to fix." if is_clean else None
 

@@ -7,16 +7,18 @@ from collections.abc import Iterable, Iterator
 from msgspec.structs import replace
 
 from chaosd.api_client.cluster import ClusterClient
+from chaosd.api_client.resources import NAMESPACES
 from chaosd.calls import CallFailed
 from chaosd.config.model import CONTROL_PLANE, ETCD, Configuration, TargetKind
 from chaosd.ledger.api_reads import ApiReads
 from chaosd.ledger.shown import Shown
-from chaosd.measure.kubernetes_api.reader import LeaseReader
-from chaosd.measure.kubernetes_api.servers import find_servers, is_own_etcd
+from chaosd.measure.kubernetes_api.reader import ApiReader
+from chaosd.measure.kubernetes_api.servers import choose_resource, find_servers
 from chaosd.text import as_sentence, several
 from chaosd.victims.control_plane.instances import API_SERVER, read_control_plane
 from chaosd.victims.etcd.health import ClusterHealth
 
+_READS_ONLY = "chaosd sends only reads: writes aren't tested, and can hang for longer."
 _ADVICE = (
     "Let chaosd's pod reach that address (networkPolicy.apiServerPorts in the chart), and check"
     " that the server's certificate has the name kubernetes.default.svc."
@@ -33,7 +35,7 @@ def describe_api_readiness(
     reads: ClusterClient,
     configuration: Configuration,
     etcd: Iterable[ClusterHealth],
-    reader: LeaseReader | None,
+    reader: ApiReader | None,
 ) -> list[str]:
     """Say which kills the Kubernetes API judges, and whether each server can be read.
 
@@ -48,19 +50,21 @@ def describe_api_readiness(
         return []
     try:
         plane = read_control_plane(reads)
-        judged = [f"{ETCD}/{health.cluster}" for health in clusters if is_own_etcd(plane, health)]
+        resources = {health.cluster: choose_resource(plane, health) for health in clusters}
+        judged = [f"{ETCD}/{name}" for name, resource in resources.items() if resource]
         if crashes_server and plane.of(API_SERVER):
             judged.append(f"{CONTROL_PLANE}/{API_SERVER}")
         if not judged:
             return []
-        planned = find_servers(reads, plane)
+        reads_namespace = NAMESPACES in resources.values()
+        planned = replace(find_servers(reads, plane), reads_namespace=reads_namespace)
     except CallFailed as error:
         return [as_sentence(f"The API servers could not be listed: {error}")]
-    summary = f"Kills of {' and '.join(judged)} are judged by the Kubernetes API."
+    summary = f"Kills of {' and '.join(judged)} are judged by the Kubernetes API. {_READS_ONLY}"
     return [summary, *_describe_servers(planned, reader)]
 
 
-def _describe_servers(planned: ApiReads, reader: LeaseReader | None) -> Iterator[str]:
+def _describe_servers(planned: ApiReads, reader: ApiReader | None) -> Iterator[str]:
     if planned.why:
         yield f"WARNING: they would be NOT MEASURED, because {planned.why}."
     elif reader is None:

@@ -23,7 +23,7 @@ from chaosd.ledger.rules import Refusal, note_shown
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.store import LedgerUnusable
 from chaosd.measure.client.dial import Start
-from chaosd.measure.kubernetes_api.reader import TIMEOUT, LeaseReader
+from chaosd.measure.kubernetes_api.reader import TIMEOUT, ApiReader
 from chaosd.measure.kubernetes_api.servers import plan_reads
 from chaosd.measure.kubernetes_api.stalls import Answer, Read, sum_up
 from chaosd.victims.etcd.clusters import EtcdClusters
@@ -49,7 +49,7 @@ class ApiMeter:
         context: Context,
         reads: ClusterClient,
         etcd: EtcdClusters,
-        new_reader: Callable[[], LeaseReader],
+        new_reader: Callable[[], ApiReader],
         start: Start,
         sleep: Callable[[float], None],
     ) -> None:
@@ -138,7 +138,7 @@ class ApiMeter:
 class _Samples:
     """The reads of one kill. ``now`` returns the seconds since it began. Reads overlap."""
 
-    def __init__(self, planned: ApiReads, reader: LeaseReader, now: Callable[[], float]) -> None:
+    def __init__(self, planned: ApiReads, reader: ApiReader, now: Callable[[], float]) -> None:
         self.now = now
         self.addresses = [server.address for server in planned.servers if not server.error]
         self._planned = planned
@@ -150,7 +150,7 @@ class _Samples:
     def take(self, address: str) -> None:
         """Send one read, and wait for it."""
         sent = self.now()
-        answer = self._reader.read(address)
+        answer = self._reader.read(self._planned, address)
         self._reads[address].append(Read(sent, self.now(), answer))
         if answer is Answer.OK:
             self._answered[address] = max(self._answered[address], sent)

@@ -1,4 +1,4 @@
-"""The test read: a GET of chaosd's Lease from one API server.
+"""The test read: a GET of chaosd's Lease, or of its Namespace, from one API server.
 
 A GET without a ``resourceVersion`` is answered from etcd, with a quorum, and never from a cache:
 https://kubernetes.io/docs/reference/using-api/api-concepts/#semantics-for-get-and-list
@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from chaosd.api_client.api import JSON, Transport
 from chaosd.api_client.documents import LEASE_NAME
 from chaosd.api_client.errors import error_of
-from chaosd.api_client.resources import LEASES
+from chaosd.api_client.resources import LEASES, NAMESPACES
 from chaosd.calls import CallFailed, ServerFault, Unanswered
 from chaosd.ledger.api_reads import ApiReads, ServerReads
 from chaosd.measure.kubernetes_api.stalls import Answer
@@ -29,9 +29,10 @@ TIMEOUT = 5.0
 _MAX_ERROR_LENGTH = 200
 
 
-class LeaseReader:
-    """Reads the Lease in ``namespace``. ``connect`` returns the transport to one ``IP:PORT``.
+class ApiReader:
+    """Sends test reads for chaosd in ``namespace``.
 
+    ``connect`` returns the transport to one ``IP:PORT``.
     ``ask_all`` is a ``map`` that may run in parallel, so that silent servers cost only one timeout.
     """
 
@@ -43,7 +44,7 @@ class LeaseReader:
     ) -> None:
         self._ask_all = ask_all
         self._connect = connect
-        self._path = LEASES.path(namespace, LEASE_NAME)
+        self._namespace = namespace
         self._transports: dict[str, Transport] = {}
 
     def try_servers(self, planned: ApiReads, *, must_work: bool = False) -> ApiReads:
@@ -51,12 +52,14 @@ class LeaseReader:
 
         With ``must_work``, raise CallFailed for an error that lies with a server.
         """
-        tried = self._ask_all(partial(self._try_server, must_work=must_work), planned.servers)
-        return replace(planned, servers=tuple(tried))
+        try_server = partial(self._try_server, planned, must_work=must_work)
+        return replace(planned, servers=tuple(self._ask_all(try_server, planned.servers)))
 
-    def _try_server(self, server: ServerReads, *, must_work: bool) -> ServerReads:
+    def _try_server(
+        self, planned: ApiReads, server: ServerReads, *, must_work: bool
+    ) -> ServerReads:
         try:
-            self._send(server.address)
+            self._send(planned, server.address)
         except CallFailed as error:
             text = str(error).removeprefix(f"the API server at https://{server.address}: ")
             text = clipped(text, _MAX_ERROR_LENGTH)
@@ -65,19 +68,23 @@ class LeaseReader:
             return replace(server, error=text)
         return server
 
-    def read(self, address: str) -> Answer:
+    def read(self, planned: ApiReads, address: str) -> Answer:
         """Send one read, and never repeat it."""
         try:
-            self._send(address)
+            self._send(planned, address)
         except CallFailed as error:
             return Answer.FAILED if _is_servers_fault(error) else Answer.UNKNOWN
         return Answer.OK
 
-    def _send(self, address: str) -> None:
+    def _send(self, planned: ApiReads, address: str) -> None:
+        if planned.reads_namespace:
+            path = NAMESPACES.path(name=self._namespace)
+        else:
+            path = LEASES.path(self._namespace, LEASE_NAME)
         if address not in self._transports:
             self._transports[address] = self._connect(address)
         transport = self._transports[address]
-        reply = transport.send("GET", self._path, (), {"Accept": JSON}, None, TIMEOUT)
+        reply = transport.send("GET", path, (), {"Accept": JSON}, None, TIMEOUT)
         if reply.status != HTTPStatus.OK:
             raise error_of(reply)
 

@@ -10,6 +10,7 @@ from ipaddress import ip_address
 from msgspec.structs import replace
 
 from chaosd.api_client.cluster import ClusterClient
+from chaosd.api_client.resources import LEASES, NAMESPACES, Resource
 from chaosd.calls import Forbidden
 from chaosd.config.model import CONTROL_PLANE, ETCD
 from chaosd.k8s.endpoints import EndpointSlice
@@ -40,9 +41,11 @@ def plan_reads(
     if health is None and workload != WorkloadKey("", CONTROL_PLANE, API_SERVER):
         return None
     plane = read_control_plane(reads)
-    if health and not is_own_etcd(plane, health):
+    resource = choose_resource(plane, health) if health else LEASES
+    if resource is None:
         return None
-    planned = replace(find_servers(reads, plane), role=health and _role_of(health, victim, plane))
+    role = health and _role_of(health, victim, plane)
+    planned = replace(find_servers(reads, plane), role=role, reads_namespace=resource is NAMESPACES)
     if planned.why or victim.kind == MEMBER:  # a leader that steps down keeps running
         return planned
     return _excuse_node(planned, plane, victim.node)
@@ -83,17 +86,29 @@ def _excuse_node(planned: ApiReads, plane: ControlPlane, node: str) -> ApiReads:
     return replace(planned, servers=servers)
 
 
-def is_own_etcd(plane: ControlPlane, health: ClusterHealth) -> bool:
-    """Whether every API server names a member of this cluster in ``--etcd-servers``."""
+def choose_resource(plane: ControlPlane, health: ClusterHealth) -> Resource | None:
+    """Choose a resource that chaosd may read, and that every API server stores in this etcd.
+
+    None if there is none. The API then doesn't judge the kills of this etcd.
+    """
     servers = plane.of(API_SERVER)
-    return bool(servers) and all(
-        any(
-            _leads_to(url, server, member)
-            for url in _read_flag(server, "etcd-servers")
-            for member in health.members
-        )
-        for server in servers
+    for resource in (LEASES, NAMESPACES):
+        if servers and all(_is_stored_in(health, server, resource) for server in servers):
+            return resource
+    return None
+
+
+def _is_stored_in(health: ClusterHealth, server: Instance, resource: Resource) -> bool:
+    """Whether an API server names a member of this cluster as the storage of a resource."""
+    # Each is GROUP/RESOURCE#URL;URL. The resource may be *, and the last one of a name counts.
+    entries = (entry.partition("#") for entry in _read_flag(server, "etcd-servers-overrides"))
+    overrides = {name: urls.split(";") for name, _, urls in entries}
+    urls = (
+        overrides.get(f"{resource.group}/{resource.plural}")
+        or overrides.get(f"{resource.group}/*")
+        or _read_flag(server, "etcd-servers")
     )
+    return any(_leads_to(url, server, member) for url in urls for member in health.members)
 
 
 def _leads_to(url: str, server: Instance, member: Member) -> bool:
@@ -101,7 +116,16 @@ def _leads_to(url: str, server: Instance, member: Member) -> bool:
     host = host_of(url)
     local = _hosts(server)
     hosts = local if host in _LOOPBACK | local else {host}
-    return port_of(url) == port_of(member.endpoint) and not hosts.isdisjoint(_member_hosts(member))
+    return port_of(url) in _member_ports(member) and not hosts.isdisjoint(_member_hosts(member))
+
+
+def _member_ports(member: Member) -> set[int | None]:
+    """Return a member's client ports. On Talos and RKE2, the declared one serves only HTTP.
+
+    A member may also advertise a proxy, whose port says nothing about the member's own machine.
+    """
+    own_urls = (url for url in member.client_urls if host_of(url) in _member_hosts(member))
+    return {port_of(url) for url in (member.endpoint, *own_urls)}
 
 
 def _role_of(health: ClusterHealth, victim: Victim, plane: ControlPlane) -> str:

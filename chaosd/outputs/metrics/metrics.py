@@ -475,7 +475,8 @@ COUNTED = (
     Declared(
         "chaosd_kubernetes_api_stall_seconds{policy}",
         "For each measured kill of the cluster's own etcd or of an API server, the longest"
-        " [stall](control-plane.md#the-kubernetes-api) of an API server on another node.",
+        " [stall](control-plane.md#the-kubernetes-api) of reads from an API server on another node."
+        " Writes aren't tested, and can hang for longer.",
         buckets=_COST_BUCKETS,
     ),
     Declared(

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from chaosd.actions import facts_of
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.cascades import TRAFFIC_SECONDS, describe_counted
+from chaosd.evidence.cascades import TRAFFIC_SECONDS, describe_counted, explain_hurt
 from chaosd.evidence.checks.table import additional_checks, checks_of
 from chaosd.evidence.figures import in_seconds
 from chaosd.evidence.interference import describe_change, first_cause
@@ -258,6 +258,7 @@ class _Timeline:
                 failed = several(hurt.errors, "real request")
                 symptoms.append(f"{failed} failed within {whole_seconds(TRAFFIC_SECONDS)}")
             note = f"{', '.join(symptoms)}. That may be a coincidence."
+            note = explain_hurt(hurt, self._shown) or note
             title = f"{hurt.workload} was affected"
             if hurt.unready or hurt.restarts:
                 yield Row("hurt", title, when, marks, Tone.OPEN, note)

@@ -22,6 +22,7 @@ _MIN_VOTERS = 3
 LEADER = "leader"
 FOLLOWER = "follower"
 LEARNER = "learner"
+_CHECK_MEMBERS = "Check `etcdctl member list`, and add any missing member again"
 
 
 class Place(Struct, frozen=True):
@@ -61,6 +62,7 @@ class Listed(Struct, frozen=True, rename="camel"):
     name: str = ""
     is_learner: bool = False
     peer_urls: tuple[str, ...] = field(default=(), name="peerURLs")
+    client_urls: tuple[str, ...] = field(default=(), name="clientURLs")
 
 
 class Alarm(Struct, frozen=True):
@@ -113,6 +115,8 @@ class Member(Struct, frozen=True, rename="camel", kw_only=True):
     """How many of those bytes are in use."""
     alarms: tuple[str, ...] = ()
     peer_urls: tuple[str, ...] = ()
+    client_urls: tuple[str, ...] = ()
+    """What it advertises to clients. The ``endpoint`` may be another port, which serves HTTP."""
 
     @property
     def key(self) -> str:
@@ -198,8 +202,7 @@ def read_health(
     if not listed:
         problems = [(Code.ETCD_UNREADABLE, message) for _, message in silent]
     elif len(answers) > len(listed):
-        detail = f"{len(answers)} are declared, and its members list {len(listed)}"
-        problems.append((Code.ETCD_UNREADABLE, f"{detail}: declare each with its own address"))
+        problems.append((Code.ETCD_UNREADABLE, _describe_surplus(answers, listed)))
     # Silent members can't be told apart, so each gets the errors of all of them.
     why = "; ".join(message for _, message in silent) or "no declared endpoint answers as it"
     places = iter([place for place, _ in silent])
@@ -214,6 +217,35 @@ def read_health(
             *_alarms(members, replies),
         ]
     return _summarize(name, at, members, problems)
+
+
+def _describe_surplus(
+    answers: Sequence[tuple[Place, MemberReply | str]], listed: Collection[int]
+) -> str:
+    """Say why more pods or endpoints are declared than the cluster has members."""
+    ids = {place: reply.id for place, reply in answers if isinstance(reply, MemberReply)}
+    members = {place.pod or place.endpoint for place, id_ in ids.items() if id_ in listed}
+    others = [place for place, _ in answers if (place.pod or place.endpoint) not in members]
+    silent = [place for place in others if place not in ids]
+    # While a member is down, it may be any of those that don't answer.
+    members_down = len(set(listed) - set(ids.values()))
+    strangers = [place for place in others if place in ids or not members_down]
+    if strangers:
+        return _describe_strangers(strangers)
+    if len(silent) > members_down:
+        names = ", ".join(place.pod or place.endpoint for place in silent)
+        return f"not all of {names} are members, and none of them answers. {_CHECK_MEMBERS}"
+    counts = f"{len(answers)} are declared, and its members list {len(listed)}"
+    return f"{counts}: declare each with its own address"
+
+
+def _describe_strangers(places: Sequence[Place]) -> str:
+    """Name the places that are surely no members."""
+    names = ", ".join(place.pod or place.endpoint for place in places)
+    if not all(place.pod for place in places):
+        return f"no member answers at {names}: add the member again, or remove that endpoint"
+    subject = f"pod {names} isn't a member" if len(places) == 1 else f"pods {names} aren't members"
+    return f"the {subject} (removed from the cluster, or never added). {_CHECK_MEMBERS}"
 
 
 def _summarize(
@@ -257,6 +289,7 @@ def _build_members(listed: Collection[Listed], replies: dict[int, MemberReply]) 
             pod=reply.place.pod or None,
             node=reply.place.node or None,
             peer_urls=entry.peer_urls,
+            client_urls=entry.client_urls,
             version=reply.status.version,
             size=reply.status.db_size,
             in_use=reply.status.db_size_in_use,

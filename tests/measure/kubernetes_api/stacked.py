@@ -10,12 +10,12 @@ from msgspec.structs import replace
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed, Unanswered
-from chaosd.config.model import Action, EtcdCluster, Policy, TargetKind
+from chaosd.config.model import Action, EtcdCluster, TargetKind
 from chaosd.ledger.api_reads import ApiReads, ServerReads
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown
 from chaosd.measure.kubernetes_api.meter import ApiMeter
-from chaosd.measure.kubernetes_api.reader import LeaseReader
+from chaosd.measure.kubernetes_api.reader import ApiReader
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.static_pods import API_SERVER, control_plane_node
@@ -29,6 +29,7 @@ from tests.support.scenes.process import Process
 from tests.support.scenes.scene import Scene, configured, policy
 
 IPS = {f"cp-{number}": f"192.0.2.{number + 1}" for number in range(3)}
+LOCAL = "https://127.0.0.1:2379"
 SLICE = ("endpointslices.discovery.k8s.io", "default", "kubernetes")
 _ETCD = {"target": TargetKind.ETCD, "clusters": ("main",), "schedule": SELDOM}
 KILL_LEADER = policy(action=Action.KILL, member="leader", **_ETCD)
@@ -59,16 +60,20 @@ def _fill(cluster: Cluster, etcd_servers: str) -> None:
 class Stacked:
     """The victim is on cp-0. ``errors`` has what a read from each node's API server meets now."""
 
-    def __init__(self, kills: Policy = KILL_LEADER, etcd_servers: str = "https://127.0.0.1:2379"):
+    def __init__(self, kills=KILL_LEADER, etcd_servers=LOCAL, http_port=2379, advertised=None):
+        """chaosd asks the members at ``http_port``. They advertise port 2379, or ``advertised``."""
         etcd = FakeEtcd()
         for number, (name, ip) in enumerate(IPS.items()):
-            etcd.members[name] = FakeMember(f"b{number}", name, f"https://{ip}:2379")
+            etcd.members[name] = FakeMember(f"b{number}", name, f"https://{ip}:{http_port}")
+            etcd.members[name].advertised = advertised or f"https://{ip}:2379"
         declared = EtcdCluster("main", tuple(member.client for member in etcd.members.values()))
         configuration = configured(kills, helper=HELPER, etcd=(declared,))
         self.scene = Scene(configuration, lambda cluster: _fill(cluster, etcd_servers), Timings())
         self.scene.sandbox.etcd = self.etcd = etcd
         self.scene.settle()
         self.errors: dict[str, CallFailed] = {}
+        self.spared = "/nothing/"
+        """Reads whose path contains this meet no error."""
         self.sent: list[tuple[str, str, object]] = []
         self.networks: dict[str, InProcessTransport] = {}
         self.pause = 0.0
@@ -84,7 +89,7 @@ class Stacked:
             process.context,
             ClusterClient(connection.api),
             connection.etcd,
-            lambda: LeaseReader(self.connect, connection.namespace),
+            lambda: ApiReader(self.connect, connection.namespace),
             lambda work: work() if self._threads else self._threads.append(work),
             self._sleep,
         )
@@ -96,7 +101,7 @@ class Stacked:
 
         def send(method, path, query, *rest):
             self.sent.append((method, path, query))
-            if node in self.errors:
+            if node in self.errors and self.spared not in path:
                 raise self.errors[node].with_traceback(None)
             return InProcessTransport(self.scene.sandbox.api).send(method, path, query, *rest)
 
@@ -116,6 +121,13 @@ class Stacked:
         errors = dict.fromkeys(nodes or IPS, error or Unanswered("no answer in time"))
         self.after(0.1, lambda: self.errors.update(errors))
         self.after(0.1 + seconds, self.errors.clear)
+
+    def set_ready(self, node: str, *, is_ready: bool) -> None:
+        """Report the readiness of a node's API server, as its kubelet would."""
+        with self.scene.cluster.edit("pods", "kube-system", f"{API_SERVER}-{node}") as pod:
+            ready = next(each for each in pod["status"]["conditions"] if each["type"] == "Ready")
+            ready["status"] = str(is_ready)
+            ready["lastTransitionTime"] = f"{self.scene.now():%Y-%m-%dT%H:%M:%SZ}"
 
     def cut_off(self, name: str, seconds: float, after: float = 0.1) -> None:
         """Let a replica's ordinary requests fail."""

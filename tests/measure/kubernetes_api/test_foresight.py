@@ -11,8 +11,8 @@ from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.outcome import Outcome
 from chaosd.ledger.ledger import Ledger
 from chaosd.measure.kubernetes_api.foresight import describe_api_readiness
-from chaosd.measure.kubernetes_api.reader import LeaseReader
-from tests.measure.kubernetes_api.stacked import KILL_LEADER, MOVE_LEADER, Stacked
+from chaosd.measure.kubernetes_api.reader import ApiReader
+from tests.measure.kubernetes_api.stacked import KILL_LEADER, LOCAL, MOVE_LEADER, Stacked
 from tests.support.scenes.control_plane import crashes
 
 
@@ -44,7 +44,20 @@ def test_the_check_tries_each_server_from_a_pod_only():
     cluster = reads, plane.scene.configuration, explained(plane).etcd
     assert "not checked from here" in describe_api_readiness(*cluster, None)[1]
 
-    summary, count, warning = describe_api_readiness(*cluster, LeaseReader(plane.connect, "chaosd"))
-    assert summary == "Kills of Etcd/main are judged by the Kubernetes API."
+    summary, count, warning = describe_api_readiness(*cluster, ApiReader(plane.connect, "chaosd"))
+    assert summary == (
+        "Kills of Etcd/main are judged by the Kubernetes API."
+        " chaosd sends only reads: writes aren't tested, and can hang for longer."
+    )
     assert count == "2 of 3 API servers answered."
     assert "can't read from 192.0.2.2:6443 (no connection in time)" in warning
+
+
+def test_the_check_tries_the_read_that_a_kill_would_use():
+    overrides = "--etcd-servers-overrides=coordination.k8s.io/leases#https://192.0.2.50:2379"
+    plane = Stacked(KILL_LEADER, f"{LOCAL} {overrides}")
+    reads = ClusterClient(plane.leader.connection.api)
+    reader = ApiReader(plane.connect, "chaosd")
+    lines = describe_api_readiness(reads, plane.scene.configuration, explained(plane).etcd, reader)
+    assert lines[1] == "3 of 3 API servers answered."
+    assert {path for _, path, _ in plane.sent} == {"/api/v1/namespaces/chaosd"}

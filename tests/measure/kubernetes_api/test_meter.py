@@ -8,13 +8,22 @@ from dataclasses import replace
 import pytest
 
 from chaosd.calls import Forbidden, NotSent, ServerFault, TooManyRequests, Unanswered
-from chaosd.evidence.wording.account import Word, tell_intent
+from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.wording.account import Word, details_of, tell_intent
 from chaosd.evidence.wording.conclusion import conclude
 from chaosd.kill.executor import settle_without_leader
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.outputs.metrics.metrics import Metrics
-from tests.evidence.outputs import FAILED, SURVIVED, UNMEASURED, answer_of, outputs, texts_of
-from tests.measure.kubernetes_api.stacked import KILL_LEADER, MOVE_LEADER, SLICE, Stacked
+from tests.evidence.outputs import (
+    FAILED,
+    SURVIVED,
+    UNMEASURED,
+    answer_of,
+    outputs,
+    record_of,
+    texts_of,
+)
+from tests.measure.kubernetes_api.stacked import KILL_LEADER, LOCAL, MOVE_LEADER, SLICE, Stacked
 from tests.support.scenes.control_plane import crashes
 
 
@@ -33,13 +42,14 @@ def test_a_short_stall_is_survived():
     account = tell_intent(intent)
     assert account.headline == "SURVIVED  Etcd/main, kill of the leader etcd-cp-0"
     assert re.fullmatch(
-        r"The Kubernetes API stalled for 2.0 s. chaosd measured this with its own test reads."
+        r"Reads from the Kubernetes API stalled for 2.0 s."
+        r" chaosd sent only reads: writes weren't tested, and can hang for longer."
         r" The member was healthy again in \d+ s.",
         account.cost,
     )
     assert account.next_step == (
-        "Found nothing to fix."
-        " Not tested: a member that stays down, and the API servers' load balancer."
+        "Found nothing to fix. Not tested: a member that stays down."
+        " Also not tested: the API servers' load balancer; writes."
     )
     assert_outputs(intent, SURVIVED)
     # With a resourceVersion, a cache could answer.
@@ -156,7 +166,9 @@ def test_one_stalled_server_fails_the_kill(options, node):
     plane = Stacked(*options)
     plane.stall(12, node, error=ServerFault(500))
     intent = plane.kill()
-    assert tell_intent(intent).cost.startswith(f"The API server on {node} stalled for 12 s")
+    assert tell_intent(intent).cost.startswith(
+        f"Reads from the API server on {node} stalled for 12 s"
+    )
     assert_outputs(intent, FAILED)
 
 
@@ -165,7 +177,7 @@ def test_the_crash_of_an_api_server_is_at_best_recovered():
     plane.stall(12, "cp-0")
     account = tell_intent(plane.kill())
     assert account.word is Word.RECOVERED
-    assert account.cost.startswith("The rest of the Kubernetes API kept answering.")
+    assert account.cost.startswith("The rest of the Kubernetes API kept answering reads.")
     assert "The crashed server was Ready again" in account.cost
     assert "Not tested: the API servers' load balancer." in account.next_step
 
@@ -238,3 +250,68 @@ def test_only_the_etcd_of_the_api_servers_is_judged_by_them(etcd_servers, is_own
     assert intent.result is Result.KILLED
     assert tell_intent(intent).word is (Word.SURVIVED if is_own else Word.RECOVERED)
     assert bool(plane.sent) is is_own
+
+
+@pytest.mark.parametrize("http_port", [2382, 2383], ids=["RKE2", "Talos"])
+def test_a_cluster_that_is_declared_by_its_http_port_is_judged(http_port):
+    plane = Stacked(MOVE_LEADER, http_port=http_port)
+    plane.stall(12)
+    assert tell_intent(plane.kill()).word is Word.NOT_SURVIVED
+
+
+@pytest.mark.parametrize("etcd_servers", [LOCAL, "https://192.0.2.50:2379"])
+def test_a_member_that_advertises_another_machine_makes_no_etcd_the_clusters_own(etcd_servers):
+    plane = Stacked(MOVE_LEADER, etcd_servers, 4001, advertised="https://192.0.2.50:2379")
+    assert tell_intent(plane.kill()).word is Word.RECOVERED
+    assert plane.sent == []
+
+
+OTHER = "https://192.0.2.50:2379;https://192.0.2.51:2379"
+LEASES = "coordination.k8s.io/leases"
+
+
+@pytest.mark.parametrize(
+    "overrides",
+    [
+        f"{LEASES}#{OTHER}",
+        f"/events#{OTHER},{LEASES}#https://127.0.0.1:4002",
+        f"coordination.k8s.io/*#{OTHER}",
+        f"{LEASES}#{LOCAL} --etcd-servers-overrides {LEASES}#{OTHER}",
+    ],
+)
+def test_a_stall_counts_although_another_etcd_has_the_leases(overrides):
+    plane = Stacked(KILL_LEADER, f"{LOCAL} --etcd-servers-overrides={overrides}")
+    plane.spared = "/leases/"
+    plane.stall(30)
+    intent = plane.kill()
+    assert_outputs(intent, FAILED)
+    assert "(the limit is 10 s)" in tell_intent(intent).cost
+    assert set(plane.sent) == {("GET", "/api/v1/namespaces/chaosd", ())}
+
+
+@pytest.mark.parametrize(
+    ("main", "overrides", "word"),
+    [
+        ("https://192.0.2.50:2379", f"{LEASES}#https://x:1;{LOCAL}", Word.NOT_SURVIVED),
+        (LOCAL, f"/events#{OTHER}", Word.NOT_SURVIVED),
+        (LOCAL, f"{LEASES}#{OTHER},/namespaces#{OTHER}", Word.RECOVERED),
+    ],
+)
+def test_only_an_etcd_that_stores_what_chaosd_reads_is_judged(main, overrides, word):
+    plane = Stacked(MOVE_LEADER, f"{main} --etcd-servers-overrides={overrides}")
+    plane.spared = "/api/v1/"
+    plane.stall(12)
+    assert tell_intent(plane.kill()).word is word
+
+
+@pytest.mark.parametrize("kills", [KILL_LEADER, MOVE_LEADER, crashes()])
+@pytest.mark.parametrize("seconds", [0, 2, 12])
+def test_every_output_says_that_writes_were_not_tested(kills, seconds):
+    plane = Stacked(kills)
+    plane.stall(seconds)
+    intent = plane.kill()
+    texts = texts_of(intent) | {"details": " ".join(details_of(record_of(intent)))}
+    del texts["report"]  # it has only workloads of pods
+    caveat = "only reads: writes weren't tested, and can hang for longer"
+    assert [name for name, text in texts.items() if caveat not in " ".join(text.split())] == []
+    assert "writes" in [spot.code for spot in assess_intent(intent).blind_spots]

@@ -10,7 +10,8 @@ from threading import Thread
 import pytest
 
 from chaosd.api_client.transport import ApiServer
-from chaosd.measure.kubernetes_api.reader import LeaseReader
+from chaosd.ledger.api_reads import ApiReads
+from chaosd.measure.kubernetes_api.reader import ApiReader
 from chaosd.measure.kubernetes_api.stalls import Answer
 from tests.support.etcd_members.authority import Authority
 
@@ -43,15 +44,15 @@ def serving(tls):
 def reader_in(folder, *, is_pod=True):
     (folder / "token").write_text("secret")
     environ = {"KUBERNETES_SERVICE_HOST": "127.0.0.1"} if is_pod else {}
-    return LeaseReader(ApiServer(environ=environ, service_account=folder).at, "chaosd")
+    return ApiReader(ApiServer(environ=environ, service_account=folder).at, "chaosd")
 
 
 def test_an_api_server_gets_the_token_and_its_refusal_counts(tmp_path):
     reader = reader_in(tmp_path)
     with serving(Authority(tmp_path).issue("server", good_for=SERVICE)) as (address, received):
-        assert reader.read(address) is Answer.OK
+        assert reader.read(ApiReads(), address) is Answer.OK
     assert received == ["Bearer secret"]
-    assert reader.read(address) is Answer.FAILED
+    assert reader.read(ApiReads(), address) is Answer.FAILED
 
 
 @pytest.mark.parametrize(
@@ -62,5 +63,5 @@ def test_an_api_server_gets_the_token_and_its_refusal_counts(tmp_path):
 def test_nobody_else_gets_the_token(tmp_path, signer, name, is_pod):
     authorities = {each: Authority(tmp_path, each) for each in ("ca", "other")}
     with serving(authorities[signer].issue("server", good_for=name)) as (address, received):
-        assert reader_in(tmp_path, is_pod=is_pod).read(address) is Answer.UNKNOWN
+        assert reader_in(tmp_path, is_pod=is_pod).read(ApiReads(), address) is Answer.UNKNOWN
     assert received == []

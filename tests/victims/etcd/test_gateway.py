@@ -53,9 +53,15 @@ def test_a_member_reports_itself_and_its_peers() -> None:
     assert looked == MemberReply(
         Status(Header(ids[0], 0x156C3FBA6FC6704A), ids[1], 25, False, "3.6.8", 1941504, 1843200),
         listed=(
-            Listed(ids[0], "main-0", False, ("http://127.0.0.1:30232",)),
-            Listed(ids[1], "main-1", False, ("http://127.0.0.1:22922",)),
-            Listed(ids[2], "main-2", True, ("http://127.0.0.1:19612",)),
+            Listed(
+                ids[0], "main-0", False, ("http://127.0.0.1:30232",), ("http://127.0.0.1:26717",)
+            ),
+            Listed(
+                ids[1], "main-1", False, ("http://127.0.0.1:22922",), ("http://127.0.0.1:23067",)
+            ),
+            Listed(
+                ids[2], "main-2", True, ("http://127.0.0.1:19612",), ("http://127.0.0.1:21323",)
+            ),
         ),
     )
 

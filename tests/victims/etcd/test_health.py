@@ -181,12 +181,18 @@ def test_a_member_that_is_not_declared() -> None:
     assert errors(seen) == {"c": "no declared endpoint answers as it"}
 
 
-@pytest.mark.parametrize("answer", [reply("c"), reply("8"), "refused"])
-def test_an_endpoint_too_many(answer: MemberReply | str) -> None:
-    """A load balancer, a member that was removed, or anybody."""
-    seen = health(*map(reply, "abc"), answer)
+def test_a_second_address_of_a_member() -> None:
+    """Such as a load balancer."""
+    seen = health(*map(reply, "abcc"))
     assert codes(seen) == {Code.ETCD_UNREADABLE}
     assert "4 are declared, and its members list 3" in seen.against[0].detail
+
+
+@pytest.mark.parametrize("answer", [reply("8"), "refused"])
+def test_an_endpoint_that_is_no_member(answer: MemberReply | str) -> None:
+    (reason,) = health(*map(reply, "abc"), answer).against
+    assert reason.code is Code.ETCD_UNREADABLE
+    assert reason.detail.startswith("etcd main: no member answers at http://10.0.0.4:2379")
 
 
 def test_no_member_answers() -> None:
