@@ -13,8 +13,9 @@ from collections.abc import Iterator, Sequence
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.codes import WEAKNESSES, Onset
+from chaosd.evidence.figures import describe_failed, describe_tries, in_seconds
 from chaosd.evidence.measurement import Measurement
-from chaosd.evidence.witness import is_too_long
+from chaosd.evidence.witness import is_too_long, outage_of
 from chaosd.ledger.changes import Change, ChangeKind
 from chaosd.ledger.shown import CheckCause, Served
 from chaosd.ledger.witnessed import Witnessed
@@ -134,6 +135,22 @@ def describe_interference(change: Change) -> str:
     if change.took_replacement:
         return f"{describe_change(change)}, so no replacement pod was tested"
     return f"{describe_change(change)}, so chaosd can't tell what the kill itself did"
+
+
+def describe_harm(measurement: Measurement) -> str | None:
+    """Give the figures of an outage in a clause that blames nobody; None if none was measured."""
+    checks, witnessed = measurement.checks, measurement.witnessed
+    result = checks.result
+    clauses = []
+    if witnessed and witnessed.outage:
+        clauses.append(f"its witness (the owner's test client) saw {outage_of(witnessed)}")
+    if result.served is Served.NO or checks.with_effect(Effect.SUSPECTS):
+        clauses.append(checks.cost())
+    elif outage := checks.main.moments.outage:  # the endpoints need no control
+        clauses.append(f"its Service had no serving pod for {in_seconds(outage[1] - outage[0])}")
+    elif result.served is Served.NOT_MEASURED and result.failed:
+        clauses.append(describe_failed(result.failed, describe_tries(result), result.seconds))
+    return f"during the test, {'; '.join(clauses)}" if clauses else None
 
 
 def describe_late_change(main: Check) -> str | None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import html
+
 import pytest
 from msgspec.structs import replace
 
@@ -88,6 +90,37 @@ def test_a_failure_after_a_change_blames_nobody(intent: Intent, limit: float) ->
     assert "fix" not in texts["message"].lower()
 
 
+@pytest.mark.parametrize(
+    ("name", "figures"),
+    [
+        ("eviction", "9 of 160 test connections failed, over 1.6 s"),
+        ("freeze", "99 of 300 test requests failed, over 58 s"),
+        ("leader", "it had no leader for 99 s"),
+        ("witness", "its witness (the owner's test client) saw an outage of 70 s"),
+        ("front door", "104 of 550 test requests through Ingress web failed, over 21 s"),
+    ],
+)
+def test_an_outage_that_blames_nobody_is_still_reported(name: str, figures: str) -> None:
+    intent = changed(FAILURES[name][0], 0.5)
+    texts = texts_of(intent)
+    for output in ("pipeline", "event", "page", "history"):
+        assert f"During the test, {figures}" in html.unescape(texts[output])
+    assert figures in serving_of(intent)[1]
+
+
+def test_an_outage_is_reported_if_the_recovery_could_not_be_judged() -> None:
+    intent = replace(DROPPED, verdict=Verdict.INCONCLUSIVE)
+    assert assess_intent(intent).outcome is Outcome.INCONCLUSIVE
+    assert "During the test, 9 of 160 test connections failed" in tell_intent(intent).cost
+
+
+def test_an_empty_service_is_reported_if_the_change_spoiled_the_check() -> None:
+    spoiled = ServiceCheck(why="chaosd could not reach the untouched pods either")
+    intent = changed(timed(showing(GOOD, checks={WEB: spoiled}), outage=(5, 37)), 1)
+    assert outputs(intent) == NO_RESULT
+    assert tell_intent(intent).cost.endswith("its Service had no serving pod for 32 s.")
+
+
 @each_failure
 def test_a_failure_before_a_change_stands(intent: Intent, limit: float) -> None:
     with_change = changed(intent, limit + 0.2)
@@ -143,6 +176,7 @@ def test_in_a_drain_a_change_excuses_only_its_own_workload() -> None:
     excused = changed(drain, 20, CART)
     assert outputs(excused) == NO_RESULT._replace(report="survived")
     assert tell_intent(excused).cost.startswith(f"{CART}: a rollout began")
+    assert f"{CART}: during the test, " in tell_intent(excused).cost
     assert gauge_labels(excused)["outcome"] == "inconclusive"
 
 

@@ -11,6 +11,7 @@ from chaosd.api_client.clock import ServerClock
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.interference import first_cause
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.wording.account import tell_intent
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Phase
 from chaosd.k8s.workloads import Workload
@@ -201,6 +202,8 @@ def test_a_healthy_workload_is_not_blamed(
     assessment = assess_intent(intent)
     assert assessment.outcome is Outcome.INCONCLUSIVE
     assert assessment.interferences[WEB].kind is kind
+    if intent.shown.moments[WEB].outage:
+        assert "during the test, " in tell_intent(intent).cost.lower()
 
 
 @pytest.mark.slow

@@ -9,10 +9,11 @@ from chaosd.config.model import ETCD
 from chaosd.evidence.assessment import Assessment, Caveat, has_callers
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.combined import CombinedChecks
+from chaosd.evidence.checks.table import checks_of
 from chaosd.evidence.coverage import Basis
 from chaosd.evidence.figures import describe_failed, in_seconds
-from chaosd.evidence.interference import describe_interference
-from chaosd.evidence.measurement import Measurement
+from chaosd.evidence.interference import describe_harm, describe_interference
+from chaosd.evidence.measurement import Measurement, weigh
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.timeline.rows import whole_seconds
 from chaosd.evidence.witness import cost_to_witness, is_too_long
@@ -40,7 +41,28 @@ def describe_cost(kill: Kill, assessment: Assessment, workload: str) -> str:
         clauses = [("" if name == workload else f"{name}: ") + describe_interference(change)]
     else:
         clauses = [_why_no_result(kill, workload)]
+    clauses += _unblamed_harm(kill, assessment, workload)
     return " ".join(map(as_sentence, (*clauses, *_caveats(kill, assessment))))
+
+
+def _unblamed_harm(kill: Kill, assessment: Assessment, workload: str) -> list[str]:
+    """Report the first outage that was measured of a workload without a result, and count others.
+
+    An assessment keeps no such measurements, so they come from the record.
+    """
+    harms = [
+        (name, harm)
+        for name, assessed in assessment.workloads.items()
+        if assessed.outcome is Outcome.INCONCLUSIVE
+        if (harm := describe_harm(weigh(checks_of(kill, name))))
+    ]
+    if not harms:
+        return []
+    (name, harm), *others = harms
+    clauses = [("" if name == workload else f"{name}: ") + harm]
+    if others:
+        clauses.append(f"{_name_or_count([name for name, _ in others])} had failures too")
+    return clauses
 
 
 def _costliest(kill: Kill, assessment: Assessment) -> WorkloadAssessment | None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.table import checks_of, checks_of_intent
-from chaosd.evidence.interference import describe_interference
+from chaosd.evidence.interference import describe_harm, describe_interference
 from chaosd.evidence.measurement import WORST_SERVED_FIRST, Measurement, weigh
 from chaosd.evidence.survival import find_other_cause, has_survived
 from chaosd.history.kinds import kind_of_failure
@@ -49,7 +49,8 @@ def _overall(kind: FailureKind, checks: dict[str, tuple[Check, ...]]) -> tuple[S
     worst = measured[name]
     if change := find_other_cause(worst):
         whose = "" if len(measured) == 1 else f"{name}: "
-        return Served.NOT_MEASURED, f"{whose}not judged: {describe_interference(change)}"
+        clauses = filter(None, (describe_interference(change), describe_harm(worst)))
+        return Served.NOT_MEASURED, f"{whose}not judged: {'; '.join(clauses)}"
     served = worst.served
     figures = worst.describe(is_proof=has_survived(worst))
     if served is Served.YES and not all(map(has_survived, measured.values())):
