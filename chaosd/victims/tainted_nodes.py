@@ -25,10 +25,19 @@ _MAX_NODES = 10
 class TaintedNodes:
     """Reads the nodes of remaining pods, each at most once. In namespaced mode it reads none.
 
-    ``drained`` is the node of the drain that asks. chaosd's own taint there is ignored.
+    ``drained`` is the node of the drain that asks. chaosd's own taint there is ignored. A node
+    that may not be read counts as untainted, unless ``is_draw``: a draw fails without nodes anyway.
     """
 
-    def __init__(self, reads: ClusterClient, scope: Scope, drained: str | None = None) -> None:
+    def __init__(
+        self,
+        reads: ClusterClient,
+        scope: Scope,
+        drained: str | None = None,
+        *,
+        is_draw: bool = False,
+    ) -> None:
+        self._is_draw = is_draw
         self._reads = reads
         self._is_readable = scope.configuration.namespaces is None
         self._drained = drained
@@ -71,6 +80,8 @@ class TaintedNodes:
             try:
                 self._nodes[pod.node] = self._reads.node(pod.node)
             except Forbidden:
+                if self._is_draw:
+                    raise
                 self._is_readable = False
         if pod.node not in self._nodes:
             return None

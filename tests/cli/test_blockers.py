@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
 
+from chaosd.sandbox.cluster import Cluster
+from chaosd.sandbox.scenarios import add
 from tests.cli.shop import FILE, Shop
 from tests.cli.support import chaosd, config
 from tests.risks.recorded import load, serving
+from tests.support import scenarios
 from tests.support.sandbox import Denial
 from tests.support.waiting import until
+
+EKS = {"eks.amazonaws.com/nodegroup": "main"}
 
 
 @pytest.mark.parametrize(
@@ -110,3 +115,36 @@ def test_bad_input(shop: Shop) -> None:
     assert shop.say("blockers", "--namespace", "oops").code == 2
     assert shop.say("blockers", "--ignore", "oops").code == 2
     assert chaosd("blockers").code == 2
+
+
+@pytest.mark.parametrize(
+    ("key", "labelled", "more_labels", "is_tied"),
+    [
+        pytest.param("topology.topolvm.io/node", "a", {}, True, id="a driver's own key"),
+        pytest.param("topology.topolvm.io/node", "a", EKS, True, id="that, in a node group"),
+        pytest.param("topology.topolvm.io/node", "ab", {}, False, id="replicated"),
+        pytest.param("topology.ebs.csi.aws.com/zone", "a", {}, True, id="a zone of one node"),
+        pytest.param("topology.ebs.csi.aws.com/zone", "a", EKS, False, id="a zone that can grow"),
+    ],
+)
+def test_a_volume_that_no_other_node_can_use_means_downtime(
+    tmp_path: Path, key: str, labelled: str, more_labels: dict[str, str], is_tied: bool
+) -> None:
+    cluster = Cluster(lambda: datetime.now(UTC), seed=1)
+    scenarios.namespace(cluster, "shop")
+    for name in "ab":
+        labels = {key: "here" if name in labelled else "there", **more_labels}
+        scenarios.node(cluster, name, labels=labels)
+    mounts = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    scenarios.deployment(cluster, "shop", "db", 1, pod_spec={"volumes": mounts, "nodeName": "a"})
+    scenarios.settle(cluster)
+    terms = [{"matchExpressions": [{"key": key, "operator": "In", "values": ["here"]}]}]
+    spec = {
+        "claimRef": {"namespace": "shop", "name": "data"},
+        "nodeAffinity": {"required": {"nodeSelectorTerms": terms}},
+    }
+    add(cluster, "persistentvolumes", "", "data", {"spec": spec})
+    with serving(cluster, tmp_path) as served:
+        answer = served.ask("blockers", "-o", "json")
+    assert answer.code == 0
+    assert ("its volume is on that node" in answer.out) is is_tied

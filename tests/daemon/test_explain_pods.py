@@ -20,6 +20,7 @@ from tests.support import scenarios
 from tests.support.guard import Silent
 from tests.support.lab import Lab
 from tests.support.sandbox import Rule
+from tests.support.scenes.cluster_side import DISRUPTED, add_taint
 
 WEB = "shop/Deployment/web"
 LIVE = """
@@ -176,3 +177,16 @@ def test_explaining_changes_nothing() -> None:
     everything(lab)
     list(explainer(lab).workload(WorkloadKey.parse(WEB)))
     assert {line.split()[0] for line in lab.asked()} == {"get", "list"}
+
+
+def test_it_names_the_tainted_node_of_the_only_other_pod() -> None:
+    pinned = {"nodeName": "node-a"}
+    lab = lab_with(
+        lambda cluster: scenarios.deployment(
+            cluster, "shop", "web", 2, opt_in=True, pod_spec=pinned
+        )
+    )
+    add_taint(lab.cluster, "node-a")
+    (workload,) = everything(lab).workloads
+    assert {reason.code for reason in workload.reasons} == {Code.LAST_SERVING_POD}
+    assert f"node node-a, and doesn't tolerate its taint {DISRUPTED}" in workload.reasons[0].detail

@@ -23,6 +23,7 @@ from tests.support.scenes.helper_side import HELPER, HELPERS, helpers, lost
 from tests.support.scenes.partial_drains import drains_partly
 from tests.support.scenes.process import Hook
 from tests.support.scenes.scene import LEDGER, Scene, codes, configured, only, policy
+from tests.support.scenes.witnesses import instances
 from tests.support.tables import named_rows
 from tests.victims.scopes import inside, scope
 
@@ -157,6 +158,15 @@ def test_another_workload_is_drawn_instead():
         attempt(scene)
         scene.run(20)
     assert [name.partition("-")[0] for name in scene.victims()] == ["shop/cart"] * 5
+
+
+def test_a_sibling_on_a_tainted_node_cannot_take_over():
+    one_is_enough = replace(policy().select, names="^db$", min_replicas=1)
+    scene = Scene(configured(policy(select=one_is_enough)), instances)
+    pods = {pod["metadata"]["name"]: pod for pod in scene.cluster.all("pods", "shop")}
+    add_taint(scene.cluster, pods["second-0"]["spec"]["nodeName"])
+    assert "second-0 runs on node" in str(attempt(scene).reasons)
+    assert scene.victims() == []
 
 
 def test_in_namespaced_mode_no_node_is_read():

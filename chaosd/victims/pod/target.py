@@ -211,7 +211,7 @@ class PodTarget(Target):
             *astuple(workload_pods),
             namespace=namespace,
             rules=rules,
-            nodes=TaintedNodes(self._reads, scope),
+            nodes=TaintedNodes(self._reads, scope, is_draw=True),
             roles=roles,
             witnesses=WitnessSearch(self._reads),
         )
