@@ -20,9 +20,9 @@ from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.spare import KnownFailures
 from chaosd.ledger.ledger import UNKNOWN, Ledger
+from chaosd.ledger.node_rules import forgive_everywhere
 from chaosd.ledger.refusing_hosts import hosts_to_leave_alone, without_hosts
 from chaosd.ledger.rules import Refusal, note_forgiven, withdraw_failures
-from chaosd.ledger.rules import forgive as forgive_in_ledger
 from chaosd.ledger.witness_rules import forgive_loss, loss_reasons
 from chaosd.measure.front_door.search import find_hosts_of
 from chaosd.reasons import Code
@@ -51,7 +51,7 @@ def forgive(session: Session, workload: WorkloadArgument, after_kind: NameArgume
     now = session.clock.stamp()
     by = identify_user()
     withdraws = _has_failure_to_withdraw(session, name)
-    changed = session.store.change(lambda ledger: forgive_in_ledger(ledger, name, by, now))
+    changed = session.store.change(lambda ledger: forgive_everywhere(ledger, name, by, now))
     is_blocked = isinstance(changed, Refusal) and changed.reasons[0].code is not Code.GONE
     lines = (
         [] if isinstance(changed, Refusal) else [f"chaosd no longer waits for {name} to recover"]

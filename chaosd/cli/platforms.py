@@ -10,9 +10,8 @@ from msgspec import Struct
 from chaosd.api_client.api import Api
 from chaosd.api_client.resources import NODES, PODS
 from chaosd.calls import CallFailed
-from chaosd.k8s.meta import Object
+from chaosd.k8s.meta import SYSTEM_NAMESPACE, Object
 from chaosd.k8s.nodes import Node
-from chaosd.victims.eligibility import SYSTEM_NAMESPACE
 from chaosd.victims.platforms import (
     PLATFORMS,
     SPECIAL_NODES,

@@ -38,7 +38,7 @@ from chaosd.history.answer import Place
 from chaosd.interfaces import Clock
 from chaosd.k8s.cloudnative_pg import is_primary
 from chaosd.k8s.data import keeps_data
-from chaosd.k8s.meta import NODE, WorkloadKey
+from chaosd.k8s.meta import NODE, SYSTEM_NAMESPACE, WorkloadKey
 from chaosd.k8s.names import CLUSTER_SCOPED, POD
 from chaosd.k8s.owner_keys import WITNESS, read_keys
 from chaosd.k8s.pods import Pod
@@ -58,7 +58,6 @@ from chaosd.measure.service.containers import ServingPod
 from chaosd.reasons import Code, Reason, Reasons, is_only_unchecked
 from chaosd.victims.control_plane.instances import component_of
 from chaosd.victims.dependencies import parse_dependencies
-from chaosd.victims.eligibility import SYSTEM_NAMESPACE
 from chaosd.victims.etcd.health import ClusterHealth
 from chaosd.victims.etcd.placement import is_declared_member
 from chaosd.victims.kinds import kind_of

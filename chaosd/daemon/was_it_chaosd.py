@@ -11,10 +11,9 @@ from chaosd.config.model import COMPONENTS, Configuration
 from chaosd.daemon.names import Names
 from chaosd.daemon.wiring import Connection
 from chaosd.history.answer import Answer, Place, Question, look_up
-from chaosd.k8s.meta import API_GROUPS, CONTROL_PLANE
+from chaosd.k8s.meta import API_GROUPS, CONTROL_PLANE, SYSTEM_NAMESPACE
 from chaosd.k8s.names import CLUSTER_SCOPED, describe_unknown_kind
 from chaosd.ledger.ledger import Ledger
-from chaosd.victims.eligibility import SYSTEM_NAMESPACE
 
 
 def was_it_chaosd(

@@ -44,6 +44,8 @@ class Caveat(StrEnum):
     """Not all that the policy intended was done."""
     UNCLEAR_STEP = "unclearStep"
     """It may have hit another workload too, which passed no Service check."""
+    PODS_LEFT = "podsLeft"
+    """Pods that a partial drain was to leave alone went too. It is a caveat of the node only."""
 
 
 class Assessment(Struct, frozen=True):
@@ -93,6 +95,7 @@ class Assessment(Struct, frozen=True):
             key=lambda assessed: (
                 assessed.outcome is not self.outcome,
                 not assessed.has_lost_data,
+                -assessed.failed_seconds,
                 not assessed.coverage.blind_spots,
             ),
             default=None,
@@ -111,10 +114,15 @@ class Assessment(Struct, frozen=True):
         )
         return tuple(spot for assessed in conclusive for spot in assessed.coverage.blind_spots)
 
+    def caveats_of(self, workload: str) -> frozenset[Caveat]:
+        """The caveats that concern one workload. A neighbor's lost pod doesn't spoil its test."""
+        is_node = workload == next(iter(self.workloads), workload)
+        return self.caveats if is_node else self.caveats - {Caveat.PODS_LEFT}
+
     def of_workload(self, workload: str) -> Assessment:
         """What the kill proved of one of the workloads that it hit."""
         if assessed := self.workloads.get(workload):
-            return replace(self, outcome=assessed.outcome, workloads={workload: assessed})
+            return Assessment(assessed.outcome, {workload: assessed}, self.caveats_of(workload))
         is_pending = any(
             assessed.outcome is Outcome.PENDING for assessed in self.workloads.values()
         )
@@ -195,33 +203,38 @@ def _assess_if_recovered(kill: Kill, workload: str, shown: Shown) -> WorkloadAss
     checks = build_checks(workload, kill.kind, shown, is_own=is_own, keeps_data=keeps_data)
     measurement = weigh(checks)
     check = measurement.checks.result
+    fate = kill.fate_of(workload)
+    verdict = kill.verdict_of(workload)
+    own_verdict = verdict if kill.has_verdict_of(workload) else None
+    why = (kill.why if verdict == kill.verdict else "") if is_own else fate.why
     return WorkloadAssessment(
         workload=workload,
         at=kill.at,
-        kind=kill.kind,
+        kind=kill.kind_for(workload),
         outcome=judge_survival(measurement, has_callers=has_callers(kill, workload)),
-        recovered=kill.verdict == Verdict.RECOVERED,
-        stayed_down=is_own and kill.verdict == Verdict.NOT_RECOVERED,
+        recovered=verdict == Verdict.RECOVERED,
+        stayed_down=own_verdict == Verdict.NOT_RECOVERED,
         measurement=measurement,
         revision=kill.revision if is_own else Revision("", check.setup, check.stable_setup),
         seconds=kill.seconds if is_own else None,
-        why=kill.why if is_own else "",
+        why=why,
         shown=shown if is_own else Shown(),
         policy=kill.policy,
         kill_id=kill.id,
         has_failed_probe=bool(kill.failed_probes),
         keeps_data=keeps_data,
-        is_forgiven=is_own and kill.verdict == Verdict.FORGIVEN,
-        has_found_no_node=is_own and kill.has_found_no_node,
+        is_forgiven=own_verdict == Verdict.FORGIVEN,
+        has_found_no_node=(
+            fate.has_found_no_node if fate.verdict else is_own and kill.has_found_no_node
+        ),
         last_pods_lost=kill.outages.get(workload, 0),
     )
 
 
 def _assess_each(kill: Kill, undecided: Outcome) -> Iterator[WorkloadAssessment]:
-    shown = kill.shown
-    if kill.verdict == Verdict.INCONCLUSIVE.word:
-        shown = Shown(witnesses={name: seen for name, seen in shown.witnesses.items() if seen.lost})
     for workload in kill.workloads:
+        verdict = kill.verdict_of(workload)
+        shown = _only_losses(kill.shown) if verdict == Verdict.INCONCLUSIVE.word else kill.shown
         assessed = _assess_if_recovered(kill, workload, shown)
         if assessed.recovered and assessed.outcome is Outcome.INCONCLUSIVE:
             yield _without_measurements(kill, assessed)
@@ -229,15 +242,19 @@ def _assess_each(kill: Kill, undecided: Outcome) -> Iterator[WorkloadAssessment]
             yield assessed
         elif assessed.stayed_down:
             yield replace(assessed, outcome=Outcome.FAILED)
-        # The verdict doesn't say which workload of a drain stayed down. Its own check still counts.
-        elif kill.verdict == Verdict.NOT_RECOVERED:
+        # It isn't known which workload of a drain stayed down. Its own check still counts.
+        elif verdict == Verdict.NOT_RECOVERED:
             yield from [assessed] if assessed.failed else []
         elif assessed.has_lost_data:  # whatever else happened, those writes are gone
             yield replace(assessed, is_only_loss_known=True)
         elif failure := _failure_without_verdict(kill, workload):
             yield failure
-        elif workload == kill.workload:
+        elif kill.has_verdict_of(workload):
             yield replace(assessed, outcome=undecided)
+
+
+def _only_losses(shown: Shown) -> Shown:
+    return Shown(witnesses={name: seen for name, seen in shown.witnesses.items() if seen.lost})
 
 
 def _without_measurements(kill: Kill, assessed: WorkloadAssessment) -> WorkloadAssessment:
@@ -253,7 +270,7 @@ def _failure_without_verdict(kill: Kill, workload: str) -> WorkloadAssessment | 
     It came before somebody's change, or it is a stall of the API, which hid the recovery.
     """
     has_evidence = workload in kill.shown.changes or _is_judged_by_api(kill, workload)
-    if kill.verdict != Verdict.INCONCLUSIVE.word or not has_evidence:
+    if kill.verdict_of(workload) != Verdict.INCONCLUSIVE.word or not has_evidence:
         return None
     assessed = _assess_if_recovered(kill, workload, kill.shown)
     return assessed if assessed.failed else None
@@ -289,6 +306,8 @@ def _caveats_of(kill: Kill) -> Iterator[Caveat]:
     # Whether a freeze that ended early was long enough is up to its check.
     if kill.shortfall and not facts_of(kill.kind.action).lasts:
         yield Caveat.STOPPED_EARLY
+    if kill.shown.partial_drain and kill.left:
+        yield Caveat.PODS_LEFT
     passed = (Served.YES, Served.NO_SERVICE)
     if any(assessed.measurement.served not in passed for assessed in _assess_doubted(kill)):
         yield Caveat.UNCLEAR_STEP

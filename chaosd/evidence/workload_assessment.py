@@ -45,8 +45,8 @@ from chaosd.ledger.worker import Worker
 class WorkloadAssessment(Struct, frozen=True, gc=False):
     """What one kill proved about one of the workloads that it hit.
 
-    ``stayed_down``: it is known to have missed its deadline, which only the kill's own workload can
-    be. ``seconds`` is how long the recovery took, and ``why`` explains one that didn't happen.
+    ``stayed_down``: it is known to have missed its deadline. ``seconds`` is how long the recovery
+    took, and ``why`` explains one that didn't happen.
     ``shown`` is empty unless the kill was aimed at this workload. ``is_only_loss_known``: it lost
     data in a kill that has no clear verdict.
     """
@@ -169,6 +169,13 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
     def failed(self) -> bool:
         """Whether the workload is known not to have survived."""
         return self.outcome is Outcome.FAILED
+
+    @property
+    def failed_seconds(self) -> float:
+        """For how long its witness or its test requests failed, if it didn't survive."""
+        if not self.failed:
+            return 0.0
+        return self.witnessed.outage if self.witnessed else self.checks.result.seconds
 
     @property
     def allows_harsher(self) -> bool:

@@ -79,6 +79,10 @@ class Place(Struct, frozen=True):
         """Whether a step with an unknown outcome was aimed at this place."""
         return any(self.has(workload, pods) for workload, pods in kill.maybe.items())
 
+    def has_lost_pods_in(self, kill: Kill) -> bool:
+        """Whether a pod of this place left the kill's node without chaosd's eviction."""
+        return any(self.has(workload, pods) for workload, pods in kill.left.items())
+
     def may_have_unnamed_pods_in(self, kill: Kill) -> bool:
         """Whether a kill may have taken down pods of this place without recording their names.
 
@@ -249,6 +253,7 @@ def answer(question: Question, known: KnownKills, now: datetime, most: int = 20)
     widened = replace(question, until=question.until + AHEAD) if question.until >= now else question
     count = 0
     unclear = 0
+    beside = 0  # drains during which somebody else took a pod
     nearest: Kill | None = None
     unnamed: Kill | None = None
     began = known.begins or (known.sums.began if known.sums else now)
@@ -256,9 +261,11 @@ def answer(question: Question, known: KnownKills, now: datetime, most: int = 20)
     for kill in known.all():
         is_in_range = not _time_apart(kill, widened)
         is_hit = is_in_range and place.hit_by(kill)
-        if is_hit or (is_in_range and place.is_maybe_hit_by(kill)):
+        is_doubted = is_in_range and place.is_maybe_hit_by(kill)
+        if is_hit or is_doubted or (is_in_range and place.has_lost_pods_in(kill)):
             count += 1
             unclear += kill.unclear or not is_hit
+            beside += not (is_hit or is_doubted)
             first_known = min(first_known, kill.at)
             hits.append(kill)
             if len(hits) >= 2 * most:
@@ -275,8 +282,11 @@ def answer(question: Question, known: KnownKills, now: datetime, most: int = 20)
     # A question about all time that finds kills needs no reminder of when chaosd was installed.
     if question.since < began and not (question.since == EPOCH and has_kills):
         unsure.append(f"the history begins at {to_minute(began, known.zone)}")
-    if unclear:
-        unsure.append(f"the outcome of {several(unclear, 'kill')} is not known")
+    if unclear > beside:
+        unsure.append(f"the outcome of {several(unclear - beside, 'kill')} is not known")
+    if beside:
+        drains = several(beside, "drain")
+        unsure.append(f"chaosd didn't evict the pods that it lost during {drains} of their node")
     if not has_kills:
         unsure += _describe_unnamed(question, known, unnamed)
     return Answer(

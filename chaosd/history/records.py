@@ -21,7 +21,7 @@ from chaosd.history.shorten import ever_shorter
 from chaosd.history.times import Times
 from chaosd.k8s.data import keeps_data
 from chaosd.k8s.meta import NODE, WorkloadKey, is_workload_key
-from chaosd.ledger.bounds import MAX_TEXT_BYTES, bound_pods, bound_shown
+from chaosd.ledger.bounds import MAX_TEXT_BYTES, bound_node_pods, bound_pods, bound_shown
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import (
     CAUSE_UNKNOWN,
@@ -35,6 +35,7 @@ from chaosd.ledger.ledger import (
     StepState,
     Verdict,
 )
+from chaosd.ledger.node_pods import Fate, NodePods
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.so_far import shown_so_far
 
@@ -111,6 +112,8 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Whether the scheduler had found no node for the new pod by the deadline."""
     outages: dict[str, int] = field(default_factory=dict)
     """The healthy workloads that lost all their pods with a node, with the number of those."""
+    node_pods: NodePods | None = None
+    """What became of a node's pods. None for other victims, and from an earlier release."""
 
     @property
     def kind(self) -> FailureKind:
@@ -126,6 +129,33 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
     def dependency(self) -> str | None:
         """What its victim was cut off from; None for other actions."""
         return self.shown.cut.dependency if self.shown.cut else None
+
+    @property
+    def left(self) -> dict[str, tuple[str, ...]]:
+        """The pods that left its node without chaosd's eviction, by workload."""
+        return self.node_pods.left if self.node_pods else {}
+
+    def fate_of(self, workload: str) -> Fate:
+        """Return what is known of a workload's pods on the kill's node, which may be nothing."""
+        return self.node_pods.fate_of(workload) if self.node_pods else Fate()
+
+    def verdict_of(self, workload: str) -> str:
+        """Return a workload's own verdict, or the kill's if it has none."""
+        own = self.fate_of(workload).verdict
+        is_forgiven = self.verdict == Verdict.FORGIVEN and workload == self.workload
+        return self.verdict if not own or (is_forgiven and own != Verdict.RECOVERED) else own
+
+    def has_verdict_of(self, workload: str) -> bool:
+        """Whether :meth:`verdict_of` is about this very workload.
+
+        An earlier release didn't record which workload of a node had stayed down.
+        """
+        return workload == self.workload or bool(self.fate_of(workload).verdict)
+
+    def kind_for(self, workload: str) -> FailureKind:
+        """The kind of failure that a workload met. A pod that didn't move was only evicted."""
+        has_come_back = self.shown.partial_drain and self.fate_of(workload).returned
+        return FailureKind.EVICT if has_come_back else self.kind
 
     def keeps_data(self, workload: str) -> bool:
         """Whether one of the workloads that were hit keeps data."""
@@ -175,6 +205,7 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
             ended_by_probe=intent.fault.ended_by_probe if intent.fault else None,
             has_found_no_node=intent.has_found_no_node,
             outages=_outages_caused(intent, taken),
+            node_pods=intent.node_pods and replace(intent.node_pods, noted={}),
         )
 
 
@@ -197,11 +228,12 @@ def _why(intent: Intent) -> str:
 
 def _outages_caused(intent: Intent, taken: Mapping[str, tuple[str, ...]]) -> dict[str, int]:
     """The foreseen outages whose pods were all taken, of workloads that lacked none before."""
+    left = intent.node_pods.left if intent.node_pods else {}
     return {
         workload: pods
         for workload, pods in intent.outages.items()
         if workload not in intent.incomplete
-        and (intent.machine_struck or len(taken.get(workload, ())) >= pods)
+        and (intent.machine_struck or len(taken.get(workload, ()) + left.get(workload, ())) >= pods)
     }
 
 
@@ -242,7 +274,7 @@ def _bounded(kill: Kill, line: str) -> Kill:
     """Apply the ledger's bounds to a record of an earlier release. Few need it, and it is slow."""
     bystanders = kill.shown.bystanders
     hurt = (hurt.workload for hurt in bystanders.hurt) if bystanders else ()
-    keys = (*hurt, *kill.others, *kill.maybe)
+    keys = (*hurt, *kill.others, *kill.maybe, *(kill.node_pods.fates if kill.node_pods else ()))
     if len(line) < 2 * MAX_TEXT_BYTES and all(map(is_workload_key, keys)):
         return kill
     return replace(
@@ -250,6 +282,7 @@ def _bounded(kill: Kill, line: str) -> Kill:
         others=bound_pods(kill.others, kill.workload),
         maybe=bound_pods(kill.maybe, kill.workload),
         shown=bound_shown(kill.shown, kill.workload),
+        node_pods=kill.node_pods and bound_node_pods(kill.node_pods, kill.workload),
     )
 
 
@@ -330,17 +363,18 @@ def add_to_totals(kills: Iterable[Kill], before: Mapping[str, Sum]) -> dict[str,
     sums = dict(before)
     for kill in kills:
         at = int(kill.at.timestamp())
-        seconds = kill.seconds or 0
-        total = Sum(
-            kills=1,
-            recovered=int(kill.seconds is not None),
-            not_recovered=int(kill.verdict == Verdict.NOT_RECOVERED),
-            seconds=seconds,
-            slowest=seconds,
-            first=at,
-            last=at,
-        )
         for workload in kill.workloads:
+            fate = kill.fate_of(workload)
+            seconds = (kill.seconds if fate.seconds is None else fate.seconds) or 0
+            total = Sum(
+                kills=1,
+                recovered=int(kill.seconds is not None or fate.verdict == Verdict.RECOVERED),
+                not_recovered=int(kill.verdict_of(workload) == Verdict.NOT_RECOVERED),
+                seconds=seconds,
+                slowest=seconds,
+                first=at,
+                last=at,
+            )
             sums[workload] = sums[workload].plus(total) if workload in sums else total
     return sums
 

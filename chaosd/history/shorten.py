@@ -120,6 +120,10 @@ def _drop_details(record: _Record) -> None:
     _drop_sentences(record)
     shown = record.get("shown", {})
     shown.pop("bystanders", None)
+    for fate in record.get("nodePods", {}).get("fates", {}).values():
+        fate.pop("waited", None)
+        if fate.get("why"):
+            fate["why"] = NOT_KEPT
     if shown.get("blind"):
         shown["blind"] = NOT_KEPT
     for check in (*shown.get("checks", {}).values(), shown.get("frontDoor", {})):

@@ -12,6 +12,7 @@ from msgspec import Struct
 Texts = Mapping[str, str]
 LONG_AGO = datetime(1970, 1, 1, tzinfo=UTC)
 
+SYSTEM_NAMESPACE = "kube-system"
 NODE = "Node"
 ETCD = "Etcd"
 CONTROL_PLANE = "ControlPlane"

@@ -15,6 +15,8 @@ STATUS_DRAIN_TAINT = "status-taint.cluster-autoscaler.kubernetes.io/chaosd-drain
 """Replaces it with `node.statusTaint`. cluster-autoscaler keeps taints with this prefix out of its
 template for new nodes (cluster-autoscaler/utils/taints/taints.go)."""
 DRAIN_TAINTS = (DRAIN_TAINT, STATUS_DRAIN_TAINT)
+KARPENTER_POOL = "karpenter.sh/nodepool"
+"""The label that Karpenter gives each node that it manages."""
 CONTROL_PLANE = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
 API_ROLES = (*CONTROL_PLANE, "node-role.kubernetes.io/controlplane")
 """The labels of nodes that run an API server. The last is RKE's."""
@@ -108,6 +110,11 @@ class Node(Object, frozen=True):
     def is_linux(self) -> bool:
         """Whether its system is Linux, which the program of helper pods needs."""
         return self.labels.get("kubernetes.io/os", "linux") == "linux"
+
+    @property
+    def is_of_karpenter(self) -> bool:
+        """Whether Karpenter manages it, and may remove it once its pods fit elsewhere."""
+        return KARPENTER_POOL in self.labels
 
     @property
     def held(self) -> bool:

@@ -202,10 +202,13 @@ def are_tolerated(taints: Iterable[Taint], tolerations: Iterable[Toleration]) ->
     Source: https://kubernetes.io/docs/concepts/scheduling-eviction/taint-and-toleration/
     """
     return all(
-        taint.effect not in BLOCKING_EFFECTS
-        or any(_tolerates(toleration, taint) for toleration in tolerations)
-        for taint in taints
+        taint.effect not in BLOCKING_EFFECTS or is_tolerated(taint, tolerations) for taint in taints
     )
+
+
+def is_tolerated(taint: Taint, tolerations: Iterable[Toleration]) -> bool:
+    """Whether one of the ``tolerations`` matches a taint, whatever its effect is."""
+    return any(_tolerates(toleration, taint) for toleration in tolerations)
 
 
 def _tolerates(toleration: Toleration, taint: Taint) -> bool:

@@ -52,7 +52,7 @@ from chaosd.kill.pretest import Pretest, forget_failing_check
 from chaosd.kill.recent_surveys import refresh
 from chaosd.kill.sampling import describe_sampling
 from chaosd.kill.spare import KnownFailures, Sparing
-from chaosd.kill.state import MeterBusy, NotWatching
+from chaosd.kill.state import MeterBusy, NamespaceBusy, NotWatching
 from chaosd.kill.steps import Steps
 from chaosd.kill.track_record import TrackRecord, TrackRecords
 from chaosd.kill.witness_check import WitnessCheck
@@ -502,6 +502,8 @@ class Attempt:
         seconds = max(BASELINE - plan.late, SHORTEST_BASELINE)
         try:
             error = meter.begin(plan, seconds) if meter else None
+        except NamespaceBusy as busy:
+            return Reason(Code.TOO_SLOW, str(busy))
         except NotWatching as late:
             if not isinstance(late, MeterBusy):
                 self._pretest.note_late_start(workload)
@@ -622,6 +624,7 @@ class Attempt:
             chosen=dict(examined.chosen),
             shown=Shown(partial_drain=examined.partial),
             outages=dict(examined.outages),
+            node_pods=examined.node_pods,
         )
 
     def _execute(self, intent: Intent) -> AttemptResult:

@@ -10,8 +10,9 @@ from types import MappingProxyType
 from chaosd import duration
 from chaosd.config.model import Policy
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.ledger.ledger import Ledger, Verdict
+from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.rules import lock_reasons
+from chaosd.ledger.unrecovered import stuck_in
 from chaosd.ledger.witness_rules import loss_reasons
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.schedule.times import MeanTime, Rate
@@ -72,10 +73,13 @@ def gap_reasons(
     namespace = WorkloadKey.parse(workload).namespace
     for intent in ledger.holding():
         is_held = workload == intent.workload or workload in intent.keys
-        is_neighbor = bool(namespace) and intent.workload.startswith(f"{namespace}/")
-        if intent.verdict is Verdict.NOT_RECOVERED and (is_held or is_neighbor):
-            hint = f"{intent.workload} did not recover: chaosd forgive {intent.workload}"
-            reasons.append(Reason(Code.UNRECOVERED, hint))
+        stuck = stuck_in(intent)
+        neighbors = [name for name in stuck if namespace and name.startswith(f"{namespace}/")]
+        if stuck and (is_held or neighbors):
+            name = workload if workload in stuck else (*neighbors, *stuck)[0]
+            reasons.append(
+                Reason(Code.UNRECOVERED, f"{name} did not recover: chaosd forgive {name}")
+            )
         elif is_held and not policy.dry_run:
             holder = "a placebo run" if intent.placebo else f"intent {intent.id}"
             reasons.append(Reason(Code.LOCKED, f"{holder} is under way"))

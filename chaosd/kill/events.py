@@ -198,7 +198,7 @@ class EventPublisher:
 
 def _has_failed_anyway(intent: Intent) -> bool:
     """Whether a kill has failed, although a change or a stalled API left its recovery unjudged."""
-    has_evidence = bool(intent.shown.changes or intent.shown.kubernetes_api)
+    has_evidence = bool(intent.shown.changes or intent.shown.kubernetes_api or intent.node_pods)
     is_unjudged = intent.verdict is Verdict.INCONCLUSIVE
     return is_unjudged and has_evidence and assess_intent(intent).outcome is Outcome.FAILED
 

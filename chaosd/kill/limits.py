@@ -9,8 +9,9 @@ from datetime import datetime, timedelta
 from chaosd import duration
 from chaosd.config.model import Limits, Policy, TargetKind
 from chaosd.ledger.ledger import Intent, Ledger, Result, Verdict
+from chaosd.ledger.unrecovered import all_stuck, blocking_everything, stuck_in
 from chaosd.reasons import Code, Reason, Reasons
-from chaosd.text import several
+from chaosd.text import listed, several
 
 HOUR = timedelta(hours=1)
 DAY = timedelta(hours=24)
@@ -42,7 +43,9 @@ def limit_reasons(
                 more = f", and this would take {needed}" if needed > 1 else ""
                 reasons.append(Reason(code, f"{label}: {used} of {limit} {when}{more}"))
     if not policy.dry_run:
-        reasons += _unrecovered_reasons(ledger, limits) or _control_plane_reasons(ledger, policy)
+        reasons += _unrecovered_reasons(ledger, limits, policy) or _control_plane_reasons(
+            ledger, policy
+        )
     return tuple(reasons)
 
 
@@ -116,15 +119,16 @@ def rolling_limits(limits: Limits) -> Iterator[tuple[Code, int, timedelta]]:
         yield Code.MIN_GAP, 1, limits.min_gap
 
 
-def _unrecovered_reasons(ledger: Ledger, limits: Limits) -> Reasons:
-    """Block all kills if a node, etcd, the control plane or too many workloads are still down."""
-    stuck = [
-        intent for intent in ledger.intents.values() if intent.verdict is Verdict.NOT_RECOVERED
-    ]
-    names = sorted({intent.workload for intent in stuck})
-    if critical := sorted({intent.workload for intent in stuck if not intent.only_pods}):
-        detail = f"{', '.join(critical)} did not recover: chaosd forgive {critical[0]}"
+def _unrecovered_reasons(ledger: Ledger, limits: Limits, policy: Policy) -> Reasons:
+    """Block a policy while something that it must wait for, or too much, is still down."""
+    blocking: set[str] = set()
+    for intent in ledger.intents.values():
+        are_both_of_nodes = intent.target is TargetKind.NODE and policy.target is TargetKind.NODE
+        blocking.update(stuck_in(intent) if are_both_of_nodes else blocking_everything(intent))
+    if critical := sorted(blocking):
+        detail = f"{listed(critical)} did not recover: chaosd forgive {critical[0]}"
         return (Reason(Code.UNRECOVERED, detail),)
+    names = all_stuck(ledger)
     if limits.unrecovered is None or len(names) < limits.unrecovered:
         return ()
     shown = ", ".join(names[:_MAX_NAMES_SHOWN])

@@ -18,6 +18,7 @@ from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SHUTDOWN_PROBE, SLO
 from chaosd.k8s.owner_values import parse_switch
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
+from chaosd.ledger.fair_bound import in_turns
 from chaosd.ledger.ledger import UNKNOWN, Intent, Revision, Victim
 from chaosd.ledger.shown import CheckCause, DoorResult, ServiceCheck, Shown
 from chaosd.reasons import Code, Reasons
@@ -263,13 +264,16 @@ def _read_consent(pod_target: Target, scope: Scope, key: WorkloadKey) -> Consent
 
 
 def drained_subjects(pod_target: Target, scope: Scope, impact: Impact) -> tuple[Subject, ...]:
-    """Return the workloads that a drain affects, those that opted in first. Raises CallFailed."""
+    """Return the workloads that a drain affects, those that opted in first. Raises CallFailed.
+
+    Namespaces take turns, so that one with many workloads doesn't get all places.
+    """
     subjects = islice(_drained(pod_target, scope, impact), _MAX_READ_PER_DRAIN)
     return tuple(sorted(subjects, key=lambda subject: subject.silent)[:_MAX_MEASURED_PER_DRAIN])
 
 
 def _drained(pod_target: Target, scope: Scope, impact: Impact) -> Iterator[Subject]:
-    for name in impact.workloads:
+    for name in in_turns(impact.workloads, lambda key: WorkloadKey.parse(key).namespace):
         for workload in read_named_workload(pod_target, scope, name):
             if not allows_measuring(workload.annotations):
                 continue

@@ -12,7 +12,6 @@ from datetime import datetime, timedelta
 from msgspec.structs import replace
 
 from chaosd.calls import CallFailed, Forbidden
-from chaosd.config.model import ETCD
 from chaosd.evidence.cascades import may_traffic_come
 from chaosd.evidence.completeness import may_api_reads_come, may_outcome_change, may_witness_report
 from chaosd.evidence.placebo import end_placebo
@@ -25,6 +24,8 @@ from chaosd.kill.executor import Executor
 from chaosd.kill.guards import apply_guard_to_recovery
 from chaosd.kill.healed_pods import forget_healed_pods
 from chaosd.kill.log_events import IntentEvent, Operation
+from chaosd.kill.node_verdict import find_recovered, is_held_for_etcd, judge_each
+from chaosd.kill.node_watch import NodeWatch
 from chaosd.kill.probe_blame import ProbeFailure, new_probe_failures, probe_phase
 from chaosd.kill.rescue import Rescue
 from chaosd.kill.retention import are_all_surveyed, longest_retention, needs_of
@@ -34,6 +35,7 @@ from chaosd.kill.thawing import Thawing, is_settling
 from chaosd.kill.verdict import Decision, decide
 from chaosd.kill.witness_watch import WitnessWatch
 from chaosd.ledger.ledger import CHECKING_BALANCER, Halt, Intent, Ledger, Result, StepState, Verdict
+from chaosd.ledger.node_rules import note_fates, release
 from chaosd.ledger.rules import (
     Refusal,
     close_unclear,
@@ -81,6 +83,7 @@ class Observer:
         self._thawing = Thawing(context, self._steps, self._call_offs)
         self._rescue = Rescue(context)
         self._witnesses = WitnessWatch(context)
+        self._nodes = NodeWatch(context)
         self._pruned_at = float("-inf")
         self._pruned_by_survey = False
         self._was_full = False
@@ -239,7 +242,7 @@ class Observer:
             elif intent.result is Result.UNCLEAR:
                 self._resolve_unclear(intent)
             elif intent.result is Result.KILLED:
-                self._watch_recovery(intent)
+                self._watch_recovery(self._nodes.follow(intent))
         except (CallFailed, LedgerUnusable) as error:
             self._context.report.failed(Operation("follow intent", intent.id), error)
 
@@ -253,6 +256,7 @@ class Observer:
         intent = as_configured(intent, context.loaded.configuration)
         called_off = self._early_undo_reason(intent)
         early = now >= intent.recover_by or bool(called_off)
+        intent = self._nodes.follow(intent, is_urgent=early)
         try:
             undo = context.targets[intent.target].undo(intent, now, early=early)
             if not undo.done:
@@ -306,8 +310,7 @@ class Observer:
         if recovery.is_stopping:
             self._witnesses.note_stopping(intent)
         # Pods and nodes don't say when etcd had caught up.
-        has_etcd = any(lock.startswith(f"{ETCD}/") for lock in intent.locks)
-        return replace(recovery, since=None) if has_etcd else recovery
+        return replace(recovery, since=None) if is_held_for_etcd(intent) else recovery
 
     def _saw_down(self, intent: Intent, now: datetime) -> None:
         if not self._context.clock.doubt():
@@ -338,18 +341,28 @@ class Observer:
         context = self._context
         now = self._context.clock.now()
         recovery, decision = self._decide(intent, now)
+        if decision.verdict and (fresh := self._nodes.catch_up(intent)) != intent:
+            has_more = fresh.struck != intent.struck
+            intent = fresh
+            if has_more or not recovery.whole:
+                recovery, decision = self._decide(intent, now)
         # A verdict depends on the time, so it waits while the clock is in doubt.
         verdict = None if context.clock.doubt() else decision.verdict
         seen = decision.seen
         if verdict is None:
             if not intent.placebo:
                 self._steps.note_seen(intent, seen)
+            if back := find_recovered(intent, recovery):
+                context.change(lambda ledger: release(ledger, intent.id, back, now))
             return
 
         def change(ledger: Ledger) -> Ledger:
             if intent.id in ledger.placebos.open:
                 return end_placebo(ledger, intent, verdict, seen)
             noted = note_seen(self._note_costs(ledger, intent.id), intent.id, seen)
+            if recovery.parts and intent.verdict is None:
+                pods = judge_each(intent, recovery, verdict, now)
+                noted = note_fates(noted, intent.id, pods, now)
             judged = record_verdict(
                 noted,
                 intent.id,

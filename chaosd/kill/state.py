@@ -36,6 +36,10 @@ class MeterBusy(NotWatching):
     """Too many other kills are being measured."""
 
 
+class NamespaceBusy(MeterBusy):
+    """The victim's namespace has had its share of the measurements. Another may get one."""
+
+
 class KillMeter(Protocol):
     """Measures what callers experience during a kill, and how the victim shuts down."""
 

@@ -91,6 +91,7 @@ def _abridged(outcome: Intent) -> Intent:
         switchovers=(),
         chosen={},
         outages={},
+        node_pods=None,
         shown=Shown(),
         revision=UNKNOWN,
         helper=None,

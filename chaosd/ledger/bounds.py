@@ -22,6 +22,7 @@ from chaosd.ledger.api_reads import MAX_SERVERS
 from chaosd.ledger.callers import MAX_CALLERS, Caller, RealCallers
 from chaosd.ledger.changes import MAX_CHANGES
 from chaosd.ledger.ledger import Intent, Ledger, Placebos, Step, Victim
+from chaosd.ledger.node_pods import MAX_NOTED, Fate, NodePods, Wait
 from chaosd.ledger.packing import to_json
 from chaosd.ledger.partial_drain import MAX_CHOSEN, MAX_NAMED, PartialDrain
 from chaosd.ledger.shown import Bystanders, Shown, Weakness
@@ -106,6 +107,7 @@ def bound_intent(intent: Intent, most: int = MAX_TEXT_BYTES) -> Intent:
         switchovers=tuple(filter(is_workload_key, intent.switchovers)),
         outages=_by_valid_key(intent.outages, intent.workload),
         chosen=_bound_chosen(intent.chosen),
+        node_pods=intent.node_pods and bound_node_pods(intent.node_pods, intent.workload, most),
         uids=_by_valid_key(intent.uids, intent.workload),
         took=bound_pods(intent.took, intent.workload),
         shown=bound_shown(intent.shown, intent.workload, most),
@@ -117,6 +119,33 @@ def _bound_chosen(chosen: Mapping[str, str]) -> dict[str, str]:
     valid = _by_valid_key(chosen, "").items()
     return dict(
         [(key, uid) for key, uid in valid if key and len(uid) <= _MAX_NAME_LENGTH][:MAX_CHOSEN]
+    )
+
+
+def bound_node_pods(pods: NodePods, own: str, most: int = MAX_TEXT_BYTES) -> NodePods:
+    """Bound what a kill of the node ``own`` has recorded of its pods."""
+    fates = _by_valid_key(pods.fates, own)
+    return replace(
+        pods,
+        noted=_by_valid_key(pods.noted, own),
+        fates={workload: _bound_fate(fate, most) for workload, fate in fates.items()},
+        awaited=tuple(_by_valid_key(dict.fromkeys(pods.awaited), own)),
+    )
+
+
+def _bound_fate(fate: Fate, most: int) -> Fate:
+    left, returned = (
+        tuple(name for name in names[:MAX_NOTED] if len(name) <= _MAX_NAME_LENGTH)
+        for names in (fate.left, fate.returned)
+    )
+    waited = fate.waited
+    return replace(
+        fate,
+        left=left,
+        returned=returned,
+        waited=waited and Wait(clip(waited.pod, _MAX_NAME_LENGTH), clip(waited.reason, most)),
+        verdict=clip(fate.verdict, most),
+        why=clip(fate.why, most),
     )
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 from typing import Protocol, TypeVar
 
@@ -14,6 +14,18 @@ class _Dated(Protocol):
 
 
 T = TypeVar("T", bound=_Dated)
+_Item = TypeVar("_Item")
+
+
+def in_turns(items: Iterable[_Item], namespace_of: Callable[[_Item], str]) -> list[_Item]:
+    """Order items so that namespaces take turns. Any number of the first is then a fair share."""
+    counts: Counter[str] = Counter()
+
+    def turn_of(item: _Item) -> int:
+        counts[namespace_of(item)] += 1
+        return counts[namespace_of(item)]
+
+    return sorted(items, key=turn_of)
 
 
 def bound_fairly(by_workload: Mapping[str, T], most: int) -> dict[str, T]:

@@ -21,6 +21,7 @@ from chaosd.ledger.action_state import Cut, Freeze, Group, Role
 from chaosd.ledger.broken import BrokenPod
 from chaosd.ledger.cascades import CascadePlacebos
 from chaosd.ledger.failing_checks import FailingCheck
+from chaosd.ledger.node_pods import NodePods
 from chaosd.ledger.refusing_hosts import HostRefusal
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.witnessed import Baseline, Loss, LostCount
@@ -117,7 +118,7 @@ class Victim(Struct, frozen=True, rename="camel", omit_defaults=True):
 
 
 class Undo(Struct, frozen=True, rename="camel", omit_defaults=True):
-    """What must be removed again: the taint ``chaosd.io/drain=<value>:NoSchedule`` on a node."""
+    """What must be removed again: the taint ``chaosd.io/drain=<value>`` on a node."""
 
     node: str
     uid: str
@@ -398,11 +399,15 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     chosen: dict[str, str] = field(default_factory=dict)
     """The UIDs of the pods that a partial drain may still evict, by workload. They are chosen
     before the taint, and each is removed when its step is reserved."""
+    node_pods: NodePods | None = None
+    """What became of the pods of its node; None for other victims."""
 
     def __post_init__(self) -> None:
         """Reject malformed workload names here, because every reader parses them."""
         others = (step.workload for step in self.steps if step.workload)
-        for name in {self.workload, *self.workloads, *self.switchovers, *others}:
+        pods = self.node_pods
+        of_node = (*pods.noted, *pods.fates, *pods.awaited) if pods else ()
+        for name in {self.workload, *self.workloads, *self.switchovers, *others, *of_node}:
             WorkloadKey.parse(name)
 
     def keeps_data(self, workload: str) -> bool:
@@ -501,8 +506,12 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
 
     @property
     def keys(self) -> tuple[str, ...]:
-        """What no other open intent may hold: its locks, and every workload that it touches."""
-        return tuple(dict.fromkeys((*self.locks, *self.workloads)))
+        """What no other open intent may hold: its locks, and every workload that it touches.
+
+        After a node's deadline, only the workloads that are still down are held.
+        """
+        awaited = self.node_pods.awaited if self.node_pods else ()
+        return tuple(dict.fromkeys((*self.locks, *(awaited or self.workloads))))
 
     @property
     def only_pods(self) -> bool:
@@ -521,13 +530,21 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     def struck(self) -> tuple[str, ...]:
         """The workloads that lost a pod or their primary, or may have.
 
-        If a machine went down, these are all that ran on it.
+        If a machine went down, these are all that ran on it. In a full drain, it makes no
+        difference who evicted a pod.
         """
         killed = [step for step in self.steps if step.state in _MAY_HAVE_KILLED]
         others = [step.workload for step in killed if step.workload]
         if self.machine_struck:
             others += self.workloads
+        if self.node_pods and self.result is Result.KILLED and not self.is_partial_drain:
+            others += self.node_pods.left
         return tuple(dict.fromkeys([self.workload, *others, *self.switched]))
+
+    @property
+    def awaited(self) -> tuple[str, ...]:
+        """Those of :attr:`struck` that must be healthy before it closes."""
+        return (self.node_pods and self.node_pods.awaited) or self.struck
 
     @property
     def taken(self) -> dict[str, tuple[str, ...]]:

@@ -97,6 +97,7 @@ from chaosd.ledger.ledger import (
     workload_hash,
 )
 from chaosd.ledger.shown import Shown
+from chaosd.ledger.unrecovered import all_stuck
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.schedule.times import EVERY_WORKLOAD, Slot, intent_id
 
@@ -187,6 +188,7 @@ def reserve(ledger: Ledger, intent: Intent) -> Ledger | Refusal:
         locks=(),
         workloads=(),
         steps=(),
+        node_pods=None,
     )
     kills = ledger.last_dry_kills | {
         workload_hash(intent.workload): LastKill(_unix_seconds(intent.reserved_at), 0)
@@ -416,9 +418,9 @@ def record_verdict(
 ) -> Ledger:
     """Record the verdict on a killed intent, and close the intent if nothing is left to wait for.
 
-    ``notRecovered`` leaves it open. It then blocks its namespace (for a node or an etcd member,
-    everything) until the workload is healthy, gone or forgiven. Only ``forgiven`` replaces an
-    earlier verdict, and ``cause`` stays even then.
+    ``notRecovered`` leaves it open. It then blocks other kills (:mod:`chaosd.ledger.unrecovered`)
+    until the workload is healthy, gone or forgiven. Only ``forgiven`` replaces an earlier verdict,
+    and ``cause`` stays even then.
     """
     intent = ledger.intents.get(intent_id)
     if not intent or intent.result is not Result.KILLED:
@@ -435,11 +437,18 @@ def record_verdict(
         intent = replace(intent, seen=intent.cause)  # its present state doesn't explain the verdict
         if verdict is Verdict.RECOVERED:
             intent = replace(intent, healed_at=now)
+    return close_intent(begin_cooldowns(ledger, intent, intent.awaited, now), intent, now)
+
+
+def begin_cooldowns(
+    ledger: Ledger, intent: Intent, workloads: Iterable[str], now: datetime
+) -> Ledger:
+    """Record that chaosd no longer waits for these workloads of an intent."""
     healed: dict[str, LastKill] = {}
-    for key in map(workload_hash, intent.struck):
+    for key in map(workload_hash, workloads):
         kill = ledger.last_kills.get(key) or LastKill(_unix_seconds(intent.settled_at or now))
         healed[key] = LastKill(kill.at, max(0, _unix_seconds(now) - kill.at))
-    return close_intent(replace(ledger, last_kills=ledger.last_kills | healed), intent, now)
+    return replace(ledger, last_kills=ledger.last_kills | healed)
 
 
 def close_unclear(ledger: Ledger, intent_id: str, now: datetime, *, stayed: bool) -> Ledger:
@@ -481,6 +490,7 @@ def close_intent(ledger: Ledger, intent: Intent, now: datetime) -> Ledger:
         steps=(*unclear, *intent.steps[-_STEPS_KEPT:]),
         took=intent.taken,
         chosen={},
+        node_pods=intent.node_pods and replace(intent.node_pods, noted={}, awaited=()),
     )
     still_open = {key: other for key, other in ledger.intents.items() if key != intent.id}
     return replace(ledger, intents=still_open, outcomes={**ledger.outcomes, intent.id: closed})
@@ -537,8 +547,8 @@ def forgive(ledger: Ledger, workload: str, who: str, now: datetime) -> Ledger | 
         if any(intent.closed_at and intent.seen == note for intent in intents):
             return ledger
         detail = f"{workload} has nothing to forgive"
-        if others := {intent.workload for intent in ledger.intents.values() if intent.verdict}:
-            detail += f"; unrecovered: {', '.join(sorted(others))}"
+        if others := all_stuck(ledger):
+            detail += f"; unrecovered: {', '.join(others)}"
         return Refusal((Reason(Code.GONE, detail),))
     for intent in unrecovered:
         ledger = record_verdict(

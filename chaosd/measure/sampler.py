@@ -18,7 +18,7 @@ from chaosd.evidence.completeness import awaits_outage
 from chaosd.k8s.meta import NODE
 from chaosd.kill.admission import MAX_LATE
 from chaosd.kill.measurement_plan import MeasurementPlan
-from chaosd.kill.state import MeterBusy, NotWatching
+from chaosd.kill.state import MeterBusy, NamespaceBusy, NotWatching
 from chaosd.ledger.changes import Change
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.ledger.sampling import Sampling
@@ -36,6 +36,9 @@ from chaosd.measure.shutdown.samples import POD_TIMEOUT
 from chaosd.measure.traffic.watch import HitService, Process, RealTraffic
 
 _MAX_MEASUREMENTS = 20
+_MAX_LINGERING_PER_NAMESPACE = 5
+"""Measurements that follow a slow pod after the verdict. ``limits.concurrent`` doesn't count
+those, so one tenant could otherwise fill all places."""
 _CHANGE_POLL_SECONDS = 1.0
 _START_TIMEOUT = 20.0
 """Real seconds for a sampler's first reads. With more, the attempt would be too late anyway."""
@@ -168,6 +171,12 @@ class KillMeter:
         for earlier, intent_id in running.items():
             if intent_id == plan.intent_id:  # its victim was spared
                 earlier.is_abandoned = True
+        namespace = plan.victim.namespace
+        if (lingering := self._count_lingering(namespace)) >= _MAX_LINGERING_PER_NAMESPACE:
+            raise NamespaceBusy(
+                f"chaosd is still measuring {lingering} earlier kills in namespace {namespace},"
+                " whose pods are slow to stop"
+            )
         if len(running) >= _MAX_MEASUREMENTS:
             raise MeterBusy(f"chaosd is measuring {_MAX_MEASUREMENTS} other kills, its maximum")
         self._running[ready] = plan.intent_id
@@ -179,6 +188,12 @@ class KillMeter:
         if not (ready.started.wait(self._start_timeout) and ready.is_sampling):
             ready.is_abandoned = True
             raise NotWatching(_NOT_STARTED)
+
+    def _count_lingering(self, namespace: str) -> int:
+        """Count the measurements of a namespace's kills that are over."""
+        intents = filter(None, map(self._find_intent, self._running.copy().values()))
+        ended = (intent for intent in intents if intent.closed_at and intent.victim.namespace)
+        return sum(intent.victim.namespace == namespace for intent in ended)
 
     def is_sampling(self, intent: Intent) -> bool:
         """Whether this process may still store the result of the intent's check."""

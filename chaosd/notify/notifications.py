@@ -40,12 +40,13 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Halt, Intent, Ledger, Result, Verdict
 from chaosd.ledger.shown import Weakness
+from chaosd.ledger.unrecovered import all_stuck, blocking_everything, stuck_in
 from chaosd.ledger.verbs import from_dependency, verb
 from chaosd.notify.send import PLATFORM
 from chaosd.outputs.status import KillView
 from chaosd.risks.blockers.blockers import Blocker
 from chaosd.risks.scan import format_remedy
-from chaosd.text import as_sentence, one_line, several
+from chaosd.text import as_sentence, listed, one_line, several
 from chaosd.victims.witness.roll import Roll
 
 MIN_INTERVAL = timedelta(minutes=15)
@@ -480,23 +481,34 @@ def _notify_not_recovered(intent: Intent, situation: Situation) -> Iterator[Noti
         failure = f"It had not recovered after {several(round(deadline / 60), 'minute')}"
     else:
         failure = f"It had not recovered after {several(deadline, 'second')}"
-    text = f"{failure}."
-    if command := KillView.of(intent).command:
-        blocked = _describe_blocked_kills(intent, situation)
-        text += f"\n\n{blocked} To continue testing without waiting, run: {command}"
-    to_owner = _about_kill(f"notRecovered {intent.id}", intent, situation.zone, text)
+
+    def explain(stuck: Sequence[str], command: str) -> str:
+        if not stuck:
+            return f"{failure}."
+        blocked = _describe_blocked_kills(intent, stuck, situation)
+        return f"{failure}.\n\n{blocked} To continue testing without waiting, run: {command}"
+
+    key = f"notRecovered {intent.id}"
+    stuck = stuck_in(intent)
+    to_owner = _about_kill(key, intent, situation.zone, explain(stuck, KillView.of(intent).command))
     yield to_owner
-    yield replace(to_owner, key=f"{to_owner.key} {PLATFORM}", workload="")
+    yield replace(to_owner, key=f"{key} {PLATFORM}", workload="")
+    for name, assessed in assess_intent(intent).workloads.items() if intent.node_pods else ():
+        if assessed.stayed_down and name != intent.workload:
+            text = explain([name] if name in stuck else [], f"chaosd forgive {name}")
+            headline = name, tell_intent(intent, name)
+            yield _about_kill(f"{key} {name}", intent, situation.zone, text, headline)
 
 
-def _describe_blocked_kills(intent: Intent, situation: Situation) -> str:
-    """Say which kills wait for an unrecovered workload. This mirrors the rules of admission."""
-    if not intent.only_pods:
+def _describe_blocked_kills(intent: Intent, names: Sequence[str], situation: Situation) -> str:
+    """Say which kills wait for these unrecovered workloads of an intent."""
+    if not set(names).isdisjoint(blocking_everything(intent)):
         return "chaosd kills nothing more in this cluster until it recovers."
-    namespace = WorkloadKey.parse(intent.workload).namespace
-    text = f"chaosd kills nothing more in namespace {namespace} until it recovers."
-    open_intents = situation.ledger.intents.values()
-    stuck = {other.workload for other in open_intents if other.verdict is Verdict.NOT_RECOVERED}
+    namespaces = sorted({WorkloadKey.parse(name).namespace for name in names})
+    place = f"namespace{'s' if len(namespaces) > 1 else ''} {listed(namespaces)}"
+    nodes = ", and no nodes," if intent.node_pods else ""
+    text = f"chaosd kills nothing more in {place}{nodes} until it recovers."
+    stuck = all_stuck(situation.ledger)
     if situation.max_unrecovered is not None and len(stuck) >= situation.max_unrecovered:
         count = several(len(stuck), "workload")
         text += f" With {count} not recovered, it kills nothing in the rest of the cluster either."

@@ -34,6 +34,7 @@ from chaosd.kill.state import LastAttempt, StrayTaint, Survey
 from chaosd.ledger.ledger import Intent, Ledger, Result, StepAction, Verdict
 from chaosd.ledger.shown import Served
 from chaosd.ledger.store import full_reasons
+from chaosd.ledger.unrecovered import stuck_in
 from chaosd.ledger.verbs import verb
 from chaosd.ledger.witnessed import Loss
 from chaosd.reasons import Code, Reason, Reasons
@@ -157,8 +158,8 @@ class KillView(Struct, frozen=True, rename="camel"):
             verdict=intent.verdict.word if intent.verdict else None,
             seconds=intent.recovery_seconds,
             seen=intent.seen,
-            look=_diagnosis_command(intent) if is_unrecovered else "",
-            command=_release_command(intent) if is_unrecovered else "",
+            look=_diagnosis_command(intent, stuck_in(intent)[0]) if is_unrecovered else "",
+            command=_release_command(intent, intent.workload) if is_unrecovered else "",
             served=served,
             serving=serving,
             action_id=intent.action_id,
@@ -217,9 +218,9 @@ def _state(intent: Intent) -> State | None:
     return State.UNDER_WAY if intent.result is None else State.RECOVERING
 
 
-def _diagnosis_command(intent: Intent) -> str:
-    """Return the command that shows why the workload did not recover."""
-    key = WorkloadKey.parse(intent.workload)
+def _diagnosis_command(intent: Intent, workload: str) -> str:
+    """Return the command that shows why a workload did not recover."""
+    key = WorkloadKey.parse(workload)
     kind = kind_of(intent.target)
     if kind.alone and not kind.is_own_victim:  # Kubernetes has no such object
         return f"chaosd explain {key}"
@@ -227,10 +228,10 @@ def _diagnosis_command(intent: Intent) -> str:
     return f"kubectl describe {key.kind.lower()} {key.name}{where}"
 
 
-def _release_command(intent: Intent) -> str:
+def _release_command(intent: Intent, workload: str) -> str:
     if intent.owes_undo:
         return f"chaosd undo {intent.victim.path}"
-    return f"chaosd forgive {intent.workload}"
+    return f"chaosd forgive {workload}"
 
 
 class Phase(StrEnum):
@@ -635,7 +636,7 @@ def status(
     can_kill, why_not, obstacles = _can_kill(policies, conditions, general, halts)
     open_intents = tuple(KillView.of(intent, conditions.now) for intent in intents)
     return Status(
-        unrecovered=_unrecovered(open_intents),
+        unrecovered=_unrecovered(open_intents, ledger),
         now=conditions.now,
         zone=zone,
         cluster=configuration.cluster if configuration else "",
@@ -699,12 +700,25 @@ def _conditions_of_leader(
     return replace(conditions, stopping=False, doubt=None)
 
 
-def _unrecovered(open_intents: Iterable[KillView]) -> tuple[KillView, ...]:
+def _unrecovered(open_intents: Iterable[KillView], ledger: Ledger) -> tuple[KillView, ...]:
+    """List what is still down. A node's kill has an entry for each such workload."""
     return tuple(
-        replace(kill, since=kill.verdict_at or kill.recover_by)
+        replace(
+            kill,
+            workload=name,
+            since=kill.verdict_at or kill.recover_by,
+            look=_diagnosis_command(intent, name),
+            command=_release_command(intent, name),
+            seen=kill.seen if len(stuck_in(intent)) == 1 else _cause_of(intent, name),
+        )
         for kill in open_intents
-        if kill.state is State.UNRECOVERED
+        if (intent := ledger.intents.get(kill.intent))
+        for name in stuck_in(intent)
     )
+
+
+def _cause_of(intent: Intent, workload: str) -> str:
+    return (intent.node_pods.fate_of(workload).why if intent.node_pods else "") or intent.cause
 
 
 def _leader(ledger: Ledger, known: StatusInputs) -> LeaderNow | None:

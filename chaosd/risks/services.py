@@ -15,6 +15,7 @@ from chaosd.evidence.fleet.rounds import Round
 from chaosd.history.answer import Place
 from chaosd.history.revision import FULL_WORKLOAD_TYPES, possible_proxy, revision_of
 from chaosd.k8s.charts import chart_of
+from chaosd.k8s.meta import SYSTEM_NAMESPACE
 from chaosd.k8s.owner_keys import WITNESS_FOR, read_key
 from chaosd.k8s.workloads import Workload
 from chaosd.ledger.ledger import UNKNOWN, Revision
@@ -25,7 +26,7 @@ from chaosd.risks.selection import Selection
 from chaosd.risks.workload_owners import WorkloadOwners
 from chaosd.text import listed
 from chaosd.victims.custom_revisions import CustomRevisions
-from chaosd.victims.eligibility import CHAOSD_LABEL, SYSTEM_NAMESPACE
+from chaosd.victims.eligibility import CHAOSD_LABEL
 from chaosd.victims.workloads import BARE
 
 KINDS = Select().kinds

@@ -12,6 +12,8 @@ from chaosd.sandbox.objects import Json, controller_of, is_deleting, is_ready, l
 def choose_node(cluster: Cluster, pod: Json) -> tuple[str, str]:
     """Choose the node with the fewest siblings of a pod, then the fewest pods.
 
+    A node with a PreferNoSchedule taint that the pod doesn't tolerate is the last resort.
+
     Returns the node's name and "", or "" and the reason why no node fits.
     """
     owner = controller_of(pod)
@@ -32,7 +34,8 @@ def choose_node(cluster: Cluster, pod: Json) -> tuple[str, str]:
         if reason:
             reasons.add(reason)
         else:
-            candidates.append((siblings_by_node[name], len(others), name))
+            is_avoided = _is_avoided(pod["spec"], node)
+            candidates.append((is_avoided, siblings_by_node[name], len(others), name))
     if candidates:
         return min(candidates)[-1], ""
     return "", f"0/{len(nodes)} nodes are available: {', '.join(sorted(reasons))}."
@@ -55,6 +58,15 @@ def unschedulable_reason(spec: Json, node: Json) -> str | None:
         any(_tolerates(toleration, taint) for toleration in tolerations) for taint in taints
     )
     return None if tolerated else "node(s) had untolerated taint(s)"
+
+
+def _is_avoided(spec: Json, node: Json) -> bool:
+    tolerations = spec.get("tolerations") or ()
+    return any(
+        not any(_tolerates(toleration, taint) for toleration in tolerations)
+        for taint in (node.get("spec") or {}).get("taints") or ()
+        if taint["effect"] == "PreferNoSchedule"
+    )
 
 
 def _tolerates(toleration: Json, taint: Json) -> bool:

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from chaosd import duration
 from chaosd.actions import facts_of_policy
-from chaosd.k8s.meta import Texts, WorkloadKey
+from chaosd.k8s.meta import SYSTEM_NAMESPACE, Texts, WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.selector import Requirement, Selector
 from chaosd.k8s.workloads import TemplateMeta, Workload
@@ -35,7 +35,6 @@ from chaosd.victims.target import Scope
 
 CHAOSD_LABEL = ("app.kubernetes.io/name", "chaosd")
 """The label of pods that run chaosd, which are never victims."""
-SYSTEM_NAMESPACE = "kube-system"
 _ETCD_PORTS = (2379, 2380)  # clients, peers; registered with IANA
 _ETCD_LABELS = (
     "app.kubernetes.io/component",

@@ -35,16 +35,21 @@ _FORBIDDEN_PREFIX = re.compile(
 )
 
 
-def read_recovery(reads: ClusterClient, intent: Intent, name: str, now: datetime) -> Recovery:
+def read_recovery(
+    reads: ClusterClient, intent: Intent, name: str, now: datetime, *, gone_node: str | None = None
+) -> Recovery:
     """Read how far the workload ``name`` has recovered from ``intent``.
 
-    After the deadline, also find out why it isn't healthy. Raises CallFailed.
+    After the deadline, also find out why it isn't healthy. The pods of a ``gone_node`` don't
+    count, though they look Ready until they are collected. Raises CallFailed.
     """
     key = WorkloadKey.parse(name)
     victim = intent.victim
     workload_pods = read_workload(reads, key)
     workload = workload_pods.workload if workload_pods else None
     pods: Sequence[Pod] = workload_pods.pods if workload_pods else ()
+    if gone_node:
+        pods = [pod for pod in pods if pod.node != gone_node]
     if intent.placebo:
         pods = as_if_killed(pods, intent, now)
     if workload_pods is None and key.kind not in {*reads.kinds, BARE}:
@@ -226,10 +231,11 @@ def _explain_failure(
 
 def lacks_only_nodes(unready: Sequence[Pod]) -> bool:
     """Whether the scheduler has tried, and failed, to place each of these pods."""
-    return bool(unready) and all(map(_is_unschedulable, unready))
+    return bool(unready) and all(map(is_unschedulable, unready))
 
 
-def _is_unschedulable(pod: Pod) -> bool:
+def is_unschedulable(pod: Pod) -> bool:
+    """Whether the scheduler has tried to place a pod, and found no node."""
     return any(
         (condition.type, condition.reason) == ("PodScheduled", "Unschedulable")
         for condition in pod.status.conditions or ()
@@ -273,7 +279,10 @@ def find_disturbance(
         )
     if refused and any(text in refused for text in _ADMISSION_MESSAGES):
         return refused
-    victim_uids = {intent.victim.uid, *(step.victim.uid for step in intent.steps)}
+    # In a full drain, all of the node's pods are meant to go, whoever evicts them.
+    noted = intent.node_pods.noted if intent.node_pods and not intent.is_partial_drain else {}
+    on_node = noted.get(key, {})
+    victim_uids = {intent.victim.uid, *(step.victim.uid for step in intent.steps), *on_node}
     running = [pod for pod in pods if not pod.finished]
     for pod in running:
         if pod.deleting and pod.uid not in victim_uids:
@@ -285,7 +294,7 @@ def find_disturbance(
     is_workload_the_victim = intent.victim.path == f"{workload.namespace}/{workload.name}"
     # A pod that was crashed, frozen or cut off stays, and gets no replacement.
     has_stayed = any(pod.uid == intent.victim.uid and not pod.deleting for pod in running)
-    expected = 0 if has_stayed and intent.victim.container else max(killed, 1)
+    expected = 0 if has_stayed and intent.victim.container else max(killed, len(on_node), 1)
     if len(new_pods) > expected and not is_workload_the_victim:
         return f"other pods of it were replaced, too: there are {', '.join(sorted(new_pods)[:5])}"
     return None

@@ -45,9 +45,9 @@ from chaosd.api_client.resources import (
 from chaosd.config.model import Configuration, Policy, TargetKind
 from chaosd.history.store import NAMES as HISTORY_NAMES
 from chaosd.k8s.leases import is_system_lease
+from chaosd.k8s.meta import SYSTEM_NAMESPACE
 from chaosd.reasons import Code, Reason
 from chaosd.victims.control_plane.instances import NODE_LEASES
-from chaosd.victims.eligibility import SYSTEM_NAMESPACE
 from chaosd.victims.kinds import KINDS
 from chaosd.victims.target import Right, Target
 

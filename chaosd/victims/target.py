@@ -30,6 +30,7 @@ from chaosd.ledger.ledger import (
     StepState,
     Victim,
 )
+from chaosd.ledger.node_pods import NodePods
 from chaosd.ledger.partial_drain import PartialDrain
 from chaosd.ledger.witnessed import Baseline
 from chaosd.reasons import Reason, Reasons
@@ -147,6 +148,8 @@ class Examined(Struct, frozen=True):
     """The UIDs of the pods that a partial drain moves, by workload key."""
     staying: Mapping[str, Reasons] = field(default_factory=dict)
     """Why a partial drain leaves each other pod, by ``namespace/name``, also if none moves."""
+    node_pods: NodePods | None = None
+    """The pods of a node that chaosd watches; None for other victims."""
 
     @property
     def pods_planned(self) -> int:
@@ -443,6 +446,8 @@ class Recovery(Struct, frozen=True):
     """Whether the evicted pod is still shutting down."""
     has_found_no_node: bool = False
     """Whether the scheduler had found no node for the new pod by the deadline."""
+    parts: Mapping[str, Recovery] = field(default_factory=dict)
+    """For a node: how far it and each of its workloads have recovered, by their keys."""
 
 
 def pod_victim(pod: Pod, container: str = "", identity: str = "") -> Victim:

@@ -84,6 +84,9 @@ def _covered_names(budget: Budget, pods: Sequence[_LostPod]) -> list[str]:
 
 def _unseen_steps(intent: Intent, namespace: str) -> list[Step]:
     """The steps that may take pods of ``namespace`` down without telling their budgets."""
+    awaited = intent.node_pods.awaited if intent.node_pods else ()
+    if awaited and not any(name.startswith(f"{namespace}/") for name in awaited):
+        return []  # its workloads have recovered, and the intent is only open for others
     return [
         step
         for step in intent.steps

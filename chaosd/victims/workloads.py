@@ -14,7 +14,7 @@ from chaosd.config.model import Select
 from chaosd.history.revision import possible_proxy, revision_of
 from chaosd.k8s.charts import chart_of
 from chaosd.k8s.custom import with_pods
-from chaosd.k8s.meta import LONG_AGO, PARTS, Object, Owner, Texts, WorkloadKey
+from chaosd.k8s.meta import LONG_AGO, PARTS, SYSTEM_NAMESPACE, Object, Owner, Texts, WorkloadKey
 from chaosd.k8s.owner_keys import ANNOTATIONS, PREFIX, WINDOWS, read_each, read_keys, written_on
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.seen import Seen
@@ -23,7 +23,7 @@ from chaosd.k8s.workloads import Workload, current_part, known_by_name, template
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import listed
 from chaosd.victims.custom_revisions import CustomRevisions
-from chaosd.victims.eligibility import SYSTEM_NAMESPACE, Filter, label_left_to_pods
+from chaosd.victims.eligibility import Filter, label_left_to_pods
 from chaosd.victims.opt_in import (
     UNMARKED,
     OptInState,

@@ -56,8 +56,11 @@ def fixes_of(workload: str, assessed: WorkloadAssessment) -> Iterator[Fix]:
 
 
 def fixes_after(assessment: Assessment) -> tuple[Fix, ...]:
-    """The fixes for all workloads of a kill. Lost data comes first, then what didn't survive."""
-    assessments = sorted(assessment.workloads.values(), key=lambda assessed: not assessed.failed)
+    """The fixes for all workloads of a kill. Lost data comes first, then the worst failure."""
+    assessments = sorted(
+        assessment.workloads.values(),
+        key=lambda each: (not each.failed, not each.stayed_down, -each.failed_seconds),
+    )
     fixes = (fix for assessed in assessments for fix in fixes_of(assessed.workload, assessed))
     return tuple(sorted(fixes, key=lambda fix: fix.code != LOSES_DATA))
 

@@ -78,7 +78,7 @@ def last_results(kills: Iterable[Kill], zone: str) -> Iterable[LastResult]:
     results = (
         LastResult(
             workload,
-            kill.kind,
+            each.kind,
             each.subject,
             each.at,
             each.revision,

@@ -103,28 +103,27 @@ def summarize_kill(kill: Kill, dictionary: bytes = b"") -> Iterator[PastKill]:
     if kill.workload not in assessment.workloads:
         yield PastKill(kill.id, kill.workload, aimed, kill.at, kill.policy, kill.revision)
     for workload, assessed in assessment.workloads.items():
-        outcome = assessed.outcome
-        if workload == kill.workload:
-            outcome = _unforgiven(outcome, kill.verdict)
+        outcome = Outcome.FAILED if assessed.is_forgiven else assessed.outcome
+        caveats = assessment.caveats_of(workload)
         own = (weakness for weakness in assessed.weaknesses if weakness.code != CALLER_STAYS)
         has_weakness = outcome.is_conclusive and any(own)
         has_failed = outcome is Outcome.FAILED and not assessed.is_callers_fault
         yield PastKill(
             id=kill.id,
             workload=workload,
-            kind=aimed if workload == kill.workload else kill.kind,
+            kind=aimed if workload == kill.workload else assessed.kind,
             at=kill.at,
             policy=kill.policy,
             revision=assessed.revision,
             outcome=outcome,
             has_finding=has_failed or has_weakness,
-            has_caveat=bool(assessment.caveats),
+            has_caveat=bool(caveats),
             proxied=proxy_of(assessed),
             passed_by=method_of_pass(assessed),
             is_unproxied=assessed.checks.main.result.is_unproxied,
             is_sidecar_pass=outcome.has_passed and assessed.aim.tested is Tested.NAMED_SIDECAR,
             allows_harsher=assessed.allows_harsher,
-            dead_end=DeadEnd.NO if assessment.caveats else dead_end_of(assessed),
+            dead_end=DeadEnd.NO if caveats else dead_end_of(assessed),
             check_settings=assessed.shown.check_settings,
             may_have_missed=not assessed.aim.tested.can_survive,
             record=record,

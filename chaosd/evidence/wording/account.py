@@ -23,8 +23,9 @@ from chaosd.evidence.timeline.rows import Tone, whole_seconds
 from chaosd.evidence.witness import describe_writes
 from chaosd.evidence.wording.cost import describe_cost
 from chaosd.evidence.wording.next_step import WAIT, describe_next_step, step_to_explain
+from chaosd.evidence.wording.node_pods import describe_fates, list_fates
 from chaosd.evidence.wording.overall import describe_serving
-from chaosd.evidence.wording.partial_drain import count_moved, describe_full_drain
+from chaosd.evidence.wording.partial_drain import count_moved, describe_full_drain, describe_moves
 from chaosd.history.kinds import kind_of_failure, nouns
 from chaosd.history.records import TAINT, Kill, whole_record
 from chaosd.k8s.meta import WorkloadKey
@@ -124,9 +125,10 @@ def tell(
     if kill.kind is FailureKind.KILL and (api := kill.shown.kubernetes_api) and api.role:
         title = f"{name}, kill of the {api.role} {kill.victim.rpartition('/')[2]}"
     if (drain := kill.shown.partial_drain) and kill.action != TAINT:
-        moved = count_moved(drain, 0 if kill.unclear else sum(map(len, kill.others.values())))
         title = f"{name}, partial drain"
-        title += f": moved {moved}" if name == kill.workload else f" of {kill.victim}"
+        title += (
+            f": {describe_moves(kill, drain)}" if name == kill.workload else f" of {kill.victim}"
+        )
     if kill.shown.container and name == kill.workload:
         title += f" (container {kill.shown.container.name})"
     warnings = tuple(_warnings(kill, assessment, name))
@@ -227,6 +229,7 @@ def _warnings(kill: Kill, assessment: Assessment, workload: str) -> Iterator[str
     has_timed_failure = own and own.failed and not (own.stayed_down or own.has_lost_data)
     if own and has_timed_failure and (late := describe_late_change(own.checks.main)):
         yield as_sentence(late)
+    yield from describe_fates(kill, workload)
     if workload != kill.workload:
         return
     if kill.shown.partial_drain:
@@ -243,7 +246,9 @@ def details_of(kill: Kill) -> tuple[str, ...]:
     texts: list[str | None] = [kill.shortfall, kill.why]
     is_judged = kill.verdict in (Verdict.RECOVERED, Verdict.NOT_RECOVERED)
     if kill.seconds is not None:
-        texts.append(f"it recovered in {whole_seconds(kill.seconds)}")
+        recovered = "the drain and its hold were over" if kill.kind is FailureKind.DRAIN else None
+        texts.append(f"{recovered or 'it recovered'} in {whole_seconds(kill.seconds)}")
+    texts += list_fates(kill)
     if is_judged or (kill.shown.kubernetes_api and assessment.outcome is Outcome.FAILED):
         texts += (f"Result: {describe_serving(kill)}", assessment.describe_coverage())
     if is_judged or assessment.weaknesses:

@@ -17,6 +17,7 @@ from chaosd.evidence.measurement import Measurement, weigh
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.timeline.rows import whole_seconds
 from chaosd.evidence.witness import cost_to_witness, is_too_long
+from chaosd.evidence.wording.node_pods import WHO_ELSE, describe_comeback
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import nouns
 from chaosd.history.records import TAINT, Kill
@@ -34,6 +35,8 @@ def describe_cost(kill: Kill, assessment: Assessment, workload: str) -> str:
 
     They name any workload other than the headline's ``workload``.
     """
+    if workload in kill.left and workload not in kill.workloads:
+        return f"It lost a pod during this drain, but chaosd didn't evict or test it. {WHO_ELSE}."
     if assessed := _costliest(kill, assessment):
         clauses = [*_of_result(kill, assessment, assessed, workload)]
     elif assessment.interferences:
@@ -95,9 +98,11 @@ def _why_no_result(kill: Kill, workload: str) -> str:
         return f"chaosd couldn't confirm that its action took effect{why}"
     if kill.action == TAINT:
         return "chaosd tainted the node to keep new pods away, but no pod has been evicted from it"
-    if kill.verdict == Verdict.FORGIVEN:
+    if workload != kill.workload and (fate := kill.fate_of(workload)).verdict:
+        why = f" ({fate.why})" if fate.why else ""
+    if kill.verdict_of(workload) == Verdict.FORGIVEN:
         return f"chaosd was told to stop waiting for its recovery (chaosd forgive){why}"
-    if kill.verdict == Verdict.NOT_RECOVERED:
+    if kill.verdict_of(workload) == Verdict.NOT_RECOVERED:
         return f"{kill.workload} did not recover in time, and {workload} may be the cause{why}"
     if kill.verdict or kill.ended:
         return f"this test has no result{why}"
@@ -111,16 +116,18 @@ def _of_result(
     kill: Kill, assessment: Assessment, assessed: WorkloadAssessment, workload: str
 ) -> Iterator[str]:
     own = assessment.workloads.get(workload)
-    stayed_down = own is not None and own.stayed_down
-    if stayed_down:
-        yield _missed_deadline(kill)
+    down = [each for each in assessment.workloads.values() if each.stayed_down]
+    if down:
+        yield _missed_deadline(kill, down[0], workload)
+    if down[1:]:
+        yield f"{_name_or_count([each.workload for each in down[1:]])} did not recover either"
     if not (kill.shown.kubernetes_api and assessed.checks.is_measured):
         yield from _of_etcd(kill)
     if (count := _count_if_none_tested(kill, assessment)) > 1:
         subject = "both workloads" if count == 2 else f"all {count:,} workloads"
         yield f"{subject} are Ready again. chaosd didn't test whether they kept serving"
         return
-    if stayed_down and assessed is own and not (assessed.witnessed or assessed.checks.is_measured):
+    if assessed.stayed_down and not (assessed.witnessed or assessed.checks.is_measured):
         if not kill.etcd and kill.planned is None:
             yield "chaosd can't tell whether it kept serving"
     elif has_callers(kill, assessed.workload):
@@ -132,8 +139,10 @@ def _of_result(
     elif not any(cost.reads for cost in kill.etcd.values()):
         yield "chaosd didn't test whether any requests failed"
     yield from _of_other_workloads(kill, assessment, assessed)
+    if assessment.outcome.has_passed and (comeback := describe_comeback(kill, workload)):
+        yield comeback
     # A witness has timed the outage itself.
-    if (
+    elif (
         assessed is own
         and assessed.seconds is not None
         and assessed.checks.main.tells_recovery
@@ -166,13 +175,16 @@ def _describe_recovery(kill: Kill, assessed: WorkloadAssessment, seconds: str) -
     return assessed.checks.main.describe_recovery(seconds)
 
 
-def _missed_deadline(kill: Kill) -> str:
-    why = f": {kill.why}" if kill.why else ""
-    if kill.ended is None:
-        return f"it has not recovered{why}"
+def _missed_deadline(kill: Kill, assessed: WorkloadAssessment, workload: str) -> str:
+    subject = "it" if assessed.workload == workload else assessed.workload
+    why = f": {assessed.why}" if assessed.why else ""
+    awaited = kill.node_pods.awaited if kill.node_pods else ()
+    is_released = bool(awaited) and assessed.workload not in (kill.workload, *awaited)
+    if kill.ended is None and not is_released:
+        return f"{subject} has not recovered{why}"
     if kill.times and kill.times.healed is not None:
-        return f"it has recovered since, but missed its deadline{why}"
-    return f"it did not recover in time{why}"
+        return f"{subject} has recovered since, but missed its deadline{why}"
+    return f"{subject} did not recover in time{why}"
 
 
 def _of_measurement(measurement: Measurement) -> Iterator[str]:

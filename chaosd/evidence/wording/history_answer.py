@@ -45,7 +45,7 @@ def judge_kills(answer: Answer, ledger: Ledger, now: datetime) -> JudgedAnswer:
 
 def judge_kill(kill: Kill, target: str = "", *, is_measuring: bool = False) -> JudgedKill:
     """Add to one kill what it proved. The account is that of ``target``, if the kill hit it."""
-    workload = target if target in kill.workloads else None
+    workload = target if target in (*kill.workloads, *kill.left) else None
     assessment = assess(kill)
     return JudgedKill(
         **structs.asdict(kill),

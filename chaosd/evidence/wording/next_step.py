@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from chaosd.actions import facts_of
-from chaosd.evidence.assessment import Assessment, has_callers
+from chaosd.evidence.assessment import Assessment, Caveat, has_callers
 from chaosd.evidence.cascades import list_unexplained
 from chaosd.evidence.codes import IGNORES_SIGTERM, NO_CAPACITY, NOT_RECOVERED, facts_of_weakness
 from chaosd.evidence.coverage import OPEN_CONNECTIONS
@@ -22,6 +22,10 @@ from chaosd.ledger.worker import SIGKILLED, Hang
 from chaosd.text import as_sentence, several
 
 WAIT = "Next: wait for the result."
+_FIND_EVICTOR = (
+    "Next: find out what removed the pods that chaosd didn't evict. The Events of their namespaces,"
+    " and the logs of the autoscaler and the descheduler, may say."
+)
 _LET_JOBS_FINISH = (
     "On SIGTERM, make the worker finish its jobs or return them to the queue, and then exit."
     " If its jobs need more time, raise terminationGracePeriodSeconds"
@@ -73,6 +77,8 @@ def describe_step_briefly(kill: Kill, assessment: Assessment, workload: str) -> 
 
 def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
     outcome = assessment.outcome
+    if workload in kill.left and workload not in kill.workloads:
+        return _FIND_EVICTOR
     if outcome is Outcome.PENDING:
         return WAIT
     if kill.action == TAINT:
@@ -83,8 +89,20 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
         return _step_to_measure(assessed)
     if not outcome.has_passed:
         return "Next: repeat the test."
+    return _step_after_pass(kill, assessment, workload)
+
+
+def _step_after_pass(kill: Kill, assessment: Assessment, workload: str) -> str:
+    if assessment.caveats == {Caveat.PODS_LEFT}:
+        return _FIND_EVICTOR
     if assessment.caveats:
         return "Next: find out what interfered, and repeat the test."
+    if hurt := _find_hurt_by_drain(kill, assessment):
+        whose = "it" if hurt.workload == workload else hurt.workload
+        return (
+            f"Next: give {whose} a preStop sleep if it has none, so that its pod serves until"
+            " traffic has moved away. A policy with action: evict tests that, and gives the patch."
+        )
     if assessment.blind_spots:
         lead = _introduce_untested(kill, assessment)
         return " ".join(filter(None, (lead, *describe_untested(assessment, workload))))
@@ -93,6 +111,16 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
     if facts_of(kill.kind.action).is_graceful:
         return f"Found nothing to fix. chaosd can't test {OPEN_CONNECTIONS}."
     return "Found nothing to fix."
+
+
+def _find_hurt_by_drain(kill: Kill, assessment: Assessment) -> WorkloadAssessment | None:
+    """Find the workload that failed most test requests in a drain, and still passed.
+
+    A drain doesn't follow how each pod stops, so it can't name the weakness.
+    """
+    drained = assessment.workloads.values() if kill.planned else ()
+    hurt = (each for each in drained if each.checks.result.failed and not each.witnessed)
+    return max(hurt, key=lambda each: each.checks.result.failed, default=None)
 
 
 def _introduce_untested(kill: Kill, assessment: Assessment) -> str | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from chaosd.history.records import Kill
 from chaosd.ledger.partial_drain import PartialDrain, SomeWorkloads
 from chaosd.text import several
 
@@ -11,6 +12,16 @@ from chaosd.text import several
 def count_moved(drain: PartialDrain, moved: int) -> str:
     """Count the pods that move, as in "14 of 20 pods"."""
     return f"{moved} of {several(drain.pods, 'pod')}" if drain.pods else several(moved, "pod")
+
+
+def describe_moves(kill: Kill, drain: PartialDrain) -> str:
+    """Say in a phrase what a partial drain did. A pod has moved once it is Ready elsewhere."""
+    evicted = 0 if kill.unclear else sum(map(len, kill.others.values()))
+    moved = sum(kill.fate_of(name).moved for name in kill.others) if kill.node_pods else evicted
+    if moved >= evicted:
+        return f"moved {count_moved(drain, evicted)}"
+    outcome = f", and {moved or 'none'} of them moved" if kill.verdict else ""
+    return f"evicted {count_moved(drain, evicted)}{outcome}"
 
 
 def describe_full_drain(drain: PartialDrain) -> Iterator[str]:

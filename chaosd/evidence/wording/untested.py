@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from chaosd.evidence.assessment import Assessment
 from chaosd.evidence.coverage import Blind, BlindSpot
+from chaosd.evidence.outcome import Outcome
 from chaosd.text import as_sentence, several
 
 _QUESTIONS = {
@@ -48,7 +49,11 @@ def describe_untested(assessment: Assessment, workload: str) -> Iterator[str]:
     if same := [spell_out(spot) for spot in rest if spot.workload == worst.workload]:
         yield f"Also not tested: {'; '.join(same)}."
     if others := {spot.workload for spot in rest} - {worst.workload, workload}:
-        yield f"chaosd didn't fully test {several(len(others), 'other workload')} either."
+        count = several(len(others), "other workload")
+        if all(assessment.workloads[name].outcome is Outcome.SURVIVED for name in others):
+            yield f"{count} passed too. To see what wasn't tested there, run: chaosd report"
+        else:
+            yield f"chaosd didn't fully test {count} either."
 
 
 def describe_how_to_test(spot: BlindSpot) -> Iterator[str]:

@@ -95,6 +95,8 @@ class ServiceSamples:
         self._touched: set[str] = set()
         self._touched_at = math.inf
         self._began = self._clock.boot()
+        self._staying_at: dict[str, float] = {}  # when a pod was last seen to stay on the node
+        self._note_staying(self._began)
         self._crash = False
         self._hits_application = False
         self._costs_an_outage = False
@@ -288,6 +290,7 @@ class ServiceSamples:
             is_victim_listed=any(endpoint.gets_requests for endpoint in victim),
         )
         self._snapshots.append(snapshot)
+        self._note_staying(at)
         for uid in self._evicted - {endpoint.uid for endpoint in self.endpoints}:
             self._ended.setdefault(uid, at)
         pods = self.destination.pods
@@ -301,6 +304,27 @@ class ServiceSamples:
         self._dialer.victim = self._victim_address(at)
         self._follow_siblings()
         return snapshot
+
+    def _note_staying(self, at: float) -> None:
+        if self._node and not self.subject.is_only_victim:
+            staying = (each for each in self._own_endpoints if not each.is_terminating)
+            self._staying_at |= {each.uid: at for each in staying if self._is_drained(each)}
+
+    def _record_departures(self, intent: Intent) -> None:
+        """Count the pods that somebody else evicted during a full drain like chaosd's own.
+
+        Each went between two snapshots.
+        """
+        noted = intent.node_pods.noted.get(self._name, {}) if intent.node_pods else {}
+        asked = intent.unsettled.victim.uid if intent.unsettled else None
+        at = self._snapshots[-1].at if self._snapshots else self._began
+        tainted_at = to_boot(self._clock, intent.reserved_at)
+        for uid, staying_at in self._staying_at.items():
+            if staying_at < at and uid in noted and uid != asked and uid not in self._kills:
+                self._kills[uid] = KillTimes(max(staying_at, min(tainted_at, at)), at)
+                self._touched.add(uid)
+                self._evicted.add(uid)
+                self._touched_at = at
 
     def _follow_siblings(self) -> None:
         siblings = self.destination.siblings
@@ -347,6 +371,7 @@ class ServiceSamples:
         for step in intent.steps:
             if step.victim.kind == "Pod" and (step.workload or intent.workload) == self._name:
                 self._record_step(step)
+        self._record_departures(intent)
         if intent.placebo:
             began = to_boot(self._clock, intent.reserved_at)
             self._touched_at = self._kills.setdefault("", KillTimes(began, began)).known

@@ -21,9 +21,11 @@ from chaosd.evidence.witness import why_incomplete
 from chaosd.evidence.wording.cost import describe_cost
 from chaosd.evidence.wording.next_step import describe_step_briefly
 from chaosd.evidence.wording.overall import describe_serving
+from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import TAINT, Kill
 from chaosd.ledger.ledger import Intent, Ledger, Verdict
 from chaosd.ledger.shown import Weakness
+from chaosd.ledger.unrecovered import stuck_in
 from chaosd.ledger.witness_rules import MAX_LOSSES
 from chaosd.outputs.metrics.declared import Declared
 from chaosd.outputs.metrics.owner_index import OwnerIndex
@@ -182,14 +184,16 @@ def _outcome_labels(intent: Intent, kill: Kill, workload: str, now: datetime) ->
             Weakness(NOT_SERVED, f"it {assessed.result}") if assessed and assessed.failed else None
         )
         weakness = next(iter(assessed.failures), weakness) if assessed else weakness
+        if assessed and assessed.stayed_down and not assessed.has_lost_data:
+            weakness = _missed_deadline(assessed)
         assessment = assessment.of_workload(workload)
         outcome = assessment.outcome
     if outcome is Outcome.UNMEASURED and may_outcome_change(intent, now):
         outcome = Outcome.PENDING
     no_verdict = Outcome.INCONCLUSIVE if kill.ended else Outcome.PENDING
     return {
-        "verdict": UNCLEAR if kill.unclear else kill.verdict or str(no_verdict),
-        "state": str(_comeback(intent, is_primary=workload == kill.workload)),
+        "verdict": UNCLEAR if kill.unclear else kill.verdict_of(workload) or str(no_verdict),
+        "state": str(_comeback(intent, kill, workload)),
         "outcome": str(outcome.in_gauges),
         **weakness_labels(weakness, workload),
         **(_PENDING if outcome is Outcome.PENDING else _result_labels(kill, assessment, workload)),
@@ -205,13 +209,15 @@ def _result_labels(kill: Kill, assessment: Assessment, workload: str) -> dict[st
     }
 
 
-def _comeback(intent: Intent, *, is_primary: bool) -> Comeback:
+def _comeback(intent: Intent, kill: Kill, workload: str) -> Comeback:
+    is_primary = workload == kill.workload
+    if not is_primary and kill.fate_of(workload).verdict == Verdict.RECOVERED:
+        return Comeback.BACK
     if intent.closed_at:
         is_back = intent.verdict is Verdict.RECOVERED or intent.healed_at is not None
         return Comeback.BACK if is_back else Comeback.UNKNOWN
     if intent.verdict is Verdict.NOT_RECOVERED:
-        # The verdict of a drain doesn't say which of its workloads stayed down.
-        return Comeback.DOWN if is_primary else Comeback.UNKNOWN
+        return Comeback.DOWN if is_primary or workload in stuck_in(intent) else Comeback.UNKNOWN
     return Comeback.RECOVERING
 
 
@@ -228,13 +234,19 @@ def _own_weakness(kill: Kill, assessment: Assessment) -> Weakness | None:
         whose = "" if workload == kill.workload else f"{workload}: "
         return replace(weakness, said=whose + weakness.said)
     if assessed.stayed_down:
-        cause = f" ({kill.why})" if kill.why else ""
-        return Weakness(assessed.failure_code, f"it did not recover by its deadline{cause}")
+        return _missed_deadline(assessed)
+    if down := next((each for each in assessment.workloads.values() if each.stayed_down), None):
+        return _missed_deadline(down, down.workload)
     if weaknesses := assessed.weaknesses:
         return min(weaknesses, key=lambda weakness: not weakness.remedy)
     if assessment.outcome is not Outcome.FAILED:
         return None
     return Weakness(assessed.failure_code, describe_serving(kill))
+
+
+def _missed_deadline(assessed: WorkloadAssessment, subject: str = "it") -> Weakness:
+    cause = f" ({assessed.why})" if assessed.why else ""
+    return Weakness(assessed.failure_code, f"{subject} did not recover by its deadline{cause}")
 
 
 def _with_failed_probe(

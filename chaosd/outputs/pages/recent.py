@@ -21,6 +21,7 @@ from chaosd.evidence.workload_assessment import WorkloadAssessment, since_last_c
 from chaosd.history.kinds import nouns
 from chaosd.history.records import TAINT, Kill
 from chaosd.ledger.ledger import Verdict
+from chaosd.ledger.node_pods import NodePods
 
 SPAN = timedelta(hours=24)
 _WORST_FIRST = (Tone.BAD, Tone.OPEN, Tone.NEUTRAL, Tone.GOOD)
@@ -211,6 +212,10 @@ def _summarize(
 
 
 def _is_back(kill: Kill, workload: str) -> tuple[Tone, str]:
+    fate = kill.fate_of(workload)
+    if workload != kill.workload and fate.verdict == Verdict.RECOVERED:
+        seconds = kill.seconds if fate.seconds is None else fate.seconds
+        return Tone.GOOD, "yes" if seconds is None else f"yes, within {whole_seconds(seconds)}"
     if kill.seconds is not None:
         if leaderless := describe_leaderless(kill.shown.failover):
             return Tone.GOOD, f"yes, it {leaderless}"
@@ -222,5 +227,5 @@ def _is_back(kill: Kill, workload: str) -> tuple[Tone, str]:
         return Tone.NEUTRAL, "not known"
     if kill.verdict != Verdict.NOT_RECOVERED:
         return Tone.OPEN, "not yet"
-    # The verdict of a drain doesn't say which of its workloads stayed down.
-    return (Tone.BAD, "no") if workload == kill.workload else (Tone.NEUTRAL, "not known")
+    is_down = workload == kill.workload or workload in (kill.node_pods or NodePods()).awaited
+    return (Tone.BAD, "no") if is_down else (Tone.NEUTRAL, "not known")

@@ -8,11 +8,12 @@ from datetime import datetime, timedelta
 from chaosd.config.model import COMPONENTS, NO_NODE, EtcdCluster
 from chaosd.duration import render
 from chaosd.k8s.leases import Lease
+from chaosd.k8s.meta import SYSTEM_NAMESPACE
 from chaosd.k8s.nodes import Node
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped, listed
 from chaosd.victims.control_plane.instances import ETCD, ControlPlane, Instance
-from chaosd.victims.eligibility import SYSTEM_NAMESPACE, describe_mismatch, etcd_signs
+from chaosd.victims.eligibility import describe_mismatch, etcd_signs
 from chaosd.victims.etcd.health import ClusterHealth
 from chaosd.victims.node.eligibility import is_in_service
 from chaosd.victims.opt_in import eviction_opt_outs, label_state, vetoes

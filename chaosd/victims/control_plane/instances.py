@@ -12,10 +12,9 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import Forbidden
 from chaosd.config.model import COMPONENTS
 from chaosd.k8s.leases import Lease
-from chaosd.k8s.meta import NODE
+from chaosd.k8s.meta import NODE, SYSTEM_NAMESPACE
 from chaosd.k8s.nodes import CONTROL_PLANE_ROLES, Node
 from chaosd.k8s.pods import MIRROR_ANNOTATION, Pod
-from chaosd.victims.eligibility import SYSTEM_NAMESPACE
 
 NODE_LEASES = "kube-node-lease"
 """The namespace of the Leases that kubelets renew as their heartbeat."""

@@ -8,7 +8,7 @@ from functools import cached_property
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.config.model import COMPONENTS, CONTROL_PLANE, Configuration, TargetKind
-from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.meta import SYSTEM_NAMESPACE, WorkloadKey
 from chaosd.ledger.ledger import Intent, Step, StepAction
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims import helper
@@ -29,7 +29,6 @@ from chaosd.victims.control_plane.instances import (
     read_heartbeats,
 )
 from chaosd.victims.control_plane.recovery import judge_recovery
-from chaosd.victims.eligibility import SYSTEM_NAMESPACE
 from chaosd.victims.etcd.clusters import EtcdClusters
 from chaosd.victims.helper_reach import room_reasons
 from chaosd.victims.opt_in import opt_in_state, vetoes

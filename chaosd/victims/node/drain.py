@@ -18,7 +18,7 @@ from chaosd.k8s.pods import Pod, Taint
 from chaosd.k8s.scheduling import are_tolerated
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
 from chaosd.reasons import Reason
-from chaosd.text import listed
+from chaosd.text import listed, several
 from chaosd.victims.budgets import budget_reasons, budgets_after_eviction, budgets_of
 from chaosd.victims.node.blockers import is_left_by_drain
 from chaosd.victims.node.drawn import DrawnNode
@@ -73,7 +73,7 @@ class Drain:
             return Next(why="" if final.state is StepState.KILLED else failed)
         node = self._reads.node(intent.victim.name)
         if node is None or node.uid != intent.victim.uid:
-            return Next(why=f"node {intent.victim.name} is gone")
+            return self._end_without_node()
         if reasons := self._drawn.lasting_reasons(node):
             return Next(why=reasons[0].text)
         if node.drained_by != intent.id:
@@ -82,7 +82,7 @@ class Drain:
             return Next(why=f"somebody removed the taint from node {node.name}")
         pods = pods_on(self._reads, node.name)
         if intent.is_partial_drain:
-            return self._plan_moves(pods)
+            return self._plan_moves(node, pods)
         left = [pod for pod in pods if not is_left_by_drain(pod) and not self._has_come_back(pod)]
         if left:
             return self._plan_evictions(left)
@@ -90,7 +90,15 @@ class Drain:
             return self._wait_or_give_up((), switching)
         return self._finish(node, pods)
 
-    def _plan_moves(self, pods: Sequence[Pod]) -> Next:
+    def _end_without_node(self) -> Next:
+        """End a drain whose node somebody has removed. It has no pod left to evict."""
+        intent = self._intent
+        has_evicted = any(step.state is StepState.KILLED for step in intent.steps)
+        if intent.action is Action.DRAIN and (has_evicted or not intent.is_partial_drain):
+            return Next(left=0)
+        return Next(why=f"node {intent.victim.name} is gone")
+
+    def _plan_moves(self, node: Node, pods: Sequence[Pod]) -> Next:
         """Evict the pods that a partial drain has chosen. Each gets one try."""
         intent = self._intent
         workloads = {uid: workload for workload, uid in intent.chosen.items()}
@@ -98,6 +106,8 @@ class Drain:
         evicted = {step.victim.uid for step in intent.steps if step.state is StepState.KILLED}
         left = waiting + [pod for pod in pods if pod.uid in evicted and pod.deleting]
         if waiting and self._now < self._give_up_at:
+            if vetoes := self._drawn.read_karpenter_vetoes(node, pods):
+                return Next(why=vetoes[0].text)
             first, *others = (
                 Next(pod_victim(pod), workload=workloads[pod.uid], left=len(left) - number)
                 for number, pod in enumerate(waiting[:_MAX_EVICTIONS_AT_ONCE])
@@ -155,7 +165,7 @@ class Drain:
         terminating = sum(pod.deleting for pod in left)
         terminating_note = f"{terminating} of them terminating" if terminating else ""
         progress = "; ".join(
-            filter(None, (f"{len(left)} pods left", terminating_note, listed(blocked)))
+            filter(None, (f"{several(len(left), 'pod')} left", terminating_note, listed(blocked)))
         )
         if self._now >= self._give_up_at:
             began = self._intent.reserved_at
@@ -237,8 +247,7 @@ class Drain:
             return Next(left=0)
         if waiting := self._wait_for_volumes(pods):
             return waiting
-        # A drain takes long: the other nodes may be fewer than when it began.
-        if reasons := self._drawn.fleet.reasons(node):
+        if reasons := self._drawn.recheck_drained(node, pods, self._intent.id):
             return Next(why=reasons[0].text)
         if covered := [
             str(pod)

@@ -30,13 +30,14 @@ from chaosd.victims.node.blockers import (
 )
 from chaosd.victims.node.capacity import capacity_reasons
 from chaosd.victims.node.cloud import Ec2
-from chaosd.victims.node.eligibility import Fleet, NodeFilter, is_in_service
+from chaosd.victims.node.eligibility import Fleet, NodeFilter, is_in_service, opt_out_reasons
+from chaosd.victims.node.fates import note_pods
 from chaosd.victims.node.machine import final_step
 from chaosd.victims.node.outages import foresee_outages
 from chaosd.victims.node.quorum import control_plane_reasons
 from chaosd.victims.node.recovery import pool_lock
 from chaosd.victims.node.switchover import standby_reasons, unplanned_reasons
-from chaosd.victims.opt_in import eviction_opt_outs, opt_in_state
+from chaosd.victims.opt_in import opt_in_state
 from chaosd.victims.serving import lost_majority_reasons
 from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Examined, Impact, Scope, node_victim
@@ -53,6 +54,9 @@ from chaosd.victims.workloads import (
     workload_of,
 )
 
+_VETOES = (Code.VETOED, Code.WINDOW_CLOSED, Code.BAD_ANNOTATION, Code.UNREADABLE, Code.FORBIDDEN)
+"""What can't be read may hold a veto."""
+
 
 def read_fleet(reads: ClusterClient, scope: Scope, rules: NodeFilter) -> Fleet:
     """Read all nodes. Those that open intents have taken count as unavailable."""
@@ -63,9 +67,12 @@ def read_fleet(reads: ClusterClient, scope: Scope, rules: NodeFilter) -> Fleet:
 
 
 class DrawnNode:
-    """One node, read when it was drawn."""
+    """One node, read when it was drawn. Only a termination needs its ``cloud``."""
 
-    def __init__(self, reads: ClusterClient, scope: Scope, own: str, name: str) -> None:
+    def __init__(
+        self, reads: ClusterClient, scope: Scope, own: str, name: str, cloud: Ec2 | None = None
+    ) -> None:
+        self._cloud = cloud or Ec2()
         self._reads = reads
         self._scope = scope
         self._policy = scope.policy
@@ -83,7 +90,7 @@ class DrawnNode:
         """All nodes, read when they are first asked for."""
         return read_fleet(self._reads, self._scope, self._rules)
 
-    def examine(self, cloud: Ec2) -> Examined:
+    def examine(self) -> Examined:
         """Read the node's pods, their budgets, the other nodes and their capacity, and the node.
 
         The node is read last, because the step uses its UID and resourceVersion. Nothing that grows
@@ -103,10 +110,7 @@ class DrawnNode:
             return Examined((Reason(Code.GONE, f"there is no node {self._name}"),))
         # If its pods already forbid it, don't list all nodes.
         reasons = [*self._rules.reasons(node), *(pod_reasons or self.fleet.reasons(node))]
-        if policy.action is Action.TERMINATE and (why := cloud.objection(node.spec.provider_id)):
-            reasons.append(Reason(Code.NO_PROVIDER, why))
-        if policy.action is Action.REBOOT:
-            reasons += room_reasons(node, filter(is_left_by_drain, pods) if self._drains else pods)
+        reasons += self._machine_reasons(node, pods)
         if reasons:
             return Examined(tuple(dict.fromkeys(reasons)))
         pool = self.fleet.pool_of(node)
@@ -127,6 +131,42 @@ class DrawnNode:
             ),
             switchovers=self._switchovers(pods),
             outages=foresee_outages(owned, self._workloads, budgets),
+            node_pods=note_pods(node, pods, owned),
+        )
+
+    def recheck_drained(self, node: Node, pods: Sequence[Pod], intent_id: str) -> Reasons:
+        """Return what would spare a drained node's machine, if the node were drawn now.
+
+        A drain takes minutes, in which people and autoscalers go on working.
+        """
+        return (
+            self._rules.reasons(node, intent_id)
+            or self.fleet.reasons(node)
+            or self._machine_reasons(node, pods)
+        )
+
+    def _machine_reasons(self, node: Node, pods: Sequence[Pod]) -> Reasons:
+        """Why the cloud wouldn't terminate the machine, or no helper would fit on it."""
+        action = self._policy.action
+        if action is Action.TERMINATE and (why := self._cloud.objection(node.spec.provider_id)):
+            return (Reason(Code.NO_PROVIDER, why),)
+        if action is Action.REBOOT:
+            return room_reasons(node, filter(is_left_by_drain, pods) if self._drains else pods)
+        return ()
+
+    def read_karpenter_vetoes(self, node: Node, pods: Sequence[Pod]) -> Reasons:
+        """Return the vetoes of all pods that Karpenter could evict after a partial drain.
+
+        It empties a node as soon as the remaining pods fit elsewhere, and knows no veto of chaosd.
+        """
+        if not node.is_of_karpenter:
+            return ()
+        reasons = self.pod_blockers(self.with_workloads(pods))
+        why = "Karpenter may evict all other pods after a partial drain"
+        return tuple(
+            Reason(reason.code, f"{reason.detail}; {why}")
+            for reason in reasons
+            if reason.code in _VETOES
         )
 
     def _read_pod_reasons(
@@ -240,8 +280,7 @@ class DrawnNode:
 
     def lasting_reasons(self, node: Node) -> Reasons:
         """The reasons against touching this node that its own drain can't have caused."""
-        opt_outs = eviction_opt_outs("the node", node.annotations)
-        return (*self._rules.lasting_reasons(node), *opt_outs)
+        return (*self._rules.lasting_reasons(node), *opt_out_reasons(node))
 
     def read_quorum_reasons(self, node: Node) -> Reasons:
         """Why the control plane needs this node's machine now. Only its own nodes are listed."""

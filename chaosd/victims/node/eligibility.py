@@ -21,6 +21,7 @@ from chaosd.victims.target import Scope
 
 ZONE = "topology.kubernetes.io/zone"
 CONTROL_PLANE_POOL = "(control plane)"
+_SCALE_DOWN_DISABLED = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
 
 # Prefixes of taints that announce a node's removal. They are set by the cluster autoscaler, by
 # Karpenter (now and before v1), by a person whose machine is dead, and by clouds that reclaim it.
@@ -48,12 +49,12 @@ class NodeFilter:
         """Whether the node opted in, has no veto, and matches ``select.nodes`` and ``names``."""
         return not self.opt_in_reasons(node) and not any(self._selection_reasons(node))
 
-    def reasons(self, node: Node) -> Reasons:
-        """Every reason against ``node`` that its own object shows."""
+    def reasons(self, node: Node, intent_id: str | None = None) -> Reasons:
+        """Every reason against ``node`` that its own object shows, except that intent's taint."""
         return (
             *self.lasting_reasons(node),
             *age_reasons(node.created, self.now, self.policy.select.min_age),
-            *_state_reasons(node),
+            *_state_reasons(node, intent_id),
         )
 
     def lasting_reasons(self, node: Node) -> Reasons:
@@ -213,17 +214,32 @@ def _removal_taint(node: Node) -> str | None:
     return next((taint.key for taint in node.taints if taint.key.startswith(_REMOVAL_TAINTS)), None)
 
 
-def _state_reasons(node: Node) -> Iterator[Reason]:
-    if not node.ready:
-        yield Reason(Code.NODE_NOT_READY, "its Ready condition is not True")
+def claim_reasons(node: Node) -> Reasons:
+    """Return the signs that somebody else is working on a node, or removing it."""
+    reasons = []
     if node.deleting:
-        yield Reason(Code.NODE_NOT_READY, "it is being deleted")
+        reasons.append(Reason(Code.NODE_NOT_READY, "it is being deleted"))
     if node.spec.unschedulable:
         detail = f"somebody cordoned it; kubectl uncordon {node.name} when they are done"
-        yield Reason(Code.UNSCHEDULABLE, detail)
+        reasons.append(Reason(Code.UNSCHEDULABLE, detail))
     if taint := _removal_taint(node):
-        yield Reason(Code.UNSCHEDULABLE, f"its taint {taint} marks it for removal")
-    if node.held:
+        reasons.append(Reason(Code.UNSCHEDULABLE, f"its taint {taint} marks it for removal"))
+    return tuple(reasons)
+
+
+def opt_out_reasons(node: Node) -> Reasons:
+    """Honor the annotations by which a node asks an autoscaler to keep it."""
+    reasons = eviction_opt_outs("the node", node.annotations)
+    if node.annotations.get(_SCALE_DOWN_DISABLED, "").lower() == "true":
+        reasons += (Reason(Code.DO_NOT_DISRUPT, f"the node says {_SCALE_DOWN_DISABLED}: true"),)
+    return reasons
+
+
+def _state_reasons(node: Node, intent_id: str | None) -> Iterator[Reason]:
+    if not node.ready:
+        yield Reason(Code.NODE_NOT_READY, "its Ready condition is not True")
+    yield from claim_reasons(node)
+    if node.held and not (intent_id and node.drained_by == intent_id):
         owner = f"for intent {node.drained_by}"
         command = f"chaosd undo {node.name}"
         if not node.drained_by:  # set by a person
@@ -231,4 +247,4 @@ def _state_reasons(node: Node) -> Iterator[Reason]:
             command = f"kubectl taint node {node.name} {node.drain_taint_key}-"
         detail = f"it carries the taint {node.drain_taint_key} {owner}; {command} removes it"
         yield Reason(Code.LOCKED, detail)
-    yield from eviction_opt_outs("the node", node.annotations)
+    yield from opt_out_reasons(node)

@@ -1,7 +1,7 @@
 """Choose the pods that a partial drain moves, and check each of them again before its eviction.
 
 A pod moves only if a policy that evicts pods could take it, so the rules are those of
-:class:`PodTarget`. This module adds what matters because the pod can't return to its node.
+:class:`PodTarget`. This module adds what matters because the pod is to leave its node.
 """
 
 from __future__ import annotations
@@ -10,15 +10,17 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from functools import cached_property, partial
 
+from msgspec.structs import replace
+
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.cloudnative_pg import is_primary
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.mounts import MountingPod
-from chaosd.k8s.nodes import DRAIN_TAINT, STATUS_DRAIN_TAINT, Node
+from chaosd.k8s.nodes import DRAIN_TAINT, DRAIN_TAINTS, STATUS_DRAIN_TAINT, Node
 from chaosd.k8s.owner_keys import WITNESS_FOR, read_key
 from chaosd.k8s.pods import Pod, Taint
-from chaosd.k8s.scheduling import are_tolerated
+from chaosd.k8s.scheduling import is_tolerated
 from chaosd.k8s.workloads import Workload
 from chaosd.ledger.ledger import Intent, Step
 from chaosd.ledger.partial_drain import MAX_CHOSEN
@@ -42,6 +44,7 @@ from chaosd.victims.unseen import read_budgets
 from chaosd.victims.workloads import pods_on, read_namespace_states
 
 _MAX_TRIES_PER_WORKLOAD = 3
+_TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule")
 _ONE_OF_EACH = Reason(Code.PARTIAL_DRAIN, "only one pod of each workload moves")
 _ENOUGH = Reason(Code.PARTIAL_DRAIN, f"at most {MAX_CHOSEN} pods move")
 _GONE = Reason(Code.GONE, "the pod is gone")
@@ -75,7 +78,8 @@ class PodChoice:
         self._node = node
         self._drawn_node = drawn_node
         taint_key = STATUS_DRAIN_TAINT if scope.policy.node.status_taint else DRAIN_TAINT
-        self._taint = Taint(taint_key, "an intent", "NoSchedule")
+        # The real taint is only a preference. Pods are chosen so that they needn't come back.
+        self._taints = [Taint(taint_key, "an intent", effect) for effect in _TAINT_EFFECTS]
         self._budgets: dict[str, Sequence[Budget]] = {}
         self.moving: dict[str, Examined] = {}
         """The eviction of each chosen pod, by its workload."""
@@ -141,7 +145,7 @@ class PodChoice:
 
     def _read_ties(self, drawn: DrawnWorkload, pod: Pod) -> Reasons:
         """Return what ties a pod to its node."""
-        if are_tolerated([self._taint], pod.spec.tolerations or ()):
+        if any(is_tolerated(taint, pod.spec.tolerations or ()) for taint in self._taints):
             detail = "it tolerates chaosd's taint, so its replacement could start on the same node"
             return (Reason(Code.PARTIAL_DRAIN, detail),)
         if any(f"{pod.namespace}/{claim}" in self._local_claims for claim in pod.claims):
@@ -222,6 +226,15 @@ def _role_reasons(scope: Scope, pod: Pod) -> Reasons:
     return ()
 
 
+def _as_if_closed(node: Node) -> Node:
+    """Harden chaosd's taint: a pod that could only come back is no test of a move."""
+    taints = (
+        replace(taint, effect="NoSchedule") if taint.key in DRAIN_TAINTS else taint
+        for taint in node.taints
+    )
+    return replace(node, spec=replace(node.spec, taints=tuple(taints)))
+
+
 def recheck_move(
     reads: ClusterClient, scope: Scope, own: str, intent: Intent, step: Step, node: Node
 ) -> Reasons:
@@ -237,7 +250,7 @@ def recheck_move(
     return (
         outage_reasons(scope, drawn, (), pod.uid, drawn.desired, nodes)
         or (*drawn.shared(), *drawn.reasons(pod), *_role_reasons(scope, pod))
-        or read_replacement_reasons(reads, drawn, pod, node)
+        or read_replacement_reasons(reads, drawn, pod, _as_if_closed(node))
         or budget_reasons(pod, read_budgets(reads, scope, pod.namespace))
         or recheck_pod(reads, scope, intent, step, drawn)
     )

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
+from msgspec.structs import replace
+
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed
 from chaosd.k8s.meta import NODE, WorkloadKey
@@ -18,6 +20,7 @@ from chaosd.victims.budgets import budget_reasons
 from chaosd.victims.node.blockers import is_left_by_drain
 from chaosd.victims.node.drawn import DrawnNode
 from chaosd.victims.node.eligibility import Fleet, NodeFilter
+from chaosd.victims.node.fates import note_pods
 from chaosd.victims.node.moves import PodChoice, primary_reasons
 from chaosd.victims.node.outages import foresee_outages
 from chaosd.victims.node.recovery import pool_lock
@@ -38,8 +41,11 @@ def examine_partial_drain(reads: ClusterClient, scope: Scope, own: str, name: st
     if reasons := (*rules.reasons(node), *primary_reasons(pods)):
         return Examined(reasons)
     evictable = sorted((pod for pod in pods if not is_left_by_drain(pod)), key=str)
+    if reasons := drawn.read_karpenter_vetoes(node, evictable):
+        return Examined(reasons)
+    owned = drawn.with_workloads(evictable)
     by_workload: dict[WorkloadKey, list[Pod]] = {}
-    for pod, key in drawn.with_workloads(evictable):
+    for pod, key in owned:
         if key:
             by_workload.setdefault(key, []).append(pod)
     workloads = {key: reads.workload(key) for key in by_workload if key.kind in reads.kinds}
@@ -54,7 +60,8 @@ def examine_partial_drain(reads: ClusterClient, scope: Scope, own: str, name: st
     for key in by_workload.keys() - workloads.keys():
         with suppress(CallFailed):  # its pods stay, so it must not spare the node
             workloads[key] = read_workload_object(reads, key, by_workload[key][0])
-    return _plan(scope, node, drawn.fleet, choice, _read_full_drain(drawn, by_workload, workloads))
+    plan = _plan(scope, node, drawn.fleet, choice, _read_full_drain(drawn, by_workload, workloads))
+    return replace(plan, node_pods=note_pods(node, pods, owned))
 
 
 def _read_full_drain(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from datetime import datetime
 
 from msgspec.structs import replace
@@ -12,16 +12,18 @@ from chaosd.calls import Conflict, NotFound
 from chaosd.config.model import Action, Configuration, TargetKind
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
+from chaosd.ledger.node_pods import NodePods
 from chaosd.reasons import Code, Reason
 from chaosd.victims.helper import read_admission_reasons
 from chaosd.victims.node.cloud import Ec2, fence_machine
 from chaosd.victims.node.drain import Drain
 from chaosd.victims.node.drawn import DrawnNode, read_fleet
-from chaosd.victims.node.eligibility import NodeFilter
-from chaosd.victims.node.machine import FINAL_ACTIONS, hold_reason, was_terminated
+from chaosd.victims.node.eligibility import NodeFilter, claim_reasons
+from chaosd.victims.node.fates import read_fates
+from chaosd.victims.node.machine import FINAL_ACTIONS, hold_reason
 from chaosd.victims.node.moves import primary_reasons, recheck_move
 from chaosd.victims.node.partial import examine_partial_drain
-from chaosd.victims.node.recovery import node_recovery, pool_recovery, with_recovery_time
+from chaosd.victims.node.recovery import read_node_recovery
 from chaosd.victims.pod.eviction import (
     fence_step,
     fence_victim,
@@ -29,7 +31,6 @@ from chaosd.victims.pod.eviction import (
     result_after_conflict,
     send_step,
 )
-from chaosd.victims.recovery import read_recovery
 from chaosd.victims.target import Candidate, Examined, Next, Recovery, Scope, Struck, Target, Undone
 from chaosd.victims.unseen import recheck_budgets
 from chaosd.victims.witness.claims import recheck_claims
@@ -73,7 +74,7 @@ class NodeTarget(Target):
     def examine(self, scope: Scope, candidate: Candidate) -> Examined:
         if scope.policy.node.partial:
             return examine_partial_drain(self._reads, scope, self._own, candidate.workload.name)
-        return self._draw_node(scope, candidate.workload.name).examine(self._cloud)
+        return self._draw_node(scope, candidate.workload.name).examine()
 
     def next(self, scope: Scope, intent: Intent) -> Next:
         """The next evictions or, after the last one, the reboot or termination."""
@@ -92,7 +93,8 @@ class NodeTarget(Target):
         drawn = self._draw_node(scope, node.name)
         reasons = drawn.lasting_reasons(node)
         if step.action is StepAction.TAINT and intent.is_partial_drain:
-            reasons += primary_reasons(pods_on(self._reads, node.name))
+            pods = pods_on(self._reads, node.name)
+            reasons += primary_reasons(pods) or drawn.read_karpenter_vetoes(node, pods)
         elif step.action is StepAction.TAINT:
             reasons += drawn.recheck_switchovers(intent.switchovers)
         begins_reboot = step.action is StepAction.TAINT and intent.action is Action.REBOOT
@@ -101,6 +103,7 @@ class NodeTarget(Target):
             reasons += read_admission_reasons(self._reads, intent.helper, StepAction.REBOOT)
         if step.action in FINAL_ACTIONS:
             owned = drawn.with_workloads(pods_on(self._reads, node.name))
+            reasons += claim_reasons(node)
             reasons += drawn.pod_blockers(owned)
             reasons += recheck_claims(intent, drawn.hits(owned, are_evicted=False))
             reasons += drawn.read_majority_reasons({pod.uid: key for pod, key in owned})
@@ -119,8 +122,10 @@ class NodeTarget(Target):
         match step.action:
             case StepAction.TAINT:
                 # Not a cordon: `unschedulable` has no owner, so ours would look like a person's.
+                # A descheduler evicts all pods that don't tolerate a NoSchedule taint.
+                effect = "PreferNoSchedule" if intent.is_partial_drain else "NoSchedule"
                 try:
-                    self._reads.taint(step.victim, intent.id, timeout)
+                    self._reads.taint(step.victim, intent.id, timeout, effect)
                 except (NotFound, Conflict) as error:
                     return result_after_conflict(error, self.fence(intent, step, step.reserved_at))
                 return Struck(StepState.DONE)
@@ -177,36 +182,14 @@ class NodeTarget(Target):
         return Undone(done=True, detail=f"node {undo.node} {state}")
 
     def recovered(self, intent: Intent, now: datetime) -> Recovery:
-        """Check the node and then each workload. The first that isn't healthy is the result.
+        """Check the node and each workload. What counts is what was done, not what was planned."""
+        return read_node_recovery(self._reads, intent, now)
 
-        A drained or rebooted node must be Ready without our taint. A terminated one must be gone,
-        and its pool must have as many Ready nodes as before. What counts is what was really done,
-        not what was planned.
-        """
-        node = (
-            pool_recovery(self._reads, intent)
-            if was_terminated(intent)
-            else node_recovery(self._reads, intent)
-        )
-        if not node.whole:
-            return node
-        disturbed: Recovery | None = None
-        healthy = {intent.workload: node}
-        for name in intent.struck:
-            if name == intent.workload:
-                continue
-            progress = read_recovery(self._reads, intent, name, now)
-            if progress.whole:
-                healthy[name] = progress
-            if progress.whole or progress.closed:
-                continue
-            progress = replace(progress, detail=f"{node.detail}; {name}: {progress.detail}")
-            if name in intent.incomplete:
-                progress = replace(progress, disturbed=f"{name} was not fully Ready before, either")
-            if not progress.disturbed:
-                return progress
-            disturbed = disturbed or progress
-        return disturbed or with_recovery_time(intent, node, healthy)
+    def read_fates(
+        self, intent: Intent, now: datetime, workloads: Collection[str] | None
+    ) -> NodePods:
+        """Read what became of the node's pods, and of the replacements of these workloads."""
+        return read_fates(self._reads, intent, now, workloads)
 
     def _draw_node(self, scope: Scope, name: str) -> DrawnNode:
-        return DrawnNode(self._reads, scope, self._own, name)
+        return DrawnNode(self._reads, scope, self._own, name, self._cloud)

@@ -62,7 +62,7 @@ def _read_why_others_refuse(reads: ClusterClient, owner: WorkloadPods, pod: Pod)
     nodes = reads.few_nodes(labels, _MAX_NODES)
     if nodes is None:
         return None
-    allowed = _select_allowed(pod, nodes)
+    allowed = _select_allowed(pod, [node for node in nodes if node.name != pod.node])
     taken = set(_taken_domains(owner, pod, nodes))
     free = [other for other in allowed if taken.isdisjoint(other.labels.items())]
     if not allowed:

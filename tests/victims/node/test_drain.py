@@ -166,7 +166,7 @@ def test_refused_evictions_are_retried_until_the_drain_ends() -> None:
     intent = only(scene)
     assert pods_on(scene) == ["agent", "db"]
     assert intent.result is Result.KILLED
-    assert intent.detail.startswith("not drained in time: 1 pods left; shop/db-0: ")
+    assert intent.detail.startswith("not drained in time: 1 pod left; shop/db-0: ")
     assert "429" in intent.detail
     refused = [step for step in intent.steps if step.state is StepState.REFUSED]
     assert len(refused) == 1

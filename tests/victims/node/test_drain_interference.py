@@ -34,7 +34,8 @@ def test_drain_ignores_a_recreated_node() -> None:
     scene.cluster.remove("nodes", "", "n1")
     scenarios.node(scene.cluster, "n1", zone="a", opt_in=True)
     scene.run(HOLD + 10)
-    assert only(scene).verdict is Verdict.INCONCLUSIVE
+    assert only(scene).verdict is Verdict.RECOVERED
+    assert only(scene).node_pods.is_node_gone
     assert taints(scene) == []
 
 

@@ -1,0 +1,132 @@
+"""Note the pods of a node, and watch what becomes of them, whoever takes them away."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from datetime import datetime
+
+from msgspec.structs import replace
+
+from chaosd.api_client.cluster import ClusterClient
+from chaosd.k8s.meta import WorkloadKey, find_condition, is_workload_key
+from chaosd.k8s.nodes import Node
+from chaosd.k8s.pods import Pod
+from chaosd.ledger.fair_bound import in_turns
+from chaosd.ledger.ledger import Intent, StepState
+from chaosd.ledger.node_pods import MAX_NOTED, MAX_REASON_LENGTH, Fate, NodePods, Wait
+from chaosd.text import clipped
+from chaosd.victims.node.blockers import Owned, is_left_by_drain
+from chaosd.victims.node.machine import was_terminated
+from chaosd.victims.recovery import is_unschedulable, judge_recovery
+from chaosd.victims.workloads import BARE, pods_on, read_workload
+
+_MAY_HAVE_EVICTED = (StepState.KILLED, StepState.UNCLEAR, StepState.RESERVED)
+
+
+def note_pods(node: Node, pods: Sequence[Pod], owned: Iterable[Owned]) -> NodePods:
+    """Note which of a node's ``pods`` could leave it. ``owned`` has at least those."""
+    running = [(pod, key) for pod, key in owned if not (is_left_by_drain(pod) or pod.deleting)]
+    noted: dict[str, dict[str, str]] = {}
+    for pod, key in in_turns(running, lambda pair: pair[0].namespace)[:MAX_NOTED]:
+        has_workload = key is not None and is_workload_key(str(key))
+        workload = key if has_workload else WorkloadKey(pod.namespace, BARE, pod.name)
+        noted.setdefault(str(workload), {})[pod.uid] = pod.name
+    return NodePods(
+        noted=noted,
+        unnoted=max(0, len(running) - MAX_NOTED),
+        daemon_pods=sum((pod.of_daemon_set or pod.mirror) and not pod.finished for pod in pods),
+        is_of_karpenter=node.is_of_karpenter,
+    )
+
+
+def read_fates(
+    reads: ClusterClient, intent: Intent, now: datetime, workloads: Collection[str] | None = None
+) -> NodePods:
+    """Read the node, its pods and the unsettled ``workloads`` (None: all). Raises CallFailed."""
+    known = intent.node_pods or NodePods()
+    name = intent.victim.name
+    node = reads.node(name)
+    is_gone = node is None or node.uid != intent.victim.uid or node.deleting
+    known = replace(known, is_node_gone=is_gone and not was_terminated(intent))
+    if intent.undo is None:  # without a drain, the pods went down with the machine
+        return known
+    if staying := _not_seen_to_leave(intent, known):
+        # The pods of a deleted node are listed until the garbage collector has found them.
+        known = _with_departures(known, staying, pods_on(reads, name) if node else ())
+    intent = replace(intent, node_pods=known)
+    return known.with_fates(
+        {
+            workload: _read_replacements(reads, intent, workload, now)
+            for workload in unsettled_workloads(intent)
+            if workloads is None or workload in workloads
+        }
+    )
+
+
+def unsettled_workloads(intent: Intent) -> list[str]:
+    """List the drained workloads whose replacements have yet to be seen Ready."""
+    pods = intent.node_pods or NodePods()
+    hit = (name for name in intent.struck if name != intent.workload)
+    return [name for name in hit if not pods.fate_of(name).is_settled]
+
+
+def _not_seen_to_leave(intent: Intent, known: NodePods) -> dict[str, str]:
+    """Return the workload of each noted pod that may still be on the node, by the pod's UID."""
+    evicted = {step.victim.uid for step in intent.steps if step.state in _MAY_HAVE_EVICTED}
+    return {
+        uid: workload
+        for workload, names in known.noted.items()
+        for uid, name in names.items()
+        if uid not in evicted and name not in known.fate_of(workload).left
+    }
+
+
+def _with_departures(known: NodePods, staying: Mapping[str, str], pods: Iterable[Pod]) -> NodePods:
+    """Record which of the ``staying`` pods have left. Those that ran to their end are forgotten."""
+    here = {pod.uid: pod for pod in pods if not pod.deleting and pod.status.reason != "Evicted"}
+    noted = {workload: dict(names) for workload, names in known.noted.items()}
+    fates: dict[str, Fate] = {}
+    for uid, workload in staying.items():
+        if uid not in here:
+            fate = fates.get(workload) or known.fate_of(workload)
+            fates[workload] = replace(fate, left=(*fate.left, noted[workload][uid]))
+        elif here[uid].finished:
+            del noted[workload][uid]
+    return replace(known.with_fates(fates), noted=noted)
+
+
+def _read_replacements(reads: ClusterClient, intent: Intent, workload: str, now: datetime) -> Fate:
+    """Find out where the replacements of a workload's lost pods are."""
+    fate = (intent.node_pods or NodePods()).fate_of(workload)
+    members = read_workload(reads, WorkloadKey.parse(workload))
+    if members is None:
+        return fate  # a custom kind can't be found while it has no pod
+    lost = len(intent.taken.get(workload, ())) + (0 if intent.is_partial_drain else len(fate.left))
+    began = intent.reserved_at.replace(microsecond=0)
+    new = [
+        pod for pod in members.pods if pod.created >= began and not (pod.deleting or pod.finished)
+    ]
+    elsewhere = [pod for pod in new if pod.node not in ("", intent.victim.name)]
+    returned = sorted(pod.name for pod in new if pod.node == intent.victim.name)
+    pending = next(filter(is_unschedulable, new), None)
+    recovery = judge_recovery(members.workload, members.pods, intent.victim, 0, now)
+    has_replacements = sum(pod.ready for pod in new) >= lost
+    is_settled = recovery.closed or (has_replacements and not pending)
+    return replace(
+        fate,
+        moved=min(lost, sum(pod.ready for pod in elsewhere)),
+        returned=tuple(returned[: max(0, lost - len(elsewhere))]),
+        waited=fate.waited or (_describe_wait(pending) if pending else None),
+        is_placed=fate.is_placed
+        or recovery.whole
+        or is_settled
+        or len(elsewhere) + len(returned) >= lost,
+        is_settled=is_settled,
+    )
+
+
+def _describe_wait(pod: Pod) -> Wait:
+    condition = find_condition(pod.status.conditions, "PodScheduled")
+    # The scheduler goes on to say why preemption wouldn't help either.
+    reason = condition.message[: 10 * MAX_REASON_LENGTH].partition(" preemption: ")[0]
+    return Wait(pod.name, clipped(reason, MAX_REASON_LENGTH))

@@ -1,0 +1,174 @@
+"""A node that somebody removes is a note. Its workloads are judged all the same."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from chaosd.config.model import Action, NodeRules
+from chaosd.evidence.assessment import assess
+from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.wording.account import tell
+from chaosd.ledger.ledger import Verdict
+from chaosd.reasons import Code
+from tests.support import scenarios
+from tests.support.scenes.cluster_side import cordon
+from tests.support.scenes.drains import HOLD, drains
+from tests.support.scenes.machines import Machines
+from tests.support.scenes.neighbors import (
+    API,
+    BOOKS,
+    NODE,
+    WEB,
+    begin,
+    drain_of,
+    evict_by_others,
+    keep_unready,
+    measure,
+    of_karpenter,
+    outage,
+    pod_names,
+    remove_node,
+    runs,
+    scene_with,
+)
+from tests.support.scenes.results import CHECKS
+from tests.support.scenes.scene import codes
+
+DEADLINE = 240
+
+
+def agent(cluster):
+    scenarios.daemon_set(cluster, "shop", "agent")
+
+
+def removed_in_the_hold(prepare=lambda _: None, seconds=10):
+    scene, process = scene_with(drains(), runs(WEB), runs(API), runs(BOOKS), agent)
+    prepare(scene)
+    begin(scene, process)
+    scene.run(10)
+    remove_node(scene)
+    scene.run(seconds)
+    return scene, process
+
+
+def test_a_healthy_fleet_survives_the_removal_of_its_drained_node():
+    scene, _ = removed_in_the_hold()
+    account = tell(measure(scene))
+    assert (drain_of(scene).verdict, account.word) == (Verdict.RECOVERED, "survived")
+    [note] = account.warnings
+    assert note.endswith("an autoscaler, removed the node n1 meanwhile, with its 1 DaemonSet pod.")
+
+
+def test_an_outage_counts_and_the_longest_comes_first():
+    scene, _ = removed_in_the_hold()
+    kill = measure(scene, {API: outage(7), WEB: outage(56)})
+    account = tell(kill)
+    assert account.word == "not survived"
+    assert account.cost.startswith(f"{WEB}: 40 of 160 test requests failed, over 56")
+    assert account.next_step.endswith(WEB)
+    assert assess(kill).workloads[BOOKS].outcome is Outcome.SURVIVED
+
+
+def test_a_stuck_workload_still_stops_the_kills_beside_it():
+    scene, process = removed_in_the_hold(lambda scene: keep_unready(scene, API), DEADLINE)
+    account = tell(measure(scene))
+    assert account.word == "not recovered"
+    assert account.cost.startswith(f"{API} has not recovered: 0 of 2 pods Ready")
+    assert codes(process.attempt(workload=WEB)) >= {Code.UNRECOVERED}
+    assert process.attempt(workload=BOOKS).result == "killed"
+
+
+def test_a_pod_without_a_node_blames_no_workload_and_stops_everything():
+    scene, process = scene_with(drains(), runs(WEB), runs(BOOKS, 1))
+    begin(scene, process)
+    cordon(scene.cluster, "n2", "n3")
+    scene.run(10)
+    remove_node(scene)
+    scene.run(DEADLINE)
+    kill = measure(scene, {WEB: outage(200)})
+    account = tell(kill)
+    assert (account.word, assess(kill).failed_workloads) == ("not recovered", [NODE])
+    assert account.next_step.startswith("Next: add capacity")
+    assert f"Measured for {WEB}, whatever the cause: 40 of 160 test requests failed" in account.cost
+    [reason] = process.attempt(workload=BOOKS).reasons
+    assert reason.detail == f"{NODE} did not recover: chaosd forgive {NODE}"
+    cordon(scene.cluster, "n2", on=False)
+    scene.run(30)
+    assert scene.ledger().intents == {}
+
+
+def test_pods_that_go_with_the_node_in_mid_drain_are_named_and_judged():
+    """A budget holds one pod back. It looks Ready until the garbage collector deletes it."""
+    scene, process = scene_with(drains(), runs(WEB), runs(API, 1))
+    [held_back] = pod_names(scene, API)
+    scene.fault(do="status", status=429, path=f"/{held_back}/eviction$")
+    cure = keep_unready(scene, API)
+    begin(scene, process)
+    scene.run(10)
+    remove_node(scene)
+    scene.run(20)
+    assert drain_of(scene).verdict is None
+    cure()
+    scene.run(10)
+    kill = measure(scene, {API: outage(20)})
+    account = tell(kill)
+    assert (account.word, kill.shortfall) == ("not survived", "")
+    assert "Its only pod was on this node." in account.cost
+    assert f"1 pod left the node without chaosd's eviction: shop/{held_back}." in account.warnings
+    assert scene.ledger().last_kill(API, dry_run=False).whole_at
+
+
+def test_a_workload_that_another_controller_drains_first_must_recover_too():
+    scene, process = scene_with(drains(), runs(WEB), runs(API))
+    keep_unready(scene, API)
+    begin(scene, process)
+    evict_by_others(scene, API)
+    scene.run(DEADLINE + 5)
+    assert assess(measure(scene)).failed_workloads == [API]
+
+
+@pytest.mark.parametrize("is_of_karpenter", [True, False])
+def test_only_karpenter_may_leave_a_pool_smaller(is_of_karpenter):
+    fills = [runs(WEB), *([of_karpenter] if is_of_karpenter else [])]
+    cloud = Machines()
+    scene, process = scene_with(drains(action=Action.TERMINATE), *fills, cloud=cloud)
+    cloud.scene = scene
+    begin(scene, process)
+    scene.run(30)
+    assert drain_of(scene).verdict is None
+    remove_node(scene)
+    scene.run(DEADLINE)
+    account = tell(measure(scene))
+    assert account.word == ("survived" if is_of_karpenter else "not recovered")
+    assert (account.warnings, "pool had its full size" in account.cost) == ((), False)
+
+
+def test_a_pod_that_waited_for_its_own_node_is_named():
+    scene, process = scene_with(drains(), runs(API, 1))
+    begin(scene, process)
+    cordon(scene.cluster, "n2", "n3")
+    scene.run(HOLD + 15)
+    [pod] = pod_names(scene, API)
+    returned, waited = tell(measure(scene)).warnings
+    assert returned == f"1 pod came back to the same node: shop/{pod}."
+    assert waited.startswith(
+        f"The new pod shop/{pod} had to wait for a node. The scheduler said: 0/"
+    )
+
+
+def test_the_time_of_the_recovery_leaves_out_the_hold():
+    scene, process = scene_with(drains(node=NodeRules()), runs(WEB, start_seconds=7), runs(API))
+    begin(scene, process)
+    scene.run(HOLD + 10)
+    kill = measure(scene)
+    assert kill.seconds >= HOLD
+    assert tell(kill).cost.endswith("Both workloads were Ready again within 7 s.")
+    assert tell(kill, API).cost.endswith("It was Ready again within 1 s.")
+
+
+def test_a_pass_that_lost_connections_gets_advice():
+    scene, _ = removed_in_the_hold()
+    kill = measure(scene, {API: replace(CHECKS["connected"], failed=2, seconds=0.2)})
+    assert tell(kill).next_step.startswith(f"Next: give {API} a preStop sleep if it has none")
+    assert tell(kill, WEB).next_step.startswith("Found nothing to fix.")
