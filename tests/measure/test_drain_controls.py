@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from chaosd.measure.service.samples import ServiceSamples
-from tests.measure.kills import PROBED, web
+from tests.measure.kills import PROBED, WEB, web
 from tests.support.scenes.drains import drains
+from tests.support.scenes.neighbors import runs
 from tests.support.scenes.partial_drains import drains_partly, on_n1
 from tests.support.scenes.scene import Scene, configured
 from tests.support.scenes.silent_meter import SilentMeter
@@ -26,3 +27,18 @@ def test_a_pod_that_stays_on_the_node_is_a_control(policy, controls):
     samples = ServiceSamples(process.connection.api, subjects[0], "n1", lambda _: None)
     samples.take_snapshot()
     assert len(samples._dialer.controls) == controls
+
+
+def test_a_namespace_with_many_workloads_leaves_places_for_the_others():
+    many = (runs(f"aaa/Deployment/app{number}", 1) for number in range(25))
+    scene = Scene(configured(drains()), on_n1(*many, web(2, PROBED)))
+    process = scene.leader(without=("plan",))
+    measured = []
+
+    class Meter(SilentMeter):
+        def begin(self, plan, seconds):
+            measured.extend(str(subject.workload) for subject in plan.subjects)
+
+    process.context.instruments.kill_meter = Meter()
+    process.attempt(policy="nodes")
+    assert (len(measured), WEB in measured) == (20, True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from datetime import timedelta
+from threading import Event
 
 import pytest
 
@@ -12,6 +13,7 @@ from chaosd.cli.verdict import judge_answer
 from chaosd.daemon.wiring import run_in_background
 from chaosd.evidence.assessment import assess_intent
 from chaosd.ledger.sampling import Sampling
+from chaosd.ledger.shown import Shown
 from chaosd.measure.sampler import KillMeter
 from chaosd.measure.service.sampler import ServiceSampler
 from chaosd.reasons import Code
@@ -19,6 +21,7 @@ from tests.cases.serving import install
 from tests.evidence.outputs import answer_of
 from tests.measure.kills import PROBED, WEB, Kills, web
 from tests.support.marks import linux_only
+from tests.support.scenes.neighbors import BOOKS, runs
 from tests.support.scenes.scene import Scene, configured, only, policy
 from tests.support.scenes.silent_meter import SilentMeter
 from tests.support.tables import named_rows
@@ -51,6 +54,42 @@ def test_no_kill_begins_before_its_sampler():
     scene.run(1)
     assert "didn't start in time" in process.attempt().reasons[0].detail
     assert (scene.victims(), scene.ledger().failing_checks) == ([], {})
+
+
+def test_slow_pods_of_one_namespace_leave_places_for_the_others():
+    """Each sampler here goes on after its kill, as one does for a pod that is slow to stop."""
+
+    def fill(cluster):
+        runs(WEB)(cluster)
+        runs(BOOKS)(cluster)
+
+    scene, process = leading(fill)
+    over = Event()
+
+    class Lingering:
+        is_ready, needs_baseline, pause = True, False, 0
+
+        def __init__(self, api, plan): ...
+        def begin(self, start, due): ...
+        def take_samples(self, *, baseline): ...
+        def close(self): ...
+
+        def follow(self, intent):
+            return over.wait()
+
+        def evaluate(self, intent):
+            return Shown()
+
+    measure(process, run_in_background, samplers={CheckName.SERVICE: Lingering})
+    try:
+        for _ in range(5):
+            assert process.attempt(workload=WEB).result == "killed"
+            scene.run(5)
+        reason = process.attempt(workload=WEB).reasons[-1]
+        assert "still measuring 5 earlier kills in namespace shop" in reason.detail
+        assert process.attempt().intent.workload == BOOKS
+    finally:
+        over.set()
 
 
 def test_a_lack_of_threads_uses_up_no_place():

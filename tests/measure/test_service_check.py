@@ -9,6 +9,7 @@ from typing import Any, ClassVar
 
 import pytest
 
+from chaosd.evidence.assessment import assess_intent
 from chaosd.ledger.shown import Method, Served
 from chaosd.sandbox import elections
 from chaosd.sandbox.cluster import Cluster
@@ -30,8 +31,9 @@ from tests.measure.kills import (
     web,
 )
 from tests.support import scenarios
+from tests.support.inprocess import InProcessTransport
 from tests.support.marks import linux_only
-from tests.support.sandbox import Denial
+from tests.support.sandbox import Denial, Rule
 from tests.support.scenes.partial_drains import on_n1
 
 pytestmark = [pytest.mark.slow, linux_only]
@@ -316,3 +318,19 @@ def test_a_frozen_leader_that_loses_its_role_has_left_its_service(tmp_path: Path
     assert shown.outage is not None
     assert (shown.freeze.stayed, shown.freeze.left_service is None) == (False, False)
     assert (shown.outage.port, "alone" in shown.outage.why) == ("http", False)
+
+
+def test_a_drain_measures_a_pod_that_somebody_else_evicts(tmp_path: Path) -> None:
+    """chaosd's own eviction is refused, as by a budget, and a descheduler's gets through."""
+    kills = Kills(tmp_path, on_n1(web(1, PROBED, {START: "6"})), DRAIN)
+    (name,) = (pod["metadata"]["name"] for pod in kills.site.cluster.all("pods"))
+    kills.site.api.faults.add(Rule(do="status", status=429, path="/eviction$"))
+    with kills.site, kills.daemon:
+        kills.attempt()
+        kills.site.until(lambda: len(kills.site.intents()[0].steps) > 1)
+        path = f"/api/v1/namespaces/shop/pods/{name}"
+        InProcessTransport(kills.site.api).send("DELETE", path, (), {}, None, 5)
+        kills.site.until(lambda: (it := kills.site.intents()[0]).shown.checks and it.verdict)
+        (intent,) = kills.site.intents()
+    assert intent.node_pods.left == {WEB: (name,)}
+    assert assess_intent(intent).failed_workloads == [WEB]

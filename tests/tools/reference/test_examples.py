@@ -26,6 +26,7 @@ OTHER_PROGRAMS = {
     "Prometheus's configuration": {"scrape_configs", "rule_files"},
     "Prometheus's rules": {"groups"},
     "Alertmanager's configuration": {"route", "inhibit_rules", "receivers"},
+    "a profile of the descheduler": {"pluginConfig"},
 }
 """The top-level keys of examples that are only parsed here."""
 CHART_ENVIRONMENT = {"CHAOSD_HELPER__IMAGE": f"registry.example/chaosd@sha256:{'0' * 64}"}

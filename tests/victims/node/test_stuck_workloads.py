@@ -15,6 +15,8 @@ from chaosd.ledger.ledger import Verdict
 from chaosd.ledger.node_rules import forgive_everywhere
 from chaosd.ledger.rules import Refusal, put_intent
 from chaosd.ledger.unrecovered import stuck_in
+from chaosd.notify.notifications import SentLog, Situation, pending_notifications
+from chaosd.outputs.status import status
 from chaosd.reasons import Code
 from tests.support import scenarios
 from tests.support.scenes.drains import drains
@@ -83,6 +85,19 @@ def test_it_fails_alone():
     assert tell(kill, API).cost.startswith("It has not recovered: 0 of 2 pods Ready")
     totals = add_to_totals([kill], {})
     assert [name for name, total in totals.items() if total.not_recovered] == [API]
+
+
+def test_the_status_and_the_messages_name_it():
+    scene, process, _ = stuck(API)
+    ledger, context = scene.ledger(), process.context
+    now = status(ledger, scene.configuration, context.conditions(context.store.read()))
+    [entry] = now.unrecovered
+    assert (entry.workload, entry.command) == (API, f"chaosd forgive {API}")
+    assert entry.look == "kubectl describe deployment api -n shop"
+    notifications = pending_notifications(Situation(scene.now(), ledger), SentLog())
+    [to_owner] = (each for each in notifications if each.workload == API)
+    assert to_owner.title == f"NOT RECOVERED  {API}, drain of n1"
+    assert "nothing more in namespace shop, and no nodes, until it recovers" in to_owner.text
 
 
 def test_it_is_spared_once_it_is_back():
