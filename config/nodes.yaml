@@ -1,5 +1,5 @@
-# Nodes: once a week one is partly drained in office hours, kept from new pods for five minutes,
-# and returned. This starts as a dry run: `chaosd explain --file nodes.yaml` shows which nodes it
+# Nodes: once a week one is partly drained in office hours, and returned as soon as the evicted
+# pods have new nodes. This starts as a dry run: `chaosd explain --file nodes.yaml` shows which nodes it
 # could drain, and why it skips the others. Label the nodes that may be drained, and the namespaces
 # (or workloads) whose pods may move:
 #
@@ -45,7 +45,7 @@ policies:
       controlPlane: false   # never a node of the control plane
     pdb: respect            # leave the pods that a PodDisruptionBudget protects
     spareFailed: true       # and those of workloads that didn't survive an eviction or a drain
-    hold: 5m                # how long the node then takes no new pods
+    hold: 0s                # while the taint lasts, a descheduler evicts pods on other nodes
     deadline: 30m           # for the drain, the hold, and the recovery of node and workloads
     cooldown: 1w            # for this long, skip a drained node, and a workload that lost a pod
 
