@@ -40,7 +40,7 @@ _MAX_DELETIONS = 5000
 class ChangeLog:
     """Compares each read of one workload with the one before. It does no I/O.
 
-    The pods on the node ``emptied`` are expected to go, whoever deletes them.
+    The pods on the node ``emptied``, by a full drain, are expected to go, whoever deletes them.
     """
 
     def __init__(self, first: Consent, at: float, emptied: str | None = None) -> None:
@@ -147,7 +147,9 @@ class ChangeWatch:
         self._steps: dict[tuple[str, int], Step] = {}  # a closed intent keeps only its last ones
         node = plan.victim.name if plan.victim.kind == NODE else None
         self._logs = {
-            subject.workload: ChangeLog(subject.as_drawn, self._began, node)
+            subject.workload: ChangeLog(
+                subject.as_drawn, self._began, None if subject.is_only_victim else node
+            )
             for subject in plan.subjects
         }
         subjects = (replace(each, read_consent=partial(self._read, each)) for each in plan.subjects)

@@ -119,6 +119,26 @@ def test_another_kill_explains_only_the_deletion_of_a_pod_that_it_removed(
     assert list(watch.changes(intent)) == noted
 
 
+@pytest.mark.parametrize(("is_partial", "noted"), [(True, [WEB]), (False, [])])
+def test_only_a_full_drain_expects_all_pods_of_its_node_to_go(
+    is_partial: bool, noted: list[str]
+) -> None:
+    clock = ServerClock()
+    intent, _ = reserved(Victim("shop", "web-1", "p-1", "7"), clock.now())
+    subject = Subject(
+        WorkloadKey.parse(WEB),
+        "web-1",
+        read_consent=lambda: Consent((pod(2),), workload=WORKLOAD),
+        as_drawn=Consent(PODS, workload=WORKLOAD),
+        is_only_victim=is_partial,
+    )
+    node = Victim("", pod(3).node, "n", "7", kind="Node")
+    watch = ChangeWatch(MeasurementPlan(intent.id, node, (subject,)), clock)
+    watch.plan.subjects[0].read_consent()
+    watch.note_steps([intent])
+    assert list(watch.changes(intent)) == noted
+
+
 @pytest.mark.parametrize(("reads", "is_untested"), [(0, True), (1, True), (2, False)])
 def test_a_replacement_that_was_ready_only_briefly_is_untested(
     reads: int, is_untested: bool
