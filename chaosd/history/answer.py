@@ -249,20 +249,17 @@ def answer(question: Question, known: KnownKills, now: datetime, most: int = 20)
     """Answer a question, listing at most ``most`` kills. Memory is bounded by that number."""
     place = question.place
     hits: list[Kill] = []
-    # The daemon's clock may be a little ahead of the clock of a user who asks about now.
-    widened = replace(question, until=question.until + AHEAD) if question.until >= now else question
+    widened = _widen(question, now)
     count = 0
-    unclear = 0
-    beside = 0  # drains during which somebody else took a pod
+    unclear = beside = 0  # the latter are drains in which somebody else took the pod
     nearest: Kill | None = None
     unnamed: Kill | None = None
-    began = known.begins or (known.sums.began if known.sums else now)
-    first_known = began
+    first_known = began = known.begins or (known.sums.began if known.sums else now)
     for kill in known.all():
         is_in_range = not _time_apart(kill, widened)
         is_hit = is_in_range and place.hit_by(kill)
-        is_doubted = is_in_range and place.is_maybe_hit_by(kill)
-        if is_hit or is_doubted or (is_in_range and place.has_lost_pods_in(kill)):
+        is_doubted = place.is_maybe_hit_by(kill)
+        if is_hit or (is_in_range and (is_doubted or place.has_lost_pods_in(kill))):
             count += 1
             unclear += kill.unclear or not is_hit
             beside += not (is_hit or is_doubted)
@@ -282,11 +279,7 @@ def answer(question: Question, known: KnownKills, now: datetime, most: int = 20)
     # A question about all time that finds kills needs no reminder of when chaosd was installed.
     if question.since < began and not (question.since == EPOCH and has_kills):
         unsure.append(f"the history begins at {to_minute(began, known.zone)}")
-    if unclear > beside:
-        unsure.append(f"the outcome of {several(unclear - beside, 'kill')} is not known")
-    if beside:
-        drains = several(beside, "drain")
-        unsure.append(f"chaosd didn't evict the pods that it lost during {drains} of their node")
+    unsure += _describe_doubts(unclear - beside, beside)
     if not has_kills:
         unsure += _describe_unnamed(question, known, unnamed)
     return Answer(
@@ -301,6 +294,19 @@ def answer(question: Question, known: KnownKills, now: datetime, most: int = 20)
         unsure=tuple(unsure),
         unclear=unclear,
     )
+
+
+def _widen(question: Question, now: datetime) -> Question:
+    """The daemon's clock may be a little ahead of the clock of a user who asks about now."""
+    return replace(question, until=question.until + AHEAD) if question.until >= now else question
+
+
+def _describe_doubts(unclear: int, beside: int) -> Iterator[str]:
+    if unclear:
+        yield f"the outcome of {several(unclear, 'kill')} is not known"
+    if beside:
+        drains = several(beside, "drain")
+        yield f"chaosd didn't evict the pods that it lost during {drains} of their node"
 
 
 def _summed_hits(question: Question, sums: Mapping[str, Sum]) -> list[tuple[int, str]]:

@@ -127,16 +127,22 @@ def bound_node_pods(pods: NodePods, own: str, most: int = MAX_TEXT_BYTES) -> Nod
     fates = _by_valid_key(pods.fates, own)
     return replace(
         pods,
-        noted=_by_valid_key(pods.noted, own),
+        noted={
+            workload: {uid: name for uid, name in names.items() if _are_short(uid, name)}
+            for workload, names in _by_valid_key(pods.noted, own).items()
+        },
         fates={workload: _bound_fate(fate, most) for workload, fate in fates.items()},
         awaited=tuple(_by_valid_key(dict.fromkeys(pods.awaited), own)),
     )
 
 
+def _are_short(*names: str) -> bool:
+    return all(len(name) <= _MAX_NAME_LENGTH for name in names)
+
+
 def _bound_fate(fate: Fate, most: int) -> Fate:
     left, returned = (
-        tuple(name for name in names[:MAX_NOTED] if len(name) <= _MAX_NAME_LENGTH)
-        for names in (fate.left, fate.returned)
+        tuple(filter(_are_short, names[:MAX_NOTED])) for names in (fate.left, fate.returned)
     )
     waited = fate.waited
     return replace(

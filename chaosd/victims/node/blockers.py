@@ -219,7 +219,7 @@ def _pod_reasons(
     if pod.host_paths:
         yield Reason(Code.LOCAL_STORAGE, "data on the node itself (hostPath)")
     if any(f"{pod.namespace}/{claim}" in surroundings.local_claims for claim in pod.claims):
-        yield Reason(Code.LOCAL_STORAGE, "a claim bound to a volume of this node")
+        yield Reason(Code.LOCAL_STORAGE, "a claim bound to a volume that no other node can use")
     if pod.empty_dirs and not rules.empty_dir:
         detail = "data in an emptyDir, spared unless node.emptyDir is true"
         yield Reason(Code.LOCAL_STORAGE, detail)

@@ -149,7 +149,9 @@ class PodChoice:
             detail = "it tolerates chaosd's taint, so its replacement could start on the same node"
             return (Reason(Code.PARTIAL_DRAIN, detail),)
         if any(f"{pod.namespace}/{claim}" in self._local_claims for claim in pod.claims):
-            return (Reason(Code.LOCAL_STORAGE, "a claim bound to a volume of this node"),)
+            return (
+                Reason(Code.LOCAL_STORAGE, "a claim bound to a volume that no other node can use"),
+            )
         if pod.claims and _shares_claim_only_here(pod, self._pods_here, drawn.pods):
             detail = "it shares a volume with another pod here, which may keep it from other nodes"
             return (Reason(Code.LOCAL_STORAGE, detail),)

@@ -90,7 +90,7 @@ def test_a_pod_without_a_node_blames_no_workload_and_stops_everything():
     account = tell(kill)
     assert (account.word, assess(kill).failed_workloads) == ("not recovered", [NODE])
     assert account.next_step.startswith("Next: add capacity")
-    assert f"Measured for {WEB}, whatever the cause: 40 of 160 test requests failed" in account.cost
+    assert f"{WEB}: during the test, 40 of 160 test requests failed" in account.cost
     [reason] = process.attempt(workload=BOOKS).reasons
     assert reason.detail == f"{NODE} did not recover: chaosd forgive {NODE}"
     cordon(scene.cluster, "n2", on=False)
