@@ -16,6 +16,8 @@ from msgspec.structs import replace
 
 MAX_NOTED = 256
 """Pods of one node that are watched. Most nodes run at most 110."""
+MAX_NOTED_LENGTH = 40_000
+"""Characters of their names, UIDs and workloads together. Usual names need about 120 a pod."""
 MAX_REASON_LENGTH = 200
 _Count = Annotated[int, Meta(ge=0, le=1_000_000_000)]
 

@@ -29,6 +29,7 @@ from chaosd.ledger.ledger import (
     Verdict,
     Victim,
 )
+from chaosd.ledger.node_pods import Fate, NodePods, Wait
 from chaosd.ledger.rules import REQUEST_LIFETIME
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.ledger.witnessed import Baseline, Counters
@@ -143,6 +144,7 @@ def _step(scene: Scene, action: StepAction, victim: Victim, state: StepState) ->
     return Step(1, victim, now, LONG, state, settled_at=settled, action=action)
 
 
+_KEEP = "safe/Deployment/keep"
 _FORGED_FAILURES: dict[str, list[Any]] = {
     "has_found_no_node": [True],
     "cut": [
@@ -153,6 +155,12 @@ _FORGED_FAILURES: dict[str, list[Any]] = {
     "drill": [1000],
     "freeze": [Freeze(30, LONG), Freeze(30, START, START, START)],
     "group": [Group(1000, is_all=True, is_outage=True)],
+    "node_pods": [
+        None,
+        NodePods(noted={_KEEP: {"x": "keep"}}, is_of_karpenter=True, is_node_gone=True),
+        NodePods(fates={_KEEP: Fate(("keep",), 1000, ("x",), Wait("x"), verdict="x")}),
+        NodePods(awaited=(_KEEP, "Node/n5")),
+    ],
     "witnesses": [{"safe/Deployment/keep": Baseline("x", Counters(0, 0.0, lost=0))}],
     "outages": [{"safe/Deployment/keep": -1, "x": 1}],
     "role": [Role(is_leader=True, lease="x")],

@@ -32,6 +32,8 @@ LARGE = (200_000, 2_000)
 LABEL = "x" * 63
 NAME = ".".join([LABEL] * 4)[:253]
 KEY = f"{NAME}/{LABEL}"
+POD_NAMES = tuple(f"{number:03}{NAME[3:]}" for number in range(300))
+"""The longest names, for more pods on one node than chaosd watches."""
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 
@@ -144,6 +146,13 @@ def edits_of(fields: Iterable[Field]) -> list[Edit]:
     return [Edit(field, value) for field in fields for value in field.values]
 
 
+def unschedulable(messages: Iterable[str]) -> Field:
+    """A pod's claim that the scheduler found no node for it, with each of the ``messages``."""
+    condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
+    values = [[{**condition, "message": message}] for message in messages]
+    return Field("status.conditions", values, stops=True, kinds=["Pod"])
+
+
 class _Writer:
     def __init__(self, length: int, count: int) -> None:
         self.long = "x" * length
@@ -163,6 +172,7 @@ class _Writer:
             *_of(["Pod"], *_under("spec", [*self.pod_spec(), *self.spec_of_pods_alone()])),
             *_of(["Pod"], *_under("status", self.pod_status())),
             *_of(["Pod"], self.addresses()),
+            unschedulable((*self.texts, f" preemption: {ODD}")),
             *self.templates(),
             *self.workloads(),
             *self.jobs(),
@@ -476,7 +486,7 @@ class _Writer:
     def pod_status(self) -> Iterator[Field]:
         yield from self.conditions("Ready", "PodScheduled")
         yield Field("phase", ["Pending", "Failed", *self.filled], stops=True)
-        yield Field("reason", self.filled)
+        yield Field("reason", (*self.filled, "Evicted"))
         yield Field("message", self.filled)
         yield Field("startTime", TIMES)
         for name in ("containerStatuses", "initContainerStatuses"):

@@ -13,7 +13,14 @@ from chaosd.k8s.nodes import Node
 from chaosd.k8s.pods import Pod
 from chaosd.ledger.fair_bound import in_turns
 from chaosd.ledger.ledger import Intent, StepState
-from chaosd.ledger.node_pods import MAX_NOTED, MAX_REASON_LENGTH, Fate, NodePods, Wait
+from chaosd.ledger.node_pods import (
+    MAX_NOTED,
+    MAX_NOTED_LENGTH,
+    MAX_REASON_LENGTH,
+    Fate,
+    NodePods,
+    Wait,
+)
 from chaosd.text import clipped
 from chaosd.victims.node.blockers import Owned, is_left_by_drain
 from chaosd.victims.node.machine import was_terminated
@@ -26,14 +33,20 @@ _MAY_HAVE_EVICTED = (StepState.KILLED, StepState.UNCLEAR, StepState.RESERVED)
 def note_pods(node: Node, pods: Sequence[Pod], owned: Iterable[Owned]) -> NodePods:
     """Note which of a node's ``pods`` could leave it. ``owned`` has at least those."""
     running = [(pod, key) for pod, key in owned if not (is_left_by_drain(pod) or pod.deleting)]
-    noted: dict[str, dict[str, str]] = {}
+    entries = []
     for pod, key in in_turns(running, lambda pair: pair[0].namespace)[:MAX_NOTED]:
         has_workload = key is not None and is_workload_key(str(key))
         workload = key if has_workload else WorkloadKey(pod.namespace, BARE, pod.name)
-        noted.setdefault(str(workload), {})[pod.uid] = pod.name
+        entries.append((str(workload), pod.uid, pod.name))
+    # The longest names go first, so a tenant can't crowd out the pods of others.
+    while sum(len(text) for entry in entries for text in entry) > MAX_NOTED_LENGTH:
+        entries.remove(max(entries, key=lambda entry: sum(map(len, entry))))
+    noted: dict[str, dict[str, str]] = {}
+    for workload_key, uid, name in entries:
+        noted.setdefault(workload_key, {})[uid] = name
     return NodePods(
         noted=noted,
-        unnoted=max(0, len(running) - MAX_NOTED),
+        unnoted=len(running) - len(entries),
         daemon_pods=sum((pod.of_daemon_set or pod.mirror) and not pod.finished for pod in pods),
         is_of_karpenter=node.is_of_karpenter,
     )
