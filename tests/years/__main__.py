@@ -7,6 +7,7 @@ import random
 import sys
 import time
 
+from tests.years.crowded import CrowdedYear
 from tests.years.failures import YearOfFailures
 from tests.years.outages import YearOfOutages
 from tests.years.partial import YearOfPartialDrains
@@ -26,6 +27,7 @@ def main() -> int:
     parser.add_argument("--witness", action="store_true", help="a database with a witness")
     parser.add_argument("--outages", action="store_true", help="pods that fail by themselves")
     parser.add_argument("--partial", action="store_true", help="partial drains")
+    parser.add_argument("--crowded", action="store_true", help="an autoscaler and a descheduler")
     asked = parser.parse_args()
     kinds = {
         "tenant": YearWithTenant,
@@ -33,6 +35,7 @@ def main() -> int:
         "witness": YearWithWitness,
         "outages": YearOfOutages,
         "partial": YearOfPartialDrains,
+        "crowded": CrowdedYear,
     }
     kind = next((year for flag, year in kinds.items() if getattr(asked, flag)), None)
     until, broken = time.monotonic() + asked.seconds, 0

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.years.crowded import CrowdedYear
 from tests.years.failures import YearOfFailures
 from tests.years.outages import YearOfOutages
 from tests.years.partial import YearOfPartialDrains
@@ -40,7 +41,8 @@ def test_nothing_stays_frozen_or_goes_without_consent(request: pytest.FixtureReq
     wanted = {"freezes", "cuts", "helpers killed", "pods taken beyond a budget", "leaders killed"}
     is_thorough = request.config.getoption("--walks")
     counts = Counter[str]()
-    for seed in (4, 3, *range(5, 13)):
+    # Any new request shifts the faults, and a short year rarely has a cut: hence the spare seeds.
+    for seed in (19, 14, *range(3, 11), *(() if is_thorough else range(20, 50))):
         counts += lived(seed, 3 if is_thorough else 0.4, YearOfFailures)
         if counts.keys() >= wanted and not is_thorough:
             break
@@ -82,6 +84,21 @@ def test_a_partial_drain_moves_only_what_may_move(request: pytest.FixtureRequest
     counts = Counter[str]()
     for seed in range(1, 6):
         counts += lived(seed, 3 if is_thorough else 0.45, YearOfPartialDrains)
+        if counts.keys() >= wanted and not is_thorough:
+            break
+    assert counts.keys() >= wanted, counts
+
+
+def test_nodes_are_killed_safely_beside_other_controllers(request: pytest.FixtureRequest) -> None:
+    """The same while others evict pods and remove nodes: `python -m tests.years --crowded`."""
+    wanted = {"drained nodes removed", "pods evicted from a tainted node"}
+    wanted |= {"kills beside a stuck workload", "pods taken by others: partial"}
+    is_thorough = request.config.getoption("--walks")
+    if is_thorough:
+        wanted |= {"pods taken by others: full", "pods taken by others: reboot", "reboots"}
+    counts = Counter[str]()
+    for seed in (1, 4, 2, 3, *range(5, 9)):
+        counts += lived(seed, 0.45 if is_thorough else 0.14, CrowdedYear)
         if counts.keys() >= wanted and not is_thorough:
             break
     assert counts.keys() >= wanted, counts
