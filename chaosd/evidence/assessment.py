@@ -23,7 +23,7 @@ from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.changes import Change
-from chaosd.ledger.failure_kind import Extent
+from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Intent, Revision, Verdict
 from chaosd.ledger.shown import Served, Shown, Weakness
 
@@ -45,7 +45,12 @@ class Caveat(StrEnum):
     UNCLEAR_STEP = "unclearStep"
     """It may have hit another workload too, which passed no Service check."""
     PODS_LEFT = "podsLeft"
-    """Pods that a partial drain was to leave alone went too. It is a caveat of the node only."""
+    """Pods that a partial drain was to leave alone went too."""
+    NODE_NOT_SEEN = "nodeNotSeen"
+    """A rebooted node was removed, so its machine may never have come back."""
+
+
+_CAVEATS_OF_NODE = frozenset({Caveat.PODS_LEFT, Caveat.NODE_NOT_SEEN})
 
 
 class Assessment(Struct, frozen=True):
@@ -117,7 +122,7 @@ class Assessment(Struct, frozen=True):
     def caveats_of(self, workload: str) -> frozenset[Caveat]:
         """The caveats that concern one workload. A neighbor's lost pod doesn't spoil its test."""
         is_node = workload == next(iter(self.workloads), workload)
-        return self.caveats if is_node else self.caveats - {Caveat.PODS_LEFT}
+        return self.caveats if is_node else self.caveats - _CAVEATS_OF_NODE
 
     def of_workload(self, workload: str) -> Assessment:
         """What the kill proved of one of the workloads that it hit."""
@@ -308,6 +313,8 @@ def _caveats_of(kill: Kill) -> Iterator[Caveat]:
         yield Caveat.STOPPED_EARLY
     if kill.shown.partial_drain and kill.left:
         yield Caveat.PODS_LEFT
+    if kill.kind is FailureKind.REBOOT and kill.node_pods and kill.node_pods.is_node_gone:
+        yield Caveat.NODE_NOT_SEEN
     passed = (Served.YES, Served.NO_SERVICE)
     if any(assessed.measurement.served not in passed for assessed in _assess_doubted(kill)):
         yield Caveat.UNCLEAR_STEP

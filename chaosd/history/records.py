@@ -141,9 +141,7 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
 
     def verdict_of(self, workload: str) -> str:
         """Return a workload's own verdict, or the kill's if it has none."""
-        own = self.fate_of(workload).verdict
-        is_forgiven = self.verdict == Verdict.FORGIVEN and workload == self.workload
-        return self.verdict if not own or (is_forgiven and own != Verdict.RECOVERED) else own
+        return self.fate_of(workload).verdict or self.verdict
 
     def has_verdict_of(self, workload: str) -> bool:
         """Whether :meth:`verdict_of` is about this very workload.
@@ -205,7 +203,7 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
             ended_by_probe=intent.fault.ended_by_probe if intent.fault else None,
             has_found_no_node=intent.has_found_no_node,
             outages=_outages_caused(intent, taken),
-            node_pods=intent.node_pods and replace(intent.node_pods, noted={}),
+            node_pods=intent.node_pods and intent.node_pods.without_notes(),
         )
 
 

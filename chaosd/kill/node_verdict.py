@@ -40,7 +40,12 @@ def judge_each(intent: Intent, recovery: Recovery, verdict: Verdict, now: dateti
     fates[node] = Fate(verdict=own.word, has_found_no_node=bool(homeless))
     if verdict is not Verdict.NOT_RECOVERED or recovery.whole:
         return pods.with_fates(fates)
-    down = [name for name in (*stuck, *homeless) if not recovery.parts[name].whole]
+    # While the node is down, so may be any of its workloads, through no fault of their own.
+    doubted = () if recovery.parts[node].whole else recovery.parts
+    suspects = (*stuck, *homeless, *(name for name in doubted if name not in intent.incomplete))
+    down = [
+        name for name in suspects if not (recovery.parts[name].whole or recovery.parts[name].closed)
+    ]
     # Without a workload to wait for, as when etcd is unhealthy, the node stands for the rest.
     awaited = [node, *down] if is_held_for_etcd(intent) or not down else down
     return replace(pods.with_fates(fates), awaited=tuple(dict.fromkeys(awaited)))
@@ -61,12 +66,10 @@ def is_held_for_etcd(intent: Intent) -> bool:
 
 def _with_verdict(fate: Fate, intent: Intent, part: Recovery, decision: Decision) -> Fate:
     verdict = decision.verdict or Verdict.INCONCLUSIVE
+    fate = replace(fate, verdict=verdict.word)
     if verdict is not Verdict.RECOVERED:
         why = clipped(decision.seen, MAX_REASON_LENGTH)
-        return replace(
-            fate, verdict=verdict.word, why=why, has_found_no_node=part.has_found_no_node
-        )
-    seconds = (part.since - intent.reserved_at).total_seconds() if part.since else None
-    return replace(
-        fate, verdict=verdict.word, seconds=None if seconds is None else max(0, round(seconds))
-    )
+        return replace(fate, why=why, seconds=None, has_found_no_node=part.has_found_no_node)
+    if fate.seconds is not None or part.since is None:
+        return fate
+    return replace(fate, seconds=max(0, round((part.since - intent.reserved_at).total_seconds())))

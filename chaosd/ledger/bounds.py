@@ -131,6 +131,7 @@ def bound_node_pods(pods: NodePods, own: str, most: int = MAX_TEXT_BYTES) -> Nod
             workload: {uid: name for uid, name in names.items() if _are_short(uid, name)}
             for workload, names in _by_valid_key(pods.noted, own).items()
         },
+        finite=tuple(filter(_are_short, pods.finite)),
         fates={workload: _bound_fate(fate, most) for workload, fate in fates.items()},
         awaited=tuple(_by_valid_key(dict.fromkeys(pods.awaited), own)),
     )

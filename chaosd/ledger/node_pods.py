@@ -47,7 +47,7 @@ class Fate(Struct, frozen=True, rename="camel", omit_defaults=True):
     verdict: str = ""
     """Its own verdict, in the words of a kill's. Empty until the kill has one."""
     seconds: _Count | None = None
-    """From the start of the kill until it was healthy again, if that was in time and is known."""
+    """From the start of the kill until it was first healthy again, if that is known."""
     why: str = ""
     """Explains any verdict other than recovered."""
     has_found_no_node: bool = False
@@ -63,8 +63,10 @@ class NodePods(Struct, frozen=True, rename="camel", omit_defaults=True):
     noted: dict[str, dict[str, str]] = {}
     """The names of the pods that a full drain would evict, by workload and then by UID. Emptied
     when the intent closes."""
+    finite: tuple[str, ...] = ()
+    """The UIDs of those that run to an end, as a Job's pods do. Emptied likewise."""
     unnoted: _Count = 0
-    """How many more such pods there were. Nobody would see them leave."""
+    """How many more pods there were. Nobody would see them leave."""
     daemon_pods: _Count = 0
     """How many DaemonSet and static pods ran there. They stay for as long as the node does."""
     is_of_karpenter: bool = False
@@ -80,6 +82,10 @@ class NodePods(Struct, frozen=True, rename="camel", omit_defaults=True):
     def fate_of(self, workload: str) -> Fate:
         """Return what is known of a workload, which may be nothing."""
         return self.fates.get(workload, _UNKNOWN)
+
+    def without_notes(self) -> NodePods:
+        """Drop what only the watching needs."""
+        return replace(self, noted={}, finite=())
 
     def with_fates(self, fates: Mapping[str, Fate]) -> NodePods:
         """Replace the fates of some workloads. Empty ones aren't stored."""

@@ -23,6 +23,7 @@ from chaosd.ledger.rules import (
     withdraw_failures,
 )
 from chaosd.ledger.unrecovered import stuck_in
+from chaosd.reasons import Code
 
 
 def note_node_pods(ledger: Ledger, intent_id: str, pods: NodePods) -> Ledger:
@@ -57,27 +58,34 @@ def release(ledger: Ledger, intent_id: str, names: Collection[str], now: datetim
 
 
 def forgive_everywhere(ledger: Ledger, workload: str, who: str, now: datetime) -> Ledger | Refusal:
-    """Forgive a workload, whether its own kill or a node's has left it down."""
-    of_nodes = (each for each in ledger.all_intents() if each.workload != workload)
-    fates = [(each, each.node_pods.fate_of(workload)) for each in of_nodes if each.node_pods]
-    stuck = [intent for intent, _ in fates if workload in stuck_in(intent)]
-    for intent in stuck:
-        ledger = withdraw_failures(
-            _forgive_on_node(ledger, intent, workload, who, now), workload, now
-        )
+    """Forgive a node, or a workload that its own kill or a node's has left down."""
+    # Stored, and compared below to recognize a repeated change: don't reword it.
+    note = f"forgiven by {who}"
+    for intent in [*ledger.intents.values()]:
+        if intent.node_pods and workload in stuck_in(intent):
+            ledger = _forgive_fate(ledger, intent, workload, note, now)
     forgiven = forgive(ledger, workload, who, now)
-    is_repeated = any(fate.verdict == Verdict.FORGIVEN for _, fate in fates)
-    is_done = bool(stuck) or is_repeated
-    return ledger if is_done and isinstance(forgiven, Refusal) else forgiven
+    if not isinstance(forgiven, Refusal) or forgiven.reasons[0].code is not Code.GONE:
+        return forgiven
+    fates = (each.node_pods.fate_of(workload) for each in ledger.all_intents() if each.node_pods)
+    is_done = any(fate.verdict == Verdict.FORGIVEN and fate.why.endswith(note) for fate in fates)
+    return ledger if is_done else forgiven
 
 
-def _forgive_on_node(
-    ledger: Ledger, intent: Intent, workload: str, who: str, now: datetime
+def _forgive_fate(
+    ledger: Ledger, intent: Intent, workload: str, note: str, now: datetime
 ) -> Ledger:
+    """Replace one verdict of a node's kill. Its intent closes with the last that is awaited."""
     pods = intent.node_pods or NodePods()
-    fate = replace(pods.fate_of(workload), verdict=Verdict.FORGIVEN.word)
-    ledger = put_intent(ledger, replace(intent, node_pods=pods.with_fates({workload: fate})))
+    fate = pods.fate_of(workload)
+    if fate.verdict == Verdict.NOT_RECOVERED:
+        why = "; ".join(filter(None, (fate.why, note)))
+        pods = pods.with_fates({workload: replace(fate, verdict=Verdict.FORGIVEN.word, why=why)})
+        ledger = put_intent(ledger, replace(intent, node_pods=pods))
+    if workload == intent.workload:
+        return ledger  # `forgive` closes it
+    ledger = withdraw_failures(ledger, workload, now)
     if pods.awaited != (workload,):
         return release(ledger, intent.id, (workload,), now)
-    noted = note_seen(ledger, intent.id, f"{workload} was forgiven by {who}")
+    noted = note_seen(ledger, intent.id, f"{workload} was {note}")
     return record_verdict(noted, intent.id, Verdict.FORGIVEN, now)

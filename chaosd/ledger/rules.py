@@ -490,7 +490,7 @@ def close_intent(ledger: Ledger, intent: Intent, now: datetime) -> Ledger:
         steps=(*unclear, *intent.steps[-_STEPS_KEPT:]),
         took=intent.taken,
         chosen={},
-        node_pods=intent.node_pods and replace(intent.node_pods, noted={}, awaited=()),
+        node_pods=intent.node_pods and replace(intent.node_pods.without_notes(), awaited=()),
     )
     still_open = {key: other for key, other in ledger.intents.items() if key != intent.id}
     return replace(ledger, intents=still_open, outcomes={**ledger.outcomes, intent.id: closed})

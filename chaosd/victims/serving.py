@@ -89,9 +89,12 @@ def outage_reasons(
     is_only_pod = others_wanted < 1 and not siblings
     if is_only_pod and scope.policy.select.min_replicas <= 1:
         return ()
-    remaining += (pod for sibling in siblings for pod in list_serving(scope, sibling))
-    if not remaining:
+    of_siblings = [pod for sibling in siblings for pod in list_serving(scope, sibling)]
+    if not (remaining or of_siblings):
         return (Reason(Code.LAST_SERVING_POD, f"no other pod of {members.workload.key} serves"),)
     if no_majority := majority_reason(members.workload, left):
         return (no_majority,)
-    return nodes.reasons(members.workload, remaining)
+    # Siblings can serve for it, but have no vote in its majority.
+    return nodes.reasons(members.workload, remaining + of_siblings) or nodes.reasons(
+        members.workload, remaining, at_least=0
+    )

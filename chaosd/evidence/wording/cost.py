@@ -179,7 +179,10 @@ def _missed_deadline(kill: Kill, assessed: WorkloadAssessment, workload: str) ->
     subject = "it" if assessed.workload == workload else assessed.workload
     why = f": {assessed.why}" if assessed.why else ""
     awaited = kill.node_pods.awaited if kill.node_pods else ()
-    is_released = bool(awaited) and assessed.workload not in (kill.workload, *awaited)
+    # The node also stands for the workloads that are awaited without being blamed.
+    unblamed = (name for name in awaited if kill.verdict_of(name) != Verdict.NOT_RECOVERED)
+    is_for_others = assessed.workload == kill.workload and any(unblamed)
+    is_released = bool(awaited) and assessed.workload not in awaited and not is_for_others
     if kill.ended is None and not is_released:
         return f"{subject} has not recovered{why}"
     if kill.times and kill.times.healed is not None:
@@ -278,6 +281,8 @@ def _caveats(kill: Kill, assessment: Assessment) -> Iterator[str]:
         yield f"the {probes} {names} failed meanwhile"
     if kill.shortfall:
         yield kill.shortfall
+    if Caveat.NODE_NOT_SEEN in assessment.caveats:
+        yield "the node is gone, so chaosd can't tell whether its machine came back from the reboot"
     if Caveat.UNCLEAR_STEP in assessment.caveats:
         doubted = [name for name in kill.maybe if name not in kill.workloads]
         yield f"chaosd may have hit another workload: {listed(doubted)}"

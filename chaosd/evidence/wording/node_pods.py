@@ -29,6 +29,8 @@ def describe_fates(kill: Kill, workload: str) -> Iterator[str]:
     if left := _paths({name: fate.left for name, fate in fates.items()}):
         count = several(len(left), "pod")
         yield f"{count} left the node without chaosd's eviction: {listed(left)}."
+        if kill.shown.partial_drain:
+            yield "chaosd didn't check whether the pods that left were replaced."
     if returned := _paths({name: fate.returned for name, fate in fates.items()}):
         text = f"{several(len(returned), 'pod')} came back to the same node: {listed(returned)}."
         yield text + (_ONLY_EVICTED if kill.shown.partial_drain else "")

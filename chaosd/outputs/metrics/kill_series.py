@@ -213,11 +213,13 @@ def _comeback(intent: Intent, kill: Kill, workload: str) -> Comeback:
     is_primary = workload == kill.workload
     if not is_primary and kill.fate_of(workload).verdict == Verdict.RECOVERED:
         return Comeback.BACK
+    if is_primary and stuck_in(intent):
+        return Comeback.DOWN  # its row stands for the whole kill
     if intent.closed_at:
         is_back = intent.verdict is Verdict.RECOVERED or intent.healed_at is not None
         return Comeback.BACK if is_back else Comeback.UNKNOWN
     if intent.verdict is Verdict.NOT_RECOVERED:
-        return Comeback.DOWN if is_primary or workload in stuck_in(intent) else Comeback.UNKNOWN
+        return Comeback.DOWN if workload in stuck_in(intent) else Comeback.UNKNOWN
     return Comeback.RECOVERING
 
 

@@ -44,8 +44,10 @@ def note_pods(node: Node, pods: Sequence[Pod], owned: Iterable[Owned]) -> NodePo
     noted: dict[str, dict[str, str]] = {}
     for workload_key, uid, name in entries:
         noted.setdefault(workload_key, {})[uid] = name
+    finite = {pod.uid for pod, _ in running if _is_finite(pod)}
     return NodePods(
         noted=noted,
+        finite=tuple(uid for _, uid, _ in entries if uid in finite),
         unnoted=len(running) - len(entries),
         daemon_pods=sum((pod.of_daemon_set or pod.mirror) and not pod.finished for pod in pods),
         is_of_karpenter=node.is_of_karpenter,
@@ -96,16 +98,32 @@ def _not_seen_to_leave(intent: Intent, known: NodePods) -> dict[str, str]:
 
 def _with_departures(known: NodePods, staying: Mapping[str, str], pods: Iterable[Pod]) -> NodePods:
     """Record which of the ``staying`` pods have left. Those that ran to their end are forgotten."""
-    here = {pod.uid: pod for pod in pods if not pod.deleting and pod.status.reason != "Evicted"}
+    listed = {pod.uid: pod for pod in pods}
     noted = {workload: dict(names) for workload, names in known.noted.items()}
     fates: dict[str, Fate] = {}
     for uid, workload in staying.items():
-        if uid not in here:
-            fate = fates.get(workload) or known.fate_of(workload)
-            fates[workload] = replace(fate, left=(*fate.left, noted[workload][uid]))
-        elif here[uid].finished:
+        pod = listed.get(uid)
+        # A Job's pod can end and be deleted between two reads.
+        may_have_ended = pod is None and uid in known.finite and not known.is_node_gone
+        if may_have_ended or (pod and pod.finished and not _was_disrupted(pod)):
             del noted[workload][uid]
+        elif pod is None or pod.deleting or pod.finished:
+            fate = fates.get(workload) or known.fate_of(workload)
+            left = (*fate.left, noted[workload][uid])
+            fates[workload] = replace(fate, left=left, is_settled=False, seconds=None)
     return replace(known.with_fates(fates), noted=noted)
+
+
+def _was_disrupted(pod: Pod) -> bool:
+    """Whether a pod that has finished was made to."""
+    is_marked = find_condition(pod.status.conditions, "DisruptionTarget").status == "True"
+    is_deleted = pod.deleting and not _is_finite(pod)
+    return is_marked or is_deleted or pod.status.reason == "Evicted"
+
+
+def _is_finite(pod: Pod) -> bool:
+    is_of_job = pod.owner is not None and pod.owner.kind == "Job"
+    return is_of_job or pod.spec.restart_policy in ("Never", "OnFailure")
 
 
 def _read_replacements(reads: ClusterClient, intent: Intent, workload: str, now: datetime) -> Fate:
@@ -122,9 +140,11 @@ def _read_replacements(reads: ClusterClient, intent: Intent, workload: str, now:
     elsewhere = [pod for pod in new if pod.node not in ("", intent.victim.name)]
     returned = sorted(pod.name for pod in new if pod.node == intent.victim.name)
     pending = next(filter(is_unschedulable, new), None)
-    recovery = judge_recovery(members.workload, members.pods, intent.victim, 0, now)
+    recovery = judge_recovery(members.workload, members.pods, intent.victim, 0, now, began)
     has_replacements = sum(pod.ready for pod in new) >= lost
-    is_settled = recovery.closed or (has_replacements and not pending)
+    is_back = recovery.whole and has_replacements
+    is_settled = recovery.closed or is_back
+    seconds = ((recovery.since or now) - intent.reserved_at).total_seconds()
     return replace(
         fate,
         moved=min(lost, sum(pod.ready for pod in elsewhere)),
@@ -135,6 +155,7 @@ def _read_replacements(reads: ClusterClient, intent: Intent, workload: str, now:
         or is_settled
         or len(elsewhere) + len(returned) >= lost,
         is_settled=is_settled,
+        seconds=max(0, round(seconds)) if is_back else None,
     )
 
 

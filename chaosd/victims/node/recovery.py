@@ -1,7 +1,8 @@
 """Whether a node is back in service, and each workload that lost pods with it.
 
-A node that somebody has removed needn't return: an autoscaler does that to an empty one. Its
-workloads are judged all the same.
+A drained node that somebody has removed needn't return: an autoscaler does that to an empty one.
+Its workloads are judged all the same. A rebooted one may have been removed because it stayed down,
+so it is judged like a terminated one.
 """
 
 from __future__ import annotations
@@ -55,7 +56,7 @@ def _read_parts(
             gone_node = None if node else intent.victim.name
             progress = read_recovery(reads, intent, name, now, gone_node=gone_node)
             yield name, _with_excuse(intent, name, progress)
-        elif was_terminated(intent):
+        elif intent.machine_struck and (was_terminated(intent) or _is_removed(intent, node)):
             yield name, _read_pool_recovery(reads, intent, node)
         else:
             yield name, _judge_node(intent, node)
@@ -92,6 +93,10 @@ def _with_excuse(intent: Intent, workload: str, progress: Recovery) -> Recovery:
     may_have_waited = progress.whole or progress.has_found_no_node or fate.waited or fate.returned
     if may_have_waited and _was_returned_late(intent):
         return replace(progress, disturbed=_RETURNED_LATE)
+    if fate.seconds is not None and fate.seconds <= intent.deadline and not fate.verdict:
+        # Its own kill would have ended then. It must not fail because a neighbor took longer.
+        why = f"{workload} had recovered after {fate.seconds} s, but later lacked Ready pods again"
+        return replace(progress, disturbed=why)
     if workload in intent.incomplete:
         return replace(progress, disturbed=f"{workload} was not fully Ready before, either")
     return progress
@@ -121,7 +126,7 @@ def _released_at(intent: Intent) -> datetime | None:
 def _judge_node(intent: Intent, node: Node | None) -> Recovery:
     """Judge a drained or rebooted node. It must be Ready without our taint, or gone."""
     name = intent.victim.name
-    if node is None or node.uid != intent.victim.uid or node.deleting:
+    if node is None or _is_removed(intent, node):
         return _gone(intent)
     problem = ""
     if node.drained_by:
@@ -139,6 +144,10 @@ def _judge_node(intent: Intent, node: Node | None) -> Recovery:
     )
 
 
+def _is_removed(intent: Intent, node: Node | None) -> bool:
+    return node is None or node.uid != intent.victim.uid or node.deleting
+
+
 def _gone(intent: Intent) -> Recovery:
     """Nothing is awaited of a node that is gone, so only its workloads time the recovery."""
     since = intent.steps[-1].reserved_at if intent.steps else intent.reserved_at
@@ -146,7 +155,7 @@ def _gone(intent: Intent) -> Recovery:
 
 
 def _read_pool_recovery(reads: ClusterClient, intent: Intent, victim: Node | None) -> Recovery:
-    """Check whether a terminated node is gone, and its pool is back to its size.
+    """Check whether a node whose machine went down is gone, and its pool is back to its size.
 
     Karpenter replaces no machine that it doesn't need, so its pools may stay smaller.
     """

@@ -150,7 +150,8 @@ def test_the_history_says_that_a_workload_lost_a_pod_during_the_drain(target):
         assert account.cost.startswith("It lost a pod during this drain")
 
 
-def test_a_job_that_runs_to_its_end_has_not_left():
+@pytest.mark.parametrize("seconds_until_deleted", [0, 5])
+def test_a_job_that_runs_to_its_end_has_not_left(seconds_until_deleted):
     def job(cluster):
         scenarios.job(cluster, "shop", "zip")
 
@@ -160,7 +161,7 @@ def test_a_job_that_runs_to_its_end_has_not_left():
     [name] = pod_names(scene, "shop/Job/zip")
     with scene.cluster.edit("pods", "shop", name) as pod:
         pod["status"]["phase"] = "Succeeded"
-    scene.run(5)
+    scene.run(seconds_until_deleted)
     scene.cluster.remove("pods", "shop", name)
     scene.run(HOLD)
     assert tell(measure(scene)).word == "survived"

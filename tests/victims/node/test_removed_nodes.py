@@ -9,11 +9,13 @@ from chaosd.config.model import Action, NodeRules
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.account import tell
+from chaosd.history.records import TAINT
 from chaosd.ledger.ledger import Verdict
 from chaosd.reasons import Code
+from chaosd.sandbox.pods import REBOOT
 from tests.support import scenarios
 from tests.support.scenes.cluster_side import cordon
-from tests.support.scenes.drains import HOLD, drains
+from tests.support.scenes.drains import HOLD, begun, drains, reboots
 from tests.support.scenes.machines import Machines
 from tests.support.scenes.neighbors import (
     API,
@@ -32,6 +34,7 @@ from tests.support.scenes.neighbors import (
     runs,
     scene_with,
 )
+from tests.support.scenes.reboots import yard
 from tests.support.scenes.results import CHECKS
 from tests.support.scenes.scene import codes
 
@@ -142,6 +145,35 @@ def test_only_karpenter_may_leave_a_pool_smaller(is_of_karpenter):
     account = tell(measure(scene))
     assert account.word == ("survived" if is_of_karpenter else "not recovered")
     assert (account.warnings, "pool had its full size" in account.cost) == ((), False)
+
+
+@pytest.mark.parametrize("is_of_karpenter", [True, False])
+def test_a_node_that_is_removed_after_its_reboot_is_no_pass(is_of_karpenter):
+    def fill(cluster):
+        yard(cluster)
+        with cluster.edit("nodes", "", "n1") as node:
+            node["metadata"]["annotations"][REBOOT] = "1000"
+        if is_of_karpenter:
+            of_karpenter(cluster)
+
+    scene, process = begun(fill, reboots())
+    begin(scene, process)
+    while not drain_of(scene).machine_struck:
+        scene.run(1)
+    remove_node(scene)
+    scene.run(DEADLINE)
+    account = tell(measure(scene))
+    assert account.word == ("survived, with a caveat" if is_of_karpenter else "not recovered")
+    assert "can't tell whether its machine came back" in account.cost
+
+
+def test_a_node_that_goes_before_the_first_eviction_was_not_drained():
+    scene, process = scene_with(drains(), runs(WEB))
+    begin(scene, process)
+    remove_node(scene)
+    scene.run(10)
+    kill = measure(scene)
+    assert (kill.action, kill.workloads, len(kill.left[WEB])) == (TAINT, (NODE,), 2)
 
 
 def test_a_pod_that_waited_for_its_own_node_is_named():

@@ -19,6 +19,7 @@ from chaosd.notify.notifications import SentLog, Situation, pending_notification
 from chaosd.outputs.status import status
 from chaosd.reasons import Code
 from tests.support import scenarios
+from tests.support.scenes.cluster_side import cordon
 from tests.support.scenes.drains import drains
 from tests.support.scenes.neighbors import (
     API,
@@ -159,6 +160,51 @@ def test_a_node_that_does_not_return_blocks_everything():
     scene.run(45)
     assert refusal(process, workload=BOOKS).endswith(f"chaosd forgive {NODE}")
     assert assess(measure(scene)).failed_workloads == [NODE]
+
+
+def test_a_workload_that_had_recovered_is_not_failed_for_waiting_beside_a_stuck_one():
+    scene, process = scene_with(drains(**QUICK), runs(API), runs(BOOKS))
+    keep_unready(scene, API)
+    begin(scene, process)
+    scene.run(35)
+    keep_unready(scene, BOOKS)
+    with scene.cluster.edit("deployments.apps", "bank", "books") as books:
+        books["spec"]["replicas"] = 3
+    scene.run(10)
+    kill = measure(scene)
+    assert (assess(kill).failed_workloads, stuck_in(drain_of(scene))) == ([API], (API,))
+    assert "later lacked Ready pods again" in tell(kill, BOOKS).cost
+
+
+def test_kills_wait_for_a_workload_that_is_still_down_when_its_node_returns():
+    scene, process = scene_with(drains(**QUICK), runs(API, 1), runs(BOOKS))
+    cure = keep_unready(scene, API)
+    begin(scene, process)
+    cordon(scene.cluster, "n2", "n3")
+    scene.run(15)
+    scenarios.set_node_ready(scene.cluster, "n1", False)
+    scene.run(30)
+    scenarios.set_node_ready(scene.cluster, "n1", True)
+    scene.run(20)
+    assert drain_of(scene).node_pods.awaited == (API,)
+    cure()
+    scene.run(20)
+    assert scene.ledger().intents == {}
+
+
+def test_a_node_that_is_back_is_neither_called_down_nor_forgiven_with_a_workload():
+    scene, process = scene_with(drains(**QUICK), runs(API))
+    keep_unready(scene, API)
+    begin(scene, process)
+    scene.run(3)
+    scenarios.set_node_ready(scene.cluster, "n1", False)
+    scene.run(42)
+    scenarios.set_node_ready(scene.cluster, "n1", True)
+    scene.run(20)
+    assert tell(measure(scene)).cost.startswith("It did not recover in time: node n1 is not Ready")
+    forgive(scene, API)
+    assert (assess(measure(scene)).failed_workloads, scene.ledger().intents) == ([NODE], {})
+    assert isinstance(forgive_everywhere(scene.ledger(), API, "bob", scene.now()), Refusal)
 
 
 def test_an_incomplete_workload_is_not_blamed_and_hides_no_other_outage():
