@@ -185,10 +185,7 @@ def made_anew(real: Site, plane: ControlPlane, folder: Path) -> None:
             look = {"key": "chaosd.io/drain", "value": begun.id, "effect": "NoSchedule"}
             fleet.patch({"spec": {"taints": [*fleet.node()["spec"]["taints"], look]}})
             until(lambda: fleet.intent().closed_at, daemon, PATIENCE)
-        assert (fleet.intent().result, fleet.intent().verdict) == (
-            Result.KILLED,
-            Verdict.INCONCLUSIVE,
-        )
+        assert (fleet.intent().result, fleet.intent().verdict) == (Result.KILLED, Verdict.RECOVERED)
         assert fleet.drained_by() == [begun.id]
         assert "is gone" in fleet.intent().seen
         assert chaosd.denied() == []
