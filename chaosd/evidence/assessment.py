@@ -313,7 +313,7 @@ def _caveats_of(kill: Kill) -> Iterator[Caveat]:
         yield Caveat.STOPPED_EARLY
     if kill.shown.partial_drain and kill.left:
         yield Caveat.PODS_LEFT
-    if kill.kind is FailureKind.REBOOT and kill.node_pods and kill.node_pods.is_node_gone:
+    if kill.kind is FailureKind.REBOOT and kill.is_node_gone:
         yield Caveat.NODE_NOT_SEEN
     passed = (Served.YES, Served.NO_SERVICE)
     if any(assessed.measurement.served not in passed for assessed in _assess_doubted(kill)):

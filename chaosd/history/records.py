@@ -135,6 +135,11 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
         """The pods that left its node without chaosd's eviction, by workload."""
         return self.node_pods.left if self.node_pods else {}
 
+    @property
+    def is_node_gone(self) -> bool:
+        """Whether somebody else has removed its node."""
+        return self.node_pods is not None and self.node_pods.is_node_gone
+
     def fate_of(self, workload: str) -> Fate:
         """Return what is known of a workload's pods on the kill's node, which may be nothing."""
         return self.node_pods.fate_of(workload) if self.node_pods else Fate()

@@ -210,11 +210,8 @@ def _result_labels(kill: Kill, assessment: Assessment, workload: str) -> dict[st
 
 
 def _comeback(intent: Intent, kill: Kill, workload: str) -> Comeback:
-    is_primary = workload == kill.workload
-    if not is_primary and kill.fate_of(workload).verdict == Verdict.RECOVERED:
+    if kill.fate_of(workload).verdict == Verdict.RECOVERED:
         return Comeback.BACK
-    if is_primary and stuck_in(intent):
-        return Comeback.DOWN  # its row stands for the whole kill
     if intent.closed_at:
         is_back = intent.verdict is Verdict.RECOVERED or intent.healed_at is not None
         return Comeback.BACK if is_back else Comeback.UNKNOWN

@@ -213,7 +213,9 @@ def _summarize(
 
 def _is_back(kill: Kill, workload: str) -> tuple[Tone, str]:
     fate = kill.fate_of(workload)
-    if workload != kill.workload and fate.verdict == Verdict.RECOVERED:
+    if workload == kill.workload and kill.is_node_gone and fate.verdict == Verdict.RECOVERED:
+        return Tone.NEUTRAL, "it was removed"
+    if fate.verdict == Verdict.RECOVERED and (workload != kill.workload or kill.seconds is None):
         seconds = kill.seconds if fate.seconds is None else fate.seconds
         return Tone.GOOD, "yes" if seconds is None else f"yes, within {whole_seconds(seconds)}"
     if kill.seconds is not None:

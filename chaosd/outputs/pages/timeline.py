@@ -193,7 +193,8 @@ class _Timeline:
             yield self._signal()
         if times.undone is not None:
             marks = (Mark(Shape.SIGNAL, times.undone, times.undone),)
-            yield Row("undone", "Taint removed", by_time(times.undone), marks)
+            label = "Taint or node gone" if self._kill.is_node_gone else "Taint removed"
+            yield Row("undone", label, by_time(times.undone), marks)
 
     def _etcd(self) -> Iterator[Entry]:
         for name, cost in self._kill.etcd.items():
