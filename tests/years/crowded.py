@@ -33,18 +33,20 @@ from tests.years.world import TAINT, going, serves, tainted
 from tests.years.year import FILE, OPT_IN, START, Year
 
 _ALWAYS = "deadline: 2m, cooldown: 0s, spareFailed: false"
+_POOLS = f"pool: {KARPENTER}"
+"""There are two, or the lock on the pool would hide whether a stuck workload stops drains."""
 POLICIES = """policies:
-  - {{name: full, target: node, action: drain, hold: 10s, schedule: {{cron: "0 9-16 * * *"}},
-     ALWAYS, select: {{minAge: 0s}}}}
-  - {{name: partial, target: node, action: drain, node: {{partial: true}}, hold: 10s,
+  - {{name: full, target: node, action: drain, node: {{POOLS}}, hold: 10s,
+     schedule: {{cron: "0 9-16 * * *"}}, ALWAYS, select: {{minAge: 0s}}}}
+  - {{name: partial, target: node, action: drain, node: {{partial: true, POOLS}}, hold: 10s,
      schedule: {{cron: "4 9-16 * * *"}}, ALWAYS, select: {{minAge: 0s}}}}
-  - {{name: reboot, target: node, action: reboot, schedule: {{cron: "8 9-16 * * *"}},
-     ALWAYS, select: {{minAge: 0s}}}}
+  - {{name: reboot, target: node, action: reboot, node: {{POOLS}},
+     schedule: {{cron: "8 9-16 * * *"}}, ALWAYS, select: {{minAge: 0s}}}}
   - {{name: shop, target: pod, action: evict, schedule: {{cron: "3,7,11 9-16 * * *"}},
      ALWAYS, select: {{namespaces: [shop], minAge: 0s}}}}
   - {{name: bank, target: pod, action: evict, schedule: {{cron: "3,7,11 9-16 * * *"}},
      ALWAYS, select: {{namespaces: [bank], minAge: 0s}}}}
-""".replace("ALWAYS", _ALWAYS)
+""".replace("ALWAYS", _ALWAYS).replace("POOLS", _POOLS)
 NODE_POLICIES = ("full", "partial", "reboot")
 """One begins every four minutes, so the time of a taint tells whose it is."""
 DEADLINE = timedelta(minutes=2)

@@ -172,7 +172,6 @@ class _Writer:
             *_of(["Pod"], *_under("spec", [*self.pod_spec(), *self.spec_of_pods_alone()])),
             *_of(["Pod"], *_under("status", self.pod_status())),
             *_of(["Pod"], self.addresses()),
-            unschedulable((*self.texts, f" preemption: {ODD}")),
             *self.templates(),
             *self.workloads(),
             *self.jobs(),
@@ -181,7 +180,8 @@ class _Writer:
             *self.budgets(),
             *self.others(),
         ]
-        return [*fields, *self.unvalidated(fields)]
+        waiting = unschedulable((*self.texts, f" preemption: {ODD}"))
+        return [*fields, *self.unvalidated(fields), waiting]
 
     def unvalidated(self, fields: Iterable[Field]) -> Iterator[Field]:
         """What built-in kinds refuse, and values of the wrong type, in custom kinds."""
