@@ -313,7 +313,8 @@ def _caveats_of(kill: Kill) -> Iterator[Caveat]:
         yield Caveat.STOPPED_EARLY
     if kill.shown.partial_drain and kill.left:
         yield Caveat.PODS_LEFT
-    if kill.kind is FailureKind.REBOOT and kill.is_node_gone:
+    is_unseen = kill.node_pods and kill.is_node_gone and not kill.node_pods.has_rebooted
+    if kill.kind is FailureKind.REBOOT and is_unseen:
         yield Caveat.NODE_NOT_SEEN
     passed = (Served.YES, Served.NO_SERVICE)
     if any(assessed.measurement.served not in passed for assessed in _assess_doubted(kill)):

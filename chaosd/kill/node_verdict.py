@@ -17,6 +17,7 @@ from chaosd.ledger.node_pods import MAX_REASON_LENGTH, Fate, NodePods
 from chaosd.text import clipped
 from chaosd.victims.node.machine import was_terminated
 from chaosd.victims.target import Recovery
+from chaosd.victims.timing import seconds_until
 
 
 def judge_each(intent: Intent, recovery: Recovery, verdict: Verdict, now: datetime) -> NodePods:
@@ -33,7 +34,8 @@ def judge_each(intent: Intent, recovery: Recovery, verdict: Verdict, now: dateti
         if decision.verdict is Verdict.NOT_RECOVERED and part.has_found_no_node and has_no_node:
             homeless.append(name)
             decision = Decision(Verdict.INCONCLUSIVE, f"it has lost its node: {decision.seen}")
-        fates[name] = _with_verdict(pods.fate_of(name), intent, part, decision)
+        fates[name] = _with_verdict(pods.fate_of(name), intent, part, decision, now)
+    fates |= {name: replace(fates[name], lacks_its_node=True) for name in homeless}
     stuck = [name for name, fate in fates.items() if fate.verdict == Verdict.NOT_RECOVERED]
     is_node_to_blame = bool(homeless) or not stuck or node in stuck
     own = verdict if is_node_to_blame or verdict is not Verdict.NOT_RECOVERED else Verdict.RECOVERED
@@ -64,7 +66,9 @@ def is_held_for_etcd(intent: Intent) -> bool:
     return any(lock.startswith(f"{ETCD}/") for lock in intent.locks)
 
 
-def _with_verdict(fate: Fate, intent: Intent, part: Recovery, decision: Decision) -> Fate:
+def _with_verdict(
+    fate: Fate, intent: Intent, part: Recovery, decision: Decision, now: datetime
+) -> Fate:
     verdict = decision.verdict or Verdict.INCONCLUSIVE
     fate = replace(fate, verdict=verdict.word)
     if verdict is not Verdict.RECOVERED:
@@ -72,4 +76,4 @@ def _with_verdict(fate: Fate, intent: Intent, part: Recovery, decision: Decision
         return replace(fate, why=why, seconds=None, has_found_no_node=part.has_found_no_node)
     if fate.seconds is not None or part.since is None:
         return fate
-    return replace(fate, seconds=max(0, round((part.since - intent.reserved_at).total_seconds())))
+    return replace(fate, seconds=seconds_until(intent, part.since, now))

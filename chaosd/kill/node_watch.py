@@ -13,9 +13,8 @@ from chaosd.kill.context import Context
 from chaosd.kill.log_events import Operation
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.node_pods import NodePods
-from chaosd.ledger.node_rules import note_node_pods
+from chaosd.ledger.node_rules import note_node_pods, unsettled_workloads
 from chaosd.ledger.store import LedgerUnusable
-from chaosd.victims.node.fates import unsettled_workloads
 
 _READ_EVERY_SECONDS = 3.0
 _MAX_WORKLOADS_AT_ONCE = 10

@@ -142,13 +142,15 @@ def _are_short(*names: str) -> bool:
 
 
 def _bound_fate(fate: Fate, most: int) -> Fate:
-    left, returned = (
-        tuple(filter(_are_short, names[:MAX_NOTED])) for names in (fate.left, fate.returned)
+    left, vanished, returned = (
+        tuple(filter(_are_short, names[:MAX_NOTED]))
+        for names in (fate.left, fate.vanished, fate.returned)
     )
     waited = fate.waited
     return replace(
         fate,
         left=left,
+        vanished=vanished,
         returned=returned,
         waited=waited and Wait(clip(waited.pod, _MAX_NAME_LENGTH), clip(waited.reason, most)),
         verdict=clip(fate.verdict, most),

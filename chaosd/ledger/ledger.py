@@ -592,6 +592,15 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
             return f"{self.action} refused: {self.detail}"
         # The intent's detail differs from its last step's only if it was given a reason to stop.
         is_complete = self.result is Result.KILLED and self.detail == last.detail
+        pods = self.node_pods
+        if (
+            is_complete
+            and pods
+            and pods.is_node_gone
+            and pods.left
+            and not any(self.taken.values())
+        ):
+            return "stopped early: the node was removed, and chaosd had evicted none of its pods"
         return "" if is_complete else f"stopped early: {self.detail}"
 
     @property

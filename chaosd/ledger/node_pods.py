@@ -34,6 +34,9 @@ class Fate(Struct, frozen=True, rename="camel", omit_defaults=True):
 
     left: tuple[str, ...] = ()
     """The names of its pods that left the node without chaosd's eviction."""
+    vanished: tuple[str, ...] = ()
+    """The names of its pods that run to an end, and were gone at the next read. They may have
+    finished."""
     moved: _Count = 0
     """How many of its lost pods have a replacement that was seen Ready on another node."""
     returned: tuple[str, ...] = ()
@@ -44,6 +47,9 @@ class Fate(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Whether all replacements have had a node."""
     is_settled: bool = False
     """Whether it was seen healthy or gone, so that later pods are no replacements."""
+    is_confirmed: bool = False
+    """Whether it was also seen healthy after the taint had gone. A kill of it alone would have
+    ended then."""
     verdict: str = ""
     """Its own verdict, in the words of a kill's. Empty until the kill has one."""
     seconds: _Count | None = None
@@ -52,6 +58,8 @@ class Fate(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Explains any verdict other than recovered."""
     has_found_no_node: bool = False
     """Whether the scheduler had found no node for its new pods by the deadline."""
+    lacks_its_node: bool = False
+    """Whether that was so while its own node was down or gone, which isn't the workload's fault."""
 
 
 _UNKNOWN = Fate()
@@ -73,6 +81,8 @@ class NodePods(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Whether Karpenter manages the node, and so decides how many nodes its pool needs."""
     is_node_gone: bool = False
     """Whether somebody else has removed the node, or has begun to."""
+    has_rebooted: bool = False
+    """Whether the node was seen Ready with a new boot ID."""
     fates: dict[str, Fate] = {}
     """By workload. The node has an entry too, for its own verdict."""
     awaited: tuple[str, ...] = ()

@@ -26,6 +26,17 @@ from chaosd.ledger.unrecovered import stuck_in
 from chaosd.reasons import Code
 
 
+def unsettled_workloads(intent: Intent) -> list[str]:
+    """List the drained workloads that have yet to be seen healthy, or again without the taint."""
+    pods = intent.node_pods or NodePods()
+    fates = {name: pods.fate_of(name) for name in intent.struck if name != intent.workload}
+    return [
+        name
+        for name, fate in fates.items()
+        if not (fate.is_settled if intent.owes_undo else fate.is_confirmed)
+    ]
+
+
 def note_node_pods(ledger: Ledger, intent_id: str, pods: NodePods) -> Ledger:
     """Record what became of a node's pods, unless the intent has its verdict already."""
     intent = ledger.intents.get(intent_id)
@@ -62,13 +73,14 @@ def forgive_everywhere(ledger: Ledger, workload: str, who: str, now: datetime) -
     # Stored, and compared below to recognize a repeated change: don't reword it.
     note = f"forgiven by {who}"
     for intent in [*ledger.intents.values()]:
-        if intent.node_pods and workload in stuck_in(intent):
+        stuck = stuck_in(intent)
+        if intent.node_pods and stuck and workload in (intent.workload, *stuck):
             ledger = _forgive_fate(ledger, intent, workload, note, now)
     forgiven = forgive(ledger, workload, who, now)
     if not isinstance(forgiven, Refusal) or forgiven.reasons[0].code is not Code.GONE:
         return forgiven
     fates = (each.node_pods.fate_of(workload) for each in ledger.all_intents() if each.node_pods)
-    is_done = any(fate.verdict == Verdict.FORGIVEN and fate.why.endswith(note) for fate in fates)
+    is_done = any(fate.why.endswith(note) for fate in fates)
     return ledger if is_done else forgiven
 
 
@@ -79,9 +91,10 @@ def _forgive_fate(
     pods = intent.node_pods or NodePods()
     fate = pods.fate_of(workload)
     if fate.verdict == Verdict.NOT_RECOVERED:
-        why = "; ".join(filter(None, (fate.why, note)))
-        pods = pods.with_fates({workload: replace(fate, verdict=Verdict.FORGIVEN.word, why=why)})
-        ledger = put_intent(ledger, replace(intent, node_pods=pods))
+        fate = replace(fate, verdict=Verdict.FORGIVEN.word)
+    if workload != intent.workload:
+        fate = replace(fate, why=f"{fate.why}; {note}")
+    ledger = put_intent(ledger, replace(intent, node_pods=pods.with_fates({workload: fate})))
     if workload == intent.workload:
         return ledger  # `forgive` closes it
     ledger = withdraw_failures(ledger, workload, now)

@@ -20,7 +20,7 @@ def is_unrecovered(intent: Intent) -> bool:
 def stuck_in(intent: Intent) -> tuple[str, ...]:
     """Return what an intent still waits for, by the names that ``chaosd forgive`` takes.
 
-    The node stands for all that is no single workload's fault.
+    The node stands for the workloads that found no other node after it had gone.
     """
     if not is_unrecovered(intent):
         return ()
@@ -28,8 +28,7 @@ def stuck_in(intent: Intent) -> tuple[str, ...]:
     if pods is None or not pods.awaited:
         return (intent.workload,)
     names = (
-        name if pods.fate_of(name).verdict == Verdict.NOT_RECOVERED else intent.workload
-        for name in pods.awaited
+        intent.workload if pods.fate_of(name).lacks_its_node else name for name in pods.awaited
     )
     return tuple(dict.fromkeys(names))
 

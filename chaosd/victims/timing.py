@@ -39,6 +39,11 @@ def ready_since(members: Iterable[Pod | Node], needed: int, killed_at: datetime)
     return at if at >= killed_at.replace(microsecond=0) else None
 
 
+def seconds_until(intent: Intent, healthy_at: datetime, now: datetime) -> int:
+    """Count the seconds from the start of a kill to a time in a pod's status, at most now."""
+    return max(0, round((min(healthy_at, now) - intent.reserved_at).total_seconds()))
+
+
 def latest(times: Sequence[datetime | None]) -> datetime | None:
     """The latest of these times; None if any of them is unknown."""
     return None if None in times else max(filter(None, times), default=None)

@@ -179,9 +179,9 @@ def _missed_deadline(kill: Kill, assessed: WorkloadAssessment, workload: str) ->
     subject = "it" if assessed.workload == workload else assessed.workload
     why = f": {assessed.why}" if assessed.why else ""
     awaited = kill.node_pods.awaited if kill.node_pods else ()
-    # The node also stands for the workloads that are awaited without being blamed.
-    unblamed = (name for name in awaited if kill.verdict_of(name) != Verdict.NOT_RECOVERED)
-    is_for_others = assessed.workload == kill.workload and any(unblamed)
+    is_for_others = assessed.workload == kill.workload and any(
+        kill.fate_of(name).lacks_its_node for name in awaited
+    )
     is_released = bool(awaited) and assessed.workload not in awaited and not is_for_others
     if kill.ended is None and not is_released:
         return f"{subject} has not recovered{why}"

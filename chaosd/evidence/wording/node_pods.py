@@ -31,6 +31,8 @@ def describe_fates(kill: Kill, workload: str) -> Iterator[str]:
         yield f"{count} left the node without chaosd's eviction: {listed(left)}."
         if kill.shown.partial_drain:
             yield "chaosd didn't check whether the pods that left were replaced."
+    if vanished := _paths({name: fate.vanished for name, fate in fates.items()}):
+        yield f"These pods of jobs finished or were removed meanwhile: {listed(vanished)}."
     if returned := _paths({name: fate.returned for name, fate in fates.items()}):
         text = f"{several(len(returned), 'pod')} came back to the same node: {listed(returned)}."
         yield text + (_ONLY_EVICTED if kill.shown.partial_drain else "")
@@ -50,6 +52,8 @@ def list_fates(kill: Kill) -> Iterator[str]:
     for name, fate in kill.node_pods.fates.items() if kill.node_pods else ():
         if fate.left:
             yield f"Left without chaosd's eviction: {', '.join(_paths({name: fate.left}))}"
+        if fate.vanished:
+            yield f"Finished or removed: {', '.join(_paths({name: fate.vanished}))}"
         if fate.returned:
             yield f"Came back to the same node: {', '.join(_paths({name: fate.returned}))}"
         yield from _describe_waits({name: fate})

@@ -91,10 +91,10 @@ class Drain:
         return self._finish(node, pods)
 
     def _end_without_node(self) -> Next:
-        """End a drain whose node somebody has removed. Without an eviction, it tested nothing."""
+        """End a drain whose node somebody has removed. Its workloads must still recover."""
         intent = self._intent
         has_evicted = any(step.state is StepState.KILLED for step in intent.steps)
-        if intent.action is Action.DRAIN and has_evicted:
+        if intent.action is Action.DRAIN and (has_evicted or not intent.is_partial_drain):
             return Next(left=0)
         return Next(why=f"node {intent.victim.name} is gone")
 

@@ -21,10 +21,12 @@ from chaosd.ledger.node_pods import (
     NodePods,
     Wait,
 )
+from chaosd.ledger.node_rules import unsettled_workloads
 from chaosd.text import clipped
 from chaosd.victims.node.blockers import Owned, is_left_by_drain
-from chaosd.victims.node.machine import was_terminated
+from chaosd.victims.node.machine import boot_id_before_reboot, was_terminated
 from chaosd.victims.recovery import is_unschedulable, judge_recovery
+from chaosd.victims.timing import seconds_until
 from chaosd.victims.workloads import BARE, pods_on, read_workload
 
 _MAY_HAVE_EVICTED = (StepState.KILLED, StepState.UNCLEAR, StepState.RESERVED)
@@ -63,6 +65,9 @@ def read_fates(
     node = reads.node(name)
     is_gone = node is None or node.uid != intent.victim.uid or node.deleting
     known = replace(known, is_node_gone=is_gone and not was_terminated(intent))
+    if (old_boot_id := boot_id_before_reboot(intent)) and node and node.uid == intent.victim.uid:
+        is_back = node.ready and node.boot_id != old_boot_id
+        known = replace(known, has_rebooted=known.has_rebooted or is_back)
     if intent.undo is None:  # without a drain, the pods went down with the machine
         return known
     if staying := _not_seen_to_leave(intent, known):
@@ -76,13 +81,6 @@ def read_fates(
             if workloads is None or workload in workloads
         }
     )
-
-
-def unsettled_workloads(intent: Intent) -> list[str]:
-    """List the drained workloads whose replacements have yet to be seen Ready."""
-    pods = intent.node_pods or NodePods()
-    hit = (name for name in intent.struck if name != intent.workload)
-    return [name for name in hit if not pods.fate_of(name).is_settled]
 
 
 def _not_seen_to_leave(intent: Intent, known: NodePods) -> dict[str, str]:
@@ -103,14 +101,17 @@ def _with_departures(known: NodePods, staying: Mapping[str, str], pods: Iterable
     fates: dict[str, Fate] = {}
     for uid, workload in staying.items():
         pod = listed.get(uid)
-        # A Job's pod can end and be deleted between two reads.
-        may_have_ended = pod is None and uid in known.finite and not known.is_node_gone
-        if may_have_ended or (pod and pod.finished and not _was_disrupted(pod)):
+        fate = fates.get(workload) or known.fate_of(workload)
+        if pod is None and uid in known.finite and not known.is_node_gone:
+            # A Job's pod can end and be deleted between two reads.
+            fates[workload] = replace(fate, vanished=(*fate.vanished, noted[workload].pop(uid)))
+        elif pod and pod.finished and not _was_disrupted(pod):
             del noted[workload][uid]
         elif pod is None or pod.deleting or pod.finished:
-            fate = fates.get(workload) or known.fate_of(workload)
             left = (*fate.left, noted[workload][uid])
-            fates[workload] = replace(fate, left=left, is_settled=False, seconds=None)
+            fates[workload] = replace(
+                fate, left=left, is_settled=False, is_confirmed=False, seconds=None
+            )
     return replace(known.with_fates(fates), noted=noted)
 
 
@@ -128,7 +129,8 @@ def _is_finite(pod: Pod) -> bool:
 
 def _read_replacements(reads: ClusterClient, intent: Intent, workload: str, now: datetime) -> Fate:
     """Find out where the replacements of a workload's lost pods are."""
-    fate = (intent.node_pods or NodePods()).fate_of(workload)
+    known = intent.node_pods or NodePods()
+    fate = known.fate_of(workload)
     members = read_workload(reads, WorkloadKey.parse(workload))
     if members is None:
         return fate  # a custom kind can't be found while it has no pod
@@ -140,11 +142,15 @@ def _read_replacements(reads: ClusterClient, intent: Intent, workload: str, now:
     elsewhere = [pod for pod in new if pod.node not in ("", intent.victim.name)]
     returned = sorted(pod.name for pod in new if pod.node == intent.victim.name)
     pending = next(filter(is_unschedulable, new), None)
-    recovery = judge_recovery(members.workload, members.pods, intent.victim, 0, now, began)
+    staying = [
+        pod for pod in members.pods if not known.is_node_gone or pod.node != intent.victim.name
+    ]
+    recovery = judge_recovery(members.workload, staying, intent.victim, 0, now, began)
+    if fate.is_settled:
+        return replace(fate, is_confirmed=recovery.whole or recovery.closed)
     has_replacements = sum(pod.ready for pod in new) >= lost
     is_back = recovery.whole and has_replacements
     is_settled = recovery.closed or is_back
-    seconds = ((recovery.since or now) - intent.reserved_at).total_seconds()
     return replace(
         fate,
         moved=min(lost, sum(pod.ready for pod in elsewhere)),
@@ -155,7 +161,8 @@ def _read_replacements(reads: ClusterClient, intent: Intent, workload: str, now:
         or is_settled
         or len(elsewhere) + len(returned) >= lost,
         is_settled=is_settled,
-        seconds=max(0, round(seconds)) if is_back else None,
+        is_confirmed=is_settled and not intent.owes_undo,
+        seconds=seconds_until(intent, recovery.since or now, now) if is_back else None,
     )
 
 

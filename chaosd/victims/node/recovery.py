@@ -1,8 +1,8 @@
 """Whether a node is back in service, and each workload that lost pods with it.
 
 A drained node that somebody has removed needn't return: an autoscaler does that to an empty one.
-Its workloads are judged all the same. A rebooted one may have been removed because it stayed down,
-so it is judged like a terminated one.
+Its workloads are judged all the same. One that wasn't seen again after its reboot may have been
+removed because it stayed down, so it is judged like a terminated one.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ def _read_parts(
             gone_node = None if node else intent.victim.name
             progress = read_recovery(reads, intent, name, now, gone_node=gone_node)
             yield name, _with_excuse(intent, name, progress)
-        elif intent.machine_struck and (was_terminated(intent) or _is_removed(intent, node)):
+        elif _needs_new_machine(intent, node):
             yield name, _read_pool_recovery(reads, intent, node)
         else:
             yield name, _judge_node(intent, node)
@@ -89,12 +89,15 @@ def _combine(intent: Intent, parts: Mapping[str, Recovery]) -> Recovery:
 
 def _with_excuse(intent: Intent, workload: str, progress: Recovery) -> Recovery:
     """Add what would leave a missed deadline without blame, apart from the workload's own state."""
-    fate = (intent.node_pods or NodePods()).fate_of(workload)
+    pods = intent.node_pods or NodePods()
+    fate = pods.fate_of(workload)
     may_have_waited = progress.whole or progress.has_found_no_node or fate.waited or fate.returned
     if may_have_waited and _was_returned_late(intent):
         return replace(progress, disturbed=_RETURNED_LATE)
-    if fate.seconds is not None and fate.seconds <= intent.deadline and not fate.verdict:
-        # Its own kill would have ended then. It must not fail because a neighbor took longer.
+    was_in_time = fate.is_confirmed and fate.seconds is not None and fate.seconds <= intent.deadline
+    has_lost_node = progress.has_found_no_node and pods.is_node_gone
+    if was_in_time and not (fate.verdict or progress.closed or has_lost_node):
+        # It must not fail only because a neighbor has kept the kill open.
         why = f"{workload} had recovered after {fate.seconds} s, but later lacked Ready pods again"
         return replace(progress, disturbed=why)
     if workload in intent.incomplete:
@@ -146,6 +149,13 @@ def _judge_node(intent: Intent, node: Node | None) -> Recovery:
 
 def _is_removed(intent: Intent, node: Node | None) -> bool:
     return node is None or node.uid != intent.victim.uid or node.deleting
+
+
+def _needs_new_machine(intent: Intent, node: Node | None) -> bool:
+    """Whether its machine was terminated, or its node removed before it was back from a reboot."""
+    is_back = intent.node_pods is not None and intent.node_pods.has_rebooted
+    is_lost = intent.machine_struck and _is_removed(intent, node) and not is_back
+    return is_lost or was_terminated(intent)
 
 
 def _gone(intent: Intent) -> Recovery:

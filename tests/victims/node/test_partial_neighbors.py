@@ -164,7 +164,9 @@ def test_a_job_that_runs_to_its_end_has_not_left(seconds_until_deleted):
     scene.run(seconds_until_deleted)
     scene.cluster.remove("pods", "shop", name)
     scene.run(HOLD)
-    assert tell(measure(scene)).word == "survived"
+    account = tell(measure(scene))
+    assert account.word == "survived"
+    assert any(name in line for line in account.warnings) is (seconds_until_deleted == 0)
 
 
 @pytest.mark.parametrize("is_of_karpenter", [True, False])

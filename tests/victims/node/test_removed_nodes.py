@@ -9,13 +9,13 @@ from chaosd.config.model import Action, NodeRules
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.account import tell
-from chaosd.history.records import TAINT
 from chaosd.ledger.ledger import Verdict
 from chaosd.reasons import Code
 from chaosd.sandbox.pods import REBOOT
 from tests.support import scenarios
 from tests.support.scenes.cluster_side import cordon
 from tests.support.scenes.drains import HOLD, begun, drains, reboots
+from tests.support.scenes.helper_side import HELPERS
 from tests.support.scenes.machines import Machines
 from tests.support.scenes.neighbors import (
     API,
@@ -34,6 +34,7 @@ from tests.support.scenes.neighbors import (
     runs,
     scene_with,
 )
+from tests.support.scenes.partial_drains import on_n1
 from tests.support.scenes.reboots import yard
 from tests.support.scenes.results import CHECKS
 from tests.support.scenes.scene import codes
@@ -167,13 +168,50 @@ def test_a_node_that_is_removed_after_its_reboot_is_no_pass(is_of_karpenter):
     assert "can't tell whether its machine came back" in account.cost
 
 
-def test_a_node_that_goes_before_the_first_eviction_was_not_drained():
-    scene, process = scene_with(drains(), runs(WEB))
+def test_a_node_that_is_removed_once_it_is_back_from_its_reboot_has_recovered():
+    def fill(cluster):
+        on_n1(runs(WEB, start_seconds=60))(cluster)
+        scenarios.node(cluster, "n3", zone="a")
+        scenarios.namespace(cluster, HELPERS)
+
+    scene, process = begun(fill, reboots())
     begin(scene, process)
+    while not drain_of(scene).node_pods.has_rebooted:
+        scene.run(1)
+    assert drain_of(scene).verdict is None
     remove_node(scene)
-    scene.run(10)
-    kill = measure(scene)
-    assert (kill.action, kill.workloads, len(kill.left[WEB])) == (TAINT, (NODE,), 2)
+    scene.run(70)
+    assert tell(measure(scene)).word == "survived"
+
+
+@pytest.mark.parametrize(
+    ("is_stuck", "word"), [(True, "not recovered"), (False, "survived, with a caveat")]
+)
+def test_a_node_that_others_empty_and_remove_first_is_awaited_but_no_pass(is_stuck, word):
+    scene, process = scene_with(drains(), runs(WEB))
+    if is_stuck:
+        keep_unready(scene, WEB)
+    begin(scene, process)
+    evict_by_others(scene, WEB)
+    remove_node(scene)
+    scene.run(DEADLINE + 5)
+    account = tell(measure(scene))
+    assert account.word == word
+    assert "chaosd had evicted none of its pods" in account.cost
+
+
+def test_a_ready_time_in_the_far_future_fits_the_ledger():
+    scene, process = scene_with(drains(), runs(WEB, start_seconds=5))
+
+    def postdate(change):
+        is_pod = change.resource == "pods" and change.new
+        for condition in change.new["status"].get("conditions", ()) if is_pod else ():
+            condition["lastTransitionTime"] = "2100-01-01T00:00:00Z"
+
+    begin(scene, process)
+    scene.cluster.subscribe(postdate)
+    scene.run(HOLD + 10)
+    assert measure(scene).fate_of(WEB).seconds < HOLD
 
 
 def test_a_pod_that_waited_for_its_own_node_is_named():

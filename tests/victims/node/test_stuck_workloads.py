@@ -176,6 +176,16 @@ def test_a_workload_that_had_recovered_is_not_failed_for_waiting_beside_a_stuck_
     assert "later lacked Ready pods again" in tell(kill, BOOKS).cost
 
 
+def test_a_workload_that_breaks_again_during_the_hold_has_not_recovered():
+    scene, process = scene_with(drains(**QUICK | {"hold": timedelta(seconds=15)}), runs(API))
+    begin(scene, process)
+    scene.run(10)
+    for name in pod_names(scene, API, None):
+        scenarios.set_pod_ready(scene.cluster, "shop", name, False)
+    scene.run(35)
+    assert stuck_in(drain_of(scene)) == (API,)
+
+
 def test_kills_wait_for_a_workload_that_is_still_down_when_its_node_returns():
     scene, process = scene_with(drains(**QUICK), runs(API, 1), runs(BOOKS))
     cure = keep_unready(scene, API)
@@ -186,13 +196,14 @@ def test_kills_wait_for_a_workload_that_is_still_down_when_its_node_returns():
     scene.run(30)
     scenarios.set_node_ready(scene.cluster, "n1", True)
     scene.run(20)
-    assert drain_of(scene).node_pods.awaited == (API,)
+    assert stuck_in(drain_of(scene)) == (API,)
     cure()
     scene.run(20)
     assert scene.ledger().intents == {}
 
 
-def test_a_node_that_is_back_is_neither_called_down_nor_forgiven_with_a_workload():
+@pytest.mark.parametrize(("forgiven", "failed"), [(API, NODE), (NODE, API)])
+def test_a_node_that_is_back_is_not_called_down_and_is_forgiven_apart(forgiven, failed):
     scene, process = scene_with(drains(**QUICK), runs(API))
     keep_unready(scene, API)
     begin(scene, process)
@@ -202,8 +213,8 @@ def test_a_node_that_is_back_is_neither_called_down_nor_forgiven_with_a_workload
     scenarios.set_node_ready(scene.cluster, "n1", True)
     scene.run(20)
     assert tell(measure(scene)).cost.startswith("It did not recover in time: node n1 is not Ready")
-    forgive(scene, API)
-    assert (assess(measure(scene)).failed_workloads, scene.ledger().intents) == ([NODE], {})
+    forgive(scene, forgiven)
+    assert (assess(measure(scene)).failed_workloads, scene.ledger().intents) == ([failed], {})
     assert isinstance(forgive_everywhere(scene.ledger(), API, "bob", scene.now()), Refusal)
 
 
