@@ -397,8 +397,13 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The workloads that the loss of its node was foreseen to leave without a Ready pod, with how
     many of their pods were there."""
     chosen: dict[str, str] = field(default_factory=dict)
+    """Like ``to_move``, for a dry run and for a partial drain that release 0.3.0 began."""
+    to_move: dict[str, str] = field(default_factory=dict)
     """The UIDs of the pods that a partial drain may still evict, by workload. They are chosen
-    before the taint, and each is removed when its step is reserved."""
+    before the taint, and each is removed when its step is reserved.
+
+    It is kept out of ``chosen``, so that 0.3.0 evicts nothing more after a rollback: its last check
+    relies on a taint that keeps pods off the node."""
     node_pods: NodePods | None = None
     """What became of the pods of its node; None for other victims."""
 

@@ -152,6 +152,7 @@ _FORGED_FAILURES: dict[str, list[Any]] = {
         Cut(1e9, START, START, aim=CutAim("x")),
     ],
     "chosen": [{"safe/Deployment/keep": "x"}],
+    "to_move": [{"safe/Deployment/keep": "x"}],
     "drill": [1000],
     "freeze": [Freeze(30, LONG), Freeze(30, START, START, START)],
     "group": [Group(1000, is_all=True, is_outage=True)],
