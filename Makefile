@@ -21,7 +21,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help find-python venv test compile-tests lint types contracts tests test-slow test-real test-browser test-deploy \
-	test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts e2e-doors e2e-proxies e2e-callers e2e-apps e2e-churn e2e-kubeadm e2e-node truth-table \
+	test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts e2e-doors e2e-proxies e2e-callers e2e-apps e2e-churn e2e-kubeadm e2e-node e2e-neighbours truth-table \
 	tools tools-go tools-deploy walks planted fmt demo bench bench-endurance bench-fleet bench-page bench-largest bench-real soak-etcd docs site pictures monitoring manifests audit lock clean
 
 help: ## List the targets
@@ -77,9 +77,9 @@ test-e2e: $(READY) ## Install the built image on real kubelets, and test it ther
 	tools/cluster/run.sh $(E2E) -m "not full"
 
 # Each group has a cluster of its own, and takes less than an hour.
-GROUP ?= scenarios truth stores cuts doors proxies callers apps churn kubeadm node
+GROUP ?= scenarios truth stores cuts doors proxies callers apps churn kubeadm node neighbours
 
-test-e2e-full: ## The same, and all that is slow (GROUP=scenarios, truth, stores, cuts, doors, proxies, callers, apps, churn, kubeadm or node runs one part)
+test-e2e-full: ## The same, and all that is slow (GROUP=scenarios, truth, stores, cuts, doors, proxies, callers, apps, churn, kubeadm, node or neighbours runs one part)
 	$(MAKE) -j1 $(addprefix e2e-,$(GROUP))
 
 e2e-scenarios: $(READY)
@@ -119,6 +119,11 @@ e2e-kubeadm: $(READY)
 # One test at a time: the emulated node needs a core to itself.
 e2e-node: $(READY)
 	E2E_RELEASES= E2E_VM=1 tools/cluster/run.sh $(BIN)/pytest -v --e2e --durations 5 tests/e2e/node
+
+# No kubelets: kwok stands in for them, beside the real descheduler and Karpenter.
+e2e-neighbours: $(READY)
+	@if command -v go >/dev/null; then tools/build.sh && tools/build.sh neighbours; fi
+	$(BIN)/python -m tests.neighbours -v --durations 5
 
 truth-table: $(READY) ## Compare what chaosd says of kills with what a client met (RUNS=5 repeats it)
 	@rm -f $(OUTCOMES)

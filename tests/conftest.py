@@ -23,21 +23,29 @@ settings.register_profile(
 )
 settings.load_profile("chaosd")
 
+_OPTION_OF_FOLDER = {
+    "real": "--real",
+    "browser": "--real",
+    "e2e": "--e2e",
+    "neighbours": "--neighbours",
+}
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     """``--real``: what needs a real control plane or a real browser runs too. ``--walks``: every
-    request goes wrong (tests/years/test_walk.py). ``--e2e``: tests/e2e runs too."""
+    request goes wrong (tests/years/test_walk.py). ``--e2e``: tests/e2e runs too.
+    ``--neighbours``: tests/neighbours runs too."""
     parser.addoption("--real", action="store_true", help="test on a real control plane too")
     parser.addoption("--walks", action="store_true", help="let every request go wrong")
     parser.addoption("--e2e", action="store_true", help="test on the cluster of E2E_KUBECONFIG")
+    parser.addoption("--neighbours", action="store_true", help="test beside other controllers")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Without their options, tests/real, tests/browser and tests/e2e are not collected."""
-    if collection_path == Path(__file__).parent / "e2e" and not config.getoption("--e2e"):
-        return True
-    real = [Path(__file__).parent / name for name in ("real", "browser")]
-    return True if collection_path in real and not config.getoption("--real") else None
+    """The folders that need real parts are collected only with their options."""
+    option = _OPTION_OF_FOLDER.get(collection_path.name)
+    is_left_out = option and not config.getoption(option)
+    return True if is_left_out and collection_path.parent == Path(__file__).parent else None
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -1,16 +1,18 @@
 #!/usr/bin/env bash
 # Builds what tests against a real Kubernetes need into .tools/bin. Nothing of it is shipped.
 #
-#   tools/build.sh           the control plane: go.mod beside this file
-#   tools/build.sh node      that, with a kubelet and kube-proxy
-#   tools/build.sh etcd      only etcd
-#   tools/build.sh deploy    what checks the chart and the workflows: deploy/go.mod
+#   tools/build.sh               the control plane: go.mod beside this file
+#   tools/build.sh node          that, with a kubelet and kube-proxy
+#   tools/build.sh etcd          only etcd
+#   tools/build.sh deploy        what checks the chart and the workflows: deploy/go.mod
+#   tools/build.sh neighbours    the descheduler, and Karpenter's kwok provider: neighbours/go.mod
 #
 # What is there already, newer than its go.mod, is left alone; so is what KUBEBUILDER_ASSETS has.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 mkdir -p ../.tools/bin
 bin=$(cd ../.tools/bin && pwd)
+compile=""
 
 case ${1:-} in
 "")
@@ -26,8 +28,15 @@ deploy)
   cd deploy
   wanted="actionlint helm"
   ;;
+neighbours)
+  cd neighbours
+  wanted="descheduler karpenter"
+  # They need newer libraries than the control plane, so little of its build can be reused.
+  # Without optimisation they compile faster.
+  compile="all=-N -l -dwarf=false"
+  ;;
 *)
-  echo "usage: tools/build.sh [node | etcd | deploy]" >&2
+  echo "usage: tools/build.sh [node | etcd | deploy | neighbours]" >&2
   exit 2
   ;;
 esac
@@ -39,6 +48,8 @@ package() {
   kwok) echo sigs.k8s.io/kwok/cmd/kwok ;;
   actionlint) echo github.com/rhysd/actionlint/cmd/actionlint ;;
   helm) echo helm.sh/helm/v4/cmd/helm ;;
+  descheduler) echo sigs.k8s.io/descheduler/cmd/descheduler ;;
+  karpenter) echo sigs.k8s.io/karpenter/kwok ;;
   *) echo "k8s.io/kubernetes/cmd/$1" ;;
   esac
 }
@@ -70,11 +81,13 @@ for name in "${missing[@]}"; do
   packages+=("$(package "$name")")
 done
 echo "Building ${missing[*]} (some minutes the first time) ..."
-rm -rf "$bin.new"
-mkdir "$bin.new"
+new=$(mktemp -d "$bin.XXXXXX")
+trap 'rm -rf "$new"' EXIT
 # Without cgo no C compiler is needed.
-CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags "$flags" -o "$bin.new/" "${packages[@]}"
-[ ! -e "$bin.new/server" ] || mv "$bin.new/server" "$bin.new/etcd"
-touch "$bin.new"/*
-mv -f "$bin.new"/* "$bin/"
-rmdir "$bin.new"
+CGO_ENABLED=0 go build -trimpath -buildvcs=false ${compile:+-gcflags "$compile"} -ldflags "$flags" \
+  -o "$new/" "${packages[@]}"
+# Go names a program after its folder.
+[ ! -e "$new/server" ] || mv "$new/server" "$new/etcd"
+[ "${1:-}" != neighbours ] || [ ! -e "$new/kwok" ] || mv "$new/kwok" "$new/karpenter"
+touch "$new"/*
+mv -f "$new"/* "$bin/"

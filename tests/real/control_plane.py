@@ -14,7 +14,7 @@ import subprocess
 import tempfile
 import urllib.error
 import urllib.request
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, ClassVar
@@ -42,7 +42,7 @@ BINARIES = (
     "kwok",
 )
 _BUILT = Path(__file__).parents[2] / ".tools" / "bin"
-_STAGES = Path(__file__).with_name("stages.yaml")
+STAGES = Path(__file__).with_name("stages.yaml")
 _CLIENTS = ("kube-controller-manager", "kube-scheduler", "kwok")
 _NO_FRILLS = ("--leader-elect=false", "--secure-port=0")
 
@@ -69,19 +69,25 @@ class ControlPlane:
 
     ``admin_token`` belongs to a member of system:masters, ``visitor_token`` to the user VISITOR, to
     whom nothing is granted. ``chaosd_token`` belongs to the user CHAOSD, who may do everything, and
-    whose requests are in the audit log.
+    whose requests are in the audit log. The same holds for the users named in ``others``.
+    ``stages`` tells kwok what to do in place of kubelets.
     """
 
     VISITOR: ClassVar[str] = "visitor"
     CHAOSD: ClassVar[str] = "chaosd"
 
-    def __init__(self, folder: Path, keeper: Keeper) -> None:
+    def __init__(
+        self, folder: Path, keeper: Keeper, stages: Path = STAGES, others: Sequence[str] = ()
+    ) -> None:
         self._folder = folder
+        self._stages = stages
         self._keeper = keeper
         self._processes: dict[str, subprocess.Popen[bytes]] = {}
         self._etcd_port, self._peer_port, self._port = steady_ports(3)
         tokens = [secrets.token_hex(16) for _ in range(3)]
         self.admin_token, self.visitor_token, self.chaosd_token = tokens
+        self._audited = {user: secrets.token_hex(16) for user in others}
+        self._audited[self.CHAOSD] = self.chaosd_token
         self.url = f"https://127.0.0.1:{self._port}"
         # The API server makes it, and signs itself with it.
         self.ca = folder / "certs" / "apiserver.crt"
@@ -116,22 +122,22 @@ class ControlPlane:
         key = f"--service-account-private-key-file={self._folder / 'accounts.key'}"
         ca = f"--root-ca-file={self.ca}"
         config = f"--kubeconfig={self.kubeconfig}"
-        self._run("kube-controller-manager", config, *_NO_FRILLS, key, ca, *self._fast())
-        self._run("kube-scheduler", config, *_NO_FRILLS, *self._fast())
+        self.run("kube-controller-manager", config, *_NO_FRILLS, key, ca, *self._fast())
+        self.run("kube-scheduler", config, *_NO_FRILLS, *self._fast())
         # It stands in for kubelets.
-        self._run(
+        self.run(
             "kwok",
             f"--kubeconfig={self.kubeconfig}",
             "--manage-all-nodes=true",
             "--node-ip=127.0.0.1",
             "--cidr=10.64.0.0/10",
-            f"--config={_STAGES}",
+            f"--config={self._stages}",
         )
 
     def start_etcd(self) -> None:
         """Start etcd (again)."""
         client, peer = (f"http://127.0.0.1:{p}" for p in (self._etcd_port, self._peer_port))
-        self._run(
+        self.run(
             "etcd",
             f"--data-dir={self._folder / 'etcd'}",
             f"--listen-client-urls={client}",
@@ -145,7 +151,7 @@ class ControlPlane:
     def start_api_server(self, *flags: str) -> None:
         """Start the API server (again), with more ``flags``."""
         key = self._folder / "accounts.key"
-        self._run(
+        self.run(
             "kube-apiserver",
             f"--etcd-servers=http://127.0.0.1:{self._etcd_port}",
             "--bind-address=127.0.0.1",
@@ -188,10 +194,19 @@ class ControlPlane:
         for name in reversed(list(self._processes)):
             self.stop(name)
 
+    def output(self, name: str) -> str:
+        """All that a component wrote. Empty if it never started."""
+        path = self._folder / f"{name}.log"
+        return path.read_text(errors="replace") if path.exists() else ""
+
     def log(self, name: str) -> str:
         """The end of what a component wrote."""
-        path = self._folder / f"{name}.log"
-        return f"{name}: ...{path.read_text(errors='replace')[-3000:]}"
+        return f"{name}: ...{self.output(name)[-3000:]}"
+
+    def kubeconfig_of(self, user: str) -> Path:
+        """Write the kubeconfig of CHAOSD, or of one of the ``others``."""
+        path = self._folder / f"{user}.kubeconfig"
+        return write_kubeconfig(path, self.url, token=self._audited[user], ca=self.ca)
 
     def follow_audit_log(self, user: str = CHAOSD) -> AuditLog:
         """Follow the requests of a user (CHAOSD, or a ServiceAccount) from now on."""
@@ -247,12 +262,14 @@ class ControlPlane:
         tokens.write_text(
             f'{self.admin_token},admin,admin,"system:masters"\n'
             f"{self.visitor_token},{self.VISITOR},{self.VISITOR}\n"
-            f'{self.chaosd_token},{self.CHAOSD},{self.CHAOSD},"system:masters"\n'
+            + "".join(
+                f'{token},{user},{user},"system:masters"\n' for user, token in self._audited.items()
+            )
         )
         self._audit.touch()
         accounts = "system:serviceaccounts"
         rules: list[dict[str, Any]] = [
-            {"level": "Metadata", "users": [self.CHAOSD]},
+            {"level": "Metadata", "users": list(self._audited)},
             {"level": "Metadata", "userGroups": [accounts]},
             {"level": "None"},
         ]
@@ -260,11 +277,12 @@ class ControlPlane:
         policy["omitStages"] = ["RequestReceived"]
         (self._folder / "audit-policy.json").write_text(json.dumps(policy))
 
-    def _run(self, name: str, *arguments: str) -> None:
+    def run(self, name: str, *arguments: str, **variables: str) -> None:
+        """Start a program, which ends with the control plane. ``variables`` are its environment."""
         command = binary(name)
         assert command is not None, f"{name} is missing"
         # kwok keeps a folder at home.
-        environ = {**RARE_GC, **os.environ, "HOME": str(self._folder)}
+        environ = {**RARE_GC, **os.environ, "HOME": str(self._folder), **variables}
         with (self._folder / f"{name}.log").open("ab") as log:
             process = subprocess.Popen(
                 [str(command), *arguments],
@@ -293,7 +311,9 @@ class ControlPlane:
 
 
 @contextmanager
-def running_control_plane(*, controllers: bool = True) -> Iterator[ControlPlane]:
+def running_control_plane(
+    *, controllers: bool = True, stages: Path = STAGES, others: Sequence[str] = ()
+) -> Iterator[ControlPlane]:
     """A control plane until the end of the block, whatever happens; see require_binaries.
 
     Without ``controllers`` it is etcd and the API server alone.
@@ -301,7 +321,7 @@ def running_control_plane(*, controllers: bool = True) -> Iterator[ControlPlane]
     require_binaries()
     with Keeper() as keeper, tempfile.TemporaryDirectory(prefix="chaosd-real-") as name:
         keeper.remove(Path(name))
-        plane = ControlPlane(Path(name), keeper)
+        plane = ControlPlane(Path(name), keeper, stages, others)
         try:
             if controllers:
                 plane.start()

@@ -1,0 +1,1 @@
+"""chaosd beside the real descheduler and Karpenter. Run it with ``python -m tests.neighbours``."""

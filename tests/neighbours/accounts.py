@@ -1,0 +1,21 @@
+"""Compares a drain's result with the pods that the watcher saw leave the node."""
+
+from __future__ import annotations
+
+from chaosd.ledger.ledger import Intent
+from tests.neighbours.cluster import CHAOSD, DRAIN_TAINT, Cluster
+from tests.neighbours.installation import Output
+
+
+def assert_every_pod_is_accounted_for(cluster: Cluster, intent: Intent, result: Output) -> None:
+    """chaosd claims exactly its own evictions, and its result names the other pods that left."""
+    watcher = cluster.watcher
+    left = watcher.left_during(watcher.taint(intent.victim.name, DRAIN_TAINT))
+    own = cluster.evicted_by(CHAOSD)
+    assert own
+    assert own <= {pod.name for pod in left}
+    assert {name for names in intent.taken.values() for name in names} == own
+    others = {pod.name for pod in left} - own
+    assert {name for names in intent.node_pods.left.values() for name in names} == others
+    for name in others:
+        assert name in result.text
