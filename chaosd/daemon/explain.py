@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Container, Iterator, Mapping, 
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import datetime
-from functools import cached_property
+from functools import cached_property, partial
 from zlib import crc32
 
 import msgspec
@@ -42,17 +42,17 @@ from chaosd.k8s.meta import NODE, SYSTEM_NAMESPACE, WorkloadKey
 from chaosd.k8s.names import CLUSTER_SCOPED, POD
 from chaosd.k8s.owner_keys import WITNESS, read_keys
 from chaosd.k8s.pods import Pod
-from chaosd.kill.cooldown import cooldown_reasons, impact_cooldown_reasons
+from chaosd.kill.candidate_checks import CandidateChecks
+from chaosd.kill.cooldown import impact_cooldown_reasons
 from chaosd.kill.executor import failed_call_reason
 from chaosd.kill.guards import examine
 from chaosd.kill.measurement_plan import Subject
 from chaosd.kill.partial_drain import PodScreen
-from chaosd.kill.pretest import failing_check_reasons
 from chaosd.kill.spare import KnownFailures, Sparing
 from chaosd.kill.survey import ELIGIBLE
 from chaosd.kill.track_record import TrackRecords
 from chaosd.kill.witness_check import WitnessCheck
-from chaosd.ledger.ledger import Ledger
+from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.measure.own_pod import read_why_blind
 from chaosd.measure.service.containers import ServingPod
 from chaosd.reasons import Code, Reason, Reasons, is_only_unchecked
@@ -311,18 +311,17 @@ class Explainer:
             if self.records and policy.goes_by_results
             else None
         )
+        checks = CandidateChecks(
+            policy=policy,
+            ledger=self.ledger,
+            forbidden_namespaces=self.closed,
+            record=record,
+            spare_reasons=partial(self._spare_reasons, scope),
+        )
         eligible = 0
         for candidate in self.targets[policy.target].candidates(scope, only.key if only else None):
             # First the workload itself and the ledger; its pods cost further requests.
-            cooldowns = cooldown_reasons(self.ledger, policy, candidate, now, self.closed)
-            name = str(candidate.workload)
-            reasons = _unique(
-                *candidate.reasons,
-                *cooldowns,
-                *(record.reasons(candidate, is_drawn=True) if record else ()),
-                *failing_check_reasons(self.ledger, policy, name, now),
-                *self._spare_reasons(scope, (name,)),
-            )
+            reasons = _unique(*candidate.reasons, *checks.all_reasons(candidate, now))
             explained[candidate.key] = WorkloadExplained(candidate.key, reasons)
             if only or (not reasons and eligible < self.deep):
                 explained[candidate.key] = self._explain_pods(policy, candidate, reasons, only)
@@ -457,10 +456,12 @@ class Explainer:
         reasons = _unique(*pod.reasons, *examined.reasons, *cooldowns, *spared)
         return msgspec.structs.replace(examined, reasons=reasons)
 
-    def _spare_reasons(self, scope: Scope, workloads: Sequence[str]) -> Reasons:
+    def _spare_reasons(
+        self, scope: Scope, workloads: Sequence[str], revision: Revision = UNKNOWN
+    ) -> Reasons:
         if self._sparing.is_empty:
             return ()
-        return self._sparing.reasons(self.targets[TargetKind.POD], scope, workloads)
+        return self._sparing.reasons(self.targets[TargetKind.POD], scope, workloads, revision)
 
     def _scope(self, policy: Policy) -> Scope:
         return Scope(self.configuration, policy, self.clock.now()).with_ledger(self.ledger)

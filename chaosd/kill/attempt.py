@@ -26,6 +26,7 @@ from chaosd.config.model import BudgetMode, TargetKind
 from chaosd.evidence.placebo import as_placebo, placebo_every
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.kill.admission import MAX_LATE, admit
+from chaosd.kill.candidate_checks import CandidateChecks
 from chaosd.kill.context import Context
 from chaosd.kill.cooldown import cooldown_reasons, impact_cooldown_reasons
 from chaosd.kill.events import EventPublisher
@@ -299,6 +300,15 @@ class Attempt:
             candidates = context.surveys.candidates(
                 self._scope(), self._target, context.clock.boot()
             )
+        checks = CandidateChecks(
+            policy=policy,
+            ledger=ledger,
+            forbidden_namespaces=context.preflight.forbidden_namespaces,
+            record=self._record,
+            spare_reasons=self._spare_reasons,
+            is_drawn=not named,
+            has_pretest=self._pretest.is_on,
+        )
         for candidate in candidates:
             self._record.note(candidate)
             if candidate.reasons:
@@ -309,14 +319,7 @@ class Attempt:
             elif str(candidate.workload) in taken:
                 reasons = (Reason(Code.LOCKED, "already chosen for this scheduled time"),)
             else:
-                now = context.clock.now()
-                reasons = cooldown_reasons(
-                    ledger, policy, candidate, now, context.preflight.forbidden_namespaces
-                )
-                name = str(candidate.workload)
-                reasons = reasons or self._record.reasons(candidate, is_drawn=not named)
-                reasons = reasons or self._pretest.reasons(ledger, name, now)
-                reasons = reasons or self._spare_reasons((name,), candidate.revision)
+                reasons = checks.first_reasons(candidate, context.clock.now())
             exclusions.note(reasons)
             if not reasons:
                 yield candidate

@@ -52,18 +52,14 @@ class Pretest:
     def __init__(self, context: Context, policy: Policy, *, is_drawn: bool) -> None:
         self._context = context
         self._policy = policy
-        self._is_on = is_drawn and _is_pretested(policy)
+        self.is_on = is_drawn and _is_pretested(policy)
         self.failures = Counter[str]()
         """By namespace."""
 
     def applies_to(self, examined: Examined) -> bool:
         """Whether the check decides the result: not with a witness, or an expected outage."""
         costs_an_outage = planned_kind(self._policy, examined.group).costs_an_outage
-        return self._is_on and not (examined.witnesses or costs_an_outage)
-
-    def reasons(self, ledger: Ledger, workload: str, now: datetime) -> Reasons:
-        """Like :func:`failing_check_reasons`, unless somebody has asked for this workload."""
-        return failing_check_reasons(ledger, self._policy, workload, now) if self._is_on else ()
+        return self.is_on and not (examined.witnesses or costs_an_outage)
 
     def has_time_for(self, workload: Candidate) -> bool:
         """Whether its namespace may still take up this attempt's time."""
@@ -71,7 +67,7 @@ class Pretest:
 
     def note_late_start(self, workload: Candidate) -> None:
         """Let the queue move on, or a namespace that is slow to read would stay at its front."""
-        if self._is_on:
+        if self.is_on:
             self.note_failure(workload, "chaosd's own check started too late or had an error")
 
     def note_failure(self, workload: Candidate, why: str) -> Reason:
