@@ -1,8 +1,17 @@
-"""The reasons for which something is not killed."""
+"""The reasons for which something is not killed, with one row for each.
+
+A rule returns a ``Reason``: a ``Code`` and a detail. All else that chaosd knows about that code is
+in its row, so the planner, the report, refusals and ``chaosd try`` can't disagree. For example, the
+row of ``criticalPriority`` says that it is permanent: no kill is planned for such a workload, and
+the report calls it protected. ``make docs`` writes docs/reasons.md from the rows.
+"""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
+from enum import Enum, StrEnum, auto
+from typing import Self
 
 from msgspec import UNSET, Struct, UnsetType
 
@@ -11,202 +20,87 @@ from chaosd.text import OpenEnum
 _WORD_START = re.compile(r"(?=[A-Z])")
 
 
-class Code(OpenEnum):
-    """Every reason for which something is not killed.
+class Spared(StrEnum):
+    """Why no policy for pods kills a service as it is. The first that applies is reported."""
 
-    The set is bounded, so it can label a metric. Another release may have left other codes in the
-    ledger.
-    """
-
-    # admission: may anything be killed now?
-    NOT_LEADING = "notLeading"
-    STOPPING = "stopping"
-    HALTED = "halted"
-    POLICY_PAUSED = "policyPaused"
-    CONFIGURATION_INVALID = "configurationInvalid"
-    CONFIGURATION_CHANGED = "configurationChanged"
-    WINDOW_CLOSED = "windowClosed"
-    WINDOW_TOO_SHORT = "windowTooShort"
-    AFTER_OUTAGE = "afterOutage"
-    ALERT_FIRING = "alertFiring"
-    PROBE_FAILING = "probeFailing"
-    PROBE_NO_DATA = "probeNoData"
-    LIMIT_PER_HOUR = "limitPerHour"
-    LIMIT_PER_DAY = "limitPerDay"
-    LIMIT_CONCURRENT = "limitConcurrent"
-    CLOCK_UNKNOWN = "clockUnknown"
-    CLOCK_BACKWARDS = "clockBackwards"
-    UNSETTLED_INTENT = "unsettledIntent"
-    NOT_INSTALLED = "notInstalled"
-    ALREADY_ATTEMPTED = "alreadyAttempted"
-    TOO_LATE = "tooLate"
-    TOO_SLOW = "tooSlow"
-    LEDGER_UNREADABLE = "ledgerUnreadable"
-    LEDGER_CONTENDED = "ledgerContended"
-    LEDGER_FULL = "ledgerFull"
-    LOCKED = "locked"
-    UNREADABLE = "unreadable"
-    FORBIDDEN = "forbidden"
-    # the workload or pod that was examined
     NOT_OPTED_IN = "notOptedIn"
     VETOED = "vetoed"
+    NOT_SELECTED = "notSelected"
     ACTION_NOT_ACCEPTED = "actionNotAccepted"
-    NAMESPACE_NOT_SELECTED = "namespaceNotSelected"
-    SYSTEM_NAMESPACE = "systemNamespace"
-    KIND_NOT_SELECTED = "kindNotSelected"
-    LABELS_NOT_SELECTED = "labelsNotSelected"
-    ANNOTATIONS_NOT_SELECTED = "annotationsNotSelected"
-    NAME_NOT_SELECTED = "nameNotSelected"
-    NODE_NOT_SELECTED = "nodeNotSelected"
     BAD_ANNOTATION = "badAnnotation"
-    TOO_YOUNG = "tooYoung"
+    PROTECTED = "protected"
     TOO_FEW_REPLICAS = "tooFewReplicas"
-    DEADLINE_TOO_SHORT = "deadlineTooShort"
-    STATUS_STALE = "statusStale"
-    ROLLOUT = "rollout"
-    NOT_ALL_READY = "notAllReady"
-    LAST_SERVING_POD = "lastServingPod"
-    BROKEN_POD = "brokenPod"
-    TERMINATING = "terminating"
-    FINISHED = "finished"
-    JOB_WOULD_FAIL = "jobWouldFail"
-    NOT_READY = "notReady"
-    NODE_NOT_READY = "nodeNotReady"
-    OWN_POD = "ownPod"
-    MIRROR_POD = "mirrorPod"
-    NO_CONTROLLER = "noController"
-    CRITICAL_PRIORITY = "criticalPriority"
-    LOOKS_LIKE_ETCD = "looksLikeEtcd"
+    UNSUITED = "unsuited"
     DISRUPTION_BUDGET = "disruptionBudget"
-    SEVERAL_BUDGETS = "severalBudgets"
-    BUDGET_STALE = "budgetStale"
-    MIN_GAP = "minGap"
-    COOLDOWN = "cooldown"
-    UNRECOVERED = "unrecovered"
-    NOT_SURVIVED = "notSurvived"
-    STUCK_CALLER = "stuckCaller"
-    UNCLEAN_EXIT = "uncleanExit"
-    NOT_EARNED = "notEarned"
     CHECK_FAILS = "checkFails"
-    NOTHING_TO_SHOW = "nothingToShow"
-    GONE = "gone"
-    CHANGED = "changed"
-    NO_CONTAINER = "noContainer"
-    OUTAGE_NOT_ALLOWED = "outageNotAllowed"
-    LEADER_UNKNOWN = "leaderUnknown"
-    MEMBER_NOT_SELECTED = "memberNotSelected"
-    NO_DEPENDENCY = "noDependency"
-    CANNOT_CUT = "cannotCut"
-    # the witness of a workload that would lose a pod
-    WITNESS_MISSING = "witnessMissing"
-    WITNESS_UNREACHABLE = "witnessUnreachable"
-    WITNESS_GARBLED = "witnessGarbled"
-    WITNESS_STALLED = "witnessStalled"
-    WITNESS_UNSAFE = "witnessUnsafe"
-    WITNESS_OUTAGE = "witnessOutage"
-    WITNESS_POD = "witnessPod"
-    READ_BACK_PENDING = "readBackPending"
-    DATA_LOSS_NOT_ALLOWED = "dataLossNotAllowed"
-    DATA_LOST = "dataLost"
-    # the node that was examined
-    UNSCHEDULABLE = "unschedulable"
-    CONTROL_PLANE = "controlPlane"
-    MAX_UNAVAILABLE = "maxUnavailable"
-    MIN_NODES = "minNodes"
-    LAST_OF_ZONE = "lastOfZone"
-    NO_CAPACITY = "noCapacity"
-    NEEDS_SWITCHOVER = "needsSwitchover"
-    NOTHING_TO_MOVE = "nothingToMove"
-    PARTIAL_DRAIN = "partialDrain"
-    NO_STANDBY = "noStandby"
-    DO_NOT_DISRUPT = "doNotDisrupt"
-    LOCAL_STORAGE = "localStorage"
-    NO_PROVIDER = "noProvider"
-    NO_HELPER = "noHelper"
-    # the etcd cluster that a member would be taken from
-    ETCD_UNREADABLE = "etcdUnreadable"
-    ETCD_FEW_VOTERS = "etcdFewVoters"
-    ETCD_UNHEALTHY = "etcdUnhealthy"
-    ETCD_DISAGREES = "etcdDisagrees"
-    ETCD_NO_LEADER = "etcdNoLeader"
-    ETCD_ALARM = "etcdAlarm"
-    ETCD_LAG = "etcdLag"
-    ETCD_QUORUM = "etcdQuorum"
-    ETCD_DATA = "etcdData"
-    ETCD_CONTROL_PLANE = "etcdControlPlane"
-    ETCD_ROLE = "etcdRole"
-    ETCD_BACKUP = "etcdBackup"
-    ETCD_SNAPSHOT = "etcdSnapshot"
-    RESTORE_DRILL = "restoreDrill"
-    # the component of the control plane that was examined
-    NO_STATIC_POD = "noStaticPod"
-    # only in `chaosd try`
-    ALREADY_INSTALLED = "alreadyInstalled"
-    KEEPS_DATA = "keepsData"
-    HAS_WITNESS = "hasWitness"
-    NOT_CONFIRMED = "notConfirmed"
-    # only in a command that runs outside chaosd's pod
-    NOT_CHECKED_HERE = "notCheckedHere"
-    # the draw
-    NO_CANDIDATE = "noCandidate"
+
+    @property
+    def is_intended(self) -> bool:
+        """Whether somebody chose to leave it out, so that there is nothing to correct."""
+        return self in _INTENDED
 
 
-_CLAUSES = {
-    Code.HALTED: "chaosd was halted {}",
-    Code.POLICY_PAUSED: "the policy was paused {}",
-    Code.CONFIGURATION_INVALID: "the configuration is invalid ({})",
-    Code.WINDOW_CLOSED: "the window is closed ({})",
-    Code.WINDOW_TOO_SHORT: "the window is {}",
-    Code.ALERT_FIRING: "an alert is firing ({})",
-    Code.PROBE_FAILING: "a probe fails ({})",
-    Code.PROBE_NO_DATA: "a probe has no data ({})",
-    Code.LIMIT_PER_HOUR: "the hourly limit is reached ({})",
-    Code.LIMIT_PER_DAY: "the daily limit is reached ({})",
-    Code.LIMIT_CONCURRENT: "too many kills are in progress ({})",
-    Code.ALREADY_ATTEMPTED: "{} was already attempted",
-    Code.TOO_LATE: "the attempt came too late ({})",
-    Code.NOT_OPTED_IN: "it has not opted in ({})",
-    Code.NAMESPACE_NOT_SELECTED: "its namespace is not selected ({})",
-    Code.LABELS_NOT_SELECTED: "its labels are not selected ({})",
-    Code.ANNOTATIONS_NOT_SELECTED: "its annotations are not selected ({})",
-    Code.NODE_NOT_SELECTED: "the node is not selected ({})",
-    Code.BAD_ANNOTATION: "an annotation is invalid ({})",
-    Code.TOO_YOUNG: "it is too young ({})",
-    Code.TOO_FEW_REPLICAS: "it has too few replicas ({})",
-    Code.DEADLINE_TOO_SHORT: "it can't recover by the deadline ({})",
-    Code.ROLLOUT: "a rollout is in progress ({})",
-    Code.NOT_ALL_READY: "it is not healthy ({})",
-    Code.LOOKS_LIKE_ETCD: "it may be etcd ({})",
-    Code.LOCAL_STORAGE: "data could be lost ({})",
-}
-"""How to say the reasons whose detail is no clause by itself."""
-_BACKGROUND = {
-    **dict.fromkeys((Code.COOLDOWN, Code.MIN_GAP), "it is too soon for another kill ({})"),
-    **dict.fromkeys((Code.LOCKED, Code.UNSETTLED_INTENT), "another action is in the way ({})"),
-    Code.DATA_LOST: "a witness (the owner's test client) has reported lost data: {}",
-    Code.UNRECOVERED: "after an earlier kill, {}",
-    Code.VETOED: "a label or annotation forbids the kill ({})",
-    Code.NAME_NOT_SELECTED: "its name is not selected ({})",
-    Code.KIND_NOT_SELECTED: "its kind is not selected ({})",
-    **dict.fromkeys(
-        (Code.LEDGER_UNREADABLE, Code.LEDGER_CONTENDED, Code.LEDGER_FULL),
-        "chaosd can't use its ledger, the ConfigMap with its state ({})",
-    ),
-    **dict.fromkeys(
-        (
-            Code.WITNESS_MISSING,
-            Code.WITNESS_UNREACHABLE,
-            Code.WITNESS_GARBLED,
-            Code.WITNESS_STALLED,
-            Code.WITNESS_UNSAFE,
-            Code.WITNESS_OUTAGE,
-            Code.WITNESS_POD,
-            Code.READ_BACK_PENDING,
-        ),
-        "{} (a witness is a test client that the workload's owner runs)",
-    ),
-}
-"""What a newcomer needs around a clause. It is added when a reason is shown, and never stored."""
+_INTENDED = (Spared.NOT_OPTED_IN, Spared.VETOED, Spared.NOT_SELECTED, Spared.ACTION_NOT_ACCEPTED)
+
+
+class LeftOut(Enum):
+    """Why a policy was never meant to kill something. Whatever else is wrong with it is noise."""
+
+    BY_SELECTOR = auto()
+    OTHERWISE = auto()
+    """For example, it hasn't opted in. A refusal names a selector first."""
+
+
+class Table(Enum):
+    """A table of reasons in the manual."""
+
+    ATTEMPT = auto()
+    WORKLOAD = auto()
+    WITNESS = auto()
+    TRY = auto()
+    NODE = auto()
+    ETCD = auto()
+
+
+class ReasonFacts(Struct, frozen=True, kw_only=True):
+    """What chaosd knows about one skip reason."""
+
+    code: str
+    """It is stored and released, so it may never be renamed or removed."""
+    clause: str = "{}"
+    """Turns a detail that is a fragment, such as ``7 restarts``, into part of a sentence."""
+    background: str = "{}"
+    """What a newcomer needs around the clause. It is added when shown, and never stored."""
+    predicate: str | None = None
+    """What follows a count of one candidate. For more, only the first word is made plural."""
+    step: str | None
+    """What to do next; None if the code alone doesn't tell."""
+    try_clause: str | None = None
+    """Replaces the clause in ``chaosd try``, if the detail names a key of the configuration."""
+    try_step: str | None = None
+    """The next step in ``chaosd try``, whose user has no daemon and no policy.
+
+    It may contain ``{workload}`` and ``{namespace}``. By default, it is ``step`` for a permanent
+    reason, and "try again" for any other.
+    """
+    permanent: Spared | None = None
+    """The group in the report, if the reason needs no pods to be seen, and waiting doesn't end it.
+
+    No kill is planned for a candidate with such a reason. The report finds too few replicas, closed
+    budgets and failing checks by its own rules, because those reasons may also pass.
+    """
+    left_out: LeftOut | None = None
+    meanings: Mapping[Table, str]
+    """Its meaning and fix in Markdown, for each table that lists it."""
+
+
+_FACTS: dict[str, ReasonFacts] = {}
+_UNKNOWN = ReasonFacts(code="", step=None, meanings={})
+
+
+def facts_of_reason(code: str) -> ReasonFacts:
+    """Look up a reason. One that only a plug-in or another release knows gets an empty row."""
+    return _FACTS.get(code, _UNKNOWN)
 
 
 class Reason(Struct, frozen=True, order=True, rename="camel"):
@@ -222,11 +116,16 @@ class Reason(Struct, frozen=True, order=True, rename="camel"):
         return f"{self.code}: {self.detail}" if self.detail else str(self.code)
 
     @property
+    def facts(self) -> ReasonFacts:
+        """The row of its code."""
+        return facts_of_reason(self.code)
+
+    @property
     def clause(self) -> str:
         """The reason in plain English, to be part of a sentence."""
         if not self.detail:
             return _WORD_START.sub(" ", self.code).lower()
-        return _CLAUSES.get(self.code, "{}").format(self.detail)
+        return self.facts.clause.format(self.detail)
 
     @property
     def text(self) -> str:
@@ -236,13 +135,10 @@ class Reason(Struct, frozen=True, order=True, rename="camel"):
     @property
     def explanation(self) -> str:
         """The ``text`` for a reader who doesn't know chaosd's terms."""
-        return f"{_BACKGROUND.get(self.code, '{}').format(self.clause)} [{self.code}]"
+        return f"{self.facts.background.format(self.clause)} [{self.code}]"
 
 
 Reasons = tuple[Reason, ...]
-
-HALTED_BY_FILE = Reason(Code.HALTED, "by the configuration: halted: true")
-"""The one halt that ``chaosd resume`` doesn't end."""
 
 
 def not_checked_here(subject: str, error: str) -> Reason:
@@ -253,3 +149,1161 @@ def not_checked_here(subject: str, error: str) -> Reason:
 def is_only_unchecked(reasons: Reasons) -> bool:
     """Whether the daemon may kill despite these reasons, because only a command has them."""
     return {reason.code for reason in reasons} == {Code.NOT_CHECKED_HERE}
+
+
+def has_permanent(reasons: Reasons) -> bool:
+    """Whether one of a candidate's reasons stays until somebody changes something."""
+    return any(reason.facts.permanent for reason in reasons)
+
+
+# The table follows. These are the texts that several of its rows share.
+_CHECK_SPEED = "check chaosd's CPU request and the API server's latency, and try again"
+_CHECK_POD = "check that a chaosd pod runs and is Ready"
+_CHECK_CLOCKS = "check the API servers' clocks (NTP)"
+_CHECK_LEDGER = "run `chaosd ledger show` to check chaosd's stored state"
+_CHECK_MEMBERS = "check etcd's members, and try again when all are healthy"
+_CHECK_BACKUPS = "get that check of etcd's backups to pass (docs/etcd-backups.md)"
+_ANOTHER_TARGET = "choose another target"
+ANOTHER_DEPLOYMENT = "try another Deployment"
+_INSTALL = "install chaosd to test it (docs/databases.md)"
+_ASK_OWNER = "ask its owner whether that is still needed"
+_WHEN_READY = "try again when all its pods are Ready: kubectl get pods -n {namespace}"
+_NOT_SELECTED = "isn't selected by the policy"
+_TOO_SOON = "it is too soon for another kill ({})"
+_IN_THE_WAY = "another action is in the way ({})"
+_ABOUT_LEDGER = "chaosd can't use its ledger, the ConfigMap with its state ({})"
+_ABOUT_WITNESS = "{} (a witness is a test client that the workload's owner runs)"
+_SELECT_MEANING = "The policy's [`select`](configuration.md#policiesselect) doesn't match."
+_CLOCK_MEANING = (
+    "The API servers' clocks disagree, or the ledger has"
+    " [entries from the future](operations.md#the-ledger). Check NTP."
+)
+_CHANGE_MEANING = (
+    "The victim or its workload was deleted, replaced, updated or scaled after it was chosen."
+)
+_BACKUP_MEANING = "A [backup check](etcd-backups.md) hasn't passed."
+
+
+class Code(OpenEnum):
+    """Every reason for which something is not killed. A member's value is its row's ``code``.
+
+    The set is bounded, so it can label a metric. Another release may have left other codes in the
+    ledger.
+    """
+
+    def __new__(cls, row: ReasonFacts | str) -> Self:
+        """Declare a member. Lookups such as ``Code("halted")`` share only this signature."""
+        if isinstance(row, str):
+            raise TypeError(f"the reason {row} needs a row: write ReasonFacts(code=...)")
+        if row.code in _FACTS:
+            raise TypeError(f"the reason {row.code} has two rows")
+        _FACTS[row.code] = row
+        member = str.__new__(cls, row.code)
+        member._value_ = row.code
+        return member
+
+    # admission: may anything be killed now?
+    NOT_LEADING = ReasonFacts(
+        code="notLeading",
+        step=_CHECK_POD,
+        meanings={Table.ATTEMPT: "This process isn't the leader."},
+    )
+    STOPPING = ReasonFacts(
+        code="stopping",
+        step=_CHECK_POD,
+        meanings={Table.ATTEMPT: "This process is shutting down."},
+    )
+    HALTED = ReasonFacts(
+        code="halted",
+        clause="chaosd was halted {}",
+        step="when the halt is no longer needed, run `chaosd resume`",
+        meanings={
+            Table.ATTEMPT: (
+                "Someone stopped chaosd. Run `chaosd resume`. If the configuration has"
+                " `halted: true`, change that."
+            ),
+        },
+    )
+    POLICY_PAUSED = ReasonFacts(
+        code="policyPaused",
+        clause="the policy was paused {}",
+        step="when the pause is no longer needed, run `chaosd resume --policy NAME`",
+        meanings={Table.ATTEMPT: "Someone stopped this policy. Run `chaosd resume --policy NAME`."},
+    )
+    CONFIGURATION_INVALID = ReasonFacts(
+        code="configurationInvalid",
+        clause="the configuration is invalid ({})",
+        step="fix the errors that `chaosd check` lists",
+        meanings={Table.ATTEMPT: "The configuration has errors. `chaosd check` lists them."},
+    )
+    CONFIGURATION_CHANGED = ReasonFacts(
+        code="configurationChanged",
+        step="try again with a policy that the configuration has now",
+        meanings={
+            Table.ATTEMPT: (
+                "The configuration has no policy of that name, or it changed during the attempt."
+            ),
+        },
+    )
+    WINDOW_CLOSED = ReasonFacts(
+        code="windowClosed",
+        clause="the window is closed ({})",
+        predicate="is outside the owner's hours",
+        step="wait for the next window (the hours in which kills are allowed)",
+        try_step="try again during the hours that its owner allows",
+        meanings={
+            Table.ATTEMPT: (
+                "It is outside the hours that"
+                " [the configuration](configuration.md#windows-policieswindows) or"
+                " [the owner](annotations.md) allows. Wait."
+            ),
+        },
+    )
+    WINDOW_TOO_SHORT = ReasonFacts(
+        code="windowTooShort",
+        clause="the window is {}",
+        step="wait for a window with enough time left, or shorten the deadline",
+        meanings={
+            Table.ATTEMPT: (
+                "The window closes before the policy's `deadline`. Extend the window, or shorten"
+                " the deadline."
+            ),
+        },
+    )
+    AFTER_OUTAGE = ReasonFacts(
+        code="afterOutage",
+        step="wait until then, or run `chaosd resume` if the cluster is healthy",
+        meanings={
+            Table.ATTEMPT: (
+                "The API server or chaosd was down. Wait for the cluster to settle, or run"
+                " `chaosd resume`."
+            ),
+        },
+    )
+    ALERT_FIRING = ReasonFacts(
+        code="alertFiring",
+        clause="an alert is firing ({})",
+        step="resolve the alert, or wait until it stops firing",
+        meanings={Table.ATTEMPT: "A critical alert is firing."},
+    )
+    PROBE_FAILING = ReasonFacts(
+        code="probeFailing",
+        clause="a probe fails ({})",
+        step="find out why that probe (a health check in chaosd's configuration) fails",
+        meanings={Table.ATTEMPT: "A [probe](probes.md) is failing."},
+    )
+    PROBE_NO_DATA = ReasonFacts(
+        code="probeNoData",
+        clause="a probe has no data ({})",
+        step="check the probe's query or URL, and that chaosd can reach it",
+        meanings={
+            Table.ATTEMPT: "A probe or Prometheus returned [no usable data](probes.md#no-data).",
+        },
+    )
+    LIMIT_PER_HOUR = ReasonFacts(
+        code="limitPerHour",
+        clause="the hourly limit is reached ({})",
+        step="wait, or raise limits.perHour",
+        meanings={Table.ATTEMPT: "`limits.perHour` is reached. Wait, or raise the limit."},
+    )
+    LIMIT_PER_DAY = ReasonFacts(
+        code="limitPerDay",
+        clause="the daily limit is reached ({})",
+        step="wait, or raise limits.perDay",
+        meanings={Table.ATTEMPT: "`limits.perDay` is reached. Wait, or raise the limit."},
+    )
+    LIMIT_CONCURRENT = ReasonFacts(
+        code="limitConcurrent",
+        clause="too many kills are in progress ({})",
+        step="wait for the kills in progress to end, or raise limits.concurrent",
+        meanings={Table.ATTEMPT: "`limits.concurrent` is reached. Wait, or raise the limit."},
+    )
+    CLOCK_UNKNOWN = ReasonFacts(
+        code="clockUnknown",
+        step=_CHECK_CLOCKS,
+        meanings={Table.ATTEMPT: _CLOCK_MEANING},
+    )
+    CLOCK_BACKWARDS = ReasonFacts(
+        code="clockBackwards",
+        step=_CHECK_CLOCKS,
+        meanings={Table.ATTEMPT: _CLOCK_MEANING},
+    )
+    UNSETTLED_INTENT = ReasonFacts(
+        code="unsettledIntent",
+        background=_IN_THE_WAY,
+        step="wait a moment, until chaosd knows whether that action happened",
+        meanings={Table.ATTEMPT: "It isn't known yet whether another kill happened."},
+    )
+    NOT_INSTALLED = ReasonFacts(
+        code="notInstalled",
+        step="install the plug-in or the release of chaosd that has this action",
+        meanings={
+            Table.ATTEMPT: (
+                "An action in progress needs a missing [plug-in](victims.md). Install it."
+            ),
+        },
+    )
+    ALREADY_ATTEMPTED = ReasonFacts(
+        code="alreadyAttempted",
+        clause="{} was already attempted",
+        step="run `chaosd history` to see whether that attempt killed anything",
+        meanings={Table.ATTEMPT: "The attempt already ran, for example before a restart."},
+    )
+    TOO_LATE = ReasonFacts(
+        code="tooLate",
+        clause="the attempt came too late ({})",
+        step=_CHECK_SPEED,
+        meanings={
+            Table.ATTEMPT: (
+                "Attempts take too long. Check chaosd's CPU and the API server, or"
+                " [schedule fewer](performance.md#limits)."
+            ),
+        },
+    )
+    TOO_SLOW = ReasonFacts(
+        code="tooSlow",
+        step=_CHECK_SPEED,
+        try_step="try again over a faster connection, with the edit role",
+        meanings={
+            Table.ATTEMPT: (
+                "[chaosd's check didn't start](service-check.md#no-result) in time. Check chaosd's"
+                " CPU and the API server, or [schedule fewer](performance.md#limits) attempts."
+            ),
+        },
+    )
+    LEDGER_UNREADABLE = ReasonFacts(
+        code="ledgerUnreadable",
+        background=_ABOUT_LEDGER,
+        step=_CHECK_LEDGER,
+        meanings={
+            Table.ATTEMPT: (
+                "[The ledger](operations.md#the-ledger), the ConfigMap with chaosd's state, is"
+                " unusable. Run `chaosd ledger show`."
+            ),
+        },
+    )
+    LEDGER_CONTENDED = ReasonFacts(
+        code="ledgerContended",
+        background=_ABOUT_LEDGER,
+        step="try again",
+        meanings={Table.ATTEMPT: "Other writers kept changing the ledger."},
+    )
+    LEDGER_FULL = ReasonFacts(
+        code="ledgerFull",
+        background=_ABOUT_LEDGER,
+        step=_CHECK_LEDGER,
+        meanings={
+            Table.ATTEMPT: (
+                "[The ledger](operations.md#the-ledger), the ConfigMap with chaosd's state, is"
+                " full. Run `chaosd ledger show`."
+            ),
+        },
+    )
+    LOCKED = ReasonFacts(
+        code="locked",
+        background=_IN_THE_WAY,
+        predicate="is busy with another attempt",
+        step="try again when that action has ended or been undone (see `chaosd status`)",
+        meanings={
+            Table.WORKLOAD: (
+                "Another action on the workload is in progress, or a control plane crash must run"
+                " alone."
+            ),
+            Table.ETCD: "Another action on this cluster is in progress.",
+        },
+    )
+    UNREADABLE = ReasonFacts(
+        code="unreadable",
+        predicate="can't be read",
+        step="try again, and check the API server and chaosd's log if it persists",
+        try_step="check your access: kubectl get namespace {namespace}",
+        meanings={
+            Table.ATTEMPT: (
+                "An [API request failed](runbooks/ChaosdApiErrors.md), or the victim's ID is"
+                " [too long](operations.md#capacity)."
+            ),
+        },
+    )
+    FORBIDDEN = ReasonFacts(
+        code="forbidden",
+        predicate="is blocked by a missing permission",
+        step="run `chaosd check --cluster` to list the missing permissions",
+        try_step="ask for the edit role in namespace {namespace}",
+        meanings={Table.ATTEMPT: "A permission is missing. `chaosd check --cluster` names it."},
+    )
+
+    # the workload or pod that was examined
+    NOT_OPTED_IN = ReasonFacts(
+        code="notOptedIn",
+        clause="it has not opted in ({})",
+        predicate="hasn't opted in",
+        step="ask its owner to add the opt-in label",
+        permanent=Spared.NOT_OPTED_IN,
+        left_out=LeftOut.OTHERWISE,
+        meanings={
+            Table.WORKLOAD: "The opt-in label, such as `chaosd.io/enabled=true`, is missing.",
+        },
+    )
+    VETOED = ReasonFacts(
+        code="vetoed",
+        background="a label or annotation forbids the kill ({})",
+        predicate="is opted out or paused",
+        step="ask its owner whether that label or annotation is still needed",
+        try_step=_ASK_OWNER,
+        permanent=Spared.VETOED,
+        meanings={
+            Table.WORKLOAD: (
+                "A label or annotation on the pod, workload, namespace or node forbids the kill."
+            ),
+        },
+    )
+    ACTION_NOT_ACCEPTED = ReasonFacts(
+        code="actionNotAccepted",
+        predicate="has an owner who excludes this action",
+        step="ask its owner to add the action to chaosd.io/actions",
+        try_step=_ASK_OWNER,
+        permanent=Spared.ACTION_NOT_ACCEPTED,
+        meanings={
+            Table.WORKLOAD: (
+                "The owner's [`chaosd.io/actions`](fleet.md#the-owners-limit) doesn't list this"
+                " action."
+            ),
+        },
+    )
+    NAMESPACE_NOT_SELECTED = ReasonFacts(
+        code="namespaceNotSelected",
+        clause="its namespace is not selected ({})",
+        predicate=_NOT_SELECTED,
+        step="use a policy that selects its namespace",
+        permanent=Spared.NOT_SELECTED,
+        left_out=LeftOut.BY_SELECTOR,
+        meanings={Table.WORKLOAD: _SELECT_MEANING},
+    )
+    SYSTEM_NAMESPACE = ReasonFacts(
+        code="systemNamespace",
+        predicate=_NOT_SELECTED,
+        step="use a policy that selects its namespace",
+        try_clause="chaosd try leaves kube-system alone",
+        try_step=ANOTHER_DEPLOYMENT,
+        permanent=Spared.NOT_SELECTED,
+        left_out=LeftOut.BY_SELECTOR,
+        meanings={Table.WORKLOAD: "`select.namespaces` doesn't name `kube-system`."},
+    )
+    KIND_NOT_SELECTED = ReasonFacts(
+        code="kindNotSelected",
+        background="its kind is not selected ({})",
+        predicate=_NOT_SELECTED,
+        step="use a policy that selects its kind",
+        try_step="name a Deployment, or install chaosd for other kinds (docs/deploy.md)",
+        permanent=Spared.NOT_SELECTED,
+        left_out=LeftOut.BY_SELECTOR,
+        meanings={Table.WORKLOAD: _SELECT_MEANING},
+    )
+    LABELS_NOT_SELECTED = ReasonFacts(
+        code="labelsNotSelected",
+        clause="its labels are not selected ({})",
+        predicate=_NOT_SELECTED,
+        step="use a policy that selects its labels",
+        permanent=Spared.NOT_SELECTED,
+        left_out=LeftOut.BY_SELECTOR,
+        meanings={Table.WORKLOAD: _SELECT_MEANING},
+    )
+    ANNOTATIONS_NOT_SELECTED = ReasonFacts(
+        code="annotationsNotSelected",
+        clause="its annotations are not selected ({})",
+        predicate=_NOT_SELECTED,
+        step="use a policy that selects its annotations",
+        permanent=Spared.NOT_SELECTED,
+        left_out=LeftOut.BY_SELECTOR,
+        meanings={Table.WORKLOAD: _SELECT_MEANING},
+    )
+    NAME_NOT_SELECTED = ReasonFacts(
+        code="nameNotSelected",
+        background="its name is not selected ({})",
+        predicate=_NOT_SELECTED,
+        step="use a policy that selects its name",
+        try_step="try again",  # it has this reason for the pods that you didn't confirm
+        permanent=Spared.NOT_SELECTED,
+        left_out=LeftOut.BY_SELECTOR,
+        meanings={Table.WORKLOAD: _SELECT_MEANING},
+    )
+    NODE_NOT_SELECTED = ReasonFacts(
+        code="nodeNotSelected",
+        clause="the node is not selected ({})",
+        predicate=_NOT_SELECTED,
+        step="use a policy that selects the node",
+        permanent=Spared.NOT_SELECTED,
+        left_out=LeftOut.BY_SELECTOR,
+        meanings={Table.WORKLOAD: _SELECT_MEANING},
+    )
+    BAD_ANNOTATION = ReasonFacts(
+        code="badAnnotation",
+        clause="an annotation is invalid ({})",
+        predicate="has an invalid label or annotation",
+        step="correct the label or annotation",
+        permanent=Spared.BAD_ANNOTATION,
+        meanings={
+            Table.WORKLOAD: (
+                "A label or annotation is [misspelt, misplaced or invalid](annotations.md#errors)."
+            ),
+        },
+    )
+    TOO_YOUNG = ReasonFacts(
+        code="tooYoung",
+        clause="it is too young ({})",
+        predicate="is younger than minAge",
+        step="wait, or lower select.minAge",
+        meanings={Table.WORKLOAD: "The victim is younger than `select.minAge`."},
+    )
+    TOO_FEW_REPLICAS = ReasonFacts(
+        code="tooFewReplicas",
+        clause="it has too few replicas ({})",
+        predicate="has too few replicas",
+        step="use a policy that needs fewer, or scale it up if it may run more pods",
+        try_clause="it has fewer than 2 Ready pods, so nothing would be left to serve",
+        try_step="if two of its pods may run at once, scale it up and try again",
+        meanings={Table.WORKLOAD: "Fewer than `select.minReplicas` pods are Ready."},
+    )
+    DEADLINE_TOO_SHORT = ReasonFacts(
+        code="deadlineTooShort",
+        clause="it can't recover by the deadline ({})",
+        predicate="can't recover by the deadline",
+        step="raise the policy's deadline",
+        try_step=ANOTHER_DEPLOYMENT,
+        permanent=Spared.UNSUITED,
+        meanings={
+            Table.WORKLOAD: (
+                "The policy's `deadline` must be longer than the workload's `minReadySeconds`."
+            ),
+        },
+    )
+    STATUS_STALE = ReasonFacts(
+        code="statusStale",
+        predicate="is being updated",
+        step="try again when its status is up to date",
+        try_step="try again after the rollout",
+        meanings={Table.WORKLOAD: "The workload is being updated."},
+    )
+    ROLLOUT = ReasonFacts(
+        code="rollout",
+        clause="a rollout is in progress ({})",
+        predicate="is being updated",
+        step="try again after the rollout",
+        try_step="try again after the rollout",
+        meanings={Table.WORKLOAD: "The workload is being updated."},
+    )
+    NOT_ALL_READY = ReasonFacts(
+        code="notAllReady",
+        clause="it is not healthy ({})",
+        predicate="isn't Ready",
+        step="try again when all its pods are Ready",
+        try_step=_WHEN_READY,
+        meanings={Table.WORKLOAD: "A pod isn't Ready."},
+    )
+    LAST_SERVING_POD = ReasonFacts(
+        code="lastServingPod",
+        predicate="has no other pod that serves",
+        step="try again when another of its pods is serving",
+        try_step=_WHEN_READY,
+        meanings={
+            Table.WORKLOAD: (
+                "[No other pod is serving](operations.md#what-still-serves), or the others are on"
+                " [tainted nodes](operations.md#pods-on-tainted-nodes)."
+            ),
+        },
+    )
+    BROKEN_POD = ReasonFacts(
+        code="brokenPod",
+        predicate="has a pod that stayed broken",
+        step="delete that pod",
+        meanings={
+            Table.WORKLOAD: "A pod stayed broken after a cut. Delete it, or run `chaosd forgive`.",
+        },
+    )
+    TERMINATING = ReasonFacts(
+        code="terminating",
+        predicate="is terminating",
+        step="try again when nothing is terminating",
+        try_step="try again after the rollout",
+        meanings={Table.WORKLOAD: "The victim is being deleted."},
+    )
+    FINISHED = ReasonFacts(
+        code="finished",
+        predicate="has finished",
+        step=_ANOTHER_TARGET,
+        meanings={Table.WORKLOAD: "The victim has finished."},
+    )
+    JOB_WOULD_FAIL = ReasonFacts(
+        code="jobWouldFail",
+        predicate="might fail permanently",
+        step=_ANOTHER_TARGET,
+        permanent=Spared.UNSUITED,
+        meanings={Table.WORKLOAD: "The pod's Job might fail permanently."},
+    )
+    NOT_READY = ReasonFacts(
+        code="notReady",
+        predicate="isn't Ready",
+        step="try again when the pod is Ready",
+        try_step=_WHEN_READY,
+        meanings={Table.WORKLOAD: "A pod isn't Ready."},
+    )
+    NODE_NOT_READY = ReasonFacts(
+        code="nodeNotReady",
+        predicate="is blocked by a node that isn't Ready",
+        step="try again when the node is Ready",
+        meanings={Table.WORKLOAD: "The pod's node isn't Ready."},
+    )
+    OWN_POD = ReasonFacts(
+        code="ownPod",
+        predicate="is part of chaosd",
+        step=_ANOTHER_TARGET,
+        try_step=ANOTHER_DEPLOYMENT,
+        permanent=Spared.PROTECTED,
+        left_out=LeftOut.OTHERWISE,
+        meanings={
+            Table.WORKLOAD: "The pod is chaosd itself.",
+            Table.NODE: "It runs chaosd.",
+        },
+    )
+    MIRROR_POD = ReasonFacts(
+        code="mirrorPod",
+        step=_ANOTHER_TARGET,
+        meanings={Table.WORKLOAD: "The pod is static."},
+    )
+    NO_CONTROLLER = ReasonFacts(
+        code="noController",
+        predicate="has a pod that nothing would bring back",
+        step=_ANOTHER_TARGET,
+        meanings={
+            Table.WORKLOAD: (
+                "Nothing would replace the pod or restart its container (`restartPolicy: Never`)."
+            ),
+        },
+    )
+    CRITICAL_PRIORITY = ReasonFacts(
+        code="criticalPriority",
+        predicate="has a critical priority class",
+        step=_ANOTHER_TARGET,
+        try_step=ANOTHER_DEPLOYMENT,
+        permanent=Spared.PROTECTED,
+        meanings={
+            Table.WORKLOAD: (
+                "The priority class is `system-cluster-critical` or `system-node-critical`."
+            ),
+        },
+    )
+    LOOKS_LIKE_ETCD = ReasonFacts(
+        code="looksLikeEtcd",
+        clause="it may be etcd ({})",
+        predicate="may run etcd",
+        step="choose another target, or declare that etcd cluster (docs/etcd.md)",
+        try_step=ANOTHER_DEPLOYMENT,
+        meanings={
+            Table.WORKLOAD: (
+                "The pod looks like an etcd member. To allow kills,"
+                " [declare the cluster](etcd.md#declare-a-cluster) by `pods`."
+            ),
+            Table.NODE: "It runs a pod that looks like etcd.",
+        },
+    )
+    DISRUPTION_BUDGET = ReasonFacts(
+        code="disruptionBudget",
+        predicate="is blocked by the rules for disruption budgets",
+        step="try again when the budget allows it, which may need another replica",
+        try_step="try again when the budget allows it, which may need another replica",
+        meanings={
+            Table.WORKLOAD: (
+                "A PodDisruptionBudget doesn't allow the eviction or"
+                " [budget drill](evict-and-crash.md#budget-drills) now."
+            ),
+        },
+    )
+    SEVERAL_BUDGETS = ReasonFacts(
+        code="severalBudgets",
+        predicate="has more than one disruption budget",
+        step="let only one PodDisruptionBudget select its pods",
+        try_step="let only one budget select its pods: kubectl get pdb -n {namespace}",
+        meanings={
+            Table.WORKLOAD: "Two budgets select the pod, so Kubernetes refuses every eviction.",
+        },
+    )
+    BUDGET_STALE = ReasonFacts(
+        code="budgetStale",
+        predicate="has a disruption budget with an outdated status",
+        step="try again when the budget's status is up to date",
+        meanings={Table.WORKLOAD: "The budget's status is out of date."},
+    )
+    MIN_GAP = ReasonFacts(
+        code="minGap",
+        background=_TOO_SOON,
+        predicate="was killed recently",
+        step="try again after that time",
+        meanings={
+            Table.ATTEMPT: (
+                "The last kill was too recent for `limits.minGap`. Wait, or shorten the gap."
+            ),
+            Table.WORKLOAD: "The workload was killed recently.",
+        },
+    )
+    COOLDOWN = ReasonFacts(
+        code="cooldown",
+        background=_TOO_SOON,
+        predicate="was killed recently",
+        step="try again after that time",
+        meanings={Table.WORKLOAD: "The workload was killed recently."},
+    )
+    UNRECOVERED = ReasonFacts(
+        code="unrecovered",
+        background="after an earlier kill, {}",
+        predicate="is blocked by a failed recovery",
+        step="fix what did not recover, or run `chaosd forgive` on it to stop waiting",
+        meanings={
+            Table.ATTEMPT: (
+                "Workloads [didn't recover](operations.md#a-workload-didnt-recover). Fix them, or"
+                " run `chaosd forgive`."
+            ),
+        },
+    )
+    NOT_SURVIVED = ReasonFacts(
+        code="notSurvived",
+        predicate="didn't survive this action before",
+        step="run `chaosd report` to see what to fix",
+        meanings={
+            Table.WORKLOAD: (
+                "The workload failed this action before, and the policy has"
+                " [`spareFailed`](evidence.md#skip-workloads-that-failed). Fix it, or run"
+                " `chaosd forgive`."
+            ),
+        },
+    )
+    STUCK_CALLER = ReasonFacts(
+        code="stuckCaller",
+        predicate="had a caller stay on a frozen pod",
+        step="run `chaosd report` to see which caller to fix",
+        meanings={
+            Table.WORKLOAD: (
+                "A caller [stayed on the workload's frozen pod](evidence.md#stuck-callers), so it"
+                " isn't frozen again. Fix the caller."
+            ),
+        },
+    )
+    UNCLEAN_EXIT = ReasonFacts(
+        code="uncleanExit",
+        predicate="didn't exit cleanly when last evicted",
+        step="run `chaosd report` to see what to fix",
+        meanings={
+            Table.WORKLOAD: (
+                "The [worker](workers.md#after-an-unclean-exit) didn't exit cleanly, so another"
+                " eviction may cut off its jobs. Release a fix, or run `chaosd forgive`."
+            ),
+        },
+    )
+    NOT_EARNED = ReasonFacts(
+        code="notEarned",
+        predicate="hasn't survived a prerequisite failure",
+        step="get it to pass that test first, as this policy's `after` setting requires",
+        meanings={
+            Table.WORKLOAD: (
+                "The workload must first survive the failure in the policy's"
+                " [`after`](fleet.md#from-gentle-to-harsh)."
+            ),
+        },
+    )
+    CHECK_FAILS = ReasonFacts(
+        code="checkFails",
+        predicate="has a check that fails without a kill",
+        step=(
+            "let chaosd reach its Service (see `chaosd explain WORKLOAD`), or correct the checked"
+            " path"
+        ),
+        try_step="give --url an address that answers 2xx, without a login, redirect or cache",
+        meanings={
+            Table.WORKLOAD: (
+                "The check [failed without a kill](fleet.md#a-check-that-fails-beforehand). Correct"
+                " its path, or let chaosd reach it."
+            ),
+        },
+    )
+    NOTHING_TO_SHOW = ReasonFacts(
+        code="nothingToShow",
+        predicate="can't get a verdict from this action",
+        step="run `chaosd history WORKLOAD` to see what its last test lacked",
+        meanings={
+            Table.WORKLOAD: (
+                "Another crash or freeze [couldn't show whether it keeps serving either]"
+                "(fleet.md#a-kill-that-can-show-nothing-more)."
+            ),
+        },
+    )
+    GONE = ReasonFacts(
+        code="gone",
+        predicate="is gone",
+        step="run `chaosd explain` to see what the policy can kill",
+        try_step="check the name: kubectl get deployments -n {namespace}",
+        meanings={Table.WORKLOAD: _CHANGE_MEANING},
+    )
+    CHANGED = ReasonFacts(
+        code="changed",
+        step="try again",
+        meanings={Table.WORKLOAD: _CHANGE_MEANING},
+    )
+    NO_CONTAINER = ReasonFacts(
+        code="noContainer",
+        step=None,
+        meanings={
+            Table.WORKLOAD: (
+                "No container can be crashed or frozen, or another pod reports the same container."
+            ),
+        },
+    )
+    OUTAGE_NOT_ALLOWED = ReasonFacts(
+        code="outageNotAllowed",
+        predicate="has no consent to an outage",
+        step="ask its owner for that consent, or take fewer pods",
+        meanings={
+            Table.WORKLOAD: (
+                "The owner hasn't set `chaosd.io/allow-outage` to accept"
+                " [losing](evict-and-crash.md#take-several-pods) all pods, more than the budget"
+                " allows, or a StatefulSet's majority."
+            ),
+        },
+    )
+    LEADER_UNKNOWN = ReasonFacts(
+        code="leaderUnknown",
+        predicate="has no known leader",
+        step="check that it has one leader, which chaosd can find (docs/leaders.md)",
+        meanings={
+            Table.WORKLOAD: (
+                "The policy has `member`, but chaosd finds no single [leader](leaders.md)."
+            ),
+        },
+    )
+    MEMBER_NOT_SELECTED = ReasonFacts(
+        code="memberNotSelected",
+        predicate=_NOT_SELECTED,
+        step="use a policy that selects this member",
+        left_out=LeftOut.BY_SELECTOR,
+        meanings={Table.WORKLOAD: "The pod's role doesn't match `member`."},
+    )
+    NO_DEPENDENCY = ReasonFacts(
+        code="noDependency",
+        predicate="has no dependency in chaosd.io/cut",
+        step="list the Services that it depends on in the annotation chaosd.io/cut",
+        permanent=Spared.UNSUITED,
+        meanings={Table.WORKLOAD: "`chaosd.io/cut` lists nothing to [cut](cut.md)."},
+    )
+    CANNOT_CUT = ReasonFacts(
+        code="cannotCut",
+        step="see which connections chaosd can block, in docs/cut.md",
+        meanings={
+            Table.WORKLOAD: "The pod or a listed Service [can't be cut](cut.md#what-can-be-cut).",
+        },
+    )
+
+    # the witness of a workload that would lose a pod
+    WITNESS_MISSING = ReasonFacts(
+        code="witnessMissing",
+        background=_ABOUT_WITNESS,
+        step="check that chaosd.io/witness names the Service of one Ready witness",
+        meanings={
+            Table.WITNESS: (
+                "The Service doesn't lead to exactly one Ready witness of this workload, or"
+                " `chaosd.io/witness` is missing. Check both annotations."
+            ),
+        },
+    )
+    WITNESS_UNREACHABLE = ReasonFacts(
+        code="witnessUnreachable",
+        background=_ABOUT_WITNESS,
+        step="check that NetworkPolicies and the mesh let chaosd reach it",
+        meanings={
+            Table.WITNESS: (
+                "The witness doesn't respond in time. Check NetworkPolicies and the mesh."
+            ),
+        },
+    )
+    WITNESS_GARBLED = ReasonFacts(
+        code="witnessGarbled",
+        background=_ABOUT_WITNESS,
+        step="correct the witness's metrics (docs/witness.md)",
+        meanings={
+            Table.WITNESS: (
+                "The response is too large, lacks a required metric, or has an invalid value."
+            ),
+        },
+    )
+    WITNESS_STALLED = ReasonFacts(
+        code="witnessStalled",
+        background=_ABOUT_WITNESS,
+        step="read the witness's log",
+        meanings={Table.WITNESS: "The witness's operations aren't succeeding. Read its log."},
+    )
+    WITNESS_UNSAFE = ReasonFacts(
+        code="witnessUnsafe",
+        background=_ABOUT_WITNESS,
+        step="check its replicas, and try again",
+        meanings={
+            Table.WITNESS: "The witness reports that a kill is unsafe. Check for replication lag.",
+        },
+    )
+    WITNESS_OUTAGE = ReasonFacts(
+        code="witnessOutage",
+        background=_ABOUT_WITNESS,
+        step=None,
+        meanings={
+            Table.WITNESS: (
+                "The outage exceeded its tolerance, so a freeze, cut or `take` ends early."
+            ),
+        },
+    )
+    WITNESS_POD = ReasonFacts(
+        code="witnessPod",
+        background=_ABOUT_WITNESS,
+        step=_ANOTHER_TARGET,
+        try_step=ANOTHER_DEPLOYMENT,
+        meanings={Table.WITNESS: "The pod is another workload's witness."},
+    )
+    READ_BACK_PENDING = ReasonFacts(
+        code="readBackPending",
+        background=_ABOUT_WITNESS,
+        step="try again in a minute",
+        meanings={
+            Table.WITNESS: (
+                "The witness hasn't verified its writes since the last kill. Wait a minute."
+            ),
+        },
+    )
+    DATA_LOSS_NOT_ALLOWED = ReasonFacts(
+        code="dataLossNotAllowed",
+        predicate="could lose writes",
+        step="ask its owner for that consent, or kill only followers",
+        meanings={
+            Table.WITNESS: (
+                "Replication is asynchronous, and a possible primary wouldn't get its full grace"
+                " period. Set `member: follower`, or accept lost writes with"
+                ' `chaosd.io/allow-data-loss: "true"`.'
+            ),
+        },
+    )
+    DATA_LOST = ReasonFacts(
+        code="dataLost",
+        background="a witness (the owner's test client) has reported lost data: {}",
+        predicate="lost data",
+        step="find and fix the cause of the loss; `chaosd forgive` then allows kills again",
+        meanings={
+            Table.WITNESS: (
+                "The workload [lost acknowledged writes](runbooks/ChaosdDataLost.md). Fix the"
+                " cause, then run `chaosd forgive`."
+            ),
+        },
+    )
+
+    # the node that was examined
+    UNSCHEDULABLE = ReasonFacts(
+        code="unschedulable",
+        predicate="is unschedulable",
+        step="try again when that node is back in service",
+        meanings={Table.NODE: "It is cordoned, or an autoscaler is removing it."},
+    )
+    CONTROL_PLANE = ReasonFacts(
+        code="controlPlane",
+        predicate="is in the control plane",
+        step=_ANOTHER_TARGET,
+        meanings={Table.NODE: "It runs the control plane."},
+    )
+    MAX_UNAVAILABLE = ReasonFacts(
+        code="maxUnavailable",
+        predicate="must wait for other nodes to return",
+        step="try again when the other nodes are back in service",
+        meanings={Table.NODE: "Too many selected nodes are out of service."},
+    )
+    MIN_NODES = ReasonFacts(
+        code="minNodes",
+        predicate="would leave too few Ready nodes",
+        step="add nodes, or lower the policy's node.minNodes if fewer are enough",
+        meanings={Table.NODE: "Its pool would have too few Ready nodes."},
+    )
+    LAST_OF_ZONE = ReasonFacts(
+        code="lastOfZone",
+        predicate="would leave a zone without a Ready node",
+        step="add a node to that zone, or set node.lastOfZone if it may be without one",
+        meanings={Table.NODE: "Its zone would have no Ready node."},
+    )
+    NO_CAPACITY = ReasonFacts(
+        code="noCapacity",
+        predicate="would need more room on the nodes",
+        step="make room on the nodes, and try again",
+        meanings={
+            Table.WORKLOAD: (
+                "[No node fits the replacement](#no-node-for-a-replacement), or the pod's node has"
+                " no room for a helper (or a second one to thaw)."
+            ),
+            Table.NODE: "Its pods wouldn't fit elsewhere, or a reboot's helper wouldn't fit on it.",
+        },
+    )
+    NEEDS_SWITCHOVER = ReasonFacts(
+        code="needsSwitchover",
+        step="choose another node, or use a full drain with node.switchover: true",
+        meanings={
+            Table.WORKLOAD: (
+                "The node runs a CloudNativePG primary that has a standby. Set"
+                " [`node.switchover`](databases.md#rehearse-the-switchover)."
+            ),
+        },
+    )
+    NOTHING_TO_MOVE = ReasonFacts(
+        code="nothingToMove",
+        predicate="has no pod that may move",
+        step=None,
+        meanings={
+            Table.WORKLOAD: (
+                "No pod on the node may move in a [partial drain](partial-drain.md)."
+                " `chaosd explain Node/NAME` says why each pod stays."
+            ),
+        },
+    )
+    PARTIAL_DRAIN = ReasonFacts(
+        code="partialDrain",
+        step=None,
+        meanings={
+            Table.WORKLOAD: (
+                "A [partial drain](partial-drain.md#which-pods-move) leaves this pod, although it"
+                " could be evicted."
+            ),
+        },
+    )
+    NO_STANDBY = ReasonFacts(
+        code="noStandby",
+        step="try again when all standbys are Ready on other nodes",
+        meanings={
+            Table.WORKLOAD: (
+                "A switchover needs all standbys to be Ready, on other nodes that are in service."
+            ),
+        },
+    )
+    DO_NOT_DISRUPT = ReasonFacts(
+        code="doNotDisrupt",
+        predicate="is marked as not to be disrupted",
+        step="ask its owner whether that annotation is still needed",
+        try_step=_ASK_OWNER,
+        permanent=Spared.PROTECTED,
+        meanings={
+            Table.NODE: (
+                "It or a pod has `karpenter.sh/do-not-disrupt` or"
+                ' `cluster-autoscaler.kubernetes.io/safe-to-evict: "false"`, or it has'
+                " `scale-down-disabled`."
+            ),
+        },
+    )
+    LOCAL_STORAGE = ReasonFacts(
+        code="localStorage",
+        clause="data could be lost ({})",
+        predicate="has data on the node",
+        step="choose another node, or use a drain with node.partial: true",
+        meanings={
+            Table.NODE: (
+                "A pod would lose a hostPath or emptyDir volume, or one whose node affinity matches"
+                " no other node."
+            ),
+        },
+    )
+    NO_PROVIDER = ReasonFacts(
+        code="noProvider",
+        step="see what this action needs from the cloud, in docs/nodes.md",
+        meanings={
+            Table.NODE: (
+                "It is on Fargate. For `terminate`: it is protected, or lacks a provider ID, a"
+                " supported cloud, credentials or permissions."
+            ),
+        },
+    )
+    NO_HELPER = ReasonFacts(
+        code="noHelper",
+        predicate="can't be reached by a helper pod",
+        step="see what the helper (a privileged pod on the node) needs, in docs/helper.md",
+        permanent=Spared.UNSUITED,
+        meanings={
+            Table.WORKLOAD: (
+                "A helper (chaosd's privileged pod on the node)"
+                " [can't reach the pod](platforms.md#what-chaosd-refuses), as in gVisor or on"
+                " Fargate."
+            ),
+            Table.NODE: (
+                "No helper is configured, or"
+                " [none could reboot it](platforms.md#what-chaosd-refuses)."
+            ),
+        },
+    )
+
+    # the etcd cluster that a member would be taken from
+    ETCD_UNREADABLE = ReasonFacts(
+        code="etcdUnreadable",
+        step="check that chaosd can reach etcd, and how the cluster is declared",
+        meanings={
+            Table.ETCD: (
+                "No member answers, a pod or endpoint isn't a member, or a member's node or pod"
+                " can't be found."
+            ),
+        },
+    )
+    ETCD_FEW_VOTERS = ReasonFacts(
+        code="etcdFewVoters",
+        step="run at least three voting members",
+        meanings={Table.ETCD: "There are fewer than three voting members."},
+    )
+    ETCD_UNHEALTHY = ReasonFacts(
+        code="etcdUnhealthy",
+        predicate="is blocked by an unhealthy etcd member",
+        step="check that member and its node, and try again when all are healthy",
+        meanings={
+            Table.ETCD: (
+                "A voter hangs, is down, or failed a linearizable read. The reason names it."
+            ),
+        },
+    )
+    ETCD_DISAGREES = ReasonFacts(
+        code="etcdDisagrees",
+        step=_CHECK_MEMBERS,
+        meanings={Table.ETCD: "Members disagree about the cluster, its members or its leader."},
+    )
+    ETCD_NO_LEADER = ReasonFacts(
+        code="etcdNoLeader",
+        step=_CHECK_MEMBERS,
+        meanings={Table.ETCD: "A member has no leader."},
+    )
+    ETCD_ALARM = ReasonFacts(
+        code="etcdAlarm",
+        step=_CHECK_MEMBERS,
+        meanings={Table.ETCD: "NOSPACE or CORRUPT is raised."},
+    )
+    ETCD_LAG = ReasonFacts(
+        code="etcdLag",
+        step=_CHECK_MEMBERS,
+        meanings={Table.ETCD: "A member is over 1,000 entries behind the leader."},
+    )
+    ETCD_QUORUM = ReasonFacts(
+        code="etcdQuorum",
+        predicate="would put etcd's quorum at risk",
+        step=None,
+        meanings={
+            Table.ETCD: "Too few healthy voters would remain, or the policy takes several members.",
+        },
+    )
+    ETCD_DATA = ReasonFacts(
+        code="etcdData",
+        step=_ANOTHER_TARGET,
+        meanings={
+            Table.ETCD: (
+                "The member would lose its data: its pod has no PersistentVolumeClaim, or its node"
+                " would be terminated."
+            ),
+        },
+    )
+    ETCD_CONTROL_PLANE = ReasonFacts(
+        code="etcdControlPlane",
+        step="try again when the control plane is Ready and has another API server",
+        meanings={
+            Table.ETCD: (
+                "A control plane node with a member isn't Ready, or there is no other API server."
+            ),
+        },
+    )
+    ETCD_ROLE = ReasonFacts(
+        code="etcdRole",
+        step=None,
+        left_out=LeftOut.OTHERWISE,
+        meanings={Table.ETCD: "The member doesn't match the policy's `member`."},
+    )
+    ETCD_BACKUP = ReasonFacts(
+        code="etcdBackup",
+        step=_CHECK_BACKUPS,
+        meanings={Table.ETCD: _BACKUP_MEANING},
+    )
+    ETCD_SNAPSHOT = ReasonFacts(
+        code="etcdSnapshot",
+        step=_CHECK_BACKUPS,
+        meanings={Table.ETCD: _BACKUP_MEANING},
+    )
+    RESTORE_DRILL = ReasonFacts(
+        code="restoreDrill",
+        step=_CHECK_BACKUPS,
+        meanings={
+            Table.NODE: "The [restore drill](etcd-backups.md#the-gate) hasn't passed.",
+            Table.ETCD: _BACKUP_MEANING,
+        },
+    )
+
+    # the component of the control plane that was examined
+    NO_STATIC_POD = ReasonFacts(
+        code="noStaticPod",
+        step=_ANOTHER_TARGET,
+        permanent=Spared.UNSUITED,
+        meanings={
+            Table.WORKLOAD: (
+                "The control plane component isn't a static pod, as in managed clusters."
+            ),
+        },
+    )
+
+    # only in `chaosd try`
+    ALREADY_INSTALLED = ReasonFacts(
+        code="alreadyInstalled",
+        step=None,
+        try_step=(
+            "use it, so that its pauses and allowed hours apply: chaosd attempt POLICY --target"
+            " {workload} --verdict"
+        ),
+        meanings={
+            Table.TRY: "chaosd [is installed](try.md#when-it-refuses). Use `chaosd attempt`.",
+        },
+    )
+    KEEPS_DATA = ReasonFacts(
+        code="keepsData",
+        step=None,
+        try_step=_INSTALL,
+        meanings={
+            Table.TRY: (
+                "The pods have a volume claim. Install chaosd and [a witness](databases.md)."
+            ),
+        },
+    )
+    HAS_WITNESS = ReasonFacts(
+        code="hasWitness",
+        step=None,
+        try_step=_INSTALL,
+        meanings={
+            Table.TRY: (
+                "The workload's witness is reachable only inside the cluster. Install chaosd."
+            ),
+        },
+    )
+    NOT_CONFIRMED = ReasonFacts(
+        code="notConfirmed",
+        step=None,
+        try_step="run it again, and type the context's name",
+        meanings={Table.TRY: "You didn't type the context's name at the prompt."},
+    )
+
+    # only in a command that runs outside chaosd's pod
+    NOT_CHECKED_HERE = ReasonFacts(
+        code="notCheckedHere",
+        predicate="can only be checked from chaosd's pod",
+        step=None,
+        meanings={
+            Table.ETCD: (
+                "You asked [outside chaosd's pod](reasons.md#not-checked-from-here). This doesn't"
+                " block a kill."
+            ),
+        },
+    )
+
+    # the draw
+    NO_CANDIDATE = ReasonFacts(
+        code="noCandidate",
+        step=None,
+        meanings={Table.ATTEMPT: "Every workload is excluded, for the reasons below."},
+    )
+
+
+HALTED_BY_FILE = Reason(Code.HALTED, "by the configuration: halted: true")
+"""The one halt that ``chaosd resume`` doesn't end."""

@@ -8,21 +8,12 @@ from datetime import datetime
 from chaosd.config.model import Configuration, TargetKind
 from chaosd.k8s.meta import ObjectMeta, WorkloadKey
 from chaosd.k8s.workloads import Workload
-from chaosd.reasons import Code
+from chaosd.reasons import LeftOut
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.kinds import kind_of
 from chaosd.victims.names import name_matches
 from chaosd.victims.target import Scope
-
-_BY_NAME = frozenset(
-    {
-        Code.NAMESPACE_NOT_SELECTED,
-        Code.SYSTEM_NAMESPACE,
-        Code.KIND_NOT_SELECTED,
-        Code.NAME_NOT_SELECTED,
-    }
-)
 
 
 def rates_by_name(
@@ -55,6 +46,7 @@ def _select(scope: Scope, keys: Iterable[WorkloadKey]) -> Iterator[WorkloadKey]:
             workload = Workload(ObjectMeta(key.name, scope.now, key.namespace), known_as=key)
             reasons = rules.key_reasons(workload, None, pods_opted_in=True)
             is_visible = namespaces is None or key.namespace in namespaces
-            is_selected = is_visible and _BY_NAME.isdisjoint(reason.code for reason in reasons)
+            is_left_out = any(reason.facts.left_out is LeftOut.BY_SELECTOR for reason in reasons)
+            is_selected = is_visible and not is_left_out
         if is_selected:
             yield key

@@ -11,7 +11,7 @@ from msgspec import Struct
 from chaosd.config.model import Configuration, TargetKind
 from chaosd.k8s.owner_keys import WITNESS
 from chaosd.k8s.seen import Seen
-from chaosd.reasons import Code
+from chaosd.reasons import has_permanent
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.victims.opt_in import is_vetoed_by_other_value
 from chaosd.victims.rate import rate_of
@@ -20,30 +20,6 @@ from chaosd.victims.unlisted import UnlistedKind
 
 ELIGIBLE = "eligible"
 """The code of candidates with nothing against them."""
-
-
-# Reasons that don't go away with time, so slots for such a workload would never kill.
-_NOT_SELECTED = frozenset(
-    {
-        Code.NOT_OPTED_IN,
-        Code.VETOED,
-        Code.ACTION_NOT_ACCEPTED,
-        Code.NAMESPACE_NOT_SELECTED,
-        Code.SYSTEM_NAMESPACE,
-        Code.KIND_NOT_SELECTED,
-        Code.LABELS_NOT_SELECTED,
-        Code.ANNOTATIONS_NOT_SELECTED,
-        Code.NAME_NOT_SELECTED,
-        Code.NODE_NOT_SELECTED,
-        Code.BAD_ANNOTATION,
-        Code.NO_DEPENDENCY,
-        Code.DO_NOT_DISRUPT,
-        Code.JOB_WOULD_FAIL,
-        Code.DEADLINE_TOO_SHORT,
-        Code.NO_STATIC_POD,
-        Code.NO_HELPER,
-    }
-)
 
 
 class Surveyed(Struct, frozen=True):
@@ -83,10 +59,9 @@ def survey(scope: Scope, target: Target, read: ReadCandidates = read_candidates)
             continue
         if not seen.add(candidate.key):  # a list had to be started again
             continue
-        codes = {reason.code for reason in candidate.reasons}
-        counts.update({str(code) for code in codes} or {ELIGIBLE})
+        counts.update({str(reason.code) for reason in candidate.reasons} or {ELIGIBLE})
         other_value += is_vetoed_by_other_value(candidate.reasons)
-        if codes & _NOT_SELECTED:
+        if has_permanent(candidate.reasons):  # a time planned for it would never kill
             continue
         selected += 1
         if isinstance(schedule, MeanTime):
@@ -106,8 +81,7 @@ def survey_witnessed(
         for policy in configuration.policies
         if policy.target is TargetKind.POD
         for candidate in targets[policy.target].candidates(Scope(configuration, policy, now), None)
-        if WITNESS in candidate.annotations
-        and _NOT_SELECTED.isdisjoint(reason.code for reason in candidate.reasons)
+        if WITNESS in candidate.annotations and not has_permanent(candidate.reasons)
     }
 
 

@@ -9,7 +9,6 @@ from chaosd.api_client import resources
 from chaosd.calls import CallFailed
 from chaosd.config.model import BudgetMode, Configuration, Policy, TargetKind
 from chaosd.evidence.fleet.judged_workload import Judgement
-from chaosd.evidence.fleet.obstacles import Spared
 from chaosd.evidence.fleet.rounds import Round
 from chaosd.history.kinds import intended_kind
 from chaosd.k8s.budgets import Budget
@@ -17,7 +16,7 @@ from chaosd.k8s.meta import Object
 from chaosd.k8s.workloads import Workload
 from chaosd.kill.expectation import weekly_kills
 from chaosd.ledger.failure_kind import FailureKind
-from chaosd.reasons import Code, Reasons
+from chaosd.reasons import Reasons, Spared
 from chaosd.risks.cluster import SelectorIndex
 from chaosd.risks.scan import Reader
 from chaosd.victims.eligibility import Filter
@@ -25,21 +24,6 @@ from chaosd.victims.opt_in import NO_LABELS, OptInState
 from chaosd.victims.target import Scope
 from chaosd.victims.workloads import namespace_state
 
-_LASTING = {
-    Code.VETOED: Spared.VETOED,
-    Code.NAMESPACE_NOT_SELECTED: Spared.NOT_SELECTED,
-    Code.KIND_NOT_SELECTED: Spared.NOT_SELECTED,
-    Code.NAME_NOT_SELECTED: Spared.NOT_SELECTED,
-    Code.LABELS_NOT_SELECTED: Spared.NOT_SELECTED,
-    Code.ANNOTATIONS_NOT_SELECTED: Spared.NOT_SELECTED,
-    Code.ACTION_NOT_ACCEPTED: Spared.ACTION_NOT_ACCEPTED,
-    Code.BAD_ANNOTATION: Spared.BAD_ANNOTATION,
-    Code.CRITICAL_PRIORITY: Spared.PROTECTED,
-    Code.DO_NOT_DISRUPT: Spared.PROTECTED,
-    Code.DEADLINE_TOO_SHORT: Spared.UNSUITED,
-    Code.NO_DEPENDENCY: Spared.UNSUITED,
-    Code.NO_HELPER: Spared.UNSUITED,
-}
 _ORDER = list(Spared).index
 
 
@@ -175,4 +159,4 @@ def _pod_labels(workload: Workload) -> Mapping[str, str]:
 
 
 def _lasting(reasons: Reasons) -> Iterator[Spared]:
-    return (_LASTING[reason.code] for reason in reasons if reason.code in _LASTING)
+    return filter(None, (reason.facts.permanent for reason in reasons))

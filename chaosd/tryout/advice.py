@@ -12,64 +12,26 @@ from chaosd.evidence.wording.account import Account, Word
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Intent, Result, Verdict
 from chaosd.ledger.shown import DoorCause, DoorResult
-from chaosd.reasons import Code, Reason
+from chaosd.reasons import ANOTHER_DEPLOYMENT, Reason
 from chaosd.text import as_sentence
 
-_INSTALL = "install chaosd to test it (docs/databases.md)"
-_AFTER_ROLLOUT = "try again after the rollout"
-_ASK_OWNER = "ask its owner whether that is still needed"
-_ASK_FOR_ROLE = "ask for the edit role in namespace {namespace}"
-_ANOTHER = "try another Deployment"
 _SEE_PODS = "kubectl get pods -n {namespace}"
-_STEPS = {
-    Code.ALREADY_INSTALLED: (
-        "use it, so that its pauses and allowed hours apply:"
-        " chaosd attempt POLICY --target {workload} --verdict"
-    ),
-    Code.KEEPS_DATA: _INSTALL,
-    Code.HAS_WITNESS: _INSTALL,
-    Code.KIND_NOT_SELECTED: "name a Deployment, or install chaosd for other kinds (docs/deploy.md)",
-    Code.NOT_CONFIRMED: "run it again, and type the context's name",
-    Code.CHECK_FAILS: "give --url an address that answers 2xx, without a login, redirect or cache",
-    Code.GONE: "check the name: kubectl get deployments -n {namespace}",
-    Code.TOO_FEW_REPLICAS: "if two of its pods may run at once, scale it up and try again",
-    Code.DISRUPTION_BUDGET: "try again when the budget allows it, which may need another replica",
-    Code.SEVERAL_BUDGETS: "let only one budget select its pods: kubectl get pdb -n {namespace}",
-    Code.BAD_ANNOTATION: "correct the label or annotation",
-    Code.WINDOW_CLOSED: "try again during the hours that its owner allows",
-    Code.TOO_SLOW: "try again over a faster connection, with the edit role",
-    Code.FORBIDDEN: _ASK_FOR_ROLE,
-    Code.UNREADABLE: "check your access: kubectl get namespace {namespace}",
-    **dict.fromkeys((Code.VETOED, Code.ACTION_NOT_ACCEPTED, Code.DO_NOT_DISRUPT), _ASK_OWNER),
-    **dict.fromkeys((Code.ROLLOUT, Code.STATUS_STALE, Code.TERMINATING), _AFTER_ROLLOUT),
-    **dict.fromkeys(
-        (Code.NOT_ALL_READY, Code.NOT_READY, Code.LAST_SERVING_POD),
-        f"try again when all its pods are Ready: {_SEE_PODS}",
-    ),
-    **dict.fromkeys(
-        (
-            Code.SYSTEM_NAMESPACE,
-            Code.CRITICAL_PRIORITY,
-            Code.LOOKS_LIKE_ETCD,
-            Code.OWN_POD,
-            Code.WITNESS_POD,
-            Code.DEADLINE_TOO_SHORT,
-        ),
-        _ANOTHER,
-    ),
-}
-_CLAUSES = {
-    Code.TOO_FEW_REPLICAS: "it has fewer than 2 Ready pods, so nothing would be left to serve",
-    Code.SYSTEM_NAMESPACE: "chaosd try leaves kube-system alone",
-}
-"""For reasons whose detail names a key of the configuration."""
 
 
 def tell_refusal(workload: WorkloadKey, reason: Reason) -> Account:
     """The account of an attempt that reserved nothing."""
-    cost = as_sentence(f"{_CLAUSES.get(reason.code, reason.clause)} [{reason.code}]")
-    step = _ANOTHER if reason.is_single_on_purpose else _STEPS.get(reason.code, "try again")
-    return Account(Word.NOT_KILLED, str(workload), cost, _as_next_step(step, workload))
+    cost = as_sentence(f"{reason.facts.try_clause or reason.clause} [{reason.code}]")
+    step = _as_next_step(_step_after_refusal(reason), workload)
+    return Account(Word.NOT_KILLED, str(workload), cost, step)
+
+
+def _step_after_refusal(reason: Reason) -> str:
+    facts = reason.facts
+    if reason.is_single_on_purpose:
+        return ANOTHER_DEPLOYMENT
+    if facts.permanent:
+        return facts.try_step or facts.step or ANOTHER_DEPLOYMENT
+    return facts.try_step or "try again"
 
 
 def _as_next_step(step: str, workload: WorkloadKey) -> str:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.builders import stat
 
-from chaosd.evidence.fleet.obstacles import Spared
 from chaosd.evidence.fleet.overview import FIXED_SPAN
 from chaosd.evidence.fleet.progress import ServiceStatus
 from chaosd.outputs.metrics.rows import Table
+from chaosd.reasons import Spared
 from tools.monitoring.build import (
     BLUE,
     GREEN,

@@ -9,8 +9,17 @@ from typing import Any
 import msgspec
 
 from chaosd.loading.schema import json_schema
+from chaosd.reasons import Table
 from chaosd.victims.rights import TABLE
-from tools.reference import configuration, metrics, owner_keys, platforms, surface, weaknesses
+from tools.reference import (
+    configuration,
+    metrics,
+    owner_keys,
+    platforms,
+    reasons,
+    surface,
+    weaknesses,
+)
 from tools.reference.chart import values_schema
 
 ROOT = Path(__file__).parents[2]
@@ -27,8 +36,11 @@ def wanted() -> dict[Path, str]:
         DOCS / "annotations.md": owner_keys.markdown(),
         DOCS / "chaosd.schema.json": _json(json_schema()),
         DOCS / "configuration.md": configuration.markdown(),
+        DOCS / "etcd.md": reasons.with_table(DOCS / "etcd.md", Table.ETCD),
         DOCS / "metrics.md": metrics.markdown(),
+        DOCS / "nodes.md": reasons.with_table(DOCS / "nodes.md", Table.NODE),
         DOCS / "platforms.md": platforms.with_table((DOCS / "platforms.md").read_text("utf-8")),
+        DOCS / "reasons.md": reasons.markdown(),
         DOCS / "weaknesses.md": weaknesses.markdown(),
         CHART / "values.schema.json": chart_schema,
         # An installed chaosd has no deploy/, and `chaosd schema values` prints this.

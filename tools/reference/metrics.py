@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from chaosd.config.model import Action, TargetKind
 from chaosd.daemon.evidence_watch import MAX_AGE_SECONDS
 from chaosd.evidence.fleet.judgement import COMMON_FAILURES
-from chaosd.evidence.fleet.obstacles import Spared, Unjudged
+from chaosd.evidence.fleet.obstacles import Unjudged
 from chaosd.evidence.fleet.progress import ServiceStatus
 from chaosd.evidence.result import KillResult
 from chaosd.ledger.ledger import KEEP, Result, Verdict
@@ -15,6 +15,7 @@ from chaosd.outputs.metrics.declared import Declared
 from chaosd.outputs.metrics.kill_series import UNCLEAR, Comeback
 from chaosd.outputs.metrics.metrics import DECLARED, HALT_SOURCES
 from chaosd.outputs.metrics.rows import MAX_ROWS, MAX_TEXT_LENGTH, Table
+from chaosd.reasons import Spared
 
 _HEAD = """\
 # Metrics

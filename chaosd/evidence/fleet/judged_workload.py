@@ -13,13 +13,14 @@ from chaosd.evidence.codes import CALLER_STAYS, NOT_SERVED, facts_of_weakness
 from chaosd.evidence.coverage import OPEN_CONNECTIONS, BlindSpot
 from chaosd.evidence.fixes.patches import is_patch
 from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus, Outdated
-from chaosd.evidence.fleet.obstacles import Spared, Unjudged
+from chaosd.evidence.fleet.obstacles import Unjudged
 from chaosd.evidence.fleet.progress import Fixed, ServiceStatus, StatusChange, ToFix
 from chaosd.evidence.fleet.tally import Tally
 from chaosd.evidence.wording.untested import describe_how_to_test, spell_out
 from chaosd.history.kinds import nouns
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import Weakness
+from chaosd.reasons import Spared
 from chaosd.text import as_sentence, several
 
 NO_OWNER = "-"

@@ -25,7 +25,6 @@ from chaosd.evidence.fleet.control_plane import (
 )
 from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus
 from chaosd.evidence.fleet.judged_workload import Judgement
-from chaosd.evidence.fleet.obstacles import Spared
 from chaosd.evidence.fleet.overview import Overview, build_overview
 from chaosd.evidence.fleet.progress import Progress, ServiceStatus, StatusChange, ToFix
 from chaosd.evidence.fleet.recent_assessments import RecentAssessments
@@ -45,6 +44,7 @@ from chaosd.k8s.owner_keys import WITNESS_FOR
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.ledger.shown import Method, Weakness
+from chaosd.reasons import Spared
 from chaosd.text import listed, several
 
 COMMON_FAILURES = tuple(

@@ -9,6 +9,7 @@ from chaosd.evidence.hit import Tested
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.ledger.shown import CheckCause, Served
+from chaosd.reasons import Spared
 
 
 class Unjudged(StrEnum):
@@ -25,28 +26,6 @@ class Unjudged(StrEnum):
     STUCK_CALLER = "stuckCaller"
     WORKER = "worker"
 
-
-class Spared(StrEnum):
-    """Why no policy for pods kills a service as it is. The first that applies is reported."""
-
-    NOT_OPTED_IN = "notOptedIn"
-    VETOED = "vetoed"
-    NOT_SELECTED = "notSelected"
-    ACTION_NOT_ACCEPTED = "actionNotAccepted"
-    BAD_ANNOTATION = "badAnnotation"
-    PROTECTED = "protected"
-    TOO_FEW_REPLICAS = "tooFewReplicas"
-    UNSUITED = "unsuited"
-    DISRUPTION_BUDGET = "disruptionBudget"
-    CHECK_FAILS = "checkFails"
-
-    @property
-    def is_intended(self) -> bool:
-        """Whether somebody chose to leave it out, so that there is nothing to correct."""
-        return self in _INTENDED
-
-
-_INTENDED = (Spared.NOT_OPTED_IN, Spared.VETOED, Spared.NOT_SELECTED, Spared.ACTION_NOT_ACCEPTED)
 
 PHRASES: dict[Unjudged | Spared, str] = {
     Unjudged.NO_SERVICE: "without a Service to test (run a witness)",

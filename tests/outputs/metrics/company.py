@@ -12,12 +12,12 @@ from chaosd.config.model import Action
 from chaosd.evidence.codes import DROPS_CONNECTIONS, IGNORES_SIGTERM, READY_TOO_EARLY
 from chaosd.evidence.fixes.patches import write_container_patch
 from chaosd.evidence.fleet.judgement import Evidence, Profile, Running, judge_workloads
-from chaosd.evidence.fleet.obstacles import Spared
 from chaosd.evidence.fleet.rounds import Round
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
+from chaosd.reasons import Spared
 from tests.history.kills import over
 
 NAMESPACES = ("shop", "billing", "search", "media", "mail", "login", "ads")

@@ -14,7 +14,6 @@ from chaosd.evidence.fixes.patches import write_container_patch
 from chaosd.evidence.fleet.failure_kind_status import Outdated
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.judgement import Evidence, Running, judge_workloads
-from chaosd.evidence.fleet.obstacles import Spared
 from chaosd.evidence.fleet.progress import Fixed, ServiceStatus, ToFix
 from chaosd.evidence.fleet.tally import Tally
 from chaosd.ledger.failure_kind import FailureKind
@@ -23,6 +22,7 @@ from chaosd.outputs.metrics.overview_series import add_overview
 from chaosd.outputs.metrics.rows import MAX_ROWS, MAX_TEXT_LENGTH, Series, Table
 from chaosd.outputs.metrics.service_series import add_services
 from chaosd.outputs.pages.page import text
+from chaosd.reasons import Spared
 from tests.evidence import kills, stuck
 from tests.ledger.ledgers import NOW, WEB
 from tests.outputs.metrics.company import SHORT_SLEEP, SLEEP

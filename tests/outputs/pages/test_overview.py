@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from chaosd.config.model import Action
 from chaosd.evidence.codes import WEAKNESSES
 from chaosd.evidence.fixes.patches import patch_settings
-from chaosd.evidence.fleet.obstacles import PHRASES, Spared, Unjudged
+from chaosd.evidence.fleet.obstacles import PHRASES, Unjudged
 from chaosd.ledger.shown import Method, Weakness
 from chaosd.measure.freeze.readiness import suggest_probe
 from chaosd.measure.service.containers import Container
@@ -17,6 +17,7 @@ from chaosd.measure.service.routes import Request
 from chaosd.outputs.pages.matrix import Selection, lay_out
 from chaosd.outputs.pages.page import text
 from chaosd.outputs.pages.trend import plot_weeks
+from chaosd.reasons import Spared
 from tests.evidence.findings import drops, fleet_of, of_chart
 from tests.evidence.kills import DOWN, KEPT, NOW
 from tests.outputs.rendering import shown

@@ -17,7 +17,7 @@ def test_every_reason_is_explained() -> None:
     cells = re.findall(r"^\| (`.*?) \|", "\n".join(pages), re.MULTILINE)
     explained = {word for cell in cells for word in re.findall(r"`(\w+)`", cell)}
     missing = [str(code) for code in Code if code not in explained]
-    assert not missing, f"add a row to docs/reasons.md for {missing}"
+    assert not missing, f"give {missing} a text in `meanings`, and run `make docs`"
 
 
 def test_every_link_names_a_file_and_every_page_is_linked() -> None:
