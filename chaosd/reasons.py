@@ -72,9 +72,11 @@ class ReasonFacts(Struct, frozen=True, kw_only=True):
     background: str = "{}"
     """What a newcomer needs around the clause. It is added when shown, and never stored."""
     predicate: str | None = None
-    """What follows a count of one candidate. For more, only the first word is made plural."""
+    """What follows a count of one candidate. It begins with "is", "has" or "was", which get a
+    plural, or with a word that needs none, such as "can't" or "would"."""
     step: str | None
-    """What to do next; None if the code alone doesn't tell."""
+    """What to do next; None if the code alone doesn't tell. It must have no braces. One with ": "
+    is taken to end in a command, and gets no full stop."""
     try_clause: str | None = None
     """Replaces the clause in ``chaosd try``, if the detail names a key of the configuration."""
     try_step: str | None = None
@@ -185,7 +187,7 @@ _BACKUP_MEANING = "A [backup check](etcd-backups.md) hasn't passed."
 
 
 class Code(OpenEnum):
-    """Every reason for which something is not killed. A member's value is its row's ``code``.
+    """Every reason for which something is not killed.
 
     The set is bounded, so it can label a metric. Another release may have left other codes in the
     ledger.
@@ -1088,6 +1090,10 @@ class Code(OpenEnum):
         try_step=_ASK_OWNER,
         permanent=Spared.PROTECTED,
         meanings={
+            Table.WORKLOAD: (
+                "The pod or its template has `karpenter.sh/do-not-disrupt` or"
+                ' `cluster-autoscaler.kubernetes.io/safe-to-evict: "false"`.'
+            ),
             Table.NODE: (
                 "It or a pod has `karpenter.sh/do-not-disrupt` or"
                 ' `cluster-autoscaler.kubernetes.io/safe-to-evict: "false"`, or it has'

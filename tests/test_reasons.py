@@ -15,10 +15,13 @@ import msgspec
 import pytest
 
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.kill.survey import survey_witnessed
 from chaosd.reasons import Code, Reason, has_permanent
 from chaosd.refusals import describe_counts
 from chaosd.tryout.advice import tell_refusal
 from chaosd.victims.eligibility import CHAOSD_LABEL
+from tests.support import scenarios
+from tests.support.scenes.scene import Scene
 from tests.support.treatment import treatment_of
 from tests.tools.reference.blocks import read_blocks
 from tests.victims.subjects import workload
@@ -26,6 +29,8 @@ from tests.victims.subjects import workload
 ROOT = Path(__file__).parents[1]
 WEB = WorkloadKey.parse("shop/Deployment/web")
 ANOTHER = "Next: try another Deployment."
+PLURAL_VERBS = {"are", "aren't", "have", "haven't", "were", "had", "lost", "didn't"}
+PLURAL_VERBS |= {"can", "can't", "could", "may", "might", "must", "would"}
 FIRST_ROW = "    NOT_LEADING = "
 END_OF_RULES = "        return reasons + workload.against\n"
 
@@ -50,7 +55,7 @@ def test_every_row_can_be_put_into_words() -> None:
         reason = Reason(code, "a {detail}")
         assert "a {detail}" in reason.explanation
         assert "{" not in tell_refusal(WEB, reason).next_step
-        assert describe_counts({code: 2}).split()[1] not in ("is", "isn't", "has", "was"), code
+        assert describe_counts({code: 2}).split()[1] in PLURAL_VERBS, code
 
 
 def test_a_code_is_still_only_its_string() -> None:
@@ -118,3 +123,15 @@ print(json.dumps([*treatments, describe_counts({"canary": 2}), markdown()]))
     assert canary == [False, "unsuited", "Next: choose the stable Deployment."]
     assert counted == "2 have the name of a canary [canary]"
     assert "| `canary` | The workload's name ends in" in reference
+
+
+def test_the_witness_of_a_critical_workload_is_still_read_for_drains() -> None:
+    def fill(cluster):
+        critical = {"priorityClassName": "system-cluster-critical"}
+        scenarios.deployment(cluster, "shop", "web", 2, opt_in=True, pod_spec=critical)
+        with cluster.edit("deployments.apps", "shop", "web") as web:
+            web["metadata"].setdefault("annotations", {})["chaosd.io/witness"] = "client:http"
+
+    scene = Scene(fill=fill)
+    targets = scene.process().context.targets
+    assert survey_witnessed(scene.configuration, targets, scene.now()) == {str(WEB)}

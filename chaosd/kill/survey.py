@@ -11,7 +11,7 @@ from msgspec import Struct
 from chaosd.config.model import Configuration, TargetKind
 from chaosd.k8s.owner_keys import WITNESS
 from chaosd.k8s.seen import Seen
-from chaosd.reasons import has_permanent
+from chaosd.reasons import Code, Reasons, has_permanent
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.victims.opt_in import is_vetoed_by_other_value
 from chaosd.victims.rate import rate_of
@@ -81,8 +81,13 @@ def survey_witnessed(
         for policy in configuration.policies
         if policy.target is TargetKind.POD
         for candidate in targets[policy.target].candidates(Scope(configuration, policy, now), None)
-        if WITNESS in candidate.annotations and not has_permanent(candidate.reasons)
+        if WITNESS in candidate.annotations and _may_be_evicted(candidate.reasons)
     }
+
+
+def _may_be_evicted(reasons: Reasons) -> bool:
+    """A critical priority class protects a pod from policies for pods, but not from a drain."""
+    return not has_permanent(tuple(it for it in reasons if it.code is not Code.CRITICAL_PRIORITY))
 
 
 def survey_rates(
