@@ -306,7 +306,7 @@ def _describe_doubts(unclear: int, beside: int) -> Iterator[str]:
         yield f"the outcome of {several(unclear, 'kill')} is not known"
     if beside:
         drains = several(beside, "drain")
-        yield f"chaosd didn't evict the pods that it lost during {drains} of their node"
+        yield f"the pods that it lost during {drains} were not evicted by chaosd"
 
 
 def _summed_hits(question: Question, sums: Mapping[str, Sum]) -> list[tuple[int, str]]:

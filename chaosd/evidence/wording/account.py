@@ -232,7 +232,7 @@ def _warnings(kill: Kill, assessment: Assessment, workload: str) -> Iterator[str
     yield from describe_fates(kill, workload)
     if workload != kill.workload:
         return
-    if kill.shown.partial_drain:
+    if kill.shown.partial_drain and not kill.left:  # else some of that forecast has come true
         yield from describe_full_drain(kill.shown.partial_drain)
     if hit := describe_hit(checks_of(kill)[0]):
         yield hit

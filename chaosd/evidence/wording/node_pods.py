@@ -29,8 +29,11 @@ def describe_fates(kill: Kill, workload: str) -> Iterator[str]:
     if left := _paths({name: fate.left for name, fate in fates.items()}):
         count = several(len(left), "pod")
         yield f"{count} left the node without chaosd's eviction: {listed(left)}."
-        if kill.shown.partial_drain:
+        if drain := kill.shown.partial_drain:
             yield "chaosd didn't check whether the pods that left were replaced."
+            exposed = [name for name in drain.taken_down.names if fates.get(name, Fate()).left]
+            if exposed:
+                yield f"{listed(exposed)} had no Ready pod on another node, and may have been down."
     if vanished := _paths({name: fate.vanished for name, fate in fates.items()}):
         yield f"These pods of jobs finished or were removed meanwhile: {listed(vanished)}."
     if returned := _paths({name: fate.returned for name, fate in fates.items()}):
@@ -38,11 +41,10 @@ def describe_fates(kill: Kill, workload: str) -> Iterator[str]:
         yield text + (_ONLY_EVICTED if kill.shown.partial_drain else "")
     yield from _describe_waits(fates)
     if pods.is_node_gone:
-        daemons = f", with its {several(pods.daemon_pods, 'DaemonSet pod')}"
-        yield (
-            f"Something other than chaosd, such as an autoscaler, removed the node {kill.victim}"
-            f" meanwhile{daemons if pods.daemon_pods and is_of_node else ''}."
-        )
+        who = "probably Karpenter" if pods.is_of_karpenter else "such as an autoscaler"
+        text = f"Something other than chaosd, {who}, removed the node {kill.victim} meanwhile."
+        daemons = f" {several(pods.daemon_pods, 'DaemonSet pod')} went with it."
+        yield text + (daemons if pods.daemon_pods and is_of_node else "")
     if pods.unnoted and is_of_node:
         yield f"chaosd didn't watch {several(pods.unnoted, 'more pod')} on this node."
 

@@ -121,6 +121,8 @@ def test_pods_that_others_take_are_named_and_spoil_only_the_nodes_pass(with_node
     assert account.next_step.startswith("Not a pass. Next: find out what removed the pods")
     assert "left the node without chaosd's eviction" in account.warnings[0]
     assert f"tools/{lost}" in account.warnings[0]
+    assert "had no Ready pod on another node, and may have been down" in account.warnings[2]
+    assert (MAIL in account.warnings[2], "A full drain" in str(account)) == (True, False)
     assert assess(kill).caveats == {Caveat.PODS_LEFT}
     assert tell(kill, WEB).word == "survived"
     assert not next(past for past in summarize_kill(kill) if past.workload == WEB).has_caveat
@@ -140,9 +142,7 @@ def test_the_history_says_that_a_workload_lost_a_pod_during_the_drain(target):
     known = KnownKills({kill.id: kill}, (), None, begins=kill.at - timedelta(days=1))
     result = answer(Question.read(place, "", "1h", now, "UTC"), known, now)
     assert (result.count, result.by_chaosd) == (1, None)
-    assert result.unsure == (
-        "chaosd didn't evict the pods that it lost during 1 drain of their node",
-    )
+    assert result.unsure == ("the pods that it lost during 1 drain were not evicted by chaosd",)
     account = judge_kills(result, scene.ledger(), now).kills[0].account
     assert f"tools/{lost}" in account.warnings[0]
     if target == "workload":

@@ -61,7 +61,9 @@ def test_a_healthy_fleet_survives_the_removal_of_its_drained_node():
     account = tell(measure(scene))
     assert (drain_of(scene).verdict, account.word) == (Verdict.RECOVERED, "survived")
     [note] = account.warnings
-    assert note.endswith("an autoscaler, removed the node n1 meanwhile, with its 1 DaemonSet pod.")
+    assert note.endswith(
+        "an autoscaler, removed the node n1 meanwhile. 1 DaemonSet pod went with it."
+    )
 
 
 def test_an_outage_counts_and_the_longest_comes_first():
