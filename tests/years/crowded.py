@@ -109,6 +109,7 @@ class CrowdedYear(Year):
         self._taken_by_others: set[str] = set()
         self._changed_at: dict[str, datetime] = defaultdict(lambda: START)  # by workload
         self._nodes = 0
+        self._first_turn = seed
         self._is_calm = False
         super().__init__(seed, folder)
         any_time = Schedule("", gap=timedelta(seconds=1))
@@ -328,7 +329,9 @@ class CrowdedYear(Year):
             lambda: self.after(soon, self._others.deschedule),
             lambda: self.after(soon, partial(self._veto_a_pod, drain)),
         ]
-        turn = self.counts[f"taints: {drain.policy}"] - 1 + NODE_POLICIES.index(drain.policy)
+        # Seeds begin with different reactions, since a stuck workload stops the next drain.
+        first = self._first_turn + 3 * NODE_POLICIES.index(drain.policy)
+        turn = first + self.counts[f"taints: {drain.policy}"] - 1
         reactions[turn % len(reactions)]()
         if self.random.random() < 0.3:
             self.random.choice(reactions[1:])()
