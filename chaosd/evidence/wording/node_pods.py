@@ -34,6 +34,8 @@ def describe_fates(kill: Kill, workload: str) -> Iterator[str]:
             exposed = [name for name in drain.taken_down.names if fates.get(name, Fate()).left]
             if exposed:
                 yield f"{listed(exposed)} had no Ready pod on another node, and may have been down."
+    if doubted := _unconfirmed(kill, kill.maybe if is_of_node else (workload,)):
+        yield f"chaosd couldn't confirm its own eviction of {listed(doubted)}."
     if vanished := _paths({name: fate.vanished for name, fate in fates.items()}):
         yield f"These pods of jobs finished or were removed meanwhile: {listed(vanished)}."
     if returned := _paths({name: fate.returned for name, fate in fates.items()}):
@@ -51,7 +53,11 @@ def describe_fates(kill: Kill, workload: str) -> Iterator[str]:
 
 def list_fates(kill: Kill) -> Iterator[str]:
     """Give a clause for each workload with something to tell. Unlike a result, it names all."""
-    for name, fate in kill.node_pods.fates.items() if kill.node_pods else ():
+    if kill.node_pods is None:
+        return
+    if doubted := _unconfirmed(kill, kill.maybe):
+        yield f"Evictions that chaosd couldn't confirm: {', '.join(doubted)}"
+    for name, fate in kill.node_pods.fates.items():
         if fate.left:
             yield f"Left without chaosd's eviction: {', '.join(_paths({name: fate.left}))}"
         if fate.vanished:
@@ -79,6 +85,15 @@ def describe_comeback(kill: Kill, workload: str) -> str | None:
     subjects = {1: "it was", 2: "both workloads were"}
     subject = subjects.get(len(names), f"all {len(names):,} workloads were")
     return f"{subject} Ready again within {whole_seconds(max(filter(None, times), default=1))}"
+
+
+def _unconfirmed(kill: Kill, workloads: Iterable[str]) -> Sequence[str]:
+    """List the pods that chaosd or somebody else may have taken, once the kill has its verdict."""
+    if not kill.verdict:
+        return ()
+    return _paths(
+        {name: {*kill.maybe.get(name, ())} - {*kill.others.get(name, ())} for name in workloads}
+    )
 
 
 def _describe_waits(fates: Mapping[str, Fate]) -> Iterator[str]:

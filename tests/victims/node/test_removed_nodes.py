@@ -216,6 +216,14 @@ def test_a_ready_time_in_the_far_future_fits_the_ledger():
     assert measure(scene).fate_of(WEB).seconds < HOLD
 
 
+def test_a_pod_whose_eviction_was_never_confirmed_is_named():
+    scene, _ = removed_in_the_hold()
+    kill = measure(scene)
+    retried = kill.others[WEB][:1]
+    kill = replace(kill, maybe={API: ("api-x",), WEB: retried})
+    assert tell(kill).warnings[0] == "chaosd couldn't confirm its own eviction of shop/api-x."
+
+
 def test_a_pod_that_waited_for_its_own_node_is_named():
     scene, process = scene_with(drains(), runs(API, 1))
     begin(scene, process)
