@@ -1,7 +1,14 @@
-"""What kills prove. All of it is pure, and none of it is stored.
+"""Turns the stored record of a kill into what an owner learns: did it pass, and what to fix?
 
-Read ``assessment`` first: it alone decides the outcome of a kill, by asking its ``checks``.
-``fixes`` says what to fix, ``wording`` puts a kill into words, and ``timeline`` draws it. ``fleet``
-adds outcomes up for the report, and ``selection`` chooses the next victims by them. Taking samples
-belongs in ``chaosd.measure``.
+Nothing here touches the cluster, and nothing that it concludes is stored. So a kill from last month
+is judged by today's rules. One kill goes this way:
+
+1. ``checks`` judge its figures, ``measurement`` combines them, and ``assessment`` decides the
+   outcome. Read that first.
+2. ``fixes`` says what to fix, ``wording`` puts it into words, and ``timeline`` draws it.
+3. ``fleet`` adds many kills up for the report, and ``selection`` chooses the next victims by them.
+
+The figures come from ``chaosd.measure``. Three words recur. A *witness* is the owner's own test
+client. A *try* is one of chaosd's test requests or connections. A workload's *setup* is the part of
+its manifest that decides how it takes a failure, such as its probes and replicas.
 """

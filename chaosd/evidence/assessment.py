@@ -1,7 +1,11 @@
-"""Decides what a kill proved. Nothing else does: every output only translates an Assessment.
+"""Decides the outcome of a kill, in one place, so that no two outputs can disagree about it.
 
-It is never stored, so an old kill is judged by today's rules. Whether a workload *recovered* is
-decided earlier and apart, in :mod:`chaosd.kill.verdict`, because safety depends on that.
+For example, a drain evicts pods of ``web`` and ``cart``. Both are Ready again, but test requests to
+``cart`` failed for 9 s. Then ``web`` has survived, ``cart`` has failed, and the drain gets the
+worse of the two.
+
+An assessment is never stored, so an old kill is judged by today's rules. Whether a workload
+*recovered* is decided earlier, in :mod:`chaosd.kill.verdict`, because safety depends on that.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""The best result that a kill could give a workload, by the rules of real kills. Pure."""
+"""Tells an owner before any kill whether it could end in SURVIVED, so that no kill is wasted.
+
+``chaosd explain`` makes up a kill in which nothing goes wrong, and judges it by the rules of real
+kills. For example, a database without a witness (its owner's test client) is "at best recovered",
+and the advice is to run one.
+"""
 
 from __future__ import annotations
 
@@ -10,10 +15,11 @@ from msgspec.structs import replace
 from chaosd.actions import facts_of
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.checks.base import REPEAT
 from chaosd.evidence.coverage import next_step
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.steps import Step
+from chaosd.evidence.wording.checks.combined import CombinedWording
+from chaosd.evidence.wording.measurement import explain_unmeasured
 from chaosd.history.records import Kill
 from chaosd.ledger.callers import RealCallers
 from chaosd.ledger.failure_kind import FailureKind
@@ -86,13 +92,12 @@ def judge_best_case(
     callers = _describe_callers(shown.callers) if not kind.costs_an_outage else None
     door = _describe_door(shown.front_door) if shown.front_door else None
     if assessment.outcome is Outcome.UNMEASURED:
-        why = assessment.measurement.why
+        why = explain_unmeasured(assessment.measurement)
         advice = as_sentence(why)
-        step = assessment.checks.step_to_measure
+        # Nothing went wrong, so to repeat the test would end the same way.
+        step = CombinedWording(assessment.checks).step_to_measure or Step.FIX_CAUSE.text(why=why)
         if assessment.checks.main.result.cause is CheckCause.NETWORK_POLICY:
             advice += f" To check callers, {step}."
-        elif step == REPEAT:  # nothing went wrong, so it would end the same way
-            step = Step.FIX_CAUSE.text(why=why)
         return BestResult(assessment.outcome, advice, door, callers, step)
     spots = assessment.coverage.blind_spots
     first_step = next((spot.step for spot in spots if spot.step), None)

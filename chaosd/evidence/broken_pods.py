@@ -1,4 +1,9 @@
-"""Remember the pods that stayed broken, for longer than the ledger keeps their kills. Pure."""
+"""Remembers each pod that stayed broken after a cut, so that chaosd doesn't evict the good one.
+
+Such a pod can be Ready and still serve nothing. For example, ``web-a`` never reconnected to its
+database, and a later eviction of ``web-b`` would take the service down. The ledger forgets a kill
+after a day, so these pods get a list of their own.
+"""
 
 from __future__ import annotations
 

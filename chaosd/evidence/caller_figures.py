@@ -1,9 +1,14 @@
-"""Words for what a caller of a frozen pod did. They say what was seen, never that a call failed."""
+"""The clauses for what a real caller of a frozen pod did, which results and timelines share.
+
+For example: "a real caller, checkout, kept sending to the frozen pod for 44 s". chaosd sees only
+the pod's sockets, so they never say that a call failed.
+"""
 
 from __future__ import annotations
 
 from chaosd.evidence.figures import in_seconds
 from chaosd.ledger.callers import Caller, Conduct
+from chaosd.ledger.shown import FrozenPod
 
 _LATE_SECONDS = 5
 """A caller that first sent later than this did not send all the time."""
@@ -31,6 +36,17 @@ def describe_caller(caller: Caller, victim: str, *, in_full: bool = False) -> st
     ):
         text += f", but a new connection waited there until {in_seconds(queued)}"
     return f"{text} ({', '.join(notes)})" if notes else text
+
+
+def describe_stay(caller: Caller, victim: str, pod: FrozenPod | None) -> str:
+    """Say in a clause how a caller stayed on the frozen ``pod`` for too long."""
+    text = describe_caller(caller, victim, in_full=not caller.is_stuck)
+    left = pod.left_service if pod else None
+    if caller.conduct is Conduct.KEPT_SENDING and left is not None and left < caller.last:
+        text += f", though that pod left its Service after {in_seconds(left)}"
+    if caller.is_stuck and not caller.is_grpc:
+        text += " (the connection may be HTTP/2 or a WebSocket)"
+    return text
 
 
 def _introduce(caller: Caller, victim: str) -> str:

@@ -1,4 +1,7 @@
-"""Tell a workload that falls over with another from one that flaps by itself.
+"""Finds the workloads that fall over when another is killed, without blaming those that just flap.
+
+For example, ``cart`` restarted during three of four evictions of ``db``, after hours of calm each
+time. Its liveness probe probably calls the database, and the report says so.
 
 If a workload's trouble has nothing to do with a kill, it is as likely to begin in any second. So a
 workload that was calm for an hour has a chance of about 1 in 60 to fail in the next minute. The

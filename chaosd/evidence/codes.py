@@ -1,6 +1,9 @@
-"""The table of weaknesses, with one row for each. ``make docs`` writes docs/weaknesses.md from it.
+"""The table of weaknesses, so that results, the report and the manual describe each alike.
 
-Their codes are stored and released, so none may be renamed or removed.
+For example, the row ``dropsConnections`` has the heading "Drops requests at each deploy", the fix
+"Add a preStop sleep", and the rule by which a later kill clears it. ``make docs`` writes
+docs/weaknesses.md from the rows. Their codes are stored and released, so none may be renamed or
+removed.
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
-"""Decide whether the measurements of a kill are over.
+"""Decides for how long to wait for a kill's measurements, which come after its verdict.
 
-They are stored a little after its verdict.
+For example, a pod is Ready again after 10 s, but its witness (the owner's test client) is still
+reading its writes back. ``chaosd attempt --verdict`` must not print a result yet. Nor may it wait
+forever if a restart has lost the samples, so each measurement has a time by which it is due.
 """
 
 from __future__ import annotations

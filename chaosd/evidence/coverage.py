@@ -1,7 +1,11 @@
-"""How a kill was measured, what that can't see, and the one step that would check it.
+"""Records how a kill was measured and what that can't see, so that a pass never claims too much.
 
-A new source of evidence is a :class:`Basis`, and clears the blind spots that it covers.
-Each check decides whether its basis is enough to have survived.
+For example, test connections show that a database listens, but not that it kept its data. The
+coverage is then "checked by test connections to the Service; data not checked", with the step that
+would check it.
+
+A new source of evidence is a :class:`Basis`, and clears the blind spots that it covers. Each check
+decides whether its basis is enough to have survived.
 """
 
 from __future__ import annotations

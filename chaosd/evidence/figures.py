@@ -1,4 +1,8 @@
-"""What the Service check measured, in words. These are chaosd's own tries, never real users."""
+"""The clauses with the Service check's figures, which results and timelines share.
+
+For example: "9 of 160 test connections failed, over 1.6 s". They count chaosd's own tries, so they
+always say "test", and never speak of users.
+"""
 
 from __future__ import annotations
 
@@ -13,39 +17,11 @@ def in_seconds(seconds: float) -> str:
     return f"{seconds:.{0 if seconds >= 10 else 1}f} s"
 
 
-def describe_tries(check: ServiceCheck) -> str:
-    """Count a check's tries in words, such as "160 test connections"."""
-    noun = "connection" if check.method is Method.CONNECTIONS else "request"
-    return several(check.tries, f"test {noun}")
-
-
 def describe_failed(failed: int, tries: str, seconds: float = 0.0) -> str:
     """Say how many of the ``tries`` failed, and over how many ``seconds`` if that is known."""
     if not failed:
         return f"none of {tries} failed"
     return f"{failed:,} of {tries} failed" + (f", over {in_seconds(seconds)}" if seconds else "")
-
-
-def figures(check: ServiceCheck) -> str:
-    """Describe what a check measured."""
-    service = f"Service {check.service}" if check.service else "its Service"
-    lasting = f" for {in_seconds(check.seconds)}" if check.seconds else ""
-    if check.method in (None, Method.ENDPOINTS):
-        if check.served is Served.YES:
-            return f"{service} was never without a serving pod for long; it got no test requests"
-        return f"{service} had no serving pod{lasting}"
-    path = " for the probe's path" if check.method is Method.PROBE_PATH else ""
-    seconds = check.seconds if check.served is Served.NO else 0.0
-    text = describe_failed(check.went_wrong, f"{describe_tries(check)}{path} to {service}", seconds)
-    return f"{text}; {describe_excused(check.excused)}" if check.excused else text
-
-
-def reword_stored(why: str) -> str:
-    """Reword a stored reason in which "callers" means chaosd's own check."""
-    if not why.startswith("callers failed, but the policy"):
-        return why
-    unit = " grace period" if why.endswith(" s") else ""
-    return f"the test{why.removeprefix('callers')}{unit}"
 
 
 def describe_excused(count: int) -> str:
@@ -54,18 +30,33 @@ def describe_excused(count: int) -> str:
     return f"the stopping pod answered {requests} with 503, which is normal on a readiness path"
 
 
-def freeze_figures(pod: FrozenPod) -> str:
-    """Describe for how long test requests failed, and when the frozen pod left its Service."""
-    parts = []
-    if pod.callers_failed:
-        tolerance = f"the limit is {pod.tolerance:g} s"
-        parts.append(f"test requests failed for {in_seconds(pod.callers_failed)} ({tolerance})")
+def describe_tries(check: ServiceCheck, *, in_full: bool = False) -> str:
+    """Count a check's tries, as in "160 test connections". ``in_full`` adds where they went."""
+    noun = "connection" if check.method is Method.CONNECTIONS else "request"
+    tries = several(check.tries, f"test {noun}")
+    path = " for the probe's path" if check.method is Method.PROBE_PATH else ""
+    return f"{tries}{path} to {_name_service(check)}" if in_full else tries
+
+
+def describe_endpoints(check: ServiceCheck) -> str:
+    """Say what a check saw that only read the Service's endpoints."""
+    service = _name_service(check)
+    if check.served is Served.YES:
+        return f"{service} was never without a serving pod for long; it got no test requests"
+    lasting = f" for {in_seconds(check.seconds)}" if check.seconds else ""
+    return f"{service} had no serving pod{lasting}"
+
+
+def _name_service(check: ServiceCheck) -> str:
+    return f"Service {check.service}" if check.service else "its Service"
+
+
+def describe_frozen_pod(pod: FrozenPod) -> str:
+    """Say when the frozen pod left its Service, or was restarted."""
     if pod.restarted and (pod.left_service is None or pod.left_service >= pod.held):
-        parts.append(f"the frozen container was restarted after {in_seconds(pod.held)}")
-    elif pod.left_service is not None:
-        parts.append(f"the frozen pod left its Service after {in_seconds(pod.left_service)}")
-    elif pod.stayed:
-        parts.append(f"the frozen pod stayed in its Service for all {in_seconds(pod.held)}")
-    else:
-        parts.append("the frozen pod was not seen leaving its Service")
-    return ", and ".join(parts)
+        return f"the frozen container was restarted after {in_seconds(pod.held)}"
+    if pod.left_service is not None:
+        return f"the frozen pod left its Service after {in_seconds(pod.left_service)}"
+    if pod.stayed:
+        return f"the frozen pod stayed in its Service for all {in_seconds(pod.held)}"
+    return "the frozen pod was not seen leaving its Service"

@@ -1,7 +1,7 @@
-"""Decides whether a kill has tested the application, or only a container beside it. Pure.
+"""Decides whether a kill has tested the application, or only a container beside it.
 
-nginx may pass a freeze that PHP-FPM behind it would fail. So a pass counts for the application only
-if the fault hit it. Failures count whichever container was hit.
+For example, nginx may pass a freeze that PHP-FPM behind it would fail. So a pass counts for the
+application only if the fault hit it. Failures count whichever container was hit.
 """
 
 from __future__ import annotations

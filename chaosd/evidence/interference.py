@@ -1,29 +1,25 @@
-"""Decides whether somebody else's change explains what a kill seemed to show. Pure.
+"""Keeps chaosd from blaming a workload for harm that somebody else's change may have caused.
 
-People deploy, scale and delete while chaosd measures. Harm that passed its limit before the first
-such change is the workload's own. Later harm may not be, so it decides nothing. All times are
-seconds since the kill began.
+People deploy, scale and delete while chaosd measures. For example, a rollout begins 4 s after an
+eviction, and test requests fail from 6 s on. That kill is INCONCLUSIVE. Had the failures passed
+their limit by 3 s, they would be the workload's own. All times are seconds since the kill began.
 """
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterator, Sequence
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.codes import WEAKNESSES, Onset
-from chaosd.evidence.figures import describe_failed, describe_tries, in_seconds
 from chaosd.evidence.measurement import Measurement
-from chaosd.evidence.witness import is_too_long, outage_of
-from chaosd.ledger.changes import Change, ChangeKind
+from chaosd.evidence.witness import is_too_long
+from chaosd.ledger.changes import Change
 from chaosd.ledger.shown import CheckCause, Served
 from chaosd.ledger.witnessed import Witnessed
-from chaosd.text import clipped
 
 _NOTICEABLE = 1.0
 """Seconds for which a Service must be empty, or a new pod fail, to count as a weakness."""
-_MAX_NAME_LENGTH = 100
 _KNOWN_BEFORE_KILL = (
     CheckCause.NETWORK_POLICY,
     CheckCause.UNREACHABLE,
@@ -36,13 +32,6 @@ _KNOWN_BEFORE_KILL = (
     CheckCause.SERVICE_FORBIDDEN,
 )
 """A check would have had no result without the change either, and its owner must learn why."""
-_WHAT_HAPPENED = {
-    ChangeKind.DELETED: "somebody deleted the workload",
-    ChangeKind.RECREATED: "somebody deleted and recreated the workload",
-    ChangeKind.ROLLOUT: "a rollout began",
-    ChangeKind.SCALED_DOWN: "the workload was scaled down",
-    ChangeKind.POD_DELETED: "somebody else deleted its pod {pod}",
-}
 
 
 def find_interference(
@@ -121,42 +110,3 @@ def doubtful_weaknesses(main: Check) -> frozenset[str]:
     }
     doubtful = {onset for onset, at in began.items() if not _is_by(at, latest)}
     return frozenset(row.code for row in WEAKNESSES.values() if row.onset in doubtful)
-
-
-def describe_change(change: Change) -> str:
-    """Say in a clause what somebody else did, and when."""
-    what = _WHAT_HAPPENED.get(change.kind, "somebody changed the workload")
-    when = f"within {math.ceil(change.by):,} s of" if change.by > 0 else "just before"
-    return f"{what.format(pod=clipped(change.pod or '', _MAX_NAME_LENGTH))} {when} the kill"
-
-
-def describe_interference(change: Change) -> str:
-    """Say in a clause why a change leaves a kill without a result."""
-    if change.took_replacement:
-        return f"{describe_change(change)}, so no replacement pod was tested"
-    return f"{describe_change(change)}, so chaosd can't tell what the kill itself did"
-
-
-def describe_harm(measurement: Measurement) -> str | None:
-    """Give the figures of an outage in a clause that blames nobody; None if none was measured."""
-    checks, witnessed = measurement.checks, measurement.witnessed
-    result = checks.result
-    clauses = []
-    if witnessed and witnessed.outage:
-        clauses.append(f"its witness (the owner's test client) saw {outage_of(witnessed)}")
-    if result.served is Served.NO or checks.with_effect(Effect.SUSPECTS):
-        clauses.append(checks.cost())
-    elif outage := checks.main.moments.outage:  # the endpoints need no control
-        clauses.append(f"its Service had no serving pod for {in_seconds(outage[1] - outage[0])}")
-    elif result.served is Served.NOT_MEASURED and result.failed:
-        clauses.append(describe_failed(result.failed, describe_tries(result), result.seconds))
-    return f"during the test, {'; '.join(clauses)}" if clauses else None
-
-
-def describe_late_change(main: Check) -> str | None:
-    """Name a change that doesn't excuse a workload's failure; None if there was none."""
-    changes = main.shown.changes.get(main.workload)
-    if not changes:
-        return None
-    what = describe_change(first_cause(changes))
-    return f"{what}, which may have added to these figures, but doesn't explain the failure"

@@ -1,4 +1,7 @@
-"""For how many seconds test requests may fail in a kill. Samplers and checks share these."""
+"""For how many seconds test requests may fail in a kill. Samplers and checks must agree on these.
+
+For example, failures over 1.6 s fail an eviction, which a pod can prepare for, but not a crash.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""All that was measured of one workload in one kill: its checks, weighed against its witness."""
+"""Combines all views of one workload in one kill, because they can disagree.
+
+The views are chaosd's checks, and any witness (the owner's own test client). The worse result
+usually counts. But, for example, a database's Service refuses connections for 8 s in a failover,
+and its witness tolerates 30 s. For a workload with data, the witness then decides, and the check is
+only reported.
+"""
 
 from __future__ import annotations
 
@@ -18,8 +24,7 @@ from chaosd.evidence.coverage import (
     with_witness,
 )
 from chaosd.evidence.hit import with_untested_application
-from chaosd.evidence.witness import check_witness, describe_witness
-from chaosd.evidence.workers import describe_reaction
+from chaosd.evidence.witness import check_witness
 from chaosd.ledger.shown import Served, ServiceCheck
 from chaosd.ledger.witnessed import Witnessed
 
@@ -46,19 +51,9 @@ class Measurement(Struct, frozen=True, gc=False):
         return self.worst.served
 
     @property
-    def why(self) -> str:
-        """The reason, if the result is "not measured"."""
-        return self.worst.why or self.checks.why_unmeasured
-
-    @property
     def is_invalid(self) -> bool:
         """Whether a measurement that was due has no result. A chance failover needs none."""
         return self.served is Served.NOT_MEASURED and not self.worst.is_failover
-
-    @property
-    def worker_reaction(self) -> str | None:
-        """A clause on how a worker exited or hung; None if that wasn't seen."""
-        return describe_reaction(self.checks.main.result.worker, runs_jobs=self.runs_jobs)
 
     @property
     def runs_jobs(self) -> bool:
@@ -66,14 +61,6 @@ class Measurement(Struct, frozen=True, gc=False):
         main = self.checks.main
         worker = main.result.worker
         return worker is not None and (worker.program is not None or not main.keeps_data)
-
-    @property
-    def has_figures(self) -> bool:
-        """Whether it is worth reading in the report, even after a pass."""
-        checks: tuple[Check | AdditionalCheck, ...]
-        checks = (self.checks.main, *self.checks.additional, *self.reported)
-        has_own = self.witnessed is not None or self.worker_reaction is not None
-        return has_own or any(check.has_figures for check in checks)
 
     @property
     def coverage(self) -> Coverage:
@@ -97,19 +84,6 @@ class Measurement(Struct, frozen=True, gc=False):
             left = tuple(spot for spot in coverage.blind_spots if spot.code is not other.covers)
             coverage = other.add_blind_spots(replace(coverage, blind_spots=left))
         return coverage
-
-    def describe(self, *, is_proof: bool) -> str:
-        """Describe the result with its figures, in a phrase that follows the workload's name."""
-        checks = self.checks
-        kind = checks.main.kind
-        if self.witnessed is None:
-            parts = [checks.describe(is_proof=is_proof)]
-        elif self.is_check_judged and checks.result.served is not Served.YES:
-            parts = [describe_witness(self.witnessed, kind), checks.describe_beside_witness()]
-        else:
-            parts = [describe_witness(self.witnessed, kind), *checks.remarks()]
-        parts += (remark for other in self.reported for remark in other.remarks())
-        return "; ".join(filter(None, (*parts, self.worker_reaction)))
 
 
 def weigh(checks: tuple[Check, ...]) -> Measurement:

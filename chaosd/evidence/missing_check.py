@@ -1,4 +1,8 @@
-"""Why a kill has no stored check of a workload, and what to do about that. Pure."""
+"""Explains why a kill has no test requests on record, so that NOT MEASURED always has a reason.
+
+For example: "the policy has shutdownProbe: false", with the step "remove that setting, and repeat
+the test".
+"""
 
 from __future__ import annotations
 

@@ -1,12 +1,15 @@
-"""Word the outage of a workload whose Ready pods are all on one node, before and after a drain."""
+"""Names the cause when a drain takes a workload down because all its pods were on that node.
+
+A dry run warns of it: "that would leave no Ready pod of shop/Deployment/mail". After a real drain
+it is a weakness with a fix: "its only pod was on this node".
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
 from chaosd.evidence.codes import ALL_PODS_ON_NODE, ONLY_POD_ON_NODE
-from chaosd.evidence.fixes.stored import SECOND_REPLICA
-from chaosd.ledger.shown import Weakness
+from chaosd.ledger.shown import SECOND_REPLICA, Weakness
 from chaosd.text import listed
 
 _REPLICATE = (

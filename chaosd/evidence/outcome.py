@@ -1,4 +1,8 @@
-"""The possible outcomes of a kill, and how long one counts."""
+"""The outcomes that a kill can have, which JSON, metrics and the report are built on.
+
+They keep "came back" apart from "was shown to keep working". For example, a worker that is Ready
+again has only RECOVERED, because no test request could have failed.
+"""
 
 from __future__ import annotations
 

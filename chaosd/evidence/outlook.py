@@ -1,4 +1,8 @@
-"""How many workloads can be judged, and the steps that would add the most. Pure."""
+"""Tells a platform team how many workloads a kill could judge, and what would add the most.
+
+It sums up ``best_result`` over a cluster. For example, 40 of 90 workloads could get a verdict, and
+31 of the others lack only the annotation ``chaosd.io/check-path``.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
-"""Schedule and count placebo runs, which do everything but the kill.
+"""Schedules and counts placebo runs, so that users can see how often chaosd raises a false alarm.
 
-Any failure that chaosd sees in one is a false accusation, so they measure how often its verdicts
-are wrong.
+A placebo run measures a workload as if a pod had been evicted, but kills nothing. Any failure that
+chaosd sees in one is a false alarm. For example, none in 300 runs means a rate of at most 1.0%,
+with 95% confidence.
 """
 
 from __future__ import annotations

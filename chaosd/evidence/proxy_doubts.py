@@ -1,6 +1,8 @@
-"""Withdraw the passes of a workload that, as another kill has shown, only checked its proxy. Pure.
+"""Withdraws earlier passes of a workload once a kill shows that they tested only its proxy.
 
-Like all evidence, this holds for one setup.
+For example, three evictions passed because ``/healthz`` always answered. Then a freeze shows that
+nginx answers that path even while the application hangs. Those three count as RECOVERED from then
+on. Like all evidence, this holds only until the workload's setup changes.
 """
 
 from __future__ import annotations

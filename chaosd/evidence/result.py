@@ -1,4 +1,8 @@
-"""The result of a kill as a code: one for each word with which its account can begin."""
+"""Names the result of a kill as one code, so that metrics and headlines use the same list.
+
+It is finer than an outcome. For example, the outcome ``failed`` is ``lostData``, ``notRecovered``
+or ``notSurvived`` here, and a headline then begins with LOST DATA, and so on.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Every step that checks a blind spot. Once it is taken, the result must change."""
+"""Lists every step that chaosd suggests to test more, so that no advice leads to a dead end.
+
+For example, after a pass by connections alone: "name a path for HTTP test requests in the
+workload's annotation chaosd.io/check-path". Once a step is taken, the result must change, and a
+test takes each one to prove that.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,11 @@
-"""Follow the callers that stay on frozen pods through later freezes. Pure.
+"""Tracks each caller that stayed on a frozen pod, until a later freeze confirms its fix.
 
-The report, the queue, the sparing and the messages all go by this. Nothing is stored for it.
+For example, ``checkout`` keeps its gRPC channel to a frozen pod of ``payments``. That is a *stay*.
+The fix belongs in the caller, but only another freeze of the backend can confirm it, and that may
+hurt the caller again. So the report, the choice of victims and the messages all ask here whether a
+stay is open or fixed, and whether its retest is used up.
+
+All of it is derived from past freezes, oldest first. Nothing is stored for it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Decides whether a workload that has recovered has also survived. Pure.
+"""Decides whether a workload that has recovered has also survived, which is the stronger claim.
 
 A pass has to be earned: it is not what remains when no rule objects. :func:`judge_survival` asks
 for three things.
@@ -6,6 +6,9 @@ for three things.
 1. No view saw harm beyond the limit. The views are the checks and the witness.
 2. The test could have failed.
 3. Nothing else explains the result.
+
+For example, no test connection to a database failed. But that test could not have shown lost data,
+so the database has only recovered.
 """
 
 from __future__ import annotations

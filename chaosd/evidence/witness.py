@@ -1,4 +1,9 @@
-"""Judges what a witness showed of one workload, and describes it. Its writes are a sample."""
+"""Judges what a witness saw, and gives its figures. Only a witness can show that data was lost.
+
+A witness is the owner's own test client, which writes, reads back, and exports counters. For
+example, it fails a kill with "3 of 35 acknowledged test writes lost", or with an outage beyond its
+tolerance. If it fell silent, the kill has no result.
+"""
 
 from __future__ import annotations
 

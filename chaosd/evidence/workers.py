@@ -1,4 +1,8 @@
-"""Says in clauses what a kill showed of a worker."""
+"""The clauses for a worker, such as a queue consumer, whose jobs no test request can check.
+
+chaosd can only see how it stops, or whether Kubernetes notices a hang. For example: "the
+application exited with code 1, which may have cut off its jobs".
+"""
 
 from __future__ import annotations
 

@@ -1,10 +1,14 @@
-"""What one kill proved about one workload. :mod:`chaosd.evidence.assessment` decides it."""
+"""Holds what one kill proved about one workload: the unit that the report and the queue work with.
+
+A drain of a node with five workloads gives one for each. It answers, for example: did ``cart``
+fail, which weaknesses did it show, and does this kill clear one that an earlier kill found?
+:mod:`chaosd.evidence.assessment` builds it.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from datetime import datetime
-from zoneinfo import ZoneInfo
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -23,21 +27,19 @@ from chaosd.evidence.codes import (
     facts_of_weakness,
 )
 from chaosd.evidence.coverage import Coverage
-from chaosd.evidence.fixes.stored import with_safe_fix
+from chaosd.evidence.fixes.patches import for_kind_of
 from chaosd.evidence.hit import Aim, aim_of
 from chaosd.evidence.interference import doubtful_weaknesses
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outages import explain_outage
 from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.survival import allows_harsher_kill, has_survived
-from chaosd.evidence.witness import describe_outage, describe_writes, witness_weaknesses
-from chaosd.history.kinds import nouns
+from chaosd.evidence.survival import allows_harsher_kill
+from chaosd.evidence.witness import witness_weaknesses
 from chaosd.history.revision import has_new_setup
 from chaosd.ledger.changes import Change
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import Served, Shown, Weakness
-from chaosd.ledger.verbs import from_dependency
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.ledger.worker import Worker
 
@@ -135,7 +137,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
         if not self.measurement.is_check_judged:
             ignored |= {NO_READY_ENDPOINT}
         counted = (weakness for weakness in self.shown.weaknesses if weakness.code not in ignored)
-        return tuple(with_safe_fix(weakness, self.workload) for weakness in counted)
+        return tuple(for_kind_of(weakness, self.workload) for weakness in counted)
 
     @property
     def weaknesses(self) -> tuple[Weakness, ...]:
@@ -226,24 +228,6 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
         codes = [cause.code for cause in self.causes] or [self.failure_code]
         places = {facts_of_weakness(code).fix_place for code in codes}
         return places.pop() if len(places) == 1 else FixPlace.SETUP
-
-    @property
-    def result(self) -> str:
-        """All that was measured, in a phrase that follows the workload's name."""
-        return self.measurement.describe(is_proof=has_survived(self.measurement))
-
-    def failure(self, zone: str) -> str:
-        """Describe its failure in a phrase that follows "it", with the date in ``zone``."""
-        day = self.at.astimezone(ZoneInfo(zone))
-        kill = f"the {nouns(self.kind)[0]}{from_dependency(self.subject)} on {day.day} {day:%B}"
-        if self.witnessed and self.has_lost_data:
-            down = ", and did not recover" if self.stayed_down else ""
-            return f"lost data in {kill}{down}: {describe_writes(self.witnessed)}"
-        if self.stayed_down:
-            return f"did not recover from {kill}{': ' if self.why else ''}{self.why}"
-        if self.witnessed and self.witness_failures:
-            return f"did not survive {kill}. It had {describe_outage(self.witnessed, self.kind)}"
-        return self.checks.describe_failure(kill)
 
 
 def since_last_change(

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from chaosd.actions import facts_of
-from chaosd.config.model import Policy
+from chaosd.config.model import Action, Policy
 from chaosd.ledger.action_state import Group, Thaw
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.ledger.verbs import from_dependency
 from chaosd.text import several
 
+TAINT = Action("taint")
+"""What was done to a node from which no pod was evicted."""
 _OF_WHAT = {
     Extent.ONE: "",
     Extent.LEADER: " of the leader",

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import re
 import zlib
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, date, datetime, time, timedelta
@@ -16,15 +15,15 @@ from msgspec import Meta, Struct, field
 from msgspec.structs import replace
 
 from chaosd.config.model import Action, TargetKind
-from chaosd.history.kinds import kind_of_failure, shortfall_of
+from chaosd.history.kinds import TAINT, kind_of_failure, shortfall_of
+from chaosd.history.old_records import upgrade_kill, upgrade_shown
 from chaosd.history.shorten import ever_shorter
 from chaosd.history.times import Times
 from chaosd.k8s.data import keeps_data
-from chaosd.k8s.meta import NODE, WorkloadKey, is_workload_key
+from chaosd.k8s.meta import WorkloadKey, is_workload_key
 from chaosd.ledger.bounds import MAX_TEXT_BYTES, bound_node_pods, bound_pods, bound_shown
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import (
-    CAUSE_UNKNOWN,
     UNKNOWN,
     EtcdCost,
     Intent,
@@ -54,15 +53,6 @@ _MAX_TEXT_LENGTH = 200
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _Time = Annotated[datetime, Meta(tz=True)]
 _TOUCHED = (StepState.KILLED, StepState.DONE)
-_MACHINE_ACTIONS = (Action.REBOOT, Action.TERMINATE)
-_OLD_RECOVERY_TEXT = re.compile(
-    r"^(?:(\d+) of \1 (?:pods|nodes of the pool) Ready(?: for \d+ s)?|node \S+ is Ready)"
-    r"(?=$|; probe )"
-)
-"""What an earlier release stored in place of the cause. Stored text: don't reword it."""
-_OLD_PROBE_TEXT = re.compile(r"(?:^|; )probe (\S+) failed: ")
-TAINT = Action("taint")
-"""What was done to a node from which no pod was evicted."""
 
 
 class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
@@ -196,7 +186,7 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
             why=_why(intent)[:_MAX_TEXT_LENGTH],
             unclear=is_unclear,
             others=taken | owners,
-            shown=shown_so_far(intent),
+            shown=upgrade_shown(shown_so_far(intent)),
             revision=intent.revision,
             planned=intent.action if is_node else None,
             shortfall=(shortfall_of(intent) or "")[:_MAX_TEXT_LENGTH],
@@ -287,46 +277,6 @@ def _bounded(kill: Kill, line: str) -> Kill:
         shown=bound_shown(kill.shown, kill.workload),
         node_pods=kill.node_pods and bound_node_pods(kill.node_pods, kill.workload),
     )
-
-
-def _with_true_cause(kill: Kill) -> Kill:
-    """Correct the cause of a kill, which an earlier release overwrote on recovery."""
-    if kill.verdict != Verdict.NOT_RECOVERED:
-        return kill
-    return replace(kill, why=_OLD_RECOVERY_TEXT.sub(CAUSE_UNKNOWN, kill.why))
-
-
-def _with_failed_probes(kill: Kill) -> Kill:
-    """An earlier release named the probes that failed only in ``why``.
-
-    Only a recovery's has nothing else: the others quote messages that a tenant can write.
-    """
-    if kill.failed_probes or kill.verdict != Verdict.RECOVERED:
-        return kill
-    names = _OLD_PROBE_TEXT.findall(kill.why)
-    return replace(kill, failed_probes=tuple(names)) if names else kill
-
-
-def _with_true_action(kill: Kill) -> Kill:
-    """Correct the action of a node kill that an earlier release stored.
-
-    Releases that wrote no ``planned`` recorded the policy's action, whether or not it was carried
-    out. The text matched here is what they stored: don't reword it.
-    """
-    is_of_node = kill.action in (Action.DRAIN, *_MACHINE_ACTIONS) and kill.workload.startswith(
-        f"{NODE}/"
-    )
-    if kill.planned is not None or not is_of_node:
-        return kill
-    kill = replace(kill, planned=kill.action)
-    if not kill.verdict and not kill.unclear:  # every real kill has one or the other
-        return replace(kill, action=TAINT, shortfall=f"{kill.action} refused")
-    # Only the machine's end hits a workload without evicting a pod, or is judged by the pool.
-    only_evicted = bool(kill.others) and all(kill.others.values())
-    if kill.action is Action.DRAIN or not only_evicted or "nodes of the pool" in kill.why:
-        return kill
-    shortfall = f"whether the {kill.action} step followed was not recorded"
-    return replace(kill, action=Action.DRAIN, shortfall=shortfall, maybe={kill.workload: ()})
 
 
 def _whole_seconds(at: datetime) -> datetime:
@@ -505,8 +455,7 @@ class Piece(Struct, frozen=True):
         """Yield the kills that this version can read."""
         for line in self.lines:
             try:
-                kill = _bounded(_KILL_DECODER.decode(line), line)
-                yield _with_failed_probes(_with_true_cause(_with_true_action(kill)))
+                yield upgrade_kill(_bounded(_KILL_DECODER.decode(line), line))
             except (ValueError, RecursionError):
                 continue
 

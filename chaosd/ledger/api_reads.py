@@ -9,6 +9,8 @@ MAX_SERVERS = 9
 STALL_LIMIT = 10.0
 """Seconds without an answer after which controllers give up their Leases. It is the default of
 ``--leader-elect-renew-deadline``."""
+NOTICEABLE_STALL = 0.5
+"""A shorter wait, in seconds, is ordinary latency."""
 
 
 class ServerReads(Struct, frozen=True, rename="camel", omit_defaults=True):
@@ -51,3 +53,8 @@ class ApiReads(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The role of the etcd member that was hit. None if the victim is an API server."""
     reads_namespace: bool = False
     """Whether chaosd reads its Namespace instead of its Lease, because another etcd has Leases."""
+
+    @property
+    def judged(self) -> list[ServerReads]:
+        """The servers whose stall counts."""
+        return [server for server in self.servers if not server.is_excused]

@@ -44,6 +44,13 @@ class Weakness(Struct, frozen=True, rename="camel", omit_defaults=True):
         return weakness_key(self.code, self.dependency)
 
 
+SECOND_REPLICA = (
+    "Run a second replica, if two pods may run at once. `chaosd risks` checks the manifest for"
+    " that, and prints a patch if it finds nothing against it."
+)
+"""A kill shows neither that two pods may run, nor whether an autoscaler sets their number."""
+
+
 def weakness_key(code: str, dependency: str | None) -> str:
     """Coping without one dependency says nothing about another."""
     return f"{code}({dependency})" if dependency else code

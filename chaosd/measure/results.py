@@ -33,7 +33,8 @@ def with_grace(check: ServiceCheck, serving: Serving, grace: float | None) -> Se
     """Don't blame a pod for failures if its grace period was shorter than it asks for."""
     if check.served is not Served.NO or not serving.is_cut_short(grace):
         return check
-    why = f"callers failed, but the policy gave the pod {grace:g} s of its {serving.grace:g} s"
+    given = f"{grace:g} s of its {serving.grace:g} s grace period"
+    why = f"the test failed, but the policy gave the pod {given}"
     return replace(check.with_why(why), served=Served.NOT_MEASURED)
 
 

@@ -32,6 +32,7 @@ from chaosd.evidence.stuck_callers import (
 )
 from chaosd.evidence.witness import witness_weaknesses
 from chaosd.evidence.wording.account import Account, tell, tell_intent, tell_loss
+from chaosd.evidence.wording.checks.table import wording_of
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import describe_victims, kind_of_failure, nouns
 from chaosd.history.links import kill_url, port_forward
@@ -446,7 +447,9 @@ def _find_new_failure(
         return None
     if key in sent.notifications and sent.notifications[key].timestamp() < withdrawn:
         key += f" after {withdrawn}"
-    return _Change(key, assessed.checks.main.first_aid(kill.victim) or "", ends=fixed_key)
+    return _Change(
+        key, wording_of(assessed.checks.main).first_aid(kill.victim) or "", ends=fixed_key
+    )
 
 
 def _find_pass_after_failure(

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from msgspec import structs
 
 from chaosd.evidence.fleet.tally import tallies
+from chaosd.evidence.wording.measurement import describe_failure
 from chaosd.evidence.workload_assessment import WorkloadAssessment, since_last_change
 from chaosd.findings import Finding
 from chaosd.ledger.ledger import UNKNOWN, Revision
@@ -41,5 +42,7 @@ def _proof(assessments: Sequence[WorkloadAssessment], revision: Revision, zone: 
     if not counts:
         was_tested = any(assessment.outcome.is_conclusive for assessment in assessments)
         return "not tested since it changed" if was_tested else None
-    failures = [f"it {assessment.failure(zone)}" for assessment in counted if assessment.failed]
+    failures = [
+        f"it {describe_failure(assessment, zone)}" for assessment in counted if assessment.failed
+    ]
     return "; ".join([*counts, *failures[:1]])

@@ -5,10 +5,10 @@ from __future__ import annotations
 import shlex
 
 from chaosd.evidence.assessment import Assessment
-from chaosd.evidence.checks.front_door import READ_LOG
 from chaosd.evidence.codes import facts_of_weakness
 from chaosd.evidence.fixes.weaknesses import Fix, fixes_after
 from chaosd.evidence.wording.account import Account, Word
+from chaosd.evidence.wording.checks.front_door import READ_LOG
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Intent, Result, Verdict
 from chaosd.ledger.shown import DoorCause, DoorResult

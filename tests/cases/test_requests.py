@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.wording.checks.combined import CombinedWording
 from chaosd.evidence.wording.conclusion import conclude
 from chaosd.ledger.shown import CheckCause, Method
 from tests.cases.serving import StrictServer, install, pods_served_by
@@ -107,7 +108,11 @@ def test_a_request_that_was_refused_is_not_sent_during_the_kill(tmp_path, keys, 
     check, conclusion = kill_until(kills, lambda check: check.method is method)
     assert check.why == "the probe's path answers 401, not 2xx"
     assessed = conclusion.assessment.deciding
-    step = assessed.checks.step_to_measure if keys == FREEZE else conclusion.account.next_step
+    step = (
+        CombinedWording(assessed.checks).step_to_measure
+        if keys == FREEZE
+        else conclusion.account.next_step
+    )
     assert "chaosd.io/check-path" in step
     # Tries overlap, so a few may be on their way. A whole check sends over fifty.
     assert 0 < len(server.refused) < 25 * len(kills.site.intents())

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.checks.table import build_checks
 from chaosd.evidence.codes import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS
+from chaosd.history.old_records import upgrade_shown
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 
@@ -16,7 +17,7 @@ ENDPOINTS = replace(PATH, method=Method.ENDPOINTS, tries=0)
 
 
 def said(check: ServiceCheck, shown: Shown | None = None, kind: str = "evict") -> str:
-    shown = replace(shown or Shown(), checks={WEB: check})
+    shown = upgrade_shown(replace(shown or Shown(), checks={WEB: check}))
     checks = build_checks(WEB, FailureKind(kind), shown, is_own=True, keeps_data=False)
     return checks[0].coverage.sentences
 

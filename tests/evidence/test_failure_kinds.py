@@ -85,7 +85,7 @@ CASES = {
         frozen(KEPT),
         "freeze",
         SURVIVED,
-        "test requests failed for 4.0 s (the limit is 30 s)",
+        "to Service web failed, over 4.0 s (the limit is 30 s)",
     ),
     "freeze failed": (frozen(DOWN), "freeze", FAILED, "left its Service after 58 s"),
     "freeze not measured": (
@@ -98,31 +98,31 @@ CASES = {
         leader(Failover(17, lease=15, successor="b")),
         "evictLeader",
         SURVIVED,
-        "led by b after 17 s",
+        "no leader for 17 s (the limit is 35 s), until b took over",
     ),
     "slow failover": (
         leader(Failover(40, lease=15)),
         "evictLeader",
         FAILED,
-        "again only after 40 s",
+        "did not have a leader again in time: it had no leader for 40 s",
     ),
     "old leader kept the lease": (
         leader(Failover(40, lease=15, kept=30)),
         "evictLeader",
         SURVIVED,
-        "kept it for 30 s",
+        "the old leader led for 30 s",
     ),
     "failover within the tolerance": (
         leader(Failover(40, tolerance=60)),
         "evictLeader",
         SURVIVED,
-        "the tolerance is 60 s",
+        "the policy's tolerance is 60 s",
     ),
     "no new leader": (
         leader(Failover(leaderless=90, lease=15)),
         "evictLeader",
         FAILED,
-        "no leader after 90 s",
+        "no leader for over 90 s",
     ),
     "failover watched too briefly": (
         leader(Failover(leaderless=20, lease=15)),
@@ -212,7 +212,8 @@ def test_an_expected_outage_is_not_stored_as_a_failed_eviction() -> None:
 
 def test_the_history_has_the_figures() -> None:
     history = in_history(stored(leader(Failover(17, lease=15, successor="b"))), verbose=True)
-    assert "recovered in 20 s. Result: was led by b after 17 s (its Lease lasts 15 s)" in history
+    assert "recovered in 20 s. Result: had a leader again in time: it had no leader" in history
+    assert "for 17 s (the limit is 35 s), until b took over; its Lease lasts 15 s" in history
 
 
 @pytest.mark.parametrize(

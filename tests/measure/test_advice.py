@@ -17,8 +17,8 @@ from chaosd.evidence.codes import (
     READY_TOO_EARLY,
 )
 from chaosd.evidence.fixes.patches import common_remedy
-from chaosd.evidence.fixes.stored import SECOND_REPLICA, with_safe_fix
-from chaosd.ledger.shown import Shown, Weakness
+from chaosd.history.old_records import upgrade_shown
+from chaosd.ledger.shown import SECOND_REPLICA, Shown, Weakness
 from chaosd.measure.freeze.readiness import suggest_probe
 from chaosd.measure.service.containers import Patchable, ServingPod
 from chaosd.measure.service.routes import Request
@@ -136,7 +136,7 @@ def test_a_patch_warns_if_its_rollout_stops_all_pods(tmp_path, strategy: str) ->
 
 def test_a_stored_patch_for_a_second_replica_is_put_into_words() -> None:
     stored = Weakness(NO_READY_ENDPOINT, "no pod", "spec:\n  replicas: 2\n")
-    assert "if two pods may run at once" in with_safe_fix(stored, "shop/Deployment/web").remedy
+    assert "if two pods may run at once" in upgrade_shown(Shown((stored,))).weaknesses[0].remedy
 
 
 def test_a_store_is_not_told_to_simply_run_twice() -> None:

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess, assess_workloads
 from chaosd.evidence.wording.account import details_of, tell
+from chaosd.evidence.wording.measurement import describe_failure, describe_measurement
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import LONG_AGO, ObjectMeta
 from chaosd.k8s.pods import Pod, PodStatus
@@ -167,10 +168,10 @@ def test_the_fix_is_the_callers():
 
 def test_sockets_do_not_show_that_requests_failed():
     (assessed,) = assess_workloads(freeze(SENDS)).values()
-    assert assessed.checks.describe(is_proof=True).startswith(
+    assert describe_measurement(assessed.measurement).startswith(
         "failed its check: a real caller, checkout"
     )
-    assert "keep serving" not in assessed.checks.describe_failure("the freeze")
+    assert "keep serving" not in describe_failure(assessed, "UTC")
 
 
 def test_a_caller_that_began_late_did_not_send_all_the_time():

@@ -15,6 +15,8 @@ from msgspec.structs import replace
 from chaosd.api_client.clock import ServerClock
 from chaosd.evidence.checks.freeze import FreezeCheck
 from chaosd.evidence.codes import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS
+from chaosd.evidence.measurement import weigh
+from chaosd.evidence.wording.measurement import describe_measurement
 from chaosd.http import Deadline
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck, Shown
@@ -151,8 +153,8 @@ def test_a_channel_that_stays_on_a_frozen_pod_is_reported_as_the_callers(*, grpc
     check = ServiceCheck(Served.YES, "web", Method.PROBE_PATH, tries=300, grpc=grpc)
     shown = Shown(freeze=FrozenPod(60, 30, left_service=4))
     shown = replace(shown, checks={"a/Job/b": check})
-    text = FreezeCheck("a/Job/b", FailureKind.FREEZE, shown, False).describe(is_proof=True)
-    assert text.startswith("kept serving")
+    text = describe_measurement(weigh((FreezeCheck("a/Job/b", FailureKind.FREEZE, shown, False),)))
+    assert "none of 300 test requests" in text
     assert ("unless callers use keepalive" in text) is grpc
 
 

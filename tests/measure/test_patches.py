@@ -8,9 +8,9 @@ from random import Random
 import pytest
 import yaml
 
-from chaosd.evidence.fixes.patches import common_remedy, is_patch, patch_settings
-from chaosd.evidence.fixes.stored import with_safe_fix
-from chaosd.ledger.shown import Weakness
+from chaosd.evidence.fixes.patches import common_remedy, for_kind_of, is_patch, patch_settings
+from chaosd.history.old_records import upgrade_shown
+from chaosd.ledger.shown import Shown, Weakness
 from chaosd.measure.service.containers import Patchable
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.sleep import suggest_pod_sleep
@@ -52,7 +52,8 @@ def restart_seconds(spec):
 
 
 def reported(remedy):
-    evidence = fleet_of(*of_chart("base", 1, Weakness("dropsConnections", "it stopped", remedy)))
+    (read,) = upgrade_shown(Shown((Weakness("dropsConnections", "it stopped", remedy),))).weaknesses
+    evidence = fleet_of(*of_chart("base", 1, read))
     return evidence.overview.causes[0].remedy
 
 
@@ -90,7 +91,7 @@ def test_a_common_patch_may_differ_in_any_one_name():
 
 def test_no_fix_of_today_is_taken_for_an_old_one(fixes):
     for _, remedy in fixes:
-        assert with_safe_fix(Weakness("", "", remedy), "shop/Deployment/web").remedy == remedy
+        assert (stored := Shown((Weakness("", "", remedy),))) is upgrade_shown(stored)
 
 
 def test_an_old_patch_that_may_reorder_containers_is_put_into_words():
@@ -113,5 +114,5 @@ def test_an_old_fix_says_what_it_costs(old):
 
 
 def test_a_rollout_is_not_to_be_patched_with_kubectl():
-    weakness = with_safe_fix(Weakness("", "", sleep_for("app")), "shop/Rollout/web")
+    weakness = for_kind_of(Weakness("", "", sleep_for("app")), "shop/Rollout/web")
     assert "# Edit the pod template by hand" in weakness.remedy

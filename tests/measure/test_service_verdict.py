@@ -13,6 +13,7 @@ from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.account import tell
 from chaosd.evidence.wording.overall import describe_serving
+from chaosd.history.old_records import upgrade_kill
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.measure.results import with_check, with_grace, with_lost_tries
@@ -319,7 +320,7 @@ def test_repeating_is_no_advice_for_a_missing_readiness_probe(seen, can_path_hel
     assert result.cause == "unprobed"
     of_earlier_release = replace(result, cause=None)
     for stored in (result, of_earlier_release):
-        step = tell(checked(1, stored)).next_step
+        step = tell(upgrade_kill(checked(1, stored))).next_step
         assert step.startswith("Next: add a readiness probe")
         assert ("chaosd.io/check-path" in step) is can_path_help
     assert "check-path" not in tell(checked(1, replace(result, grpc=True))).next_step

@@ -8,8 +8,7 @@ import msgspec
 import pytest
 import yaml
 
-from chaosd.evidence.fixes.stored import SECOND_REPLICA
-from chaosd.ledger.shown import Shown, Weakness
+from chaosd.ledger.shown import SECOND_REPLICA, Shown, Weakness
 from chaosd.measure.service.containers import Patchable
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.serving import Serving

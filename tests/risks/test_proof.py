@@ -77,7 +77,7 @@ def proof(*kills: Kill, zone: str = "UTC", now: datetime = NOW, **more: str) -> 
         "did not keep serving": (
             (kill(3, shown=EMPTY), kill(1, shown=Shown((Weakness("noReadyEndpoint", "20 s"),)))),
             (
-                "survived 0 of 2 evictions; it did not keep serving during the eviction on 3"
+                "survived 0 of 2 evictions; it did not survive the eviction on 3"
                 " December: Service web had no serving pod for 20 s"
             ),
         ),

@@ -1,4 +1,4 @@
-"""How each kind of failure is judged and described. Read ``base`` first, then ``table``.
+"""How each kind of failure is judged. Read ``base`` first, then ``table``.
 
 ``additional`` is the interface of further checks, such as the front door.
 """

@@ -1,19 +1,21 @@
-"""The interface of a check that a kill gets besides its main one, such as the front door."""
+"""What a further view of a kill has to answer, because one check can't see all harm.
+
+For example, an eviction passes at the workload's Service, while its load balancer still sends
+requests to the old pod. The front door's check then has the effect ``FAILS``, and the kill is NOT
+SURVIVED. Each such check says only what it saw, and ``measurement.weigh`` combines them.
+"""
 
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 from typing import ClassVar
 
 from msgspec import Struct
 
-from chaosd.evidence.checks.base import REPEAT, Check
+from chaosd.evidence.checks.base import Check
 from chaosd.evidence.coverage import Blind, Coverage
-from chaosd.evidence.timeline.context import TimelineContext
-from chaosd.evidence.timeline.rows import Entry
 from chaosd.ledger.shown import Method, Weakness
 from chaosd.ledger.witnessed import Witnessed
 
@@ -53,8 +55,6 @@ class AdditionalResult(Struct, frozen=True, gc=False):
     """The weakness behind a failure, unless the sampler has stored one."""
     why: str = ""
     """Why it doubts, or has no result."""
-    step: str = REPEAT
-    """What to do about ``why``."""
     is_required: bool = False
     """Whether the kill is measured exactly if this check is, as with the URL of ``chaosd try``."""
     allows_harsher_kill: bool = False
@@ -63,7 +63,7 @@ class AdditionalResult(Struct, frozen=True, gc=False):
 
 @dataclass(frozen=True)
 class AdditionalCheck(ABC):
-    """Judges and describes one more view of a kill. It is pure.
+    """Judges one more view of a kill. It is pure.
 
     The ``main`` check has the workload, the kind of failure and the stored measurements.
     """
@@ -72,10 +72,6 @@ class AdditionalCheck(ABC):
 
     covers: ClassVar[Blind | None] = None
     """The blind spot of the main check for which this one answers."""
-    covers_main: ClassVar[bool] = True
-    """Whether its cost says enough if the main check saw nothing wrong."""
-    sees_failures: ClassVar[bool] = True
-    """Whether it can see that a request failed. If not, no output may say so on its account."""
 
     @classmethod
     @abstractmethod
@@ -86,14 +82,6 @@ class AdditionalCheck(ABC):
     @abstractmethod
     def result(self) -> AdditionalResult:
         """What it saw, whatever the other checks say."""
-
-    @abstractmethod
-    def cost(self) -> str | None:
-        """Say in one short clause what its callers saw; None if it saw none."""
-
-    @abstractmethod
-    def timeline(self, context: TimelineContext) -> Iterator[Entry]:
-        """Yield what it saw when, and what it could not see."""
 
     @property
     def over_limit_at(self) -> float | None:
@@ -112,24 +100,6 @@ class AdditionalCheck(ABC):
     def is_cleared_by(self, later: Check, witnessed: Witnessed | None) -> bool:
         """Whether a later pass, with this main check and witness, rules out what it saw."""
         return True
-
-    @property
-    def has_whole_cost(self) -> bool:
-        """Whether the main check's cost would add nothing to its own."""
-        return False
-
-    def describe(self) -> str | None:
-        """Say the same as :meth:`cost`, with all its figures."""
-        return self.cost()
-
-    def describe_errors(self) -> str | None:
-        """Name its failed tries for a kill that is not measured; None if there were none."""
-        return None
-
-    @property
-    def has_figures(self) -> bool:
-        """Whether its description is worth a place in the report, even after a pass."""
-        return self.result.effect is not Effect.UNCHECKED
 
     def add_blind_spots(self, coverage: Coverage) -> Coverage:
         """Add what it can't see to the coverage of the other checks."""

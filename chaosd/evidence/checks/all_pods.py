@@ -1,23 +1,18 @@
-"""The check for the loss of all pods.
+"""The check for the loss of all pods, which must cost an outage and so can't fail for one.
 
-That must cost an outage, so only the recovery and the data count.
+For example, all three pods of a database are crashed at once. If they come back, that is RECOVERED.
+It is SURVIVED only if a witness has read its data back.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from datetime import datetime
 
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.coverage import Basis, Coverage, unchecked_callers
-from chaosd.evidence.figures import NOT_TESTED
-from chaosd.evidence.timeline.context import TimelineContext
-from chaosd.evidence.timeline.rows import Entry
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Served, ServiceCheck
 from chaosd.ledger.witnessed import Witnessed
-
-_EXPECTED = "an outage is expected when all pods go down"
 
 
 class AllPodsCheck(Check):
@@ -44,24 +39,3 @@ class AllPodsCheck(Check):
     def coverage(self) -> Coverage:
         spots = unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)
         return Coverage(Basis.NOTHING, blind_spots=tuple(spots))
-
-    @property
-    def has_figures(self) -> bool:
-        return False
-
-    def describe(self, *, is_proof: bool) -> str:
-        return "lost all its pods, so only its recovery counts"
-
-    def cost(self) -> str:
-        if self.shown.outage and self.shown.outage.served in (Served.YES, Served.NO):
-            return _EXPECTED
-        return f"{_EXPECTED}, so {NOT_TESTED}"
-
-    def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
-        return "that outage is expected when all pods go down" if witnessed.outage else None
-
-    def remarks(self) -> Iterator[str]:
-        return iter(())
-
-    def timeline(self, context: TimelineContext) -> Iterator[Entry]:
-        return iter(())

@@ -1,28 +1,27 @@
-"""Judge whether real callers let go of a frozen pod in time."""
+"""Decides whether real callers let go of a frozen pod in time.
+
+For example, a frozen pod leaves its Service after 20 s, and all test requests succeed again. But
+the gRPC channel of the workload ``checkout`` keeps sending to it until the freeze ends. That fails
+the freeze, and the fix belongs in ``checkout``.
+"""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
 from functools import cached_property
 
 from msgspec.structs import replace
 
 from chaosd.actions import CheckName, facts_of
-from chaosd.evidence.caller_figures import describe_caller, name_caller
+from chaosd.evidence.caller_figures import describe_stay, name_caller
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.codes import CALLER_STAYS
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage
-from chaosd.evidence.figures import in_seconds
 from chaosd.evidence.steps import Step
-from chaosd.evidence.timeline.callers import caller_rows
-from chaosd.evidence.timeline.context import TimelineContext
-from chaosd.evidence.timeline.rows import Entry, Unmeasured
-from chaosd.ledger.callers import Caller, Conduct, RealCallers
+from chaosd.ledger.callers import Caller, RealCallers
 from chaosd.ledger.shown import Served, Weakness
 from chaosd.ledger.witnessed import Witnessed
-from chaosd.text import several
 
 _GRPC_REMEDY = (
     "First let the server permit keepalive pings, or it will drop the connections that send them."
@@ -38,9 +37,6 @@ _DOUBT = (
     " this pod's health, or that also sends each call to another pod, may need no fix."
 )
 _NOT_RECORDED = "the pod's connections were not recorded"
-_BEHIND_PROXY = "the pod's own proxy hides whether gRPC channels stay on the frozen pod"
-_OVERRULED = "; what the witness saw decides the result instead"
-_NOBODY = "no real caller that chaosd could identify sent to the frozen pod"
 
 
 def suggest_caller_fix(caller: Caller) -> str:
@@ -57,17 +53,16 @@ class CallersCheck(AdditionalCheck):
     freeze. Any other harm beyond the limit prevents a pass, until a witness overrules it.
     """
 
-    sees_failures = False  # a retry may have succeeded elsewhere
-
     @classmethod
     def applies_to(cls, main: Check) -> bool:
         if facts_of(main.kind.action).check is not CheckName.FREEZE:
             return False
         check = cls(main)
-        return bool(check._record.seen) or check._is_needed
+        return bool(check.record.seen) or check._is_needed
 
     @cached_property
-    def _record(self) -> RealCallers:
+    def record(self) -> RealCallers:
+        """What the sockets showed."""
         if stored := self.main.shown.callers:
             return stored
         pod = self.main.shown.freeze
@@ -77,7 +72,7 @@ class CallersCheck(AdditionalCheck):
     @property
     def _is_needed(self) -> bool:
         """Whether the Service check called a port at which its own pass is not enough."""
-        result, record = self.main.result, self._record
+        result, record = self.main.result, self.record
         hit = self.main.shown.container
         is_relayed = bool(result.proxied and result.proxied.only_relays_tcp)
         is_unmarked = not (is_relayed or (hit and hit.role))
@@ -90,16 +85,16 @@ class CallersCheck(AdditionalCheck):
         return has_channels and not self.main.kind.costs_an_outage
 
     @cached_property
-    def _harmed(self) -> list[Caller]:
+    def harmed(self) -> list[Caller]:
         """The callers that may have been hurt beyond the limit, worst first."""
-        record = self._record
+        record = self.record
         seen = () if record.were_freed else record.seen
         return [caller for caller in seen if caller.shows_harm(record.limit)]
 
     @cached_property
-    def _tested(self) -> Caller | None:
+    def tested(self) -> Caller | None:
         """The worst caller that could have stayed. An unknown one may have been a probe."""
-        for caller in self._record.seen:
+        for caller in self.record.seen:
             could_stay = caller.has_channel or (caller.is_multiplexed and not self._is_needed)
             if caller.is_judged and caller.workload and could_stay:
                 return caller
@@ -107,20 +102,20 @@ class CallersCheck(AdditionalCheck):
 
     @property
     def over_limit_at(self) -> float | None:
-        if any(caller.is_stuck for caller in self._harmed):
+        if any(caller.is_stuck for caller in self.harmed):
             return -math.inf  # no change to other pods makes a caller stay on this one
         frozen_at = self.main.moments.hit
-        return None if frozen_at is None else frozen_at + self._record.limit
+        return None if frozen_at is None else frozen_at + self.record.limit
 
     @cached_property
     def result(self) -> AdditionalResult:
-        if self._harmed:
-            worst = self._harmed[0]
+        if self.harmed:
+            worst = self.harmed[0]
             # If new connections fail too, the workload's own fix comes first.
             if worst.is_at_fault and self.main.result.served is not Served.NO:
                 return AdditionalResult(Effect.FAILS, worst.last, fix=self._weakness(worst))
             return AdditionalResult(Effect.SUSPECTS, worst.last)
-        if self._have_callers_left and not self._record.is_behind_proxy:
+        if self._have_callers_left and not self.record.is_behind_proxy:
             return AdditionalResult(Effect.PASSES)
         is_missed = (self._is_needed or self._may_have_stayed) and not self._has_witness
         return AdditionalResult(Effect.WITHHOLDS_PASS if is_missed else Effect.UNCHECKED)
@@ -128,78 +123,36 @@ class CallersCheck(AdditionalCheck):
     @property
     def _may_have_stayed(self) -> bool:
         """Whether calls piled up on a connection that wasn't seen to close by the limit."""
-        record = self._record
+        record = self.record
         closed = (caller.closed for caller in record.seen if caller.is_multiplexed)
         return any(at is None or at > record.limit for at in closed)
 
     @property
     def _have_callers_left(self) -> bool:
-        record, tested = self._record, self._tested
+        record, tested = self.record, self.tested
         # Any pod can connect, send and close, and a scraper does.
         has_let_go = tested is not None and tested.has_let_go and tested.has_opted_in
         return record.were_freed or (has_let_go and not record.why)
 
     def is_excused_by(self, witnessed: Witnessed | None) -> bool:
         """A witness overrules the sockets. Only a store's overrules a stuck, opted-in caller."""
-        if any(caller.is_stuck and caller.has_opted_in for caller in self._harmed):
+        if any(caller.is_stuck and caller.has_opted_in for caller in self.harmed):
             return super().is_excused_by(witnessed)
         return witnessed is not None
 
     @property
-    def _is_overruled(self) -> bool:
+    def is_overruled(self) -> bool:
+        """Whether it suspects harm, and a witness decides instead."""
         witnessed = self.main.shown.witnesses.get(self.main.workload)
         return self.result.effect is Effect.SUSPECTS and self.is_excused_by(witnessed)
 
     def _weakness(self, caller: Caller) -> Weakness:
-        seen = self._describe_harm(caller)
+        seen = describe_stay(caller, self.main.workload, self.main.shown.freeze)
         return Weakness(CALLER_STAYS, seen, suggest_caller_fix(caller), caller=caller.workload)
-
-    def _describe_harm(self, caller: Caller) -> str:
-        text = describe_caller(caller, self.main.workload, in_full=not caller.is_stuck)
-        left = self.main.shown.freeze.left_service if self.main.shown.freeze else None
-        if caller.conduct is Conduct.KEPT_SENDING and left is not None and left < caller.last:
-            text += f", though that pod left its Service after {in_seconds(left)}"
-        if caller.is_stuck and not caller.is_grpc:
-            text += " (the connection may be HTTP/2 or a WebSocket)"
-        return text
-
-    def cost(self) -> str | None:
-        if self._harmed:
-            others = len(self._harmed) - 1
-            more = f"; {several(others, 'other caller')} also stayed on it" if others else ""
-            excuse = _OVERRULED if self._is_overruled else ""
-            return self._describe_harm(self._harmed[0]) + more + excuse
-        is_moot = self.main.result.served is not Served.YES
-        if is_moot or self.result.effect is Effect.UNCHECKED:
-            return None
-        if self._record.is_behind_proxy:
-            return _BEHIND_PROXY
-        if self._record.were_freed:
-            return None
-        if why := self._record.why:
-            return f"chaosd can't tell whether real callers stayed on the frozen pod: {why}"
-        return describe_caller(self._tested, self.main.workload) if self._tested else _NOBODY
-
-    @property
-    def has_whole_cost(self) -> bool:
-        return self.result.effect is Effect.FAILS
-
-    def describe(self) -> str | None:
-        record = self._record
-        parts = [describe_caller(each, self.main.workload, in_full=True) for each in record.seen]
-        if record.more:
-            parts.append(f"{several(record.more, 'more caller')} sent to it")
-        if record.is_behind_proxy:
-            parts.append(_BEHIND_PROXY)
-        elif record.were_freed:
-            parts.append("the container ended, which closed all callers' connections")
-        elif record.why:
-            parts.append(record.why)
-        return "; ".join(parts) or _NOBODY
 
     def add_blind_spots(self, coverage: Coverage) -> Coverage:
         effect = self.result.effect
-        if effect is Effect.UNCHECKED or self._is_overruled:
+        if effect is Effect.UNCHECKED or self.is_overruled:
             return coverage
         spots = [spot for spot in coverage.blind_spots if spot.code is not Blind.OPEN_CHANNELS]
         if effect is Effect.FAILS:
@@ -215,14 +168,14 @@ class CallersCheck(AdditionalCheck):
 
     def _blind_spot(self) -> BlindSpot | None:
         workload = self.main.workload
-        if self._harmed:
-            worst = self._harmed[0]
+        if self.harmed:
+            worst = self.harmed[0]
             step = _choose_step(worst).text(caller=worst.workload or "all its callers")
             what = f"errors in {name_caller(worst, workload)}"
             return BlindSpot(workload, Blind.OPEN_CHANNELS, what, step)
         if not self.main.is_measured:
             return None
-        record, pod = self._record, self.main.shown.freeze
+        record, pod = self.record, self.main.shown.freeze
         step = Step.REPEAT_WITH_CALLERS.text()
         if record.is_behind_proxy:
             step = Step.ADD_WITNESS.text()
@@ -232,15 +185,6 @@ class CallersCheck(AdditionalCheck):
             step = (Step.ADD_GRPC_WITNESS if self._is_needed else Step.ADD_WITNESS).text()
         what = "open gRPC channels" if self._is_needed else "open connections"
         return BlindSpot(workload, Blind.OPEN_CHANNELS, what, step)
-
-    def timeline(self, context: TimelineContext) -> Iterator[Entry]:
-        record = self._record
-        yield from caller_rows(context, self.main.workload, record)
-        if record.why and not record.were_freed:
-            why = record.why if self.main.shown.callers else context.no_result
-            yield Unmeasured("other real callers" if record.seen else "real callers", why)
-        elif not (record.seen or record.were_freed):
-            yield Unmeasured("real callers", _BEHIND_PROXY if record.is_behind_proxy else _NOBODY)
 
 
 def _choose_step(harmed: Caller) -> Step:

@@ -1,25 +1,24 @@
-"""Weighs what a cut did against what was measured, and describes both."""
+"""Decides whether a pod works again after a cut, because many clients never reconnect.
+
+For example, chaosd blocks a pod's traffic to its database for 30 s. Requests may fail meanwhile,
+but must succeed soon afterwards. A cut that dropped no packet tested nothing, and is not measured.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.base import Check, not_measured
 from chaosd.evidence.codes import STAYS_BROKEN
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage
-from chaosd.evidence.figures import in_seconds
 from chaosd.evidence.missing_check import explain_missing_check
 from chaosd.evidence.steps import Step, StepText
-from chaosd.evidence.timeline.context import TimelineContext
-from chaosd.evidence.timeline.cut import cut_entries, describe_requests
-from chaosd.evidence.timeline.rows import Entry
-from chaosd.ledger.cut_shown import CutOff, CutPod
+from chaosd.ledger.cut_shown import CutOff
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import CheckCause, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.witnessed import Witnessed
-from chaosd.text import as_sentence, several
 
 _MIN_LATE_OUTAGE = 3.0
 """Seconds. Less can be a slow disk."""
@@ -38,9 +37,7 @@ class CutCheck(Check):
     A pod may fail while its dependency is down. It must recover afterwards.
     """
 
-    measures = "reconnecting"
     histogram = "chaosd_cut_recovery_seconds"
-    tells_recovery = False  # it includes the hold
 
     def judge(self) -> ServiceCheck:
         result = check_cut(self.shown, self.workload)
@@ -52,21 +49,23 @@ class CutCheck(Check):
         return result
 
     @property
-    def _cut(self) -> CutOff:
+    def cut(self) -> CutOff:
+        """What the cut did."""
         return self.shown.cut or CutOff("its dependency")
 
     @property
-    def _basis(self) -> Basis:
+    def basis(self) -> Basis:
+        """What the result rests on."""
         if not self.is_measured:
             return Basis.NOTHING
         return Basis(self.result.method or Basis.READINESS)
 
     @property
     def is_proof(self) -> bool:
-        return self._basis is Basis.PATH and not self.result.stops_at_proxy
+        return self.basis is Basis.PATH and not self.result.stops_at_proxy
 
     def over_limit_at(self, tolerated: float) -> float | None:
-        record = self.shown.cut_pod or self._cut
+        record = self.shown.cut_pod or self.cut
         if record.well_by is None:
             return None
         return self.moments.failing_from(record.well_by) or record.well_by
@@ -95,11 +94,11 @@ class CutCheck(Check):
     @property
     def seconds(self) -> float | None:
         pod = self.shown.cut_pod
-        return pod.well_after if pod and self._cut.packets else None
+        return pod.well_after if pod and self.cut.packets else None
 
     @property
     def failure(self) -> Weakness:
-        name = self._cut.dependency
+        name = self.cut.dependency
         seen = f"it stayed broken after {name} was back, because {self.result.why}"
         return Weakness(STAYS_BROKEN, seen, _RECONNECT.format(name), self.subject)
 
@@ -110,71 +109,16 @@ class CutCheck(Check):
         A pod that never reconnects can stay Ready, and answer a path that needs nothing.
         """
         pod = self.shown.cut_pod
-        if self._basis is Basis.PATH and pod and (pod.hung or pod.failed_fast):
+        if self.basis is Basis.PATH and pod and (pod.hung or pod.failed_fast):
             return Coverage(Basis.PATH)
-        spot = BlindSpot(self.workload, Blind.RECONNECTING, "reconnecting", self._step_to_path)
-        return Coverage(self._basis, blind_spots=(spot,))
+        spot = BlindSpot(self.workload, Blind.RECONNECTING, "reconnecting", self.step_to_path)
+        return Coverage(self.basis, blind_spots=(spot,))
 
     @property
-    def _step_to_path(self) -> StepText:
+    def step_to_path(self) -> StepText:
+        """The step after which test requests would need the dependency."""
         step = Step.SERVE_DEPENDENT_PATH if self.result.lacks_http else Step.ADD_DEPENDENT_PATH
-        return step.text(dependency=self._cut.dependency)
-
-    def describe(self, *, is_proof: bool) -> str:
-        return _describe(self._cut, self.shown.cut_pod, self.result)
-
-    @property
-    def no_result(self) -> str:
-        return f"chaosd can't tell whether the pod recovers from losing {self._cut.dependency}"
-
-    def describe_beside_witness(self) -> str:
-        return f"it {self.describe(is_proof=False)}"
-
-    def describe_failure(self, kill: str) -> str:
-        return f"stayed broken after {kill}: {self.result.why}"
-
-    def cost(self) -> str:
-        blocked = f"chaosd blocked the pod's traffic to {self._cut.dependency}"
-        if self.result.served is Served.NO:
-            if self._basis is Basis.PATH:
-                blocked += ", and sent test requests to its check path (chaosd.io/check-path)"
-            return f"{blocked}. The pod stayed broken after the cut ended: {self.result.why}"
-        pod = self.shown.cut_pod
-        state = "answered test requests" if self._basis is Basis.PATH else "was Ready"
-        when = "in time after the cut"
-        if pod and pod.well_after:
-            when = f"{in_seconds(pod.well_after)} after the cut ended"
-        elif pod and pod.well_after is not None:
-            when = "by the end of the cut"
-        during = "chaosd didn't test whether it served meanwhile"
-        if pod and pod.requests:
-            during = describe_requests(pod)
-            if pod.hung or pod.failed_fast:
-                during += ", but only its recovery decides the result"
-        return f"{blocked}. {as_sentence(during)} The pod {state} {when}"
-
-    def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
-        pod = self.shown.cut_pod
-        return describe_requests(pod) if pod and (pod.hung or pod.failed_fast) else None
-
-    @property
-    def step_to_measure(self) -> str:
-        if self.result.cause is CheckCause.NO_PACKETS:
-            if self.result.lacks_http:
-                return f"correct chaosd.io/cut, or {self._step_to_path}"
-            name = self._cut.dependency
-            return (
-                f"name a path that needs {name} in chaosd.io/check-path, or correct chaosd.io/cut"
-            )
-        return super().step_to_measure
-
-    def first_aid(self, victim: str) -> str:
-        namespace, _, name = victim.rpartition("/")
-        restart = f"kubectl -n {namespace} delete pod {name}"
-        return f"The pod may still be broken. To replace it, run: {restart}"
-
-    def timeline(self, context: TimelineContext) -> Iterator[Entry]:
-        return cut_entries(context, self._cut, self.judge())
+        return step.text(dependency=self.cut.dependency)
 
 
 def check_cut(shown: Shown, workload: str) -> ServiceCheck:
@@ -233,27 +177,3 @@ def _with_witness(check: ServiceCheck, witnessed: Witnessed, due: float) -> Serv
     if untimed >= _MIN_LATE_OUTAGE:
         return not_measured(check, "its witness failed while chaosd could not read it")
     return check
-
-
-def _describe(cut: CutOff, pod: CutPod | None, check: ServiceCheck) -> str:
-    """Describe the result with its figures, in a phrase that follows the workload's name."""
-    dropped = f" ({several(cut.packets, 'packet')} dropped)" if cut.packets else ""
-    name = f"the cut from {cut.dependency}{dropped}"
-    if check.served is Served.NOT_MEASURED:
-        result = f"was not measured in {name}: {check.why}"
-    elif check.served is Served.NO:
-        result = f"stayed broken after {name}: {check.why}"
-    elif pod is None or pod.well_after is None:
-        result = f"recovered in time after {name}"
-    elif pod.well_after:
-        result = f"recovered {in_seconds(pod.well_after)} after {name}"
-    else:
-        result = f"recovered by the end of {name}"
-    return "; ".join((result, *(_figures(pod) if pod and cut.packets != 0 else ())))
-
-
-def _figures(pod: CutPod) -> Iterator[str]:
-    readiness = "lost readiness" if pod.unready else "stayed Ready"
-    yield f"the pod {readiness}, with {several(pod.restarts, 'restart')}"
-    if pod.requests:
-        yield describe_requests(pod)

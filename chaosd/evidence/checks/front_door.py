@@ -1,29 +1,29 @@
-"""Judge whether an eviction failed the callers of a workload's load balancer."""
+"""Decides whether an eviction failed the users behind a workload's load balancer.
+
+A load balancer learns later than the Service that a pod is going. For example, the Service check
+passes, while an Ingress answers 502 for 9 s. That fails the kill, unless there are so many pods
+that unrelated errors would look the same.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from functools import cached_property
 
 from msgspec.structs import replace
 
 from chaosd.actions import CheckName, facts_of
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
-from chaosd.evidence.checks.base import CHECK_CPU, REPEAT, Check
+from chaosd.evidence.checks.base import Check
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, with_balancer_spot
-from chaosd.evidence.figures import describe_failed, in_seconds, reword_stored
+from chaosd.evidence.figures import in_seconds
 from chaosd.evidence.steps import Step
-from chaosd.evidence.timeline.context import TimelineContext
-from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, Tone, Unmeasured, time_span
 from chaosd.ledger.shown import DoorCause, DoorResult, Method, Served
 from chaosd.ledger.witnessed import Witnessed
-from chaosd.text import as_sentence, several
 
 MAX_PODS_TO_FAIL = 10
 """With more pods, unrelated errors look like the victim's too often. That is not measured."""
 MIN_TOGETHER = 3
 """Fewer failures are stray errors."""
-READ_LOG = "read the load balancer's log for that time, before you repeat the test"
 _STEPS: dict[DoorCause | None, Step | None] = {
     DoorCause.NO_PATH: Step.ADD_PATH,
     DoorCause.NOT_LISTED: Step.LIST_DOOR,
@@ -76,19 +76,20 @@ class FrontDoorCheck(AdditionalCheck):
             return False
         return facts_of(main.kind.action).check is CheckName.SERVICE
 
-    @cached_property
-    def _door(self) -> DoorResult:
-        door = self.main.shown.front_door or DoorResult()
-        return replace(door, why=reword_stored(door.why)) if door.why else door
+    @property
+    def door(self) -> DoorResult:
+        """What the requests met."""
+        return self.main.shown.front_door or DoorResult()
 
     @property
-    def _is_door_measured(self) -> bool:
-        return self._door.served in (Served.YES, Served.NO)
+    def is_door_measured(self) -> bool:
+        """Whether the requests passed or failed."""
+        return self.door.served in (Served.YES, Served.NO)
 
     @property
     def over_limit_at(self) -> float | None:
         missing = MIN_TOGETHER
-        for burst in self._door.failures:
+        for burst in self.door.failures:
             if burst.count >= missing:  # its failures are taken to be evenly spread
                 share = (missing - 1) / max(burst.count - 1, 1)
                 return burst.first + share * (burst.last - burst.first)
@@ -97,7 +98,7 @@ class FrontDoorCheck(AdditionalCheck):
 
     @cached_property
     def result(self) -> AdditionalResult:
-        door = self._door
+        door = self.door
         seen = AdditionalResult(
             Effect.PASSES if door.served is Served.YES else Effect.UNCHECKED,
             seconds=door.seconds,
@@ -105,7 +106,6 @@ class FrontDoorCheck(AdditionalCheck):
             failed=door.failed,
             method=Method.PATH,
             why=door.why or "",
-            step=CHECK_CPU if self.main.result.was_slow else REPEAT,
             # Beside a URL only endpoints are read, and the requests see what those can't.
             is_required=door.is_url,
         )
@@ -114,11 +114,9 @@ class FrontDoorCheck(AdditionalCheck):
         if door.served is Served.NO:
             failed = f"test requests failed for {in_seconds(door.seconds)}"
             why = f"{failed}, but among {door.pods:,} pods, unrelated errors look the same"
-            return replace(seen, effect=Effect.DOUBTS, why=why, step=READ_LOG)
-        if not (door.why and _has_failed_together(door)):
-            return seen
-        step = Step.OTHER_PATH.text() if door.cause is DoorCause.READINESS_PATH else READ_LOG
-        return replace(seen, effect=Effect.DOUBTS, step=step if door.cause else seen.step)
+            return replace(seen, effect=Effect.DOUBTS, why=why)
+        is_doubtful = door.why and _has_failed_together(door)
+        return replace(seen, effect=Effect.DOUBTS) if is_doubtful else seen
 
     def is_cleared_by(self, later: Check, witnessed: Witnessed | None) -> bool:
         # If the Service failed too, the door may only have passed its errors on.
@@ -128,19 +126,15 @@ class FrontDoorCheck(AdditionalCheck):
         if door is None or door.served not in (Served.YES, Served.NO):
             return False
         # With several routes, the one that failed may still be there.
-        return door.route == self._door.route or not door.other
-
-    @property
-    def has_figures(self) -> bool:
-        return self._is_door_measured
+        return door.route == self.door.route or not door.other
 
     def add_blind_spots(self, coverage: Coverage) -> Coverage:
-        door = self._door
+        door = self.door
         workload = self.main.workload
-        if door.is_url and self._is_door_measured:
+        if door.is_url and self.is_door_measured:
             spot = BlindSpot(workload, Blind.CALLERS, "that the URL leads to this workload")
             return Coverage(Basis.URL, blind_spots=(spot,))
-        if not self._is_door_measured:
+        if not self.is_door_measured:
             if step := _STEPS.get(door.cause, Step.FIX_CAUSE):
                 text = step.text(why=door.why, workload=workload)
                 return with_balancer_spot(coverage, workload, text)
@@ -151,52 +145,3 @@ class FrontDoorCheck(AdditionalCheck):
             why = "chaosd checks only one load balancer of a workload"
             return with_balancer_spot(coverage, workload, what=door.other, why=why)
         return coverage
-
-    def cost(self) -> str | None:
-        door = self._door
-        if not (self._is_door_measured or door.failed):
-            return None
-        cost = self._describe_failed()
-        if door.served is Served.NO:
-            return f"{cost} (most with status {door.status})" if door.status else cost
-        if door.cause is DoorCause.READINESS_PATH:
-            return f"for test requests through {door.route}, {door.why}"
-        return f"{cost}, for an unknown reason" if door.failed else cost
-
-    def _describe_failed(self, *, is_timed: bool = True) -> str:
-        door = self._door
-        requests = f"{several(door.tries, 'test request')} through {door.route}"
-        seconds = door.seconds if is_timed and door.served is Served.NO else 0.0
-        return describe_failed(door.failed, requests, seconds)
-
-    def describe_errors(self) -> str | None:
-        return self._describe_failed(is_timed=False) if self._door.failed else None
-
-    def describe(self) -> str | None:
-        door = self._door
-        if not door.tries:
-            return None
-        text = self._describe_failed()
-        if door.slow:
-            text += f", and {door.slow:,} took about a second or more"
-        if door.served is Served.YES:
-            text += f" (stopping up to {door.pods / 2:g} s too early could be missed)"
-        elif door.served is not Served.NO:
-            text += f", which is inconclusive: {door.why}"
-        return text
-
-    def timeline(self, context: TimelineContext) -> Iterator[Entry]:
-        door = self._door
-        if door.tried is None:
-            yield Unmeasured("requests through its load balancer", door.why or context.no_result)
-            return
-        marks = [Mark(Shape.FAILING, burst.first, burst.last) for burst in door.failures]
-        tones = {Served.YES: Tone.GOOD, Served.NO: context.failure_tone(self.main.workload)}
-        yield Row(
-            "frontDoor",
-            "Failed at the load balancer",
-            time_span(marks[0].start, marks[-1].end) if marks else "none seen",
-            (Mark(Shape.WATCHED, 0.0, door.tried), *marks),
-            tones.get(door.served, Tone.NEUTRAL),
-            as_sentence(figures) if (figures := self.describe()) else "",
-        )

@@ -1,4 +1,8 @@
-"""Which checks a kind of failure gets."""
+"""Chooses the checks of a kill, so that no other code asks for an action by its name.
+
+For example, the eviction of one pod gets the Service check. The eviction of a leader must cost an
+outage, so the failover judges it, and the Service check is only reported.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +20,7 @@ from chaosd.evidence.checks.kubernetes_api import KubernetesApiCheck
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.checks.traffic import RealTrafficCheck
 from chaosd.history.kinds import kind_of_failure
+from chaosd.history.old_records import upgrade_shown
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Intent
@@ -85,12 +90,7 @@ def checks_of_intent(intent: Intent, workload: str) -> tuple[Check, ...]:
     return build_checks(
         workload,
         kind_of_failure(intent),
-        shown_so_far(intent),
+        upgrade_shown(shown_so_far(intent)),
         is_own=workload == intent.workload,
         keeps_data=intent.keeps_data(workload),
     )
-
-
-def what_counts(kind: FailureKind) -> str:
-    """What is judged besides the recovery, to precede "not measured"."""
-    return check_types(kind)[0].measures

@@ -1,20 +1,19 @@
-"""Judge the errors that a gateway or mesh counted in real traffic."""
+"""Withholds a pass if real users got errors, although chaosd's test requests didn't.
+
+For example, the health check answers throughout an eviction, but the gateway's metrics count 300
+errors in that minute. The kill is then NOT MEASURED.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from functools import cached_property
 
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.codes import FAILS, KEEPS_FAILING
-from chaosd.evidence.timeline.context import TimelineContext
-from chaosd.evidence.timeline.rows import Entry
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.shown import Served
 from chaosd.ledger.witnessed import Witnessed
-
-_READ_LOG = "read the log of your gateway or mesh for that time, before you repeat the test"
 
 
 class RealTrafficCheck(AdditionalCheck):
@@ -22,8 +21,6 @@ class RealTrafficCheck(AdditionalCheck):
 
     So they never fail a kill: single lost requests are survivable.
     """
-
-    covers_main = False
 
     @classmethod
     def applies_to(cls, main: Check) -> bool:
@@ -35,9 +32,7 @@ class RealTrafficCheck(AdditionalCheck):
 
     @cached_property
     def result(self) -> AdditionalResult:
-        return AdditionalResult(
-            Effect.DOUBTS, why=_describe_errors(self.main) or "", step=_READ_LOG
-        )
+        return AdditionalResult(Effect.DOUBTS, why=_describe_errors(self.main) or "")
 
     def is_excused_by(self, witnessed: Witnessed | None) -> bool:
         """Whether an earlier release counted the errors, and an outage may explain them all.
@@ -50,14 +45,6 @@ class RealTrafficCheck(AdditionalCheck):
         if main.kind.extent is Extent.ALL or main.result.is_failover:
             return main.keeps_data
         return main.keeps_data and main.result.served is Served.NO
-
-    def cost(self) -> str:
-        if self.is_excused_by(self.main.shown.witnesses.get(self.main.workload)):
-            return "real traffic had errors, which the outage may explain"
-        return self.result.why
-
-    def timeline(self, context: TimelineContext) -> Iterator[Entry]:
-        return iter(())
 
 
 def _describe_errors(main: Check) -> str | None:

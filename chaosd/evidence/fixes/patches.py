@@ -1,4 +1,9 @@
-"""Write, compare and shorten suggested fixes, which are stored as YAML or as a sentence."""
+"""Writes the YAML of suggested fixes, so that an owner can paste it into a manifest.
+
+It also compares and shortens them for the report. For example, 12 services need the same preStop
+sleep, each in a container of another name. The report then prints one patch, with ``CONTAINER`` in
+place of the name. A fix that has no safe patch is a sentence.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +12,10 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from textwrap import dedent
 
+from msgspec.structs import replace
+
 from chaosd.k8s.patches import Settings, change_containers, change_pod
+from chaosd.ledger.shown import Weakness
 from chaosd.text import wrap
 
 ANY_CONTAINER = "CONTAINER"
@@ -25,6 +33,7 @@ _BLOCK_LEVELS = 5
 _MAX_LEVELS = 10
 _COMMENT_WIDTH = 70
 _SETTING_WIDTH = 74
+_PATCHABLE_KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet")
 
 
 def write_patch(spec: Settings) -> str:
@@ -68,6 +77,18 @@ def with_note(remedy: str, *sentences: str | None) -> str:
         return " ".join((remedy, *notes))
     # A terminal would wrap one long comment, and its second line would be no YAML.
     return remedy + "".join(f"# {line}\n" for note in notes for line in wrap(note, _COMMENT_WIDTH))
+
+
+def for_kind_of(weakness: Weakness, workload: str) -> Weakness:
+    """Say how to apply a patch of the pod template, if ``workload`` is a custom resource.
+
+    Those take only JSON merge patches, which would replace the list of containers.
+    """
+    kind = workload.partition("/")[2].partition("/")[0]
+    if kind in _PATCHABLE_KINDS or "  template:\n" not in weakness.remedy:
+        return weakness
+    note = "Edit the pod template by hand: kubectl patch can't merge this."
+    return replace(weakness, remedy=with_note(weakness.remedy, note))
 
 
 def is_patch(remedy: str | None) -> bool:

@@ -1,4 +1,8 @@
-"""What to fix after one kill, with a title that fits a table cell."""
+"""Lists what to fix after one kill, worst first, so that a failure never comes without a next step.
+
+For example, a drain lost data in ``db`` and dropped connections in ``web``. The list has a fix for
+each, with that of ``db`` first. A failure with no known cause gets an entry too.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +13,7 @@ from msgspec import Struct
 from chaosd.evidence.assessment import Assessment
 from chaosd.evidence.codes import LOSES_DATA, NOT_SERVED, PROBE_FAILED, facts_of_weakness
 from chaosd.evidence.fixes.patches import is_patch
+from chaosd.evidence.wording.measurement import describe_measurement
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import nouns
 from chaosd.ledger.failure_kind import FailureKind
@@ -47,7 +52,9 @@ def fixes_of(workload: str, assessed: WorkloadAssessment) -> Iterator[Fix]:
         down = Weakness(assessed.recovery_code, assessed.why or CAUSE_UNKNOWN)
         weaknesses.insert(1 if assessed.has_lost_data else 0, down)
     elif assessed.failed and not weaknesses:
-        weaknesses.append(Weakness(assessed.failure_code, f"it {assessed.result}"))
+        weaknesses.append(
+            Weakness(assessed.failure_code, f"it {describe_measurement(assessed.measurement)}")
+        )
     if (
         assessed.has_failed_probe and assessed.recovered and assessed.why
     ):  # which then names only probes

@@ -15,7 +15,6 @@ from msgspec.structs import replace
 from chaosd.actions import ACTIONS
 from chaosd.evidence.cascades import Cascades
 from chaosd.evidence.checks.service import follows_pod, has_probed_pods
-from chaosd.evidence.checks.table import what_counts
 from chaosd.evidence.codes import LOSES_DATA
 from chaosd.evidence.fleet.caller_fixes import with_caller_fixes
 from chaosd.evidence.fleet.control_plane import (
@@ -34,6 +33,7 @@ from chaosd.evidence.fleet.tally import Tally, outdated_kinds, recovery_times, t
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.proxy_doubts import without_unsure_passes
 from chaosd.evidence.stuck_callers import PastFreeze, StuckCallers, summarize_freeze
+from chaosd.evidence.wording.checks.table import what_counts
 from chaosd.evidence.workload_assessment import WorkloadAssessment, since_last_change
 from chaosd.history.answer import Place
 from chaosd.history.kinds import nouns

@@ -18,6 +18,7 @@ from chaosd.evidence.fleet.obstacles import Unjudged, why_unjudged
 from chaosd.evidence.fleet.recent_assessments import RecentAssessments
 from chaosd.evidence.hit import Tested
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.wording.measurement import describe_failure
 from chaosd.evidence.workload_assessment import WorkloadAssessment, by_setup
 from chaosd.history.records import Kill
 from chaosd.history.revision import has_same_setup
@@ -323,7 +324,7 @@ class Progress:
         for finding in failures:
             newest.setdefault(finding.sort, finding)
         for finding in newest.values():
-            seen = f"it {finding.assessment.failure(zone)}"
+            seen = f"it {describe_failure(finding.assessment, zone)}"
             if outage := finding.assessment.node_outage:
                 seen += f". {as_sentence(outage.said).removesuffix('.')}"
             if finding.is_intermittent:

@@ -9,10 +9,15 @@ from statistics import median_low
 
 from msgspec import Struct
 
-from chaosd.evidence.checks.table import what_counts
 from chaosd.evidence.coverage import CHECKED_BY, Basis, BlindSpot, name_blind_spots
 from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus, Outdated
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.wording.checks.table import what_counts
+from chaosd.evidence.wording.measurement import (
+    describe_measurement,
+    explain_unmeasured,
+    has_figures,
+)
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import nouns
 from chaosd.history.revision import releases_since
@@ -176,7 +181,7 @@ def _tally(assessments: Sequence[WorkloadAssessment], release: str) -> Tally:
         slowest=slowest,
         methods=tuple(method for method in Method if method in methods),
         no_service=any(check.served is Served.NO_SERVICE for check in checks),
-        why=missing[0].measurement.why if missing else "",
+        why=explain_unmeasured(missing[0].measurement) if missing else "",
         why_method=checks[0].why if checks and checks[0].method and not newest.subject else "",
         latest=_latest(assessments),
         last_kill=newest.kill_id,
@@ -198,8 +203,14 @@ def _latest(assessments: Sequence[WorkloadAssessment]) -> str | None:
     newest: dict[str | None, WorkloadAssessment] = {}
     for assessment in assessments:
         newest.setdefault(assessment.subject, assessment)
-    measured = (assessment for assessment in newest.values() if assessment.measurement.has_figures)
-    return ". It ".join(assessment.result for assessment in islice(measured, _MAX_LATEST)) or None
+    measured = (assessment for assessment in newest.values() if has_figures(assessment.measurement))
+    return (
+        ". It ".join(
+            describe_measurement(assessment.measurement)
+            for assessment in islice(measured, _MAX_LATEST)
+        )
+        or None
+    )
 
 
 def outdated_kinds(

@@ -10,7 +10,8 @@ from zoneinfo import ZoneInfo
 
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.outcome import EVIDENCE_SPAN, Outcome
-from chaosd.history.records import TAINT, Kill
+from chaosd.history.kinds import TAINT
+from chaosd.history.records import Kill
 from chaosd.ledger.shown import Served, ServiceCheck
 
 

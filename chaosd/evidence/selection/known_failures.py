@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.codes import FixPlace
 from chaosd.evidence.hit import Aim
+from chaosd.evidence.wording.measurement import describe_failure
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import nouns
 from chaosd.history.records import Kill
@@ -121,7 +122,7 @@ def _newest_failure(series: Sequence[LastResult]) -> Failure | None:
 
 def _failure_of(kill: Kill, assessment: WorkloadAssessment, zone: str) -> Failure | None:
     if assessment.has_own_failure:
-        summary = assessment.failure(zone)
+        summary = describe_failure(assessment, zone)
     elif kill.ended_by_probe and assessment.recovered and _has_hurt_callers(assessment):
         day = assessment.at.astimezone(ZoneInfo(zone))
         fault = f"the {nouns(assessment.kind)[0]} on {day.day} {day:%B}"

@@ -1,4 +1,7 @@
-"""A row for each real caller of a frozen pod."""
+"""Draws one row of a freeze's timeline for each real caller, to show who stayed on the frozen pod.
+
+For example, "Caller checkout, 3 s to 45 s" is red, because it stayed beyond the limit.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""What all the rows of one timeline share."""
+"""What all rows of one timeline need to know: the kill, and why a measurement may be missing.
+
+An empty row would look like "nothing failed". So each gap gets a reason, such as "there is no
+result yet" while chaosd is still measuring.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The rows of a timeline that only a cut has."""
+"""Draws the timeline of a cut, to show whether the pod came back once its dependency did.
+
+For example: "Failed or hung test requests" from 1 s to 31 s, "Cut ended" at about 30 s, and "Pod
+recovered" by 32 s.
+"""
 
 from __future__ import annotations
 

@@ -1,10 +1,14 @@
-"""The rows of a timeline that only a freeze has."""
+"""Draws the timeline of a freeze, to show how long Kubernetes took to notice the hang.
+
+For example: "Left its Service" by 24 s, and "Freeze ended" at about 45 s. The other rows are those
+of the Service check.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from chaosd.evidence.figures import freeze_figures
+from chaosd.evidence.figures import describe_frozen_pod, in_seconds
 from chaosd.evidence.timeline.context import NOT_RECORDED
 from chaosd.evidence.timeline.rows import (
     Entry,
@@ -31,7 +35,11 @@ class FreezeRows(ServiceRows):
         left = self._moments.left
         label = "Left its Service"
         tone = Tone.BAD if frozen.stayed else Tone.NEUTRAL
-        note = as_sentence(freeze_figures(frozen))
+        note = describe_frozen_pod(frozen)
+        if frozen.callers_failed:
+            failed = f"test requests failed for {in_seconds(frozen.callers_failed)}"
+            note = f"{failed} (the limit is {frozen.tolerance:g} s), and {note}"
+        note = as_sentence(note)
         if left is not None:
             return Row("left", label, by_time(left), point(left), tone, note)
         when = "never" if frozen.stayed else "no time recorded"

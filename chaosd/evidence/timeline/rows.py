@@ -1,4 +1,8 @@
-"""The rows that a timeline is made of, and how they say a time."""
+"""The parts of a kill's timeline, kept apart from HTML so that each check can add its own rows.
+
+For example, a row has the label "Failed test requests", the time "2 s to 11 s", and a mark that the
+page draws as a red bar. Each time is worded only as exactly as it was measured.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The rows of the Service check, and of the pods that the shutdown probe followed."""
+"""Draws the timeline of an eviction or a crash, to show an owner why test requests failed.
+
+For example, "Last connection accepted" at 0.1 s and "Left its Service" by 1.5 s mean that the pod
+stopped before traffic had moved away.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +10,12 @@ from collections.abc import Iterator
 
 from chaosd.actions import facts_of
 from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY
-from chaosd.evidence.figures import figures
+from chaosd.evidence.figures import (
+    describe_endpoints,
+    describe_excused,
+    describe_failed,
+    describe_tries,
+)
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import (
     Entry,
@@ -147,7 +156,7 @@ class ServiceRows:
             marks.append(Mark(Shape.SIGNAL, moments.hit, moments.hit))
         if check.method in (None, Method.ENDPOINTS):
             label = "No serving pod" if is_own else f"No serving pod in {workload}"
-        note = as_sentence(figures(check))
+        note = as_sentence(_describe(check))
         if check.served is Served.NOT_MEASURED:
             note += f" That is inconclusive, because {check.why}."
         if not is_own and moments.hit is not None:
@@ -155,3 +164,11 @@ class ServiceRows:
         good = Tone.GOOD if check.served is Served.YES and not has_failed else Tone.NEUTRAL
         tone = self._context.failure_tone(workload) if check.served is Served.NO else good
         return Row("requests", label, when, tuple(marks), tone, note)
+
+
+def _describe(check: ServiceCheck) -> str:
+    if check.method in (None, Method.ENDPOINTS):
+        return describe_endpoints(check)
+    seconds = check.seconds if check.served is Served.NO else 0.0
+    text = describe_failed(check.went_wrong, describe_tries(check, in_full=True), seconds)
+    return f"{text}; {describe_excused(check.excused)}" if check.excused else text

@@ -1,4 +1,11 @@
-"""The account of a kill, with which every output begins: the word, the cost, the next step.
+"""Builds the *account* of a kill: the three lines with which every output begins.
+
+They say whether it passed, what happened, and what to do now. Commands, pages, Events and messages
+all print them, so that they can't disagree. For example::
+
+    NOT SURVIVED  shop/Deployment/web, eviction of web-7f9c-x2k4p
+      9 of 160 test connections failed, over 1.6 s.
+      Fix: add a preStop sleep, so that the pod serves until traffic has moved away.
 
 Nothing else writes a kill's headline. ``cost`` and ``next_step`` word the other two lines.
 """
@@ -15,19 +22,19 @@ from chaosd.evidence.cascades import describe_others, warn_of_hurt
 from chaosd.evidence.checks.table import checks_of, checks_of_intent
 from chaosd.evidence.coverage import Blind, BlindSpot
 from chaosd.evidence.hit import describe_hit
-from chaosd.evidence.interference import describe_late_change
 from chaosd.evidence.outages import describe_outages
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import KillResult, result_of
 from chaosd.evidence.timeline.rows import Tone, whole_seconds
 from chaosd.evidence.witness import describe_writes
 from chaosd.evidence.wording.cost import describe_cost
+from chaosd.evidence.wording.interference import describe_late_change
 from chaosd.evidence.wording.next_step import WAIT, describe_next_step, step_to_explain
 from chaosd.evidence.wording.node_pods import describe_fates, list_fates
 from chaosd.evidence.wording.overall import describe_serving
 from chaosd.evidence.wording.partial_drain import count_moved, describe_full_drain, describe_moves
-from chaosd.history.kinds import kind_of_failure, nouns
-from chaosd.history.records import TAINT, Kill, whole_record
+from chaosd.history.kinds import TAINT, kind_of_failure, nouns
+from chaosd.history.records import Kill, whole_record
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Intent, Result, Verdict

@@ -1,4 +1,8 @@
-"""Whether a test is over, and how it ended: for a pipeline, and for the Events that conclude."""
+"""Tells a pipeline or an Event whether a test is over, and how it ended.
+
+They need one final answer, and must not act on a doubtful pass. For example, a kill that passed
+while one of the policy's probes failed is "inconclusive" here.
+"""
 
 from __future__ import annotations
 

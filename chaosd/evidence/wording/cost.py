@@ -1,4 +1,8 @@
-"""The second line of an account: what a kill cost callers, or why that is not known."""
+"""Writes the second line of a result, which tells an owner what happened, or why that isn't known.
+
+For example: "9 of 160 test connections failed, over 1.6 s. It was Ready again in 12 s." A drain
+hits many workloads, so this chooses the one that did worst, and names or counts the others.
+"""
 
 from __future__ import annotations
 
@@ -12,19 +16,24 @@ from chaosd.evidence.checks.combined import CombinedChecks
 from chaosd.evidence.checks.table import checks_of
 from chaosd.evidence.coverage import Basis
 from chaosd.evidence.figures import describe_failed, in_seconds
-from chaosd.evidence.interference import describe_harm, describe_interference
 from chaosd.evidence.measurement import Measurement, weigh
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.timeline.rows import whole_seconds
 from chaosd.evidence.witness import cost_to_witness, is_too_long
+from chaosd.evidence.wording.checks.base import CheckWording
+from chaosd.evidence.wording.checks.combined import CombinedWording
+from chaosd.evidence.wording.checks.table import wording_of
+from chaosd.evidence.wording.interference import describe_harm, describe_interference
+from chaosd.evidence.wording.measurement import describe_worker
 from chaosd.evidence.wording.node_pods import WHO_ELSE, describe_comeback
 from chaosd.evidence.workload_assessment import WorkloadAssessment
-from chaosd.history.kinds import nouns
-from chaosd.history.records import TAINT, Kill
+from chaosd.history.kinds import TAINT, nouns
+from chaosd.history.records import Kill
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import CHECKING_BALANCER, Verdict
 from chaosd.ledger.shown import Served
+from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import as_sentence, listed, several
 
 _MAX_NAMES_LENGTH = 100
@@ -145,7 +154,7 @@ def _of_result(
     elif (
         assessed is own
         and assessed.seconds is not None
-        and assessed.checks.main.tells_recovery
+        and wording_of(assessed.checks.main).tells_recovery
         and not assessed.witnessed
     ):
         yield _describe_recovery(kill, assessed, whole_seconds(assessed.seconds))
@@ -172,7 +181,7 @@ def _describe_recovery(kill: Kill, assessed: WorkloadAssessment, seconds: str) -
         return f"the node was in service again in {seconds}"
     if kind == ETCD and not kill.shown.kubernetes_api:
         return f"all members were healthy after {seconds}"
-    return assessed.checks.main.describe_recovery(seconds)
+    return wording_of(assessed.checks.main).describe_recovery(seconds)
 
 
 def _missed_deadline(kill: Kill, assessed: WorkloadAssessment, workload: str) -> str:
@@ -192,34 +201,36 @@ def _missed_deadline(kill: Kill, assessed: WorkloadAssessment, workload: str) ->
 
 def _of_measurement(measurement: Measurement) -> Iterator[str]:
     checks = measurement.checks
-    reported: list[Check | CombinedChecks] = [*measurement.reported]
     witnessed = measurement.witnessed
-    reaction = [*filter(None, [measurement.worker_reaction])]
+    reaction = [*filter(None, [describe_worker(measurement)])]
     if witnessed is None:
         yield from reaction
         yield _of_checks(checks)
-        yield from (other.cost() for other in reported if other.is_measured)
+        yield from (wording_of(other).cost() for other in measurement.reported if other.is_measured)
         return
     yield cost_to_witness(witnessed, checks.main.kind)
     yield from reaction
     if not measurement.is_check_judged or checks.result.served is Served.YES:
-        reported.insert(0, checks)
+        yield from _beside_witness(CombinedWording(checks), witnessed, checks.is_measured)
     elif checks.is_measured or not witnessed.lost:  # a loss may be all that is known
         would_deny_outage = not checks.is_measured and is_too_long(witnessed, checks.main.kind)
         yield ("apart from that outage, " if would_deny_outage else "") + _of_checks(checks)
-    for other in reported:
-        if other.is_measured:
-            clause = other.cost_beside_witness(witnessed)
-        else:
-            clause = other.gap_beside_witness
-        if clause:
-            yield clause
+    for other in measurement.reported:
+        yield from _beside_witness(wording_of(other), witnessed, other.is_measured)
+
+
+def _beside_witness(
+    wording: CombinedWording | CheckWording[Check], witnessed: Witnessed, is_measured: bool
+) -> Iterator[str]:
+    clause = wording.cost_beside_witness(witnessed) if is_measured else wording.gap_beside_witness
+    return filter(None, [clause])
 
 
 def _of_checks(checks: CombinedChecks) -> str:
+    wording = CombinedWording(checks)
     if checks.result.served is Served.NOT_MEASURED and not checks.result.is_failover:
-        return f"{checks.main.no_result}: {checks.why_unmeasured}"
-    return checks.cost()
+        return f"{wording.main.no_result}: {wording.why_unmeasured}"
+    return wording.cost()
 
 
 def _of_etcd(kill: Kill) -> Iterator[str]:

@@ -1,4 +1,8 @@
-"""An answer of ``chaosd history`` with what each kill proved, which is never stored."""
+"""Adds today's judgement to the kills that ``chaosd history`` lists, because the history has none.
+
+It stores only figures. For example, a record with 9 failed test connections gets the outcome
+``failed`` here, and the three lines that people read.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""An answer of ``chaosd history`` in sentences."""
+"""Words the answer to "was it chaosd?", which somebody asks with ``chaosd history`` in an incident.
+
+For example: "chaosd did not touch shop/Deployment/web since 09:00; the nearest kill was shop/cart
+at 08:12". If records may be missing, it says only that none is on record.
+"""
 
 from __future__ import annotations
 

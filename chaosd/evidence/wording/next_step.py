@@ -1,4 +1,8 @@
-"""The third line of an account: the fix, or else what would show more."""
+"""Writes the third line of a result, which gives its reader one thing to do.
+
+After a failure that is a fix, such as "Fix: add a preStop sleep". After a pass, it is what wasn't
+tested, and how to test that. Without a result, it is what would give one.
+"""
 
 from __future__ import annotations
 
@@ -12,10 +16,13 @@ from chaosd.evidence.coverage import OPEN_CONNECTIONS
 from chaosd.evidence.fixes.weaknesses import Fix, fixes_after
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.witness import why_incomplete
+from chaosd.evidence.wording.checks.base import REPEAT
+from chaosd.evidence.wording.checks.combined import CombinedWording
 from chaosd.evidence.wording.partial_drain import describe_full_drain
 from chaosd.evidence.wording.untested import describe_untested, find_worst_blind_spot
 from chaosd.evidence.workload_assessment import WorkloadAssessment
-from chaosd.history.records import TAINT, Kill
+from chaosd.history.kinds import TAINT
+from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.witnessed import WitnessFault
 from chaosd.ledger.worker import SIGKILLED, Hang
@@ -173,4 +180,4 @@ def _step_to_measure(assessed: WorkloadAssessment) -> str:
     ):
         command = f"chaosd explain {assessed.workload}"
         return f"Next: check that its witness works, and repeat the test. Details: {command}"
-    return f"Next: {assessed.checks.step_to_measure}."
+    return f"Next: {CombinedWording(assessed.checks).step_to_measure or REPEAT}."

@@ -1,12 +1,17 @@
-"""What was measured of all the workloads of one kill, in one phrase. It needs no verdict."""
+"""Sums up all workloads of one kill in a phrase, for the field ``serving`` of the status and log.
+
+For example: "shop/Deployment/cart (and 2 more workloads): did not keep serving: ...". It names the
+worst result, and needs no verdict, because the measurements may be stored first.
+"""
 
 from __future__ import annotations
 
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.table import checks_of, checks_of_intent
-from chaosd.evidence.interference import describe_harm, describe_interference
 from chaosd.evidence.measurement import WORST_SERVED_FIRST, Measurement, weigh
 from chaosd.evidence.survival import find_other_cause, has_survived
+from chaosd.evidence.wording.interference import describe_harm, describe_interference
+from chaosd.evidence.wording.measurement import describe_measurement
 from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey
@@ -52,7 +57,7 @@ def _overall(kind: FailureKind, checks: dict[str, tuple[Check, ...]]) -> tuple[S
         clauses = filter(None, (describe_interference(change), describe_harm(worst)))
         return Served.NOT_MEASURED, f"{whose}not judged: {'; '.join(clauses)}"
     served = worst.served
-    figures = worst.describe(is_proof=has_survived(worst))
+    figures = describe_measurement(worst)
     if served is Served.YES and not all(map(has_survived, measured.values())):
         served = Served.NOT_MEASURED
     if len(measured) == 1:

@@ -1,4 +1,8 @@
-"""The words for a partial drain: how many pods moved, and what a full drain would do."""
+"""The words for a partial drain, whose pass must not be taken for that of a full one.
+
+For example: "moved 14 of 20 pods", and "A full drain would leave shop/Deployment/mail without a
+Ready pod."
+"""
 
 from __future__ import annotations
 

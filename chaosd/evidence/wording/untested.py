@@ -1,4 +1,8 @@
-"""The words for a kill's blind spots: what wasn't tested, and how to test it."""
+"""Tells the reader of a pass what wasn't tested and how to test it, so that they don't overrate it.
+
+For example: "Not tested: whether it lost data. To test that, run a client that writes and reads
+back (a witness)". Only the most important blind spot gets a step.
+"""
 
 from __future__ import annotations
 

@@ -98,7 +98,7 @@ class FrontDoorSampler(ServiceSampler):
         if sent is None or result is None or evicted is None:
             return replace(shown, front_door=result)
         if result.served is Served.NO and evicted.serving.is_cut_short(intent.grace_period_seconds):
-            why = "callers failed, but the policy's gracePeriodSeconds is below the pod's own"
+            why = "the test failed, but the policy's gracePeriodSeconds is below the pod's own"
             return replace(shown, front_door=replace(result, served=Served.NOT_MEASURED, why=why))
         clues = self._door.clues(sent)
         return with_front_door(shown, result, evicted, self._read_earlier(result), clues)

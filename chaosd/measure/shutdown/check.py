@@ -14,9 +14,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.codes import DROPS_CONNECTIONS, NO_READY_ENDPOINT, READY_TOO_EARLY
-from chaosd.evidence.fixes.stored import SECOND_REPLICA
 from chaosd.evidence.steps import Step
-from chaosd.ledger.shown import Shown, Weakness
+from chaosd.ledger.shown import SECOND_REPLICA, Shown, Weakness
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.sleep import suggest_sleep

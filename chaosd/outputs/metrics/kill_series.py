@@ -19,10 +19,12 @@ from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import KillResult, result_of
 from chaosd.evidence.witness import why_incomplete
 from chaosd.evidence.wording.cost import describe_cost
+from chaosd.evidence.wording.measurement import describe_measurement
 from chaosd.evidence.wording.next_step import describe_step_briefly
 from chaosd.evidence.wording.overall import describe_serving
 from chaosd.evidence.workload_assessment import WorkloadAssessment
-from chaosd.history.records import TAINT, Kill
+from chaosd.history.kinds import TAINT
+from chaosd.history.records import Kill
 from chaosd.ledger.ledger import Intent, Ledger, Verdict
 from chaosd.ledger.shown import Weakness
 from chaosd.ledger.unrecovered import stuck_in
@@ -181,7 +183,9 @@ def _outcome_labels(intent: Intent, kill: Kill, workload: str, now: datetime) ->
         weakness = _with_failed_probe(_own_weakness(kill, assessment), kill, assessment)
     else:
         weakness = (
-            Weakness(NOT_SERVED, f"it {assessed.result}") if assessed and assessed.failed else None
+            Weakness(NOT_SERVED, f"it {describe_measurement(assessed.measurement)}")
+            if assessed and assessed.failed
+            else None
         )
         weakness = next(iter(assessed.failures), weakness) if assessed else weakness
         if assessed and assessed.stayed_down and not assessed.has_lost_data:

@@ -8,7 +8,6 @@ from datetime import datetime, timedelta
 from msgspec import Struct
 
 from chaosd.evidence.assessment import Assessment, assess
-from chaosd.evidence.checks.failover import describe_leaderless
 from chaosd.evidence.codes import LOSES_DATA, WEAKNESSES
 from chaosd.evidence.coverage import name_blind_spots
 from chaosd.evidence.fixes.weaknesses import fixes_of
@@ -17,9 +16,10 @@ from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.stuck_callers import StayState, StuckCallers, summarize_freeze
 from chaosd.evidence.timeline.rows import Tone, whole_seconds
 from chaosd.evidence.wording.account import Account, tell
+from chaosd.evidence.wording.checks.failover import describe_leaderless
 from chaosd.evidence.workload_assessment import WorkloadAssessment, since_last_change
-from chaosd.history.kinds import nouns
-from chaosd.history.records import TAINT, Kill
+from chaosd.history.kinds import TAINT, nouns
+from chaosd.history.records import Kill
 from chaosd.ledger.ledger import Verdict
 from chaosd.ledger.node_pods import NodePods
 

@@ -16,7 +16,7 @@ from chaosd.evidence.assessment import assess
 from chaosd.evidence.cascades import TRAFFIC_SECONDS, describe_counted, explain_hurt
 from chaosd.evidence.checks.table import additional_checks, checks_of
 from chaosd.evidence.figures import in_seconds
-from chaosd.evidence.interference import describe_change, first_cause
+from chaosd.evidence.interference import first_cause
 from chaosd.evidence.timeline.context import NOT_RECORDED, TimelineContext
 from chaosd.evidence.timeline.rows import (
     Entry,
@@ -31,8 +31,10 @@ from chaosd.evidence.timeline.rows import (
     whole_seconds,
 )
 from chaosd.evidence.witness import describe_outage, describe_writes, is_too_long, why_incomplete
-from chaosd.history.kinds import nouns
-from chaosd.history.records import TAINT, Kill
+from chaosd.evidence.wording.checks.table import wording_of, wording_of_additional
+from chaosd.evidence.wording.interference import describe_change
+from chaosd.history.kinds import TAINT, nouns
+from chaosd.history.records import Kill
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.ledger.ledger import Verdict
 from chaosd.ledger.shown import Served
@@ -114,9 +116,9 @@ class _Timeline:
                 yield self._last_eviction(self._times.emptied)
             checks = checks_of(self._kill)
             for check in reversed(checks):
-                yield from check.timeline(self._context)
+                yield from wording_of(check).timeline(self._context)
             for additional in additional_checks(checks[0]):
-                yield from additional.timeline(self._context)
+                yield from wording_of_additional(additional).timeline(self._context)
         yield from self._changes()
         yield from self._witnesses()
         yield from self._etcd()
@@ -183,7 +185,7 @@ class _Timeline:
         times = self._times
         checks = (checks_of(self._kill, name)[0] for name in self._kill.workloads[1:])
         for check in sorted(checks, key=lambda check: check.result.served is not Served.NO):
-            yield from check.timeline(self._context)
+            yield from wording_of(check).timeline(self._context)
         if times is None:
             yield Unmeasured("the steps on the node", NOT_RECORDED)
             return

@@ -1,4 +1,4 @@
-"""An additional check needs only its own class, and rows in tables.
+"""An additional check needs only its own classes, and rows in tables.
 
 The trial check judges how long a queue of orders stood still.
 """
@@ -15,6 +15,8 @@ from chaosd.evidence.checks.table import ADDITIONAL_CHECKS
 from chaosd.evidence.codes import WEAKNESSES, facts_of_weakness
 from chaosd.evidence.coverage import Blind, BlindSpot
 from chaosd.evidence.timeline.rows import seen_row
+from chaosd.evidence.wording.checks.base import AdditionalWording
+from chaosd.evidence.wording.checks.table import ADDITIONAL_WORDINGS
 from chaosd.ledger.shown import Weakness
 from chaosd.outputs.pages.story import story_of_intent
 from tests.evidence.every_kill import KILLS
@@ -45,23 +47,30 @@ class QueueCheck(AdditionalCheck):
     @property
     def result(self):
         fix = Weakness(STALLS, COST, "Shorten the consumers' lease.")
-        return AdditionalResult(self.effect, seconds=44, fix=fix, why=COST, step="read the queue")
-
-    def cost(self):
-        return COST
-
-    def timeline(self, context):
-        yield seen_row("queue", "Orders moved again", 44)
+        return AdditionalResult(self.effect, seconds=44, fix=fix, why=COST)
 
     def add_blind_spots(self, coverage):
         spot = BlindSpot(self.main.workload, Blind.CALLERS, "other queues")
         return replace(coverage, blind_spots=(*coverage.blind_spots, spot))
 
 
+class QueueWording(AdditionalWording):
+    step_to_measure = "read the queue"
+
+    def cost(self, *, in_full=False):
+        return COST
+
+    def timeline(self, context):
+        yield seen_row("queue", "Orders moved again", 44)
+
+
 @pytest.fixture
 def add_check():
     def add(effect):
-        ADDITIONAL_CHECKS.append(type("Trial", (QueueCheck,), {"effect": effect}))
+        check = type("Trial", (QueueCheck,), {"effect": effect})
+        ADDITIONAL_CHECKS.append(check)
+        ADDITIONAL_WORDINGS[check] = QueueWording
+        rows.callback(ADDITIONAL_WORDINGS.pop, check)
         rows.callback(ADDITIONAL_CHECKS.pop)
 
     with ExitStack() as rows:

@@ -21,6 +21,8 @@ from chaosd.evidence.checks.table import CHECKS
 from chaosd.evidence.codes import WEAKNESSES, facts_of_weakness
 from chaosd.evidence.coverage import CHECKED_BY, Basis, Coverage
 from chaosd.evidence.timeline.rows import seen_row
+from chaosd.evidence.wording.checks.base import CheckWording
+from chaosd.evidence.wording.checks.table import WORDINGS
 from chaosd.ledger.ledger import StepAction
 from chaosd.ledger.shown import Served, ServiceCheck, Shown, Weakness
 from chaosd.measure.sampler import SAMPLERS, KillMeter
@@ -94,7 +96,6 @@ class WarmthSampler:
 
 
 class WarmthCheck(Check):
-    measures = "warming"
     is_proof = True
     coverage = Coverage(HITS)
 
@@ -104,18 +105,23 @@ class WarmthCheck(Check):
             return stored
         return replace(stored, served=Served.YES if stored.seconds <= 10 else Served.NO)
 
-    def describe(self, *, is_proof):
-        if not self.is_measured:
-            return f"was not timed: {self.why_unmeasured}"
-        return f"had a cold cache for {self.result.seconds:g} s"
-
     @property
     def failure(self):
-        return Weakness(STAYS_COLD, self.cost(), "Load the hot keys at the start.")
+        return Weakness(STAYS_COLD, "its cache stays cold", "Load the hot keys at the start.")
+
+
+class WarmthWording(CheckWording):
+    measures = "warming"
+
+    def outcome(self, *, is_proof):
+        return "warmed up in time" if self.check.result.served is Served.YES else "stayed cold"
+
+    def cost(self, *, in_full=False):
+        return f"it had a cold cache for {self.check.result.seconds:g} s"
 
     def timeline(self, context):
-        if self.is_measured:
-            yield seen_row("warm", "Warm again", self.result.seconds)
+        if self.check.is_measured:
+            yield seen_row("warm", "Warm again", self.check.result.seconds)
 
 
 def flushed(rows, seconds):
@@ -135,6 +141,7 @@ def flushed(rows, seconds):
         (helper.CAPABILITIES, StepAction("flush"), ("KILL",)),
         (SAMPLERS, WARMTH, lambda _api, _plan: sampler),
         (CHECKS, WARMTH, WarmthCheck),
+        (WORDINGS, WarmthCheck, WarmthWording),
         (CHECKED_BY, HITS, "the hits of its cache"),
         (
             WEAKNESSES,

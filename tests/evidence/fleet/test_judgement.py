@@ -101,7 +101,7 @@ def test_kinds_of_failure_are_counted_apart() -> None:
     ]
     assert [weakness.said for weakness in web.weaknesses] == [
         (
-            "it did not keep serving during the crash on 3 December: 198 of 240 test connections to"
+            "it did not survive the crash on 3 December: 198 of 240 test connections to"
             " Service web failed, over 20 s"
         )
     ]

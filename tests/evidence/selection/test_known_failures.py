@@ -17,7 +17,7 @@ from tests.support.tables import named_rows
 def test_the_newest_failure_is_open_in_whatever_order_the_kills_come() -> None:
     kills = checked(14, KEPT), kill(13, None), checked(12, DOWN)
     summary = (
-        "did not keep serving during the eviction on 3 December: 198 of 240 test connections to"
+        "did not survive the eviction on 3 December: 198 of 240 test connections to"
         " Service web failed, over 20 s"
     )
     for order in permutations(kills):

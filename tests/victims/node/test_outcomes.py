@@ -7,7 +7,8 @@ from collections.abc import Callable
 import pytest
 
 from chaosd.config.model import Action
-from chaosd.history.records import TAINT, Kill
+from chaosd.history.kinds import TAINT
+from chaosd.history.records import Kill
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.outputs.metrics.metrics import Metrics
 from tests.support.scenes.node_outcomes import after, budget_refuses_one_pod

@@ -1,10 +1,12 @@
-"""Say what a Service check through a proxy is worth, and what would show more."""
+"""Tells an owner what a pass through a proxy is worth, since a proxy can answer by itself.
+
+For example: "only container nginx was tested, not the application behind it".
+"""
 
 from __future__ import annotations
 
-from chaosd.evidence.steps import Step
 from chaosd.ledger.proxied import Reach
-from chaosd.ledger.shown import CheckCause, ServiceCheck
+from chaosd.ledger.shown import ServiceCheck
 
 _REMARKS = {
     Reach.SHOWN: "{proxy} passes test requests on, since they failed without the application",
@@ -34,20 +36,3 @@ def with_view(text: str, result: ServiceCheck) -> str:
         return text
     view = f"{text}; chaosd called from outside the mesh"
     return f"{view}, and real callers inside may see fewer failures" if result.failed else view
-
-
-def step_past_proxy(result: ServiceCheck) -> Step:
-    """The step after which the check reaches the application."""
-    proxied = result.proxied
-    if result.cause is CheckCause.OWNERS_PATH:
-        return Step.FIX_PATH
-    if result.cause is CheckCause.MESH_REFUSES:
-        return Step.ADMIT_TO_MESH
-    if proxied and proxied.reach is Reach.NOT_ASKED:
-        return Step.ADD_CALLS
-    if proxied and proxied.reach is Reach.UNCLEAR:
-        return Step.REPEAT
-    if result.lacks_http:
-        return Step.ADD_WITNESS
-    has_own_pages = proxied and (proxied.container or proxied.request)
-    return Step.PATH_PAST_PROXY if has_own_pages else Step.ADD_PATH

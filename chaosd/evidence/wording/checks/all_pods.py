@@ -1,0 +1,41 @@
+"""Tells an owner that the outage after the loss of all pods was expected, and isn't judged.
+
+Otherwise "12 s without a serving pod" beside a pass would look like a contradiction.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from chaosd.evidence.checks.all_pods import AllPodsCheck
+from chaosd.evidence.figures import NOT_TESTED
+from chaosd.evidence.timeline.context import TimelineContext
+from chaosd.evidence.timeline.rows import Entry
+from chaosd.evidence.wording.checks.base import CheckWording
+from chaosd.ledger.shown import Served
+from chaosd.ledger.witnessed import Witnessed
+
+_EXPECTED = "outage is expected when all pods go down"
+
+
+class AllPodsWording(CheckWording[AllPodsCheck]):
+    """It has no figures. The action's own check gives those."""
+
+    def outcome(self, *, is_proof: bool) -> str:
+        return "lost all its pods, so only its recovery counts"
+
+    def cost(self, *, in_full: bool = False) -> str:
+        outage = self.check.shown.outage
+        if in_full or (outage and outage.served in (Served.YES, Served.NO)):
+            return f"an {_EXPECTED}"
+        return f"an {_EXPECTED}, so {NOT_TESTED}"
+
+    def timeline(self, context: TimelineContext) -> Iterator[Entry]:
+        return iter(())
+
+    @property
+    def has_figures(self) -> bool:
+        return False
+
+    def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
+        return f"that {_EXPECTED}" if witnessed.outage else None

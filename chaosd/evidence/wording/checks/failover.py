@@ -1,0 +1,143 @@
+"""Tells an owner for how long their workload had no leader, and who took over.
+
+For example: "it had no leader for 17 s (the limit is 35 s), until web-1 took over".
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from chaosd.actions import facts_of
+from chaosd.evidence.checks.failover import (
+    SLACK,
+    FailoverCheck,
+    check_failover,
+    failover_limit,
+    seconds_leaderless,
+)
+from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.timeline.context import TimelineContext
+from chaosd.evidence.timeline.rows import (
+    Entry,
+    Mark,
+    Row,
+    Shape,
+    Tone,
+    Unmeasured,
+    point,
+    whole_seconds,
+)
+from chaosd.evidence.wording.checks.base import CheckWording
+from chaosd.ledger.shown import Failover, Served
+from chaosd.ledger.witnessed import Witnessed
+from chaosd.text import as_sentence
+
+_KEPT_LABEL = "the crashed pod kept the leader's label"
+
+
+class FailoverWording(CheckWording[FailoverCheck]):
+    """The words for the kill of a leader."""
+
+    measures = "failover"
+    tells_recovery = False  # a leader's pod is often back long before anybody leads
+
+    @property
+    def _failover(self) -> Failover:
+        return self.check.shown.failover or Failover()
+
+    def outcome(self, *, is_proof: bool) -> str:
+        if self._failover.is_label_stale and self._failover.seconds is not None:
+            return "had no failover to time"
+        if self.check.result.served is Served.NO:
+            return "did not have a leader again in time"
+        return "had a leader again in time"
+
+    def cost(self, *, in_full: bool = False) -> str:
+        failover = self._failover
+        limit = f"(the limit is {failover_limit(failover):g} s)"
+        if failover.is_label_stale and failover.seconds is not None:
+            ready = f", and was Ready after {in_seconds(failover.seconds)} {limit}"
+            if in_full:
+                return _KEPT_LABEL + ready
+            has_failed = self.check.result.served is Served.NO
+            return f"there was no failover to time: {_KEPT_LABEL}{ready if has_failed else ''}"
+        cost = f"it {_describe_gap(failover)} {limit}"
+        if failover.is_victim:
+            return f"{cost}, until the same pod led again"
+        return f"{cost}, until {failover.successor} took over" if failover.successor else cost
+
+    def details(self) -> Iterator[str]:
+        failover = self._failover
+        if not self.check.is_measured:
+            return
+        if failover.lease:
+            yield f"its Lease lasts {failover.lease:g} s"
+        else:
+            yield f"the policy's tolerance is {failover.tolerance:g} s"
+        if failover.kept >= 1:
+            yield f"the old leader led for {in_seconds(failover.kept)} after the kill"
+
+    def timeline(self, context: TimelineContext) -> Iterator[Entry]:
+        result = self.check.result
+        if not self.check.is_measured:
+            yield Unmeasured("the new leader", result.why or context.no_result)
+        elif result.served is Served.NO:
+            yield self._leader_row(context, context.failure_tone(self.check.workload))
+        elif self._failover.is_label_stale:
+            yield Unmeasured("the new leader", _KEPT_LABEL)
+        else:
+            yield self._leader_row(context, Tone.GOOD)
+
+    def _leader_row(self, context: TimelineContext, tone: Tone) -> Row:
+        failover = self._failover
+        note = as_sentence("; ".join((self.cost(in_full=True), *self.details())))
+        row = Row("leader", "New leader", "not seen", (), tone, note)
+        if failover.seconds is None or failover.is_label_stale:
+            return row
+        facts = facts_of(context.kill.kind.action)
+        # A failover counts from the request of an eviction, and else from the helper's signal.
+        origin = 0.0 if facts.removes_pod else context.hit
+        if origin is None:
+            return replace(row, when="no time recorded")
+        at = origin + failover.seconds
+        if facts.ends_container:  # all that is stored of its time is the confirmation
+            marks = (Mark(Shape.SOMETIME, failover.seconds, at), *point(at))
+            return replace(row, when=f"by {whole_seconds(math.ceil(at))}", marks=marks)
+        return replace(row, when=f"about {whole_seconds(at)}", marks=point(at))
+
+    @property
+    def has_figures(self) -> bool:
+        return self.check.is_stored(self.check.shown)
+
+    def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
+        failover = self._failover
+        if not failover.is_label_stale and seconds_leaderless(failover) > witnessed.outage + SLACK:
+            return self.cost()
+        return "no other pod took over" if self.check.has_same_leader else None
+
+    @property
+    def gap_beside_witness(self) -> str:
+        return "chaosd couldn't time the failover"
+
+    @property
+    def why_unmeasured(self) -> str:
+        return self.check.result.why or "chaosd has no record of it"
+
+    @property
+    def step_to_measure(self) -> str | None:
+        return self.check.step_after_short_freeze
+
+
+def describe_leaderless(failover: Failover | None) -> str | None:
+    """Say for how long a workload "had no leader"; None if that was not measured."""
+    if failover is None or check_failover(failover).served is Served.NOT_MEASURED:
+        return None
+    return None if failover.is_label_stale else _describe_gap(failover)
+
+
+def _describe_gap(failover: Failover) -> str:
+    more = "over " if failover.seconds is None else ""
+    return f"had no leader for {more}{in_seconds(seconds_leaderless(failover))}"

@@ -1,0 +1,63 @@
+"""Finds the wording of a check, so that the checks need to know nothing of words.
+
+For example, ``wording_of(check).cost()`` is "none of 240 test requests failed". A new check needs
+one row here.
+"""
+
+from __future__ import annotations
+
+from chaosd.evidence.checks.additional import AdditionalCheck
+from chaosd.evidence.checks.all_pods import AllPodsCheck
+from chaosd.evidence.checks.base import Check
+from chaosd.evidence.checks.callers import CallersCheck
+from chaosd.evidence.checks.cut import CutCheck
+from chaosd.evidence.checks.failover import FailoverCheck
+from chaosd.evidence.checks.freeze import FreezeCheck
+from chaosd.evidence.checks.front_door import FrontDoorCheck
+from chaosd.evidence.checks.kept import KeptConnectionCheck
+from chaosd.evidence.checks.kubernetes_api import KubernetesApiCheck
+from chaosd.evidence.checks.service import ServingCheck
+from chaosd.evidence.checks.table import check_types
+from chaosd.evidence.checks.traffic import RealTrafficCheck
+from chaosd.evidence.wording.checks.all_pods import AllPodsWording
+from chaosd.evidence.wording.checks.base import AdditionalWording, CheckWording
+from chaosd.evidence.wording.checks.callers import CallersWording
+from chaosd.evidence.wording.checks.cut import CutWording
+from chaosd.evidence.wording.checks.failover import FailoverWording
+from chaosd.evidence.wording.checks.freeze import FreezeWording
+from chaosd.evidence.wording.checks.front_door import FrontDoorWording
+from chaosd.evidence.wording.checks.kept import KeptConnectionWording
+from chaosd.evidence.wording.checks.kubernetes_api import KubernetesApiWording
+from chaosd.evidence.wording.checks.service import ServingWording
+from chaosd.evidence.wording.checks.traffic import RealTrafficWording
+from chaosd.ledger.failure_kind import FailureKind
+
+WORDINGS: dict[type[Check], type[CheckWording[Check]]] = {
+    ServingCheck: ServingWording,
+    FreezeCheck: FreezeWording,
+    CutCheck: CutWording,
+    FailoverCheck: FailoverWording,
+    AllPodsCheck: AllPodsWording,
+    KubernetesApiCheck: KubernetesApiWording,
+}
+ADDITIONAL_WORDINGS: dict[type[AdditionalCheck], type[AdditionalWording[AdditionalCheck]]] = {
+    FrontDoorCheck: FrontDoorWording,
+    CallersCheck: CallersWording,
+    KeptConnectionCheck: KeptConnectionWording,
+    RealTrafficCheck: RealTrafficWording,
+}
+
+
+def wording_of(check: Check) -> CheckWording[Check]:
+    """Return the wording of a main check."""
+    return WORDINGS[type(check)](check)
+
+
+def wording_of_additional(check: AdditionalCheck) -> AdditionalWording[AdditionalCheck]:
+    """Return the wording of an additional check."""
+    return ADDITIONAL_WORDINGS[type(check)](check)
+
+
+def what_counts(kind: FailureKind) -> str:
+    """Name what is judged besides the recovery, to precede "not measured"."""
+    return WORDINGS[check_types(kind)[0]].measures

@@ -1,0 +1,71 @@
+"""The long form of a result, with all its figures, for the report, the log and ``--verbose``.
+
+A kill's account has room for one clause. Here the same clause gets its outcome and its details:
+"did not keep serving: 198 of 240 test requests to Service web failed, over 20 s".
+"""
+
+from __future__ import annotations
+
+from zoneinfo import ZoneInfo
+
+from chaosd.evidence.measurement import Measurement
+from chaosd.evidence.survival import has_survived
+from chaosd.evidence.witness import describe_outage, describe_witness, describe_writes
+from chaosd.evidence.wording.checks.combined import CombinedWording, list_figures
+from chaosd.evidence.wording.checks.table import wording_of
+from chaosd.evidence.workers import describe_reaction
+from chaosd.evidence.workload_assessment import WorkloadAssessment
+from chaosd.history.kinds import nouns
+from chaosd.ledger.shown import Served
+from chaosd.ledger.verbs import from_dependency
+
+
+def describe_measurement(measurement: Measurement) -> str:
+    """Give the outcome and all figures, in a phrase that follows the workload's name."""
+    checks, witnessed = measurement.checks, measurement.witnessed
+    wording = CombinedWording(checks)
+    if witnessed is None:
+        parts = [wording.describe(is_proof=has_survived(measurement))]
+    else:
+        parts = [describe_witness(witnessed, checks.main.kind)]
+        if measurement.is_check_judged and checks.result.served is not Served.YES:
+            parts.append(("it " if checks.is_measured else "") + wording.describe(is_proof=False))
+        else:
+            parts += wording.list_figures()
+    parts += (figure for check in measurement.reported for figure in list_figures(check))
+    return "; ".join(filter(None, (*parts, describe_worker(measurement))))
+
+
+def describe_failure(assessed: WorkloadAssessment, zone: str) -> str:
+    """Describe a workload's failure in a phrase that follows "it", with the date in ``zone``."""
+    day = assessed.at.astimezone(ZoneInfo(zone))
+    noun = f"{nouns(assessed.kind)[0]}{from_dependency(assessed.subject)}"
+    kill = f"the {noun} on {day.day} {day:%B}"
+    witnessed = assessed.witnessed
+    if witnessed and assessed.has_lost_data:
+        down = ", and did not recover" if assessed.stayed_down else ""
+        return f"lost data in {kill}{down}: {describe_writes(witnessed)}"
+    if assessed.stayed_down:
+        return f"did not recover from {kill}{': ' if assessed.why else ''}{assessed.why}"
+    if witnessed and assessed.witness_failures:
+        return f"did not survive {kill}. It had {describe_outage(witnessed, assessed.kind)}"
+    return f"did not survive {kill}: {'; '.join(CombinedWording(assessed.checks).list_figures())}"
+
+
+def describe_worker(measurement: Measurement) -> str | None:
+    """Say in a clause how a worker exited or hung; None if that wasn't seen."""
+    worker = measurement.checks.main.result.worker
+    return describe_reaction(worker, runs_jobs=measurement.runs_jobs)
+
+
+def explain_unmeasured(measurement: Measurement) -> str:
+    """Give the reason for the result "not measured"."""
+    return measurement.worst.why or CombinedWording(measurement.checks).why_unmeasured
+
+
+def has_figures(measurement: Measurement) -> bool:
+    """Whether a measurement is worth reading in the report, even after a pass."""
+    if measurement.witnessed or describe_worker(measurement):
+        return True
+    of_reported = (wording_of(check).has_figures for check in measurement.reported)
+    return CombinedWording(measurement.checks).has_figures or any(of_reported)
