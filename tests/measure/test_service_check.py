@@ -322,7 +322,7 @@ def test_a_frozen_leader_that_loses_its_role_has_left_its_service(tmp_path: Path
 
 def test_a_drain_measures_a_pod_that_somebody_else_evicts(tmp_path: Path) -> None:
     """chaosd's own eviction is refused, as by a budget, and a descheduler's gets through."""
-    kills = Kills(tmp_path, on_n1(web(1, PROBED, {START: "6"})), DRAIN)
+    kills = Kills(tmp_path, on_n1(web(1, PROBED, {START: "15"})), DRAIN)
     (name,) = (pod["metadata"]["name"] for pod in kills.site.cluster.all("pods"))
     kills.site.api.faults.add(Rule(do="status", status=429, path="/eviction$"))
     with kills.site, kills.daemon:

@@ -47,6 +47,8 @@ _DRAIN_SNAPSHOT_INTERVAL = 1.0  # in a drain, which has many Services to read
 _SNAPSHOTS_PER_RECHECK = 2
 _MAX_DRAIN_WAIT = 600.0
 """Seconds for which a Service is tried while a drain waits for its disruption budget."""
+_ENDPOINTS_LAG = 2.0
+"""Seconds after the end of a drain by which the endpoints should show which pods have left."""
 _CALM_SECONDS = 4.0
 """Seconds without a failure after the workload is back: a pod that is Ready too early fails only
 from then on."""
@@ -326,6 +328,15 @@ class ServiceSamples:
                 self._evicted.add(uid)
                 self._touched_at = at
 
+    def _may_have_missed_departure(self, intent: Intent) -> bool:
+        """Whether the drain has ended since the last snapshot, which still had a pod on its node.
+
+        Somebody else may have evicted that pod in between.
+        """
+        if intent.settled_at is None or self._staying_at.keys() <= self._kills.keys():
+            return False
+        return self._last_read < to_boot(self._clock, intent.settled_at) + _ENDPOINTS_LAG
+
     def _follow_siblings(self) -> None:
         siblings = self.destination.siblings
         pods = siblings.pods
@@ -386,7 +397,7 @@ class ServiceSamples:
             and not held
         ):
             self.stop()
-        if waits or intent.placebo:
+        if waits or intent.placebo or self._may_have_missed_departure(intent):
             return
         if self._recovered_at is None and self._kills and self._has_recovered(intent, now):
             self._recovered_at = now + _CALM_SECONDS
