@@ -8,11 +8,15 @@ import pytest
 
 from chaosd.config.model import Action, BudgetMode
 from chaosd.config.take import Take
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.owner_keys import ALLOW_OUTAGE
 from chaosd.reasons import Code
 from chaosd.sandbox.access import Denial
 from chaosd.sandbox.pods import Timings
 from chaosd.victims.pod.target import PodTarget
+from chaosd.victims.serving import count_serving, outage_reasons
+from chaosd.victims.tainted_nodes import TaintedNodes
+from chaosd.victims.workloads import read_workload
 from tests.support import scenarios
 from tests.support.lab import Lab
 from tests.support.scenes.cluster_side import DISRUPTED, add_taint, cordon
@@ -167,6 +171,32 @@ def test_a_sibling_on_a_tainted_node_cannot_take_over():
     add_taint(scene.cluster, pods["second-0"]["spec"]["nodeName"])
     assert "second-0 runs on node" in str(attempt(scene).reasons)
     assert scene.victims() == []
+
+
+@pytest.mark.parametrize("is_tainted", [False, True])
+def test_a_sibling_has_no_vote_in_the_majority(is_tainted):
+    """Only a StatefulSet of one pod has siblings today, so this asks the rule itself."""
+    lab = Lab()
+    with lab.filled() as cluster:
+        cordon(cluster)
+        for number in range(4):
+            scenarios.node(cluster, f"n{number}", pods=1)
+        scenarios.stateful_set(cluster, "shop", "web", 3, opt_in=True)
+        scenarios.stateful_set(cluster, "shop", "second", 1, opt_in=True)
+    if is_tainted:
+        add_taint(lab.cluster, lab.cluster.get("pods", "shop", "web-1")["spec"]["nodeName"])
+    else:
+        scenarios.set_pod_ready(lab.cluster, "shop", "web-1", False)
+    web, second = (
+        read_workload(lab.reads, WorkloadKey("shop", "StatefulSet", name))
+        for name in ("web", "second")
+    )
+    victim = next(pod for pod in web.pods if pod.name == "web-0")
+    assert count_serving(scope(lab), second) == 1
+    nodes = TaintedNodes(lab.reads, scope(lab))
+    (reason,) = outage_reasons(scope(lab), web, [second], victim.uid, 3, nodes)
+    assert reason.code is Code.OUTAGE_NOT_ALLOWED
+    assert "would keep 1 of 3 pods" in reason.detail
 
 
 def test_in_namespaced_mode_no_node_is_read():
