@@ -48,7 +48,7 @@ from chaosd.kill.measurement_plan import (
     measured_subject,
     note_if_turned_off,
 )
-from chaosd.kill.partial_drain import PodScreen
+from chaosd.kill.partial_drain import PodScreen, with_pods_to_move
 from chaosd.kill.pretest import Pretest, forget_failing_check
 from chaosd.kill.recent_surveys import refresh
 from chaosd.kill.sampling import describe_sampling
@@ -552,7 +552,7 @@ class Attempt:
                 strike_by = min(now + SEND_WITHIN, closes) if closes else now
             if now >= strike_by:
                 raise _Skip(Reason(Code.TOO_LATE, "there was no time left to kill"))
-            intent = self._build_intent(pod, examined, now, strike_by)
+            intent = with_pods_to_move(self._build_intent(pod, examined, now, strike_by))
             if facts_of_policy(policy).lasts:
                 intent = with_lasting_fault(intent, policy, examined.aims, seed)
             intent = note_if_turned_off(
@@ -624,8 +624,7 @@ class Attempt:
             role=examined.role,
             with_data=examined.with_data,
             switchovers=examined.switchovers,
-            chosen=dict(examined.chosen) if policy.dry_run else {},
-            to_move={} if policy.dry_run else dict(examined.chosen),
+            chosen=dict(examined.chosen),
             shown=Shown(partial_drain=examined.partial),
             outages=dict(examined.outages),
             node_pods=examined.node_pods,

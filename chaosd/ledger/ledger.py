@@ -397,7 +397,7 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The workloads that the loss of its node was foreseen to leave without a Ready pod, with how
     many of their pods were there."""
     chosen: dict[str, str] = field(default_factory=dict)
-    """Like ``to_move``, for a dry run and for a partial drain that release 0.3.0 began."""
+    """Like ``to_move``, for a dry run, a plug-in, and a partial drain that release 0.3.0 began."""
     to_move: dict[str, str] = field(default_factory=dict)
     """The UIDs of the pods that a partial drain may still evict, by workload. They are chosen
     before the taint, and each is removed when its step is reserved.
@@ -421,7 +421,7 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
 
     @property
     def is_partial_drain(self) -> bool:
-        """Whether it drains only the ``chosen`` pods of a node.
+        """Whether it drains only the pods in ``to_move`` or ``chosen``.
 
         An older chaosd would drop a new field, and go on with a full drain. It keeps ``drill``, and
         calls such an intent off, because no policy for nodes can say ``pdb: exercise``.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 
 import pytest
+from msgspec.structs import replace
 
 from chaosd.calls import ServerFault, Unanswered
 from chaosd.config.model import Action, TargetKind
@@ -12,12 +13,12 @@ from chaosd.ledger.ledger import Verdict
 from chaosd.loading.kinds import guard_plugin
 from chaosd.reasons import Code
 from tests.support.scenes.scene import Scene, codes, configured, only, policy
-from tests.victims.plugin_of_all_types import FIELDS, REVISION, Consumers, Options
+from tests.victims.plugin_of_all_types import FIELDS, QUEUE, REVISION, Consumers, Options
 
 NAME = TargetKind("tests.example.com/queue")
 
 
-def start():
+def start(kind=Consumers):
     pauses = policy(
         target=NAME,
         action=Action("pause"),
@@ -27,7 +28,7 @@ def start():
     )
     scene = Scene(configured(pauses))
     process = scene.leader()
-    plugin = Consumers(None, "")
+    plugin = kind(None, "")
     process.context.targets[NAME] = guard_plugin(plugin)
     return scene, process, plugin.broker
 
@@ -44,6 +45,18 @@ def test_it_takes_its_steps_and_undoes_them(lost):
     assert only(scene).verdict is Verdict.RECOVERED
     assert only(scene).revision == REVISION
     assert broker.read.keys() == FIELDS.keys()
+
+
+def test_it_finds_what_it_has_chosen_in_the_intent():
+    chosen = {str(QUEUE): "consumer-second"}
+
+    class Choosing(Consumers):
+        def examine(self, scope, candidate):
+            return replace(super().examine(scope, candidate), chosen=chosen)
+
+    scene, process, _ = start(Choosing)
+    process.attempt()
+    assert only(scene).chosen == chosen
 
 
 def test_its_reasons_spare_its_victims():
