@@ -509,6 +509,22 @@ class DataLost(Struct, frozen=True):
     command: str
 
 
+class Stuck(Struct, frozen=True, rename="camel"):
+    """A workload or node that is still down after a kill's deadline. A drain can leave several.
+
+    ``intent``, ``policy`` and ``at`` are the kill's. ``seen`` says what is wrong, ``look`` is a
+    command that shows why, and ``command`` makes chaosd stop waiting for it.
+    """
+
+    workload: str
+    intent: str
+    policy: str
+    at: datetime
+    seen: str
+    look: str
+    command: str
+
+
 class Status(Struct, frozen=True, rename="camel"):
     """The state of chaosd at a glance, problems first.
 
@@ -519,6 +535,7 @@ class Status(Struct, frozen=True, rename="camel"):
     ``open_intents`` are the actions in progress, including those in ``unrecovered``. ``outcomes``
     are the last 20 finished actions, newest first. ``revision`` counts the changes of the ledger.
     If there is a ``ledger_problem``, all of these come from the last successful read.
+    ``unrecovered`` has one entry for each kill, and ``stuck`` one for each workload that is down.
 
     ``leading`` says whether the answering process is the leader. ``etcd`` has the declared clusters
     as that process last saw them (empty for a command), and ``risks`` counts its findings by rule.
@@ -555,6 +572,7 @@ class Status(Struct, frozen=True, rename="camel"):
     restore_drill: DrillStatus | None = None
     data_lost: tuple[DataLost, ...] = ()
     data_lost_unblamed: tuple[DataLost, ...] = ()
+    stuck: tuple[Stuck, ...] = ()
 
     @property
     def against(self) -> dict[str, Reasons]:
@@ -635,8 +653,8 @@ def status(
     policies = _policies(configuration, conditions, known, general) if configuration else None
     can_kill, why_not, obstacles = _can_kill(policies, conditions, general, halts)
     open_intents = tuple(KillView.of(intent, conditions.now) for intent in intents)
-    return Status(
-        unrecovered=_unrecovered(open_intents, ledger),
+    current = Status(
+        unrecovered=_unrecovered(open_intents),
         now=conditions.now,
         zone=zone,
         cluster=configuration.cluster if configuration else "",
@@ -660,6 +678,15 @@ def status(
         revision=ledger.revision,
         obstacles=obstacles,
         restore_drill=known.restore_drill,
+    )
+    return _with_harm(current, ledger, intents)
+
+
+def _with_harm(current: Status, ledger: Ledger, intents: Iterable[Intent]) -> Status:
+    """Add the workloads that are still down, and those that have lost data."""
+    return replace(
+        current,
+        stuck=_stuck(intents),
         data_lost=_data_lost(ledger.losses),
         data_lost_unblamed=_data_lost(ledger.unblamed_losses),
     )
@@ -700,19 +727,26 @@ def _conditions_of_leader(
     return replace(conditions, stopping=False, doubt=None)
 
 
-def _unrecovered(open_intents: Iterable[KillView], ledger: Ledger) -> tuple[KillView, ...]:
-    """List what is still down. A node's kill has an entry for each such workload."""
+def _unrecovered(open_intents: Iterable[KillView]) -> tuple[KillView, ...]:
     return tuple(
-        replace(
-            kill,
+        replace(kill, since=kill.verdict_at or kill.recover_by)
+        for kill in open_intents
+        if kill.state is State.UNRECOVERED
+    )
+
+
+def _stuck(intents: Iterable[Intent]) -> tuple[Stuck, ...]:
+    return tuple(
+        Stuck(
             workload=name,
-            since=kill.verdict_at or kill.recover_by,
+            intent=intent.id,
+            policy=intent.policy,
+            at=intent.reserved_at,
+            seen=intent.seen if len(stuck_in(intent)) == 1 else _cause_of(intent, name),
             look=_diagnosis_command(intent, name),
             command=_release_command(intent, name),
-            seen=kill.seen if len(stuck_in(intent)) == 1 else _cause_of(intent, name),
         )
-        for kill in open_intents
-        if (intent := ledger.intents.get(kill.intent))
+        for intent in intents
         for name in stuck_in(intent)
     )
 

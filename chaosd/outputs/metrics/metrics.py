@@ -219,7 +219,7 @@ OF_LEDGER = (
     Declared(
         "chaosd_unrecovered",
         "Workloads that didn't recover in time and still haven't.",
-        lambda status: len(status.unrecovered),
+        lambda status: len(status.stuck),
     ),
     Declared(
         "chaosd_recovering{namespace,workload_type,workload}",

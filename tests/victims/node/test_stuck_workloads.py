@@ -16,7 +16,7 @@ from chaosd.ledger.node_rules import forgive_everywhere
 from chaosd.ledger.rules import Refusal, put_intent
 from chaosd.ledger.unrecovered import stuck_in
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
-from chaosd.outputs.status import status
+from chaosd.outputs.status import current_status
 from chaosd.reasons import Code
 from tests.support import scenarios
 from tests.support.scenes.cluster_side import cordon
@@ -88,11 +88,21 @@ def test_it_fails_alone():
     assert [name for name, total in totals.items() if total.not_recovered] == [API]
 
 
+def test_the_status_lists_the_kill_once_and_under_its_node():
+    """Programs that were written for 0.3.0 rely on that."""
+    _, process, _ = stuck(API, BOOKS)
+    now = current_status(process.context)
+    [entry] = now.unrecovered
+    assert (entry.workload, entry.command) == (NODE, f"chaosd forgive {NODE}")
+    assert {each.workload: each.intent for each in now.stuck} == dict.fromkeys(
+        (API, BOOKS), entry.intent
+    )
+
+
 def test_the_status_and_the_messages_name_it():
     scene, process, _ = stuck(API)
-    ledger, context = scene.ledger(), process.context
-    now = status(ledger, scene.configuration, context.conditions(context.store.read()))
-    [entry] = now.unrecovered
+    ledger = scene.ledger()
+    [entry] = current_status(process.context).stuck
     assert (entry.workload, entry.command) == (API, f"chaosd forgive {API}")
     assert entry.look == "kubectl describe deployment api -n shop"
     notifications = pending_notifications(Situation(scene.now(), ledger), SentLog())
