@@ -31,7 +31,8 @@ def describe_fates(kill: Kill, workload: str) -> Iterator[str]:
         yield f"{count} left the node without chaosd's eviction: {listed(left)}."
         if drain := kill.shown.partial_drain:
             yield "chaosd didn't check whether the pods that left were replaced."
-            exposed = [name for name in drain.taken_down.names if fates.get(name, Fate()).left]
+            lost = {name for name, fate in fates.items() if fate.left and not fate.moved}
+            exposed = [name for name in drain.taken_down.names if name in lost]
             if exposed:
                 yield f"{listed(exposed)} had no Ready pod on another node, and may have been down."
     if doubted := _unconfirmed(kill, kill.maybe if is_of_node else (workload,)):

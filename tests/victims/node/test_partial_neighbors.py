@@ -106,6 +106,17 @@ def test_a_pod_that_tolerates_the_preference_stays():
     assert "it tolerates chaosd's taint" in reason.detail
 
 
+def test_a_workload_whose_other_pod_has_moved_is_not_said_to_have_been_down():
+    scene, process = scene_with(drains_partly(), runs(WEB))
+    begin(scene, process)
+    scene.run(20)
+    evict_by_others(scene, WEB)
+    scene.run(HOLD + 60)
+    kill = measure(scene)
+    assert (WEB in kill.shown.partial_drain.taken_down.names, WEB in kill.left) == (True, True)
+    assert "may have been down" not in str(tell(kill))
+
+
 @pytest.mark.parametrize("with_node", [True, False])
 def test_pods_that_others_take_are_named_and_spoil_only_the_nodes_pass(with_node):
     scene, process = scene_with(drains_partly(), runs(WEB), plain_mail)
