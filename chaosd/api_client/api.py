@@ -406,9 +406,12 @@ class Api:
         return reply.body
 
 
+_parse_date = lru_cache(1)(parsedate_to_datetime)  # answers within a second have the same date
+
+
 def _synchronize_clock(clock: ServerClock, reply: Reply, sent: float, received: float) -> None:
     try:
-        date = parsedate_to_datetime(reply.headers.get("date", ""))
+        date = _parse_date(reply.headers.get("date", ""))
     except ValueError:
         return
     if date.tzinfo is not None:

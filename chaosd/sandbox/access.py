@@ -68,8 +68,9 @@ class Access:
                 raise ApiError(403, "Forbidden", message)
             return
         resource = target.resource
-        if user != ANONYMOUS and not self.denied(
-            verb, resource.group, _rbac_resource(target), target.namespace
+        if user != ANONYMOUS and not (
+            self._denials
+            and self.denied(verb, resource.group, _rbac_resource(target), target.namespace)
         ):
             return
         where = (

@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from datetime import timedelta
+from functools import lru_cache
 from typing import Any
 from urllib.parse import urlencode
 
@@ -19,6 +20,8 @@ from chaosd.sandbox.journal import MAX_TEXT, Journal, Removal, RequestRecord
 from chaosd.sandbox.objects import Json, controller_of, is_deleting, labels_of
 from chaosd.sandbox.requests import ApiError, Request, Response, Target, find_target
 from chaosd.sandbox.rest import Rest, is_dry_run, list_page
+
+_encode_query = lru_cache(256)(urlencode)
 
 
 class Api(Rest):
@@ -49,7 +52,8 @@ class Api(Rest):
         """Answer a request. Raises ConnectionLost if a fault drops the connection."""
         if request.path.startswith(CONTROL_PATH):
             return self._control(request)
-        verb = request.verb(find_target(request.path, self.cluster.resources))
+        target = find_target(request.path, self.cluster.resources)
+        verb = request.verb(target)
         rule = self.faults.pick(verb, request.path, continued=bool(request.param("continue")))
         took_effect = False
         status: int | None = None
@@ -60,7 +64,7 @@ class Api(Rest):
                 if rule is not None and rule.do == "stale":
                     response = self._stale(rule, request)
                 else:
-                    response = super().handle(request)
+                    response = self._respond(request, verb, target)
                 if rule is not None:
                     response = self._fault(rule, "after", request) or response
             status = response.status
@@ -124,7 +128,7 @@ class Api(Rest):
                 verb=verb,
                 method=request.method,
                 path=request.path[:MAX_TEXT],
-                query=urlencode(request.query)[:MAX_TEXT],
+                query=_encode_query(tuple(request.query))[:MAX_TEXT],
                 user_agent=request.header("user-agent")[:MAX_TEXT],
                 status=status,
                 took_effect=took_effect,

@@ -8,14 +8,15 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Literal
 
+from msgspec import Struct
+
 MAX_ENTRIES = 50_000
 """The limit for requests, and for removals."""
 MAX_TEXT = 2000
 """Characters that are kept of a path, a query or a user agent."""
 
 
-@dataclass(frozen=True, slots=True)
-class RequestRecord:
+class RequestRecord(Struct, frozen=True):
     """One request. `status` None: the connection was lost without an answer."""
 
     at: datetime

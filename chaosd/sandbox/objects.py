@@ -34,7 +34,7 @@ def for_status(item: Json) -> Json:
 
 def stamp(when: datetime) -> str:
     """RFC 3339 in UTC with whole seconds, as metav1.Time is written."""
-    return when.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    return when.astimezone(UTC).isoformat(timespec="seconds").replace("+00:00", "Z")
 
 
 def field(item: Any, path: str) -> Any:
@@ -145,8 +145,11 @@ def owner_reference(api_version: str, kind: str, owner: Json) -> Json:
 
 def find_condition(item: Json, kind: str) -> Json:
     """The condition of that type in its status, {} for none."""
-    conditions = (item.get("status") or {}).get("conditions") or ()
-    return next((condition for condition in conditions if condition.get("type") == kind), {})
+    conditions: list[Json] = (item.get("status") or {}).get("conditions") or []
+    for condition in conditions:
+        if condition.get("type") == kind:
+            return condition
+    return {}
 
 
 def set_condition(item: Json, kind: str, status: str, now: datetime, **fields: Any) -> None:

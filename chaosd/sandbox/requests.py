@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 import msgspec
+from msgspec import Struct, field
 
 from chaosd.sandbox import protobuf
 from chaosd.sandbox.objects import Json, Resource
 
 
-@dataclass(frozen=True, slots=True)
-class Target:
+class Target(Struct, frozen=True):
     """What a path below /api or /apis names. The namespace "" is all of them."""
 
     resource: Resource
@@ -33,20 +33,25 @@ _UNIT_SECONDS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1.0, "m":
 _DURATION_PART = rf"([0-9]+(?:\.[0-9]*)?)({'|'.join(_UNIT_SECONDS)})"
 
 
+@lru_cache(256)
+def _split_path(path: str) -> tuple[str, ...] | None:
+    match = _PATH.fullmatch(path)
+    return match.groups("") if match else None
+
+
 def find_target(path: str, resources: Mapping[str, Resource]) -> Target | None:
     """The target of a path, None when nothing is served there."""
-    match = _PATH.fullmatch(path)
-    if match is None:
+    parts = _split_path(path)
+    if parts is None:
         return None
-    group, namespace, plural, name, subresource = (part or "" for part in match.groups())
+    group, namespace, plural, name, subresource = parts
     resource = resources.get(f"{plural}.{group}" if group else plural)
     if resource is None or (name and bool(namespace) != resource.namespaced):
         return None
     return Target(resource, namespace, name, subresource)
 
 
-@dataclass(frozen=True)
-class Request:
+class Request(Struct, frozen=True):
     """One HTTP request. `path` is percent-decoded."""
 
     method: str
@@ -68,7 +73,10 @@ class Request:
 
     def param(self, name: str) -> str:
         """The first value of a query parameter; "" where it is missing."""
-        return next((value for key, value in self.query if key == name), "")
+        for key, value in self.query:
+            if key == name:
+                return value
+        return ""
 
     def number(self, name: str) -> int:
         """A numeric parameter, or 0 if it is missing. Raises a 400 if it is invalid."""
@@ -80,7 +88,10 @@ class Request:
     def header(self, name: str) -> str:
         """A header, whatever its case; "" where it is missing."""
         wanted = name.lower()
-        return next((value for key, value in self.headers.items() if key.lower() == wanted), "")
+        for key, value in self.headers.items():
+            if key.lower() == wanted:
+                return value
+        return ""
 
     @property
     def media_type(self) -> str:
@@ -129,8 +140,7 @@ Stream = Callable[[Callable[[], bool]], AsyncIterator[bytes]]
 """Yields the chunks of a response until the function passed to it returns True."""
 
 
-@dataclass(frozen=True)
-class Response:
+class Response(Struct, frozen=True):
     """One HTTP response.
 
     A watch has a `stream`. Its `body` is only the start of that, for clients that can't wait.

@@ -11,7 +11,7 @@ import re
 from bisect import bisect_right
 from collections.abc import AsyncIterator, Callable, Mapping
 from email.utils import format_datetime
-from functools import partial
+from functools import lru_cache, partial
 from itertools import islice
 from typing import Any
 
@@ -28,7 +28,6 @@ from chaosd.sandbox.requests import (
     Response,
     Target,
     bad_request,
-    find_target,
     method_not_allowed,
     no_such_path,
 )
@@ -46,6 +45,10 @@ from chaosd.sandbox.writes import (
 
 REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 
+# A simulation sends the same requests again and again, and many at the same instant.
+_format_date = lru_cache(1)(partial(format_datetime, usegmt=True))
+_parse_selector = lru_cache(256)(Selector.parse)
+
 
 class Rest:
     """The verbs on a cluster's objects. Thread-safe: requests take effect one at a time."""
@@ -53,12 +56,11 @@ class Rest:
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
 
-    def handle(self, request: Request) -> Response:
-        """Answer a request."""
-        target = find_target(request.path, self.cluster.resources)
+    def _respond(self, request: Request, verb: str, target: Target | None) -> Response:
+        """Answer a request, or refuse it."""
         try:
             with self.cluster.lock:
-                status, body = self._answer(request, request.verb(target), target)
+                status, body = self._answer(request, verb, target)
         except ApiError as error:
             return self._refuse(error)
         return self._finish(status, body)
@@ -141,7 +143,7 @@ class Rest:
         return self._finish(error.code, error.body, extra)
 
     def _finish(self, status: int, body: Any, extra: Mapping[str, str] = {}) -> Response:
-        date = format_datetime(self.cluster.now(), usegmt=True)
+        date = _format_date(self.cluster.now())
         headers = {"Content-Type": "application/json", "Date": date, **extra}
         if isinstance(body, Watch):
             return Response(status, headers, body.replay, body.lines)
@@ -174,7 +176,7 @@ def selected_by(request: Request) -> Callable[[Json], bool]:
             raise bad_request(f"invalid field selector: can't understand '{part}'")
         terms.append((match[1], match[3], not match[2]))
     try:
-        labels = Selector.parse(request.param("labelSelector"))
+        labels = _parse_selector(request.param("labelSelector"))
     except ValueError as error:
         raise bad_request(str(error)) from error
 
