@@ -8,6 +8,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import pytest
+from typer.main import get_command
 from typer.testing import CliRunner
 
 from chaosd.cli.main import app
@@ -15,6 +17,8 @@ from chaosd.cli.main import app
 ROOT = Path(__file__).parent.parent.parent
 EXAMPLES = sorted((ROOT / "config").glob("*.yaml"))
 NOWHERE = "/nonexistent/kubeconfig"
+_PROGRAM = get_command(app)
+"""Built once. `CliRunner.invoke` builds it for every call, which takes a third of the time."""
 
 
 class Answer:
@@ -38,10 +42,13 @@ def chaosd(*args: object, stdin: str | bytes = "", **environ: str) -> Answer:
     What is not foreseen raises, as it would end in a traceback.
     """
     env = {"KUBECONFIG": NOWHERE, "USER": "ann", "HOSTNAME": "laptop", **environ}
-    result = CliRunner().invoke(app, [str(arg) for arg in args], input=stdin, env=env)
-    if result.exception is not None and not isinstance(result.exception, SystemExit):
-        raise result.exception
-    return Answer(result.exit_code, result.stdout, result.stderr)
+    with CliRunner().isolation(input=stdin, env=env) as streams:
+        with pytest.raises(SystemExit) as ended:
+            _PROGRAM.main([str(arg) for arg in args], prog_name="chaosd")
+        sys.stdout.flush()
+        sys.stderr.flush()
+        out, err, _ = (stream.getvalue().decode(errors="replace") for stream in streams)
+    return Answer(int(ended.value.code or 0), out.replace("\r\n", "\n"), err.replace("\r\n", "\n"))
 
 
 def in_a_process(*args: object) -> Answer:

@@ -72,8 +72,9 @@ class Page(HTMLParser):
         self.wrong += [f"{count['caption']} captions of {count['table']} tables"] * (
             count["caption"] != count["table"]
         )
+        known = set(ids)
         for tag, result in self.elements:
-            self._check_one(tag, result, set(ids))
+            self._check_one(tag, result, known)
 
     def _check_one(self, tag: str, found: Attributes, ids: set[str]) -> None:
         if "style" in found or any(name.startswith("on") for name in found):
@@ -94,10 +95,9 @@ class Page(HTMLParser):
             self.wrong.append("a style inside")
         if tag == "svg" and not {"aria-hidden", "role"} & set(found) and "x" not in found:
             self.wrong.append("an <svg> that is neither hidden nor named")
-        labels = {item.get("for") for item in self.all("label")}
         if (
             tag in ("input", "select")
             and found.get("type") != "hidden"
-            and found.get("id") not in labels
+            and found.get("id") not in {item.get("for") for item in self.all("label")}
         ):
             self.wrong.append(f"<{tag}> without a label")

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from typing import Any
 
 import boto3
+import botocore.loaders
 import botocore.session
 import pytest
 
@@ -17,11 +18,19 @@ from tests.ledger.ledgers import NOW, SECOND
 from tests.support.loopback import Exchange, serving
 
 REGION = "eu-west-1"
+LOADER = botocore.loaders.create_loader()
+"""Shared by all sessions, because reading EC2's description takes half a second."""
 
 
 def session(**options: Any) -> Callable[[], Any]:
     keys = {"aws_access_key_id": "test", "aws_secret_access_key": "test", **options}
-    return lambda: boto3.session.Session(**keys)
+
+    def create() -> Any:
+        core = botocore.session.get_session()
+        core.register_component("data_loader", LOADER)
+        return boto3.session.Session(botocore_session=core, **keys)
+
+    return create
 
 
 @pytest.fixture(scope="module")
