@@ -20,7 +20,7 @@ export PIP_DISABLE_PIP_VERSION_CHECK := 1
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help find-python venv test compile-tests lint types contracts tests test-slow test-real test-browser test-deploy \
+.PHONY: help find-python venv test lint types contracts tests test-slow test-real test-browser test-deploy \
 	test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts e2e-doors e2e-proxies e2e-callers e2e-apps e2e-churn e2e-kubeadm e2e-node e2e-neighbours truth-table \
 	tools tools-go tools-deploy walks planted fmt demo bench bench-endurance bench-fleet bench-page bench-largest bench-real soak-etcd docs site pictures monitoring manifests audit lock clean
 
@@ -31,12 +31,14 @@ demo: $(READY) ## Watch chaosd kill pods in a simulated cluster (a minute)
 	$(BIN)/chaosd sandbox --demo
 
 test: $(READY) ## Run lint, types, contracts and the quick tests
-	@$(MAKE) --no-print-directory -j 2 compile-tests lint types contracts
+	@$(MAKE) --no-print-directory -j 2 $(VENV)/.tests-compiled lint types contracts
 	@$(MAKE) --no-print-directory tests
 
 # On the core that mypy leaves idle. Else each worker would do it. `make tests` reports any error.
-compile-tests: $(READY)
+# Only once: later, few files change, and the tests would wait for a whole collection.
+$(VENV)/.tests-compiled: $(READY)
 	@$(BIN)/pytest --collect-only -qq >/dev/null 2>&1 || :
+	@touch $@
 
 lint: $(READY) ## Check style and formatting
 	$(BIN)/ruff check .
