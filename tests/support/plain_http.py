@@ -14,6 +14,10 @@ from tests.support.waiting import PATIENCE
 # waits for 5 s, which a busy machine can exceed.
 _OPTIONS: dict[str, Any] = {"verify": ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), "timeout": PATIENCE}
 
-client = partial(httpx.Client, **_OPTIONS)
+# uvicorn closes an idle connection after 5 s. By default, httpx reuses one for just as long, and
+# a request at that moment is lost.
+_LIMITS = httpx.Limits(keepalive_expiry=1)
+
+client = partial(httpx.Client, limits=_LIMITS, **_OPTIONS)
 get = partial(httpx.get, **_OPTIONS)
 post = partial(httpx.post, **_OPTIONS)
