@@ -13,6 +13,7 @@ from chaosd.actions import ACTIONS
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import StepAction
 from chaosd.victims.pod.actions import POD_ACTIONS
+from tests.support.syntax import walk
 
 pytestmark = pytest.mark.static
 
@@ -36,17 +37,25 @@ KINDS = [kind for kind in FailureKind if kind.action in POD_ACTIONS]
 STEPS = [StepAction(step) for action in POD_ACTIONS for step in ACTIONS[action].steps]
 MEMBERS = {f"{type(member).__name__}.{member.name}" for member in (*POD_ACTIONS, *KINDS, *STEPS)}
 WORDS = {str(kind) for kind in KINDS}
+MENTION = re.compile(rf"""Action|FailureKind|["']({"|".join(WORDS)})["']""")
+"""A module without a match has no name, and needn't be parsed."""
+COMPARING = (ast.Compare, ast.Tuple, ast.List, ast.Set, ast.Dict, ast.MatchValue)
 
 
 def is_name(node: ast.AST | None) -> bool:
     if isinstance(node, ast.Attribute):
-        return ".".join(ast.unparse(node).split(".")[-2:]) in MEMBERS or is_name(node.value)
+        owner = getattr(node.value, "attr", None) or getattr(node.value, "id", "")
+        return f"{owner}.{node.attr}" in MEMBERS or is_name(node.value)
     return isinstance(node, ast.Constant) and node.value in WORDS
 
 
 def comparisons(source: str, *, may_have_rows: bool = False) -> Iterator[int]:
     """The lines that compare with a name, or collect names to compare with them elsewhere."""
-    for node in ast.walk(ast.parse(source)):
+    if not MENTION.search(source):
+        return
+    for node in walk(ast.parse(source)):
+        if not isinstance(node, COMPARING):  # quicker than a match that fails
+            continue
         match node:
             case ast.Compare():
                 operands = [node.left, *node.comparators]
@@ -61,8 +70,6 @@ def comparisons(source: str, *, may_have_rows: bool = False) -> Iterator[int]:
                 found = not may_have_rows and any(map(is_name, keys))
             case ast.MatchValue():
                 found = is_name(node.value)
-            case _:
-                continue
         if found:
             yield node.lineno
 

@@ -14,12 +14,13 @@ from collections.abc import Iterator
 from functools import cache
 from importlib.metadata import packages_distributions
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 from packaging.requirements import Requirement
 
 from tests.support.lock_files import locked
+from tests.support.syntax import walk
 
 pytestmark = pytest.mark.static
 
@@ -102,12 +103,15 @@ THREADS = re.compile(
 
 
 parse = cache(ast.parse)
+nodes_of = cache(walk)
 
 
 @pytest.fixture(scope="module", autouse=True)
 def _forget_trees() -> Iterator[None]:
     yield
     parse.cache_clear()
+    nodes_of.cache_clear()
+    outlines.cache_clear()
 
 
 def statements(node: ast.AST) -> Iterator[ast.AST]:
@@ -167,8 +171,8 @@ def uses(tree: ast.AST) -> Iterator[tuple[int, str]]:
     """The line and full name of every import, and of every use of an imported name."""
     yield from imported(tree)
     names = bindings(tree)
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Attribute | ast.Name):
+    for node in nodes_of(tree):
+        if isinstance(node, (ast.Attribute, ast.Name)):
             name = dotted(node, names)
             if name:
                 yield node.lineno, name
@@ -184,7 +188,7 @@ def impurities(source: str) -> Iterator[tuple[int, str]]:
     for line, name in uses(tree):
         if IMPURE_NAMES.fullmatch(name):
             yield line, f"uses {name}"
-    for node in ast.walk(tree):
+    for node in nodes_of(tree):
         if isinstance(node, ast.Call):
             yield from impure_call(node, names)
 
@@ -198,6 +202,30 @@ def impure_call(node: ast.Call, names: dict[str, str]) -> Iterator[tuple[int, st
         yield node.lineno, "makes a Random without a seed"
     if bare and isinstance(called, ast.Attribute) and called.attr == "astimezone":
         yield node.lineno, "takes the machine's time zone (astimezone without one)"
+
+
+class Outline(NamedTuple):
+    """A module's functions (line, name and length), and its imports (line and name)."""
+
+    path: Path
+    functions: list[tuple[int, str, int]]
+    imports: list[tuple[int, str]]
+
+
+def outline(path: Path) -> Outline:
+    # Only chaosd's own trees are needed again. Keeping all would busy the garbage collector.
+    tree = (parse if path.is_relative_to(PACKAGE) else ast.parse)(path.read_text())
+    functions = [
+        (node.lineno, node.name, (node.end_lineno or node.lineno) - node.lineno + 1)
+        for node in statements(tree)
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
+    ]
+    return Outline(path.relative_to(ROOT), functions, [*imported(tree)])
+
+
+@cache
+def outlines() -> list[Outline]:
+    return [outline(path) for folder in FOLDERS for path in sorted((ROOT / folder).rglob("*.py"))]
 
 
 def format_findings(path: Path, findings: Iterator[tuple[int, str]]) -> list[str]:
@@ -282,16 +310,12 @@ def test_nothing_below_the_daemon_starts_a_thread_or_sleeps() -> None:
 
 def test_functions_fit_a_screen() -> None:
     """A function can be read without scrolling; a file is as long as its subject."""
-    violations = []
-    for path in sorted(path for folder in FOLDERS for path in (ROOT / folder).rglob("*.py")):
-        for node in statements(parse(path.read_text())):
-            if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-                length = (node.end_lineno or node.lineno) - node.lineno + 1
-                if length > MAX_FUNCTION_LINES:
-                    violations.append(
-                        f"{path.relative_to(ROOT)}:{node.lineno} {node.name} has {length} lines,"
-                        f" more than {MAX_FUNCTION_LINES}"
-                    )
+    violations = [
+        f"{module.path}:{line} {name} has {length} lines, more than {MAX_FUNCTION_LINES}"
+        for module in outlines()
+        for line, name, length in module.functions
+        if length > MAX_FUNCTION_LINES
+    ]
     assert violations == []
 
 
@@ -304,10 +328,9 @@ def test_every_folder_of_tests_is_a_package() -> None:
 def test_no_module_imports_a_test_module() -> None:
     """Shared helpers live in support modules, so that a test file can move or go on its own."""
     violations = [
-        f"{path.relative_to(ROOT)}:{line} imports {name}"
-        for folder in FOLDERS
-        for path in sorted((ROOT / folder).rglob("*.py"))
-        for line, name in imported(parse(path.read_text()))
+        f"{module.path}:{line} imports {name}"
+        for module in outlines()
+        for line, name in module.imports
         if any(part.startswith("test_") for part in name.split("."))
     ]
     assert violations == []

@@ -18,7 +18,7 @@ ROOT = Path(__file__).parent.parent.parent
 EXAMPLES = sorted((ROOT / "config").glob("*.yaml"))
 NOWHERE = "/nonexistent/kubeconfig"
 _PROGRAM = get_command(app)
-"""Built once. `CliRunner.invoke` builds it for every call, which takes a third of the time."""
+"""Built once. `CliRunner.invoke` builds it for every call, which is a fifth of its time."""
 
 
 class Answer:

@@ -11,6 +11,7 @@ import pytest
 
 import chaosd
 from chaosd.k8s import owner_keys
+from tests.support.syntax import walk
 
 pytestmark = pytest.mark.static
 
@@ -24,7 +25,9 @@ ALREADY_READ = ("candidate", "consent")
 
 def bypasses(source: str) -> Iterator[str]:
     """Each key that is spelt out, or looked up in an object's own labels or annotations."""
-    for node in ast.walk(ast.parse(source)):
+    if not any(word in source for word in ("chaosd.io", ".labels", ".annotations")):
+        return  # parsing is slow
+    for node in walk(ast.parse(source)):
         match node:
             case ast.Constant(value=str(text)) if re.fullmatch(r"chaosd\.io/[-a-z]*", text):
                 if text not in owner_keys.OWN_KEYS:

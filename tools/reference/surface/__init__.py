@@ -6,6 +6,7 @@ Each line is one fact, so a change that only adds keeps every line, and any othe
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import cache
 from pathlib import Path
 
 from tools.reference.surface import answers, inputs, names, python
@@ -19,9 +20,10 @@ _HEAD = """\
 """
 
 
-def offered() -> set[str]:
+@cache
+def offered() -> frozenset[str]:
     """What the code offers now, without the chart's objects."""
-    return {*inputs.facts(), *answers.facts(), *names.facts(), *python.facts()}
+    return frozenset({*inputs.facts(), *answers.facts(), *names.facts(), *python.facts()})
 
 
 def recorded(file: Path = FILE) -> set[str]:

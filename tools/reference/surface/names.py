@@ -5,7 +5,6 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterator
-from functools import cache
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -72,13 +71,25 @@ def _alerts() -> Iterator[str]:
 
 def _in_source() -> Iterator[str]:
     """The names that have no table, because the source writes them where it uses them."""
-    for tree in _modules():
+    for file in sorted((ROOT / "chaosd").rglob("*.py")):
+        tree = ast.parse(file.read_text(encoding="utf-8"))
+        has_log_call = False
+        functions = []
         for node in ast.walk(tree):
             if isinstance(node, ast.Constant | ast.BinOp):
                 for text in _texts(node, tree):
                     yield from _named(text)
             elif isinstance(node, ast.FunctionDef):
-                yield from _calls(node, tree)
+                functions.append(node)
+            elif isinstance(node, ast.Call) and _called_name(node) in _LOG_CALLS:
+                has_log_call = True
+        for function in functions if has_log_call else ():
+            yield from _calls(function, tree)
+
+
+def _called_name(call: ast.Call) -> str:
+    """The name of the function or method, without its object."""
+    return getattr(call.func, "attr", "") or getattr(call.func, "id", "")
 
 
 def _named(text: str) -> Iterator[str]:
@@ -92,8 +103,7 @@ def _calls(function: ast.FunctionDef, module: ast.Module) -> Iterator[str]:
     for call in ast.walk(function):
         if not isinstance(call, ast.Call) or not call.args:
             continue
-        called = ast.unparse(call.func)
-        method = called.rpartition(".")[2]
+        method = _called_name(call)
         if method in _LOG_CALLS and len(call.args) > _LOG_CALLS[method]:
             events = _texts(call.args[_LOG_CALLS[method]], module, function)
             yield from (f"log {event}" for event in events if "%" not in event)
@@ -118,9 +128,3 @@ def _texts(node: ast.expr, module: ast.Module, function: ast.AST | None = None) 
 def _assigned(name: str, nodes: Iterator[ast.AST]) -> list[ast.expr]:
     assignments = (node for node in nodes if isinstance(node, ast.Assign))
     return [node.value for node in assignments if getattr(node.targets[0], "id", None) == name]
-
-
-@cache
-def _modules() -> tuple[ast.Module, ...]:
-    files = sorted((ROOT / "chaosd").rglob("*.py"))
-    return tuple(ast.parse(file.read_text(encoding="utf-8")) for file in files)
