@@ -103,7 +103,10 @@ def printed_names(shop, kill):
     yield from re.findall(pattern, "\n".join(texts), re.IGNORECASE)
 
 
-@pytest.mark.parametrize("workload", VICTIMS)
+@pytest.mark.parametrize(
+    "workload",
+    [name if name == WEB else pytest.param(name, marks=pytest.mark.slow) for name in VICTIMS],
+)
 def test_every_name_that_chaosd_prints_finds_the_same_kills(shop, workload):
     scenarios.namespace(shop.cluster, "etcd")
     names = set(printed_names(shop, record(shop, workload)[workload]))

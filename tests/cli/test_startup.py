@@ -51,6 +51,7 @@ def test_halt_imports_only_what_it_uses(shop: Shop) -> None:
     assert modules & (NEVER | {"holidays", "jinja2", "rich"}) == set()
 
 
+@pytest.mark.slow
 def test_status_imports_only_what_it_uses_and_the_holidays_of_one_country(shop: Shop) -> None:
     shop.write(Ledger())
     shop.file.write_text(
@@ -61,6 +62,7 @@ def test_status_imports_only_what_it_uses_and_the_holidays_of_one_country(shop: 
     assert modules & (NEVER | {"holidays.countries.japan", "rich", "chaosd.daemon.wiring"}) == set()
 
 
+@pytest.mark.slow
 def test_checking_a_file_imports_nothing_about_kills(tmp_path):
     file = tmp_path / "namespace.yaml"
     file.write_text("{apiVersion: v1, kind: Namespace, metadata: {name: shop}}")
@@ -76,6 +78,7 @@ def test_the_list_of_commands_agrees_with_their_own_help(name: str) -> None:
     assert group.commands[name].help.partition("\n\n")[0] == COMMANDS[name].summary
 
 
+@pytest.mark.slow
 def test_a_plugin_can_still_use_all_of_the_official_client() -> None:
     """It fails if the package's ``__init__`` begins to define something that chaosd hides."""
     code = """
@@ -96,6 +99,7 @@ for node in ast.parse(pathlib.Path(kubernetes.__file__).read_text()).body:
     assert run_python(code).split()[0] == "kubernetes"
 
 
+@pytest.mark.slow
 def test_the_daemon_loads_without_rich_and_leaves_it_usable() -> None:
     code = """
 import sys

@@ -81,6 +81,7 @@ def test_only_a_survived_last_eviction_earns_a_crash(evictions, why):
     assert waits is None if why is None else why in waits
 
 
+@pytest.mark.slow
 def test_a_pass_from_before_chaosd_knew_proxies_earns_no_crash_behind_one():
     scene, process = started()
     with scene.cluster.edit("deployments.apps", "shop", "web") as deployment:

@@ -78,6 +78,7 @@ def test_an_old_cluster_gets_a_sleep_command():
     assert "the image needs a sleep command" in patch
 
 
+@pytest.mark.slow
 def test_a_short_patch_means_the_same(fixes):
     for patch in {remedy for _, remedy in fixes if is_patch(remedy)}:
         assert yaml.safe_load("\n".join(patch_settings(patch))) == settings_of(patch)

@@ -171,6 +171,7 @@ def test_any_text_is_an_expression_or_refused(text: str) -> None:
     assert "write" in advice
 
 
+@pytest.mark.slow
 @given(CRONS, st.sampled_from(["UTC", "Europe/Berlin", "America/New_York"]), STARTS)
 def test_cron_matches_cronsim(schedule: Cron, zone: str, after: datetime) -> None:
     """Looking day by day changes nothing; what comes at the same instant comes once."""

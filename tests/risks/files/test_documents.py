@@ -84,6 +84,7 @@ VALUES = st.recursive(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=40, derandomize=True, deadline=None, database=None)
 @given(st.lists(st.fixed_dictionaries({"a": VALUES}), max_size=3))
 def test_documents_survive_a_round_trip(written: list[dict[str, Any]]) -> None:

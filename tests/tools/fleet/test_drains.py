@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tools.fleet.drains import MixedFleet
 from tools.fleet.manifests import DEPLOYMENTS
 
 
+@pytest.mark.slow
 def test_a_partial_drain_moves_some_pods_and_takes_nothing_down() -> None:
     fleet = MixedFleet(60)
     fleet.prepare_drains()

@@ -76,6 +76,7 @@ def test_an_outage_counts_and_the_longest_comes_first():
     assert assess(kill).workloads[BOOKS].outcome is Outcome.SURVIVED
 
 
+@pytest.mark.slow
 def test_a_stuck_workload_still_stops_the_kills_beside_it():
     scene, process = removed_in_the_hold(lambda scene: keep_unready(scene, API), DEADLINE)
     account = tell(measure(scene))
@@ -85,6 +86,7 @@ def test_a_stuck_workload_still_stops_the_kills_beside_it():
     assert process.attempt(workload=BOOKS).result == "killed"
 
 
+@pytest.mark.slow
 def test_a_pod_without_a_node_blames_no_workload_and_stops_everything():
     scene, process = scene_with(drains(), runs(WEB), runs(BOOKS, 1))
     begin(scene, process)
@@ -125,6 +127,7 @@ def test_pods_that_go_with_the_node_in_mid_drain_are_named_and_judged():
     assert scene.ledger().last_kill(API, dry_run=False).whole_at
 
 
+@pytest.mark.slow
 def test_a_workload_that_another_controller_drains_first_must_recover_too():
     scene, process = scene_with(drains(), runs(WEB), runs(API))
     keep_unready(scene, API)
@@ -150,6 +153,7 @@ def test_only_karpenter_may_leave_a_pool_smaller(is_of_karpenter):
     assert (account.warnings, "pool had its full size" in account.cost) == ((), False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_of_karpenter", [True, False])
 def test_a_node_that_is_removed_after_its_reboot_is_no_pass(is_of_karpenter):
     def fill(cluster):
