@@ -1,4 +1,4 @@
 """The words for what each check saw. Read ``base`` first, then ``table``.
 
-Each module here has the name of the module in ``chaosd.evidence.checks`` that it speaks for.
+The words for ``chaosd.evidence.checks.cut``, for example, are in ``cut`` here.
 """
