@@ -29,7 +29,7 @@ def describe_measurement(measurement: Measurement) -> str:
     else:
         parts = [describe_witness(witnessed, checks.main.kind)]
         if measurement.is_check_judged and checks.result.served is not Served.YES:
-            parts.append(("it " if checks.is_measured else "") + wording.describe(is_proof=False))
+            parts.append(wording.describe_beside_witness())
         else:
             parts += wording.list_figures()
     parts += (figure for check in measurement.reported for figure in list_figures(check))
@@ -49,7 +49,7 @@ def describe_failure(assessed: WorkloadAssessment, zone: str) -> str:
         return f"did not recover from {kill}{': ' if assessed.why else ''}{assessed.why}"
     if witnessed and assessed.witness_failures:
         return f"did not survive {kill}. It had {describe_outage(witnessed, assessed.kind)}"
-    return f"did not survive {kill}: {'; '.join(CombinedWording(assessed.checks).list_figures())}"
+    return f"did not survive {kill}: {CombinedWording(assessed.checks).explain_failure()}"
 
 
 def describe_worker(measurement: Measurement) -> str | None:

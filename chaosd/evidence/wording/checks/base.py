@@ -49,6 +49,8 @@ class CheckWording(ABC, Generic[_Main_co]):
     """What the check judges, to precede "not measured"."""
     tells_recovery: ClassVar[bool] = True
     """Whether a result adds the recovery time. Beside some figures, it would mislead."""
+    needs_subject: ClassVar[bool] = False
+    """Whether :attr:`missing_outcome` begins with a verb, so that it is no clause without "it"."""
 
     @abstractmethod
     def outcome(self, *, is_proof: bool) -> str:

@@ -63,7 +63,7 @@ class CombinedWording:
         checks = self._checks
         of_main = list(list_figures(checks.main))
         if checks.result.served is Served.NO and checks.with_effect(Effect.FAILS):
-            return f"{self._failure}: {'; '.join(self.list_figures())}"
+            return f"{self._failure}: {self.explain_failure()}"
         if checks.overruling and checks.overruling.result.effect is Effect.DOUBTS:
             doubt = f"{self.main.measures} not measured: {self.why_unmeasured}"
             return "; ".join((doubt, *self._list_additional(skip_overruling=True), *of_main))
@@ -71,6 +71,18 @@ class CombinedWording:
         if checks.main.is_measured:
             return f"{self.main.outcome(is_proof=is_proof)}: {'; '.join(figures)}"
         return "; ".join((self.main.missing_outcome, *figures))
+
+    def describe_beside_witness(self) -> str:
+        """Give the outcome and all figures in a clause, for checks that did not pass."""
+        checks = self._checks
+        needs_subject = checks.is_measured or (self.main.needs_subject and not checks.overruling)
+        return ("it " if needs_subject else "") + self.describe(is_proof=False)
+
+    def explain_failure(self) -> str:
+        """Give all figures, beginning with those of the main check if only that has failed."""
+        if self._checks.with_effect(Effect.FAILS):
+            return "; ".join(self.list_figures())
+        return "; ".join((*list_figures(self._checks.main), *self._list_additional()))
 
     @property
     def _failure(self) -> str:

@@ -25,35 +25,39 @@ class CutWording(CheckWording[CutCheck]):
 
     measures = "reconnecting"
     tells_recovery = False  # it includes the hold
+    needs_subject = True
 
     @property
     def _dependency(self) -> str:
         return self.check.cut.dependency
 
     def outcome(self, *, is_proof: bool) -> str:
-        state = "stayed broken" if self.check.result.served is Served.NO else "recovered"
-        return f"{state} after the cut from {self._dependency}"
+        if self.check.result.served is Served.NO:
+            return f"stayed broken after the cut from {self._dependency}"
+        return "recovered"
 
     def cost(self, *, in_full: bool = False) -> str:
         check = self.check
         blocked = f"chaosd blocked the pod's traffic to {self._dependency}"
         if check.result.served is not Served.NO:
-            well = self._describe_well_again()
-            return well if in_full else f"{blocked}. {self._describe_meanwhile()} T{well[1:]}"
+            if in_full:  # beside a witness, nothing else names the dependency
+                return self._describe_well_again(f"the cut from {self._dependency}")
+            well = self._describe_well_again("the cut")
+            return f"{blocked}. {self._describe_meanwhile()} T{well[1:]}"
         if in_full:
             return check.result.why
         if check.basis is Basis.PATH:
             blocked += ", and sent test requests to its check path (chaosd.io/check-path)"
         return f"{blocked}. The pod stayed broken after the cut ended: {check.result.why}"
 
-    def _describe_well_again(self) -> str:
+    def _describe_well_again(self, cut: str) -> str:
         pod = self.check.shown.cut_pod
         state = "answered test requests" if self.check.basis is Basis.PATH else "was Ready"
         if pod is None or pod.well_after is None:
-            return f"the pod {state} in time after the cut"
+            return f"the pod {state} in time after {cut}"
         if pod.well_after:
-            return f"the pod {state} {in_seconds(pod.well_after)} after the cut ended"
-        return f"the pod {state} by the end of the cut"
+            return f"the pod {state} {in_seconds(pod.well_after)} after {cut} ended"
+        return f"the pod {state} by the end of {cut}"
 
     def _describe_meanwhile(self) -> str:
         pod = self.check.shown.cut_pod

@@ -54,7 +54,8 @@ class FreezeWording(ServingWording):
         if pod is None:
             return
         if pod.callers_failed and not check.is_measured:
-            yield f"test requests failed for {in_seconds(pod.callers_failed)}"
+            limit = f"the limit is {pod.tolerance:g} s"
+            yield f"test requests failed for {in_seconds(pod.callers_failed)} ({limit})"
         yield describe_frozen_pod(pod)
         if check.result.grpc and pod.left_service is not None and not check.shown.callers:
             yield "open gRPC channels stay on a frozen pod unless callers use keepalive"
