@@ -69,6 +69,14 @@ def note_manager(advice: Advice, item: Object) -> Advice:
     return advice if advice.what.endswith(note) else advice._replace(what=advice.what + note)
 
 
+def warn_of_lone_store(sign: str) -> str:
+    """Say why a change of the pod template comes without a patch. ``sign`` is a clause."""
+    return (
+        f"There is no patch, because this change replaces its only pod, and {sign}. Plan for the"
+        " downtime, and first make sure that its data survives."
+    )
+
+
 def format_span(span: timedelta) -> str:
     """A span of time in its largest unit: ``43 days``, ``5 hours``, ``20 minutes``."""
     minutes = int(span.total_seconds() // 60)

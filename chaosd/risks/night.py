@@ -44,6 +44,8 @@ _PROBE_RULES = ("no-readiness", "same-probes")
 """Their earliest patches could reorder containers, or silently make a hang last longer."""
 _HARMED_WORKERS = ("no-readiness", "one-replica")
 """Their earlier patches could probe a closed port, or double a scheduler."""
+_RESTARTING_RULES = (*_PROBE_RULES, "fits-nowhere", "image-gone")
+"""Their earlier patches could restart a lone store, and those of probes ignored the timeout."""
 _WINDOW_START = time(1)
 _WINDOW_LENGTH = timedelta(hours=4)
 MAX_LATENESS = timedelta(hours=1)
@@ -149,6 +151,8 @@ class Night(Struct, frozen=True):
     has_safe_patches: bool = False
     knows_workers: bool = False
     """Whether the scan withheld the patches that harm workers and schedulers."""
+    knows_lone_stores: bool = False
+    """Whether the scan withheld the patches that restart the only pod of a store."""
 
     def encode(self) -> str:
         """Encode it for a ConfigMap. Findings stay if they fit, and statuses get the rest."""
@@ -175,6 +179,8 @@ class Night(Struct, frozen=True):
             worst = tuple(_without_patch(finding, _PROBE_RULES) for finding in worst)
         if not night.knows_workers:
             worst = tuple(_without_patch(finding, _HARMED_WORKERS) for finding in worst)
+        if not night.knows_lone_stores:
+            worst = tuple(_without_patch(finding, _RESTARTING_RULES) for finding in worst)
         return replace(night, found=replace(night.found, worst=worst))
 
 
@@ -289,5 +295,5 @@ class NightlyScanner:
         document = self._document.read()
         if document:
             night = replace(night, statuses=Night.read(document.text).statuses)
-        night = replace(night, has_safe_patches=True, knows_workers=True)
+        night = replace(night, has_safe_patches=True, knows_workers=True, knows_lone_stores=True)
         write_document(self._document, document, night.encode())

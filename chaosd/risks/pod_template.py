@@ -11,14 +11,13 @@ from msgspec import field
 from chaosd.k8s import pods
 from chaosd.k8s.meta import Record
 from chaosd.k8s.pods import NodeTerm, NodeTerms, Toleration
+from chaosd.k8s.probe_timing import ProbeTiming
 from chaosd.k8s.workloads import TemplateMeta
 
 REQUIRED = pods.REQUIRED
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 NEVER_PULL = "Never"
 _SIDECAR = "Always"
-_DEFAULT_PERIOD_SECONDS = 10
-_DEFAULT_FAILURE_THRESHOLD = 3
 _TRACER = re.compile(r"-with-(?:jaeger|zipkin|tempo|prometheus)\b")
 """That names a client library. An image ``-with-redis`` may really run the server."""
 _VARIANT = re.compile(r"v?[0-9.]+|amd64|arm64|alpine")
@@ -49,17 +48,14 @@ class Probe(Record, frozen=True):
     grpc: PortCheck | None = None
     exec: CommandCheck | None = None
     period_seconds: int = 0
+    timeout_seconds: int = 0
     failure_threshold: int = 0
 
     @property
-    def period(self) -> int:
-        return self.period_seconds if self.period_seconds > 0 else _DEFAULT_PERIOD_SECONDS
-
-    @property
-    def seconds_to_fail(self) -> int:
-        """How long its check may fail before the probe does."""
-        failures = self.failure_threshold
-        return self.period * (failures if failures > 0 else _DEFAULT_FAILURE_THRESHOLD)
+    def timing(self) -> ProbeTiming:
+        return ProbeTiming.with_defaults(
+            self.period_seconds, self.timeout_seconds, self.failure_threshold
+        )
 
 
 class ContainerPort(Record, frozen=True):

@@ -19,7 +19,7 @@ from chaosd.k8s.programs import PROGRAMS, Role, Trait, names_with
 from chaosd.k8s.roles import role_of
 from chaosd.k8s.workers import find_job_runner, find_scheduler, find_worker_hint
 from chaosd.risks.cluster import HOSTNAME
-from chaosd.risks.objects import Service, Workload, is_metrics_name
+from chaosd.risks.objects import Service, StatefulSet, Workload, is_metrics_name
 from chaosd.risks.pod_template import Container, Mount, TemplateSpec, Variable
 from chaosd.risks.ports import (
     exports_metrics,
@@ -156,6 +156,24 @@ def keeps_data(workload: Workload) -> bool:
     spec = workload.template.spec
     has_store = any(map(is_store, spec.containers or ()))
     return has_disks(workload) or has_store or node_data(spec) is not None
+
+
+def describe_data(workload: Workload) -> str | None:
+    """What suggests that its pods hold data, as a clause. This also goes by mere hints."""
+    spec = workload.template.spec
+    if has_disks(workload):
+        return "it has a persistent volume"
+    if path := node_data(spec):
+        return f"it mounts {path} from its node"
+    for _, container in spec.serving_containers():
+        if container.image_name not in _STORE_PROXIES and (
+            sign := _sign_of_store(container, ())
+            or _sign_in_scratch_volumes(container, spec)
+            or _sign_of_local_storage(container)
+            or _sign_of_database(_product(container), container.name)
+        ):
+            return sign
+    return "it is a StatefulSet" if isinstance(workload, StatefulSet) else None
 
 
 def pinned_node(spec: TemplateSpec) -> str | None:
@@ -321,10 +339,8 @@ def _sign_in_names(workload: Workload, container: Container) -> str | None:
     if role := next((word for word in subcommands if word in _SINGLE_ROLES), None):
         return f"it runs as {role}, which suggests that there must be only one"
     component = workload.pod_labels.get("app.kubernetes.io/component", "")
-    for name in (_product(container), container.name, workload.name, component):
-        word = name.rpartition("-")[2]
-        if word.endswith("db") or word == "database":
-            return f"the name {clipped(name)} suggests a data store"
+    if sign := _sign_of_database(_product(container), container.name, workload.name, component):
+        return sign
     # A workload may be named after its branch.
     own_name = "" if workload.name.endswith("master") else workload.name
     for name in (_product(container), container.name, component, own_name):
@@ -336,11 +352,26 @@ def _sign_in_names(workload: Workload, container: Container) -> str | None:
     return None
 
 
-def _sign_in_settings(container: Container) -> str | None:
-    is_database = bool({"db", "database"}.intersection(container.image_words))
+def _sign_of_database(*names: str) -> str | None:
+    for name in names:
+        word = name.rpartition("-")[2]
+        if word.endswith("db") or word == "database":
+            return f"the name {clipped(name)} suggests a data store"
+    return None
+
+
+def _sign_of_local_storage(container: Container) -> str | None:
     for name, value in list_settings(container):
         if _is_local_storage(name, value):
             return f"its setting {name} suggests data in the pod"
+    return None
+
+
+def _sign_in_settings(container: Container) -> str | None:
+    if sign := _sign_of_local_storage(container):
+        return sign
+    is_database = bool({"db", "database"}.intersection(container.image_words))
+    for name, value in list_settings(container):
         if value.lower() in _SINGLE_ROLES and _may_be_own_role(name, is_database=is_database):
             return f"its setting {name} suggests that there must be only one"
         if _sends_metrics(name):
@@ -399,14 +430,20 @@ def _doubt_about(container: Container, spec: TemplateSpec) -> str | None:
     # A second pod that stays Pending would make its budget block every drain.
     for device in container.devices:
         return f"each pod needs its own {device}"
-    scratch = {volume.name for volume in spec.volumes or () if volume.empty_dir or volume.ephemeral}
-    for mount in container.volume_mounts or ():
-        if mount.name in scratch and is_data_mount(mount):
-            return f"each pod has its own {mount.mount_path}"
+    if sign := _sign_in_scratch_volumes(container, spec):
+        return sign
     # With this flag, ingress controllers serve from every pod and only write status from one.
     has_election = any(word.startswith("--election-id") for word in container.command_line)
     if may_be_controller(container) and not has_election:
         return "it may be a controller, and has no flag for leader election"
+    return None
+
+
+def _sign_in_scratch_volumes(container: Container, spec: TemplateSpec) -> str | None:
+    scratch = {volume.name for volume in spec.volumes or () if volume.empty_dir or volume.ephemeral}
+    for mount in container.volume_mounts or ():
+        if mount.name in scratch and is_data_mount(mount):
+            return f"each pod has its own {mount.mount_path}"
     return None
 
 

@@ -110,8 +110,8 @@ def test_a_server_that_shows_its_port_gets_its_patch(rule: str, sign: Json) -> N
 @pytest.mark.parametrize("is_new", [False, True])
 def test_an_older_nightly_scan_loses_these_patches(rule: str, is_new: bool) -> None:
     found = Risks(worst=(find(rule, changed("second-scheduler", UNKNOWN | PORT)),))
-    stored = Night(found=found, has_safe_patches=True, knows_workers=is_new).encode()
-    (finding,) = Night.read(stored).found.worst
+    stored = Night(found=found, has_safe_patches=True, knows_workers=is_new, knows_lone_stores=True)
+    (finding,) = Night.read(stored.encode()).found.worst
     assert bool(finding.change or finding.create) is is_new
 
 
@@ -128,7 +128,9 @@ def test_a_budget_that_may_guard_long_jobs_is_not_opened() -> None:
     ("image", "cost"), [("nginx", "stops all its pods at once"), ("redis", "no volume keeps")]
 )
 def test_a_patch_says_what_its_rollout_costs(image: str, cost: str) -> None:
-    finding = find("image-gone", changed("single-on-purpose", {"image": f"bitnami/{image}:1"}))
+    manifests = changed("single-on-purpose", {"image": f"bitnami/{image}:1"})
+    next(it for it in manifests if it["kind"] == "Deployment")["spec"]["replicas"] = 2
+    finding = find("image-gone", manifests)
     assert finding.change
     assert cost in finding.check
 

@@ -167,6 +167,20 @@ def protected(manifests: list[Json]) -> set[str]:
     }
 
 
+def lone_stores(manifests: list[Json]) -> set[str]:
+    return {
+        workload["metadata"]["name"]
+        for workload in of_kind(manifests, *SCALABLE)
+        if max(workload["spec"]["replicas"], fewest_pods(manifests, workload)) == 1
+        and any(sign in str(workload) for sign in ("postgres", "hostPath", "StatefulSet"))
+    }
+
+
+def restarted(findings: list[Finding]) -> set[str]:
+    patches = (patch for finding in findings for patch in finding.change)
+    return {patch["metadata"]["name"] for patch in patches if "template" in patch["spec"]}
+
+
 def test_all_fixes_of_a_scan_can_be_applied_together() -> None:
     """They fix what they are for, block no drain, and take nobody's budget."""
     fixes = Counter[str]()
@@ -177,6 +191,7 @@ def test_all_fixes_of_a_scan_can_be_applied_together() -> None:
         after = judged(changed)
         fixes.update(finding.rule for finding in before if has_fix(finding))
         assert all(has_fix(finding) or finding.check for finding in before), seed
+        assert lone_stores(manifests).isdisjoint(restarted(before)), seed
         had_fix = {(finding.rule, finding.about) for finding in before if has_fix(finding)}
         assert had_fix.isdisjoint((finding.rule, finding.about) for finding in after), seed
         assert [finding for finding in after if has_fix(finding)] == [], seed

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-
 from chaosd.evidence.fixes.patches import with_note, write_container_patch
 from chaosd.k8s.owner_values import is_path
 from chaosd.k8s.patches import Settings
+from chaosd.k8s.probe_timing import ProbeTiming
 from chaosd.measure.service.containers import CheckedPort, Container, HealthCheck
 from chaosd.measure.service.new_probe import NEW_TIMEOUT, PEERS_FIRST, repeat_request
 from chaosd.measure.service.routes import Request
@@ -25,8 +24,8 @@ def promised_seconds(probe: HealthCheck | None) -> float | None:
     """The seconds after which a probe has noticed a frozen container; None if it never does."""
     if probe is None or probe.tcp_socket:
         return None
-    shorter, longer = sorted((probe.period_seconds, probe.timeout_seconds))
-    return probe.failure_threshold * longer + shorter
+    timing = ProbeTiming(probe.period_seconds, probe.timeout_seconds, probe.failure_threshold)
+    return timing.seconds_for_hang
 
 
 def suggest_probe(
@@ -88,10 +87,9 @@ def _http_get(request: CheckedPort) -> Settings:
 
 def _with_timing(container: Container, handler: Settings, timeout: int, tolerance: float) -> str:
     """Add the gentlest timing that is quick enough. A handler may need all of its timeout."""
-    probe = HealthCheck(timeout_seconds=timeout)
     for period, threshold in _TIMINGS:
-        probe = replace(probe, period_seconds=period, failure_threshold=threshold)
-        if (promised_seconds(probe) or 0) <= tolerance * _SHARE_OF_TOLERANCE:
+        seconds = ProbeTiming(period, timeout, threshold).seconds_for_hang
+        if seconds <= tolerance * _SHARE_OF_TOLERANCE:
             timing = {
                 "periodSeconds": period,
                 "timeoutSeconds": timeout,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from chaosd.evidence.fixes.patches import with_note, write_container_patch
 from chaosd.k8s.patches import Settings
+from chaosd.k8s.probe_timing import ProbeTiming
 from chaosd.measure.service.containers import Container, Patchable, ServingPod
 from chaosd.measure.service.new_probe import (
     NEW_TIMEOUT,
@@ -14,9 +15,17 @@ from chaosd.measure.service.new_probe import (
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.serving import Serving
 
-_STARTUP_TIMING = {"periodSeconds": 2, "timeoutSeconds": NEW_TIMEOUT, "failureThreshold": 300}
-"""Ten minutes: a startup probe that gives up has the container restarted."""
-_STARTUP_COST = "A container that hangs at startup is then restarted after 10 minutes."
+_STARTUP = ProbeTiming(period=2, timeout=NEW_TIMEOUT, threshold=300)
+"""Patient, because a startup probe that gives up has the container restarted."""
+_STARTUP_TIMING = {
+    "periodSeconds": _STARTUP.period,
+    "timeoutSeconds": _STARTUP.timeout,
+    "failureThreshold": _STARTUP.threshold,
+}
+_STARTUP_COST = (
+    "A container that hangs at startup is then restarted after"
+    f" {round(_STARTUP.seconds_for_hang / 60)} minutes."
+)
 
 
 def delay_readiness(

@@ -38,7 +38,7 @@ def image_gone(subject: Subject) -> Advice | None:
     field = subject.pod_field(moves[0][0], moves[0][1].name, "image")
     if reason := subject.why_containers_cant_be_patched:
         new = list(dict.fromkeys(image for _, _, image in moves))
-        return Advice(what, check=f"Use {listed(new)} instead. {reason}", field=field)
+        return Advice(what, check=f"Use {listed(new)} instead. {_PULL_FIRST} {reason}", field=field)
     changes = {container.name: {"image": image} for _, container, image in moves}
     return Advice(what, (subject.container_patch(changes),), check=_PULL_FIRST, field=field)
 

@@ -55,6 +55,8 @@ def fits_nowhere(subject: Subject) -> Advice | None:
 
 def _advise_relaxation(subject: Subject, what: str) -> Advice:
     """Advise softer constraints, with a rollout that can finish."""
+    if reason := subject.why_pods_cant_be_patched:
+        return Advice(what, check=f"Make that placement preferred instead of required. {reason}")
     workload = subject.workload
     change = _relaxation(subject)
     check = _UNSEEN_PIN if pinned_node(subject.spec) else ""
@@ -292,6 +294,8 @@ def _spread(subject: Subject, keys: tuple[str, ...], where: str) -> Advice:
     if has_shared_disk(spec) or node_data(spec):
         check = "Its pods share a volume. Spread them only if other nodes can use it too."
         return Advice(what, check=check)
+    if reason := subject.why_pods_cant_be_patched:
+        return Advice(what, check=f"Spread its pods by {keys[0]}. {reason}")
     constraints = spec.topology_spread_constraints or ()
     present = [constraint.get("topologyKey") for constraint in constraints]
     if keys[0] in present:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import math
-from collections.abc import Iterator, Mapping
-from typing import Any, NamedTuple
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 from chaosd.findings import Manifest
+from chaosd.k8s.probe_timing import ProbeTiming
 from chaosd.risks.advice import Advice
 from chaosd.risks.objects import Service, ServicePort, StatefulSet
 from chaosd.risks.pod_template import Container, PortCheck, Probe
@@ -28,6 +28,9 @@ from chaosd.text import listed
 _DEFAULT_LIVENESS_SECONDS = 30
 """How long a pod may fail its liveness probe with Kubernetes' defaults."""
 _PATIENT_LIVENESS_SECONDS = 100
+_MAX_HANG_SECONDS = 150
+"""No patch lets a container hang for longer before its liveness probe fails."""
+_OWN_CHECK = "give the liveness probe its own check, without dependencies"
 _KEEP_QUICK_RESTART = (
     "Give the liveness probe its own check, without dependencies. Don't make it slower: gRPC"
     " callers stay on a hung pod until it is restarted."
@@ -55,6 +58,18 @@ class _Route(NamedTuple):
     container: Container
     doubt: str | None
     is_configured: bool
+
+
+class _Slowdown(NamedTuple):
+    """The timing of a container's liveness probe, before and after a patch."""
+
+    container: str
+    before: ProbeTiming
+    after: ProbeTiming
+
+    @property
+    def change(self) -> Manifest:
+        return {"livenessProbe": {"failureThreshold": self.after.threshold}}
 
 
 class _Settings(NamedTuple):
@@ -97,8 +112,8 @@ def no_readiness(subject: Subject) -> Advice | None:
     check = "If it has a health endpoint, an httpGet or grpc probe of that is better."
     if not first.container.port(first.port):
         check = f"Make sure that it listens on port {first.port}, which it doesn't declare. {check}"
-    if slowed := next(filter(None, map(_liveness_to_slow, routes.values())), None):
-        check = f"{check} {_describe_later_restart(slowed)}"
+    if slowdowns := list(filter(None, map(_slow_down_for_readiness, routes.values()))):
+        check = f"{check} {_describe_later_restart(slowdowns)}"
     return Advice(what, (subject.container_patch(changes),), check=check, field=field)
 
 
@@ -270,15 +285,15 @@ def _is_checked_for_liveness(container: Container, port: int | str) -> bool:
 
 
 def _add_readiness(route: _Route) -> Manifest:
-    change: dict[str, Any] = {"readinessProbe": {"tcpSocket": {"port": route.port}}}
-    if liveness := _liveness_to_slow(route):
-        change["livenessProbe"] = _more_patience(liveness)
-    return change
+    slowdown = _slow_down_for_readiness(route)
+    readiness = {"readinessProbe": {"tcpSocket": {"port": route.port}}}
+    return {**readiness, **(slowdown.change if slowdown else {})}
 
 
-def _liveness_to_slow(route: _Route) -> Probe | None:
-    """The liveness probe that the new readiness probe would make a finding of same-probes."""
-    return _hasty_liveness(route.container, Probe(tcp_socket=PortCheck(route.port)))
+def _slow_down_for_readiness(route: _Route) -> _Slowdown | None:
+    """Slow a liveness probe that the new readiness probe would make a finding of same-probes."""
+    liveness = _hasty_liveness(route.container, Probe(tcp_socket=PortCheck(route.port)))
+    return _slow_down(route.container, liveness) if liveness else None
 
 
 def same_probes(subject: Subject) -> Advice | None:
@@ -295,28 +310,34 @@ def same_probes(subject: Subject) -> Advice | None:
     if not hasty or not subject.services:
         return None
     what = "; ".join(
-        f"container {container.name} is restarted after {liveness.seconds_to_fail} s"
-        " of not being ready"
+        f"container {container.name} is restarted if its readiness check fails for"
+        f" {liveness.timing.seconds_for_errors} s, or times out for"
+        f" {liveness.timing.seconds_for_hang} s"
         for _, container, liveness in hasty
     )
     field = subject.pod_field(hasty[0][0], hasty[0][1].name, "livenessProbe", "failureThreshold")
     if any(_frees_grpc_callers(container, liveness) for _, container, liveness in hasty):
         return Advice(what, check=_KEEP_QUICK_RESTART, field=field)
-    quickest = min((liveness for _, _, liveness in hasty), key=lambda probe: probe.seconds_to_fail)
-    if reason := subject.why_containers_cant_be_patched:
+    slowdowns = [it for _, container, probe in hasty if (it := _slow_down(container, probe))]
+    reason = subject.why_containers_cant_be_patched
+    if len(slowdowns) < len(hasty):
         advice = (
-            "Raise the failureThreshold of its livenessProbe, which also makes a hang last longer."
+            f"To fix this, {_OWN_CHECK}. With its timeoutSeconds, a higher failureThreshold could"
+            " make a hang last for minutes."
+        )
+        return Advice(what, check=f"{advice} {reason or ''}".rstrip(), field=field)
+    if reason:
+        advice = (
+            f"To fix this, {_OWN_CHECK}. Or raise its failureThreshold, which also makes a hang"
+            " last longer."
         )
         return Advice(what, check=f"{advice} {reason}", field=field)
-    changes = {
-        container.name: {"livenessProbe": _more_patience(liveness)}
-        for _, container, liveness in hasty
-    }
-    check = (
-        f"{_describe_later_restart(quickest)} If it hangs, callers with open connections wait that"
-        " long. To avoid this, give the liveness probe its own check, without dependencies."
-    )
-    return Advice(what, (subject.container_patch(changes),), check=check, field=field)
+    check = _describe_later_restart(slowdowns)
+    if any(liveness.tcp_socket is None for _, _, liveness in hasty):
+        check += " If it hangs, callers with open connections wait that long, and up to its grace"
+        check += " period more."
+    patch = subject.container_patch({it.container: it.change for it in slowdowns})
+    return Advice(what, (patch,), check=f"{check} To avoid this, {_OWN_CHECK}.", field=field)
 
 
 def _frees_grpc_callers(container: Container, liveness: Probe) -> bool:
@@ -327,12 +348,26 @@ def _frees_grpc_callers(container: Container, liveness: Probe) -> bool:
     return bool(is_grpc) and liveness.tcp_socket is None
 
 
-def _describe_later_restart(liveness: Probe) -> str:
-    later = _more_patience(liveness)["failureThreshold"] * liveness.period
+def _slow_down(container: Container, liveness: Probe) -> _Slowdown | None:
+    """Raise the threshold. None if the probe would stay hasty, or let a hang last too long."""
+    after = liveness.timing.tolerating_hang(_PATIENT_LIVENESS_SECONDS)
+    if _is_hasty(after) or after.seconds_for_hang > _MAX_HANG_SECONDS:
+        return None
+    return _Slowdown(container.name, liveness.timing, after)
+
+
+def _describe_later_restart(slowdowns: Sequence[_Slowdown]) -> str:
+    """Say what a patch costs, for the container that can then hang longest."""
+    name, before, after = max(slowdowns, key=lambda it: it.after.seconds_for_hang)
     return (
-        f"With this patch, a broken container is restarted after {later} s instead of"
-        f" {liveness.seconds_to_fail} s."
+        f"With this patch, container {name} is restarted after {after.seconds_for_errors} s instead"
+        f" of {before.seconds_for_errors} s if its check fails, and after {after.seconds_for_hang}"
+        f" s instead of {before.seconds_for_hang} s if it times out."
     )
+
+
+def _is_hasty(timing: ProbeTiming) -> bool:
+    return timing.seconds_for_errors <= _DEFAULT_LIVENESS_SECONDS
 
 
 def _hasty_liveness(container: Container, readiness: Probe | None) -> Probe | None:
@@ -342,7 +377,7 @@ def _hasty_liveness(container: Container, readiness: Probe | None) -> Probe | No
         return None
     check = _what_is_checked(container, liveness)
     is_same = check is not None and check == _what_is_checked(container, readiness)
-    return liveness if is_same and liveness.seconds_to_fail <= _DEFAULT_LIVENESS_SECONDS else None
+    return liveness if is_same and _is_hasty(liveness.timing) else None
 
 
 def _what_is_checked(container: Container, probe: Probe) -> tuple[object, ...] | None:
@@ -356,7 +391,3 @@ def _what_is_checked(container: Container, probe: Probe) -> tuple[object, ...] |
 
 def _number(container: Container, port: int | str) -> int | str:
     return container.port(port) or port
-
-
-def _more_patience(liveness: Probe) -> Manifest:
-    return {"failureThreshold": math.ceil(_PATIENT_LIVENESS_SECONDS / liveness.period)}

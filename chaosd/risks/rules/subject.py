@@ -10,7 +10,7 @@ from msgspec import Struct, field
 from chaosd.findings import Manifest
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.patches import change_containers, change_pod
-from chaosd.risks.advice import Field, header
+from chaosd.risks.advice import Field, header, warn_of_lone_store
 from chaosd.risks.census import Census, PodSet, count_pods
 from chaosd.risks.cluster import Cluster, Name, PodSummary
 from chaosd.risks.objects import (
@@ -25,7 +25,7 @@ from chaosd.risks.objects import (
 )
 from chaosd.risks.pod_template import TemplateSpec
 from chaosd.risks.ports import monitoring_ports
-from chaosd.risks.traits import is_cloud_managed, is_ignored
+from chaosd.risks.traits import describe_data, is_cloud_managed, is_ignored, pinned_node
 
 MIN_AGE = timedelta(hours=1)
 """How long a state must have lasted before it is more than a rollout or a restart."""
@@ -157,7 +157,7 @@ class Subject(Scan, frozen=True):
         }
 
     def pod_patch(self, spec: Manifest) -> Manifest:
-        """A patch of the pod template, wherever that is."""
+        """A patch of the pod template, wherever that is. Ask ``why_pods_cant_be_patched`` first."""
         change = change_pod(spec)
         if (reference := self.workload.spec.workload_ref) is not None:
             lender = header("apps/v1", reference.kind, self.key.namespace, reference.name)
@@ -167,6 +167,17 @@ class Subject(Scan, frozen=True):
         return self.patch(change)
 
     @property
+    def why_pods_cant_be_patched(self) -> str | None:
+        """Why any patch of the pod template would do harm: it would restart a lone store."""
+        if self.workload.role is Role.PER_NODE:
+            is_alone = pinned_node(self.spec) is not None
+        else:
+            replicas = max(self.replicas, self.workload.spec.replicas or 0)
+            is_alone = self.workload.role is Role.REPLICATED and replicas <= 1
+        sign = describe_data(self.workload) if is_alone else None
+        return sign and warn_of_lone_store(sign)
+
+    @property
     def why_containers_cant_be_patched(self) -> str | None:
         """A sentence on why a patch of one container would fail or do harm, if it would."""
         workload = self.workload
@@ -174,8 +185,9 @@ class Subject(Scan, frozen=True):
             return "A Job can't be changed, so create it again."
         if isinstance(workload, Rollout) and workload.spec.workload_ref is None:
             # Custom resources only take JSON merge patches, which replace lists.
-            return "Edit the Rollout, because a patch would replace its list of containers."
-        return None
+            edit = "Edit the Rollout, because a patch would replace its list of containers."
+            return f"{edit} {self.why_pods_cant_be_patched or ''}".rstrip()
+        return self.why_pods_cant_be_patched
 
     def container_patch(self, changes: Mapping[str, Manifest]) -> Manifest:
         """A patch of some containers or init containers, by name."""

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from chaosd.findings import Manifest, Quorum, ZoneFinding, ZoneForecast, ZoneOutage
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.patches import STOPS_ALL_PODS
+from chaosd.risks.advice import warn_of_lone_store
 from chaosd.risks.zones import fixes
 from chaosd.risks.zones.demands import MAX_TERMS
 from chaosd.risks.zones.etcd import Etcd, control_plane_nodes, quorum_without
@@ -240,6 +241,9 @@ def _fix(
 ) -> tuple[Manifest | None, str | None]:
     """A patch, or else what to check. ``after`` is in the way even with the spread ``patch``."""
     if patch is not None and after is None:
+        if loss.pods == 1 and key in layout.with_data:
+            warning = warn_of_lone_store("that pod may keep data")
+            return None, f"{fixes.CHECKS[Cause.SPREAD]} {warning}"
         return patch, None
     if patch is not None and after is not None and after.cause is not Cause.SPREAD:
         first = f"nodeTaintsPolicy: Honor is not enough, because {_reason(after)}."

@@ -17,6 +17,8 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.scheduling import NodeSet
 from chaosd.k8s.selector import Selector
 from chaosd.risks.cluster import Cluster, SelectorIndex, workload_of
+from chaosd.risks.pod_template import Container
+from chaosd.risks.traits import is_named_as_store
 from chaosd.risks.zones import objects
 from chaosd.risks.zones.demands import (
     ANY_NAMESPACE,
@@ -115,6 +117,11 @@ class Controller(Struct, frozen=True, gc=False):
         return msgspec.json.decode(self.encoded_spec, type=WorkloadSpec)
 
 
+def _may_keep_data(pod: Pod) -> bool:
+    images = (Container(image=container.image) for container in pod.spec.containers or ())
+    return bool(pod.claims or pod.host_paths) or any(map(is_named_as_store, images))
+
+
 class Layout:
     """Add nodes, then volumes, then pods, then workloads. ``cluster`` has the namespaces."""
 
@@ -124,6 +131,7 @@ class Layout:
         self.workloads: dict[WorkloadKey, list[Group]] = {}
         self.controllers: dict[WorkloadKey, Controller] = {}
         self.with_host_paths: set[WorkloadKey] = set()
+        self.with_data: set[WorkloadKey] = set()
         self.doubts: dict[Doubt, set[WorkloadKey]] = defaultdict(set)
         self.unscheduled = 0
         self._groups: dict[int, Group] = {}
@@ -162,6 +170,8 @@ class Layout:
         group = self._group_of(pod, needs)
         if pod.host_paths:
             self.with_host_paths.add(group.workload)
+        if not group.replicas and _may_keep_data(pod):
+            self.with_data.add(group.workload)
         replica = Replica(node, pod.ready, self._volumes_of(pod, group))
         group.replicas.append(replica if replica.volumes else self._share(replica))
 

@@ -171,6 +171,20 @@ def test_a_patch_warns_if_its_rollout_stops_all_pods(region: Region) -> None:
     assert not rolling["check"]
 
 
+@pytest.mark.parametrize(("image", "is_patched"), [("web", True), ("redis:7", False)])
+def test_no_patch_restarts_a_lone_store(region: Region, image: str, is_patched: bool) -> None:
+    region.nodes()
+    region.pods("peers", "a b")
+    containers = [{"name": "main", "image": image}]
+    region.pods("lone", "c", containers=containers, **spread("lone"))
+    for name in ("peers-0", "peers-1"):  # they count for its spread
+        with region.cluster.edit("pods", "shop", name) as peer:
+            peer["metadata"]["labels"]["app"] = "lone"
+    (finding,) = region.outage()["findings"]
+    assert (finding["cause"], bool(finding["change"])) == ("spread", is_patched)
+    assert ("its only pod" in finding["check"]) is not is_patched
+
+
 def test_a_patch_is_offered_only_if_it_helps(region: Region) -> None:
     region.nodes()
     region.pods("hard", "a b c", **spread("hard", minDomains=3))
