@@ -18,7 +18,7 @@ from chaosd.evidence.fleet.progress import Progress
 from chaosd.history.answer import newest_kills, read_known
 from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.kill.spare import KnownFailures
+from chaosd.kill.track_record import TrackRecords
 from chaosd.ledger.ledger import UNKNOWN, Ledger
 from chaosd.ledger.node_rules import forgive_everywhere
 from chaosd.ledger.refusing_hosts import hosts_to_leave_alone, without_hosts
@@ -140,17 +140,17 @@ def _describe_forgiving(session: Session, workload: str) -> str | None:
     unspared = f"chaosd no longer spares {workload} from what it didn't survive"
     if workload in ledger.broken:
         return unspared
-    failures = KnownFailures(session.connection.history, session.clock)
+    records = TrackRecords(session.connection.history, session.clock)
     try:
-        failed = failures.open(ledger, session.zone)
-        callers = failures.stuck_callers(ledger, session.zone)
+        known = records.known_failures(ledger, session.zone)
     except CallFailed as error:
         note(f"can't check whether it failed earlier kills: {describe_error(error)}")
         return None
+    callers = known.stuck_callers()
     effects = []
-    if any(name == workload for name, _ in failed):
+    if any(name == workload for name, _ in known.open()):
         effects.append(unspared)
-    if workload in failures.unclean_exits(ledger, session.zone):
+    if workload in known.unclean_exits():
         effects.append(f"chaosd may evict {workload} again, although it didn't exit cleanly")
     if callers.sparing(workload):
         effects.append(f"chaosd may freeze {workload} again, although a caller stayed on its pod")

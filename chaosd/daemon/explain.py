@@ -48,7 +48,7 @@ from chaosd.kill.executor import failed_call_reason
 from chaosd.kill.guards import examine
 from chaosd.kill.measurement_plan import Subject
 from chaosd.kill.partial_drain import PodScreen
-from chaosd.kill.spare import KnownFailures, Sparing
+from chaosd.kill.spare import Sparing
 from chaosd.kill.survey import ELIGIBLE
 from chaosd.kill.track_record import TrackRecords
 from chaosd.kill.witness_check import WitnessCheck
@@ -189,7 +189,6 @@ class Explainer:
     deep: int = DEFAULT_DEPTH
     most: int | None = None
     closed: Mapping[str, Reason] = field(default_factory=dict)
-    failures: KnownFailures | None = None
     witnesses: WitnessSource = field(default_factory=NoWitnesses)
     records: TrackRecords | None = None
     api: Api | None = None
@@ -303,14 +302,8 @@ class Explainer:
         """
         scope = self._scope(policy)
         now = self.clock.now()
-        zone = self.configuration.windows.zone
-        if self.failures:
-            self._sparing = self.failures.against(policy, self.ledger, zone)
-        record = (
-            self.records.of(policy, self.ledger)
-            if self.records and policy.goes_by_results
-            else None
-        )
+        record = self.records.of(policy, self.ledger, self.configuration) if self.records else None
+        self._sparing = record.sparing if record else Sparing()
         checks = CandidateChecks(
             policy=policy,
             ledger=self.ledger,
@@ -399,7 +392,9 @@ class Explainer:
 
     @cached_property
     def _with_refuted(self) -> Callable[[Subject], Subject]:
-        return self.records.refutations(self.ledger) if self.records else lambda subject: subject
+        if self.records is None:
+            return lambda subject: subject
+        return self.records.refutations(self.ledger, self.configuration.windows.zone)
 
     def _at_best(
         self, policy: Policy, workload: Candidate, pods: Sequence[Candidate], examined: Examined
@@ -562,7 +557,6 @@ def explain(
         deep=deep,
         most=most,
         closed=closed,
-        failures=KnownFailures(connection.history, connection.clock),
         witnesses=connection.witnesses,
         records=TrackRecords(connection.history, connection.clock),
         api=connection.api,

@@ -52,7 +52,6 @@ from chaosd.kill.partial_drain import PodScreen, with_pods_to_move
 from chaosd.kill.pretest import Pretest, forget_failing_check
 from chaosd.kill.recent_surveys import refresh
 from chaosd.kill.sampling import describe_sampling
-from chaosd.kill.spare import KnownFailures, Sparing
 from chaosd.kill.state import MeterBusy, NamespaceBusy, NotWatching
 from chaosd.kill.steps import Steps
 from chaosd.kill.track_record import TrackRecord, TrackRecords
@@ -119,7 +118,6 @@ class Attempts:
         self._context = context
         self._unfinished: dict[Slot, Sequence[int]] = {}
         self._records = TrackRecords(context.history, context.clock)
-        self._failures = KnownFailures(context.history, context.clock)
 
     def run_slot(self, slot: Slot) -> list[AttemptResult]:
         """Run the ``count`` attempts of one scheduled time, each on a different workload.
@@ -144,7 +142,7 @@ class Attempts:
         With ``may_wait``, an attempt that will be tried again is not reported yet.
         """
         try:
-            ended = Attempt(self._context, slot, action_id).run(self._records, self._failures)
+            ended = Attempt(self._context, slot, action_id).run(self._records)
         except _Skip as skip:
             ended = skip.ended
         except LedgerUnusable as error:
@@ -211,7 +209,6 @@ class Attempt:
         self._policy = policy
         self._target = context.targets[policy.target]
         self._executor = Executor(context)
-        self._sparing = Sparing()
         self._record: TrackRecord  # these two are set by `run`
         self._with_refuted: Callable[[Subject], Subject]
         is_drawn = slot.workload == EVERY_WORKLOAD and not slot.placebo
@@ -219,7 +216,7 @@ class Attempt:
         self._denials: Reasons = ()
         self._witnesses = WitnessCheck(context.witnesses, context.clock)
 
-    def run(self, records: TrackRecords, failures: KnownFailures) -> AttemptResult:
+    def run(self, records: TrackRecords) -> AttemptResult:
         """Check that a kill is allowed now, draw workloads, and kill a pod of one of them."""
         context = self._context
         policy = self._policy
@@ -228,11 +225,8 @@ class Attempt:
         if self._executor.settle_left_over(current.ledger):
             current = context.store.read()
         self._admit(current)
-        self._sparing = failures.against(policy, current.ledger, self._configuration.windows.zone)
-        self._record = records.of(
-            policy, current.ledger, self._configuration.policies, self._sparing.callers
-        )
-        self._with_refuted = records.refutations(current.ledger)
+        self._record = records.of(policy, current.ledger, self._configuration)
+        self._with_refuted = records.refutations(current.ledger, self._configuration.windows.zone)
         seed = context.seed(self._configuration)
         exclusions = Exclusions()
         eligible = self._find_eligible(current.ledger, exclusions)
@@ -326,9 +320,9 @@ class Attempt:
 
     def _spare_reasons(self, workloads: Sequence[str], revision: Revision | None = None) -> Reasons:
         """Return a reason for each workload that is known not to survive the policy's action."""
-        if self._sparing.is_empty:
+        if self._record.sparing.is_empty:
             return ()
-        return self._sparing.reasons(
+        return self._record.sparing.reasons(
             self._context.targets[TargetKind.POD], self._scope(), workloads, revision or Revision()
         )
 
@@ -429,7 +423,7 @@ class Attempt:
         if self._policy.node.partial:
             pods = context.targets[TargetKind.POD]
             screen = PodScreen(
-                scope, ledger, pods, context.guard, self._sparing, self._witnesses, measured
+                scope, ledger, pods, context.guard, self._record.sparing, self._witnesses, measured
             )
             scope = replace(scope, screen=screen)
         examined = examine(self._target, context.guard, scope, pod)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable
 from hashlib import sha256
 from typing import Generic, TypeVar
@@ -35,6 +36,10 @@ class HistoryCache(Generic[T]):
             self._read_at = self._clock.boot()
             self._abridged = abridged
         return self.last
+
+    def expire(self) -> None:
+        """Make the next ``get`` read again. If that fails, ``last`` is still there."""
+        self._read_at = -math.inf
 
 
 class PieceCache(Generic[T]):

@@ -1,9 +1,13 @@
-"""Spare a workload from a failure that it is known not to survive: repeating it teaches nothing."""
+"""Spare a workload from a failure that it is known not to survive: repeating it teaches nothing.
+
+The track record knows what is open. This module compares that with the kill that a policy plans,
+and with the workload as it runs now. For example, web didn't survive a drain. A policy that reboots
+nodes drains them first, so it skips web's nodes with ``notSurvived``, until web has a new setup.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from datetime import datetime
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -12,31 +16,18 @@ from chaosd.actions import facts_of
 from chaosd.calls import CallFailed
 from chaosd.config.model import BudgetMode, Policy, TargetKind
 from chaosd.evidence.codes import FixPlace
-from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.selection.caller_retests import CallerRetests, Retest
-from chaosd.evidence.selection.known_failures import (
-    Failure,
-    LastResult,
-    failures_among,
-    last_results,
-)
-from chaosd.evidence.selection.unclean_exits import PastExit, find_unclean_exits, summarize_exit
-from chaosd.evidence.stuck_callers import PastFreeze, StuckCallers, summarize_freeze
+from chaosd.evidence.selection.failure import Failure
+from chaosd.evidence.selection.known_failures import Failures, KnownFailures
 from chaosd.history.kinds import intended_kind
-from chaosd.history.records import Kill
 from chaosd.history.revision import has_new_setup
-from chaosd.history.store import HistoryStore
-from chaosd.interfaces import Clock
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.kill.history_cache import HistoryCache, PieceCache
 from chaosd.kill.measurement_plan import read_named_workload
 from chaosd.ledger.failure_kind import Extent, FailureKind
-from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision, workload_hash
+from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.target import Scope, Target
 
-Failures = Mapping[tuple[str, FailureKind], Failure]
-_Summary = LastResult | PastFreeze | PastExit
 _EXTENTS_OF_A_TAKE = (Extent.ONE, Extent.SEVERAL, Extent.ALL)
 _ROLLING_OUT = (Code.ROLLOUT, Code.STATUS_STALE)
 _CALLER_ADVICE = {
@@ -54,6 +45,19 @@ class Sparing(Struct, frozen=True):
     exits: Mapping[str, Failure] = {}
     """The workers that didn't exit cleanly. They are spared only from evictions."""
     _releases: dict[str, str | None] = field(default_factory=dict)
+
+    @classmethod
+    def of(cls, policy: Policy, known: KnownFailures) -> Sparing:
+        """Choose those of the known failures that a policy goes by."""
+        failures = known.open() if policy.spare_failed else {}
+        if policy.spare_failed and facts_of(policy.action).hangs:
+            return cls(failures, known.stuck_callers())
+        if not (policy.spare_failed or policy.draw == "evidence"):
+            return cls()
+        exits = known.unclean_exits()
+        if policy.target is TargetKind.NODE:  # a drain reads no exit code, so it is no retest
+            exits = {name: replace(each, fix_place=FixPlace.SETUP) for name, each in exits.items()}
+        return cls(failures, exits=exits)
 
     @property
     def is_empty(self) -> bool:
@@ -110,91 +114,6 @@ def _read_release(pod_target: Target, scope: Scope, caller: str) -> str | None:
         each for each in candidates if all(it.code not in _ROLLING_OUT for it in each.reasons)
     )
     return next((candidate.release for candidate in settled), None)
-
-
-class _Stored(Struct, frozen=True):
-    results: Sequence[LastResult]
-    freezes: Sequence[PastFreeze]
-    exits: Sequence[PastExit]
-
-
-def _summarize(kills: Iterable[Kill], zone: str) -> Sequence[_Summary]:
-    """Summarize kills, which can be read only once."""
-    others: list[_Summary] = []
-
-    def noting_others() -> Iterator[Kill]:
-        for kill in kills:
-            if summary := summarize_freeze(kill) or summarize_exit(kill):
-                others.append(summary)
-            yield kill
-
-    return [*last_results(noting_others(), zone), *others]
-
-
-def _still_counts(result: LastResult | PastExit, ledger: Ledger, now: datetime) -> bool:
-    """Whether a result is of the last 90 days, and nobody has forgiven it."""
-    forgiven = ledger.forgiven.get(workload_hash(result.workload), 0)
-    return now - result.at < EVIDENCE_SPAN and result.at.timestamp() >= forgiven
-
-
-class KnownFailures:
-    """The failures in the history and in the ledger."""
-
-    def __init__(self, history: HistoryStore, clock: Clock) -> None:
-        self._history = history
-        self._clock = clock
-        self._stored = HistoryCache[_Stored](clock)
-        self._pieces: dict[str, PieceCache[_Summary]] = {}  # by time zone
-
-    def open(self, ledger: Ledger, zone: str) -> Failures:
-        """Return the failures of the last 90 days that nobody has forgiven. Raises CallFailed."""
-        stored = self._stored.get(ledger, lambda: self._read(zone)).results
-        recent = last_results(filter(None, map(Kill.of, ledger.all_intents())), zone)
-        now = self._clock.now()
-        return failures_among(it for it in (*stored, *recent) if _still_counts(it, ledger, now))
-
-    def unclean_exits(self, ledger: Ledger, zone: str) -> Mapping[str, Failure]:
-        """Return the workers that didn't exit cleanly, as far as the history can be read."""
-        try:
-            stored = self._stored.get(ledger, lambda: self._read(zone)).exits
-        except CallFailed:  # `draw: evidence` works without the history
-            stored = self._stored.last.exits if self._stored.last else ()
-        recent = filter(None, map(summarize_exit, filter(None, map(Kill.of, ledger.all_intents()))))
-        now = self._clock.now()
-        exits = (past for past in (*stored, *recent) if _still_counts(past, ledger, now))
-        return find_unclean_exits(exits, zone)
-
-    def stuck_callers(self, ledger: Ledger, zone: str) -> CallerRetests:
-        """Return the callers that stayed on frozen pods in the last 90 days. Raises CallFailed."""
-        stored = self._stored.get(ledger, lambda: self._read(zone)).freezes
-        recent = map(summarize_freeze, filter(None, map(Kill.of, ledger.all_intents())))
-        oldest = self._clock.now() - EVIDENCE_SPAN
-        freezes = (freeze for freeze in (*stored, *recent) if freeze and freeze.at > oldest)
-        return CallerRetests(StuckCallers(freezes), ledger.forgiven)
-
-    def _read(self, zone: str) -> _Stored:
-        pieces = self._pieces.get(zone) or PieceCache(lambda kills: _summarize(kills, zone))
-        self._pieces = {zone: pieces}
-        summaries = pieces.read(self._history)
-        results = [each for each in summaries if isinstance(each, LastResult)]
-        failed = failures_among(results)
-        return _Stored(
-            [result for result in results if (result.workload, result.kind) in failed],
-            [each for each in summaries if isinstance(each, PastFreeze)],
-            [each for each in summaries if isinstance(each, PastExit)],
-        )
-
-    def against(self, policy: Policy, ledger: Ledger, zone: str) -> Sparing:
-        """Return what a policy spares its victims from. Raises CallFailed."""
-        failures = self.open(ledger, zone) if policy.spare_failed else {}
-        if policy.spare_failed and facts_of(policy.action).hangs:
-            return Sparing(failures, self.stuck_callers(ledger, zone))
-        if not (policy.spare_failed or policy.draw == "evidence"):
-            return Sparing()
-        exits = self.unclean_exits(ledger, zone)
-        if policy.target is TargetKind.NODE:  # a drain reads no exit code, so it is no retest
-            exits = {name: replace(each, fix_place=FixPlace.SETUP) for name, each in exits.items()}
-        return Sparing(failures, exits=exits)
 
 
 def spare_reasons(

@@ -1,23 +1,37 @@
-"""Choose victims by what earlier kills showed: ``after``, and the queue of ``draw: evidence``."""
+"""The track record: what earlier kills mean for the next one.
+
+Before an attempt picks a victim, it has four questions about the past. One cached list of past
+kills answers them all, so that they can't disagree about what happened:
+
+    What is open?                   ``TrackRecords.known_failures``
+    May this kill be repeated?      ``TrackRecord.sparing``, for ``spareFailed``
+    Is a harsher one earned?        ``TrackRecord.reasons``, for ``after``
+    Whose turn is it?               ``TrackRecord.draw``, for ``draw: evidence``
+
+For example, web failed its last eviction. It is spared from another, and hasn't earned a crash.
+Once its setup changes, the queue puts its retest first. The rules are pure, and are in
+:mod:`chaosd.evidence.selection`. This module reads the history and the ledger for them.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
-from functools import cache
+from functools import cache, partial
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.calls import CallFailed
-from chaosd.config.model import Policy
+from chaosd.config.model import Configuration, Policy
 from chaosd.evidence.outcome import EVIDENCE_SPAN
-from chaosd.evidence.selection.caller_retests import CallerRetests
+from chaosd.evidence.selection.known_failures import KnownFailures
 from chaosd.evidence.selection.past_kills import (
     LedgerSummaries,
     PastKill,
     PastKills,
     doubts_from,
+    summarize_for_sparing,
     summarize_kills,
 )
 from chaosd.evidence.selection.prerequisites import unearned_reasons
@@ -29,6 +43,7 @@ from chaosd.k8s.owner_keys import ACTIONS
 from chaosd.k8s.owner_values import parse_list
 from chaosd.kill.history_cache import HistoryCache, PieceCache
 from chaosd.kill.measurement_plan import Subject
+from chaosd.kill.spare import Sparing
 from chaosd.kill.survey import ReadCandidates, read_candidates
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
@@ -38,7 +53,7 @@ from chaosd.victims.target import Candidate, Scope, Target
 
 
 class TrackRecord:
-    """Earlier kills, for one draw of one policy."""
+    """What earlier kills mean for one draw of one policy."""
 
     def __init__(
         self,
@@ -47,14 +62,17 @@ class TrackRecord:
         now: datetime,
         long_ago: Mapping[str, int],
         policies: Iterable[Policy] = (),
-        callers: CallerRetests | None = None,
+        sparing: Sparing | None = None,
         *,
         standings: Standings | None = None,
     ) -> None:
+        self.sparing = sparing or Sparing()
+        """Which kills the policy must not repeat."""
         self._standings = standings
         self._policy = policy
         self._past = past
         self._now = now
+        callers = self.sparing.callers
         has_queue = policy.draw == "evidence"
         self._turns = Turns(policy, past, now, long_ago, policies, callers) if has_queue else None
 
@@ -129,47 +147,50 @@ class TrackRecord:
 
 
 class _Stored(Struct, frozen=True):
+    """The history. ``long_ago`` has the last kill in each workload's totals, in Unix seconds."""
+
     kills: Sequence[PastKill] = ()
     long_ago: Mapping[str, int] = {}
 
 
 class TrackRecords:
-    """Reads earlier kills from the history and the ledger."""
+    """The one cache of earlier kills, from the history and the ledger.
+
+    It holds only what ``spareFailed`` needs, until somebody asks a question that needs every kill.
+    """
 
     def __init__(self, history: HistoryStore, clock: Clock) -> None:
         self._history = history
         self._clock = clock
+        self._zone = "UTC"
+        self._keeps_all = False
         self._stored = HistoryCache[_Stored](clock)
-        self._pieces = PieceCache(summarize_kills)
-        self._recent = LedgerSummaries()
+        self._pieces = PieceCache(summarize_for_sparing)
+        self._recent: LedgerSummaries | None = None
         self._standings = Standings()
 
-    def of(
-        self,
-        policy: Policy,
-        ledger: Ledger,
-        policies: Iterable[Policy] = (),
-        callers: CallerRetests | None = None,
-    ) -> TrackRecord:
-        """Reads nothing for a policy that doesn't go by results. Raises CallFailed.
-
-        Only a draw needs the other ``policies``, and the stuck ``callers``.
-        """
-        now = self._clock.now()
-        if not policy.goes_by_results:
+    def of(self, policy: Policy, ledger: Ledger, configuration: Configuration) -> TrackRecord:
+        """Reads nothing for a policy that ignores earlier kills. Raises CallFailed."""
+        now, zone = self._clock.now(), configuration.windows.zone
+        if not (policy.goes_by_results or policy.spare_failed):
             return TrackRecord(policy, PastKills(()), now, {})
-        try:
-            stored = self._stored.get(ledger, self._read)
-        except CallFailed:
-            if policy.after:
-                raise
-            stored = self._stored.last or _Stored()  # that only affects the order
-        past = PastKills.of(stored.kills, ledger, dry_run=policy.dry_run, summaries=self._recent)
+        self._prepare_cache(zone, needs_all=policy.goes_by_results)
+        # `draw: evidence` alone works without the history.
+        stored = self._read(ledger, is_required=bool(policy.after or policy.spare_failed))
+        past = self._add_ledger(stored, ledger, dry_run=policy.dry_run)
+        sparing = Sparing.of(policy, KnownFailures(past.all, ledger.forgiven, now, zone))
+        policies = configuration.policies
         return TrackRecord(
-            policy, past, now, stored.long_ago, policies, callers, standings=self._standings
+            policy, past, now, stored.long_ago, policies, sparing, standings=self._standings
         )
 
-    def refutations(self, ledger: Ledger) -> Callable[[Subject], Subject]:
+    def known_failures(self, ledger: Ledger, zone: str) -> KnownFailures:
+        """Return what is open, whichever policy goes by it. Raises CallFailed."""
+        self._prepare_cache(zone, needs_all=False)
+        past = self._add_ledger(self._read(ledger, is_required=True), ledger)
+        return KnownFailures(past.all, ledger.forgiven, self._clock.now(), zone)
+
+    def refutations(self, ledger: Ledger, zone: str) -> Callable[[Subject], Subject]:
         """Return a function that adds the requests which a subject's proxy answers by itself.
 
         It reads the history only for a pod with a sidecar, and never raises.
@@ -177,11 +198,9 @@ class TrackRecords:
 
         @cache
         def read_past() -> PastKills:
-            try:
-                stored = self._stored.get(ledger, self._read)
-            except CallFailed:  # the report and `after` still withdraw the pass
-                stored = self._stored.last or _Stored()
-            return PastKills.of(stored.kills, ledger, dry_run=False, summaries=self._recent)
+            self._prepare_cache(zone, needs_all=True)
+            # Without the history, the report and `after` still withdraw the pass later.
+            return self._add_ledger(self._read(ledger, is_required=False), ledger)
 
         def with_refuted(subject: Subject) -> Subject:
             if not subject.has_sidecars:
@@ -201,7 +220,7 @@ class TrackRecords:
         def read_with_after(scope: Scope, target: Target) -> Iterable[Candidate]:
             if not scope.policy.after:
                 return read(scope, target)
-            find_reasons = self._read_after(scope.policy, store)
+            find_reasons = self._read_after(scope, store)
             return (
                 replace(candidate, reasons=candidate.reasons or find_reasons(candidate))
                 for candidate in read(scope, target)
@@ -209,19 +228,43 @@ class TrackRecords:
 
         return read_with_after
 
-    def _read_after(self, policy: Policy, store: LedgerStore) -> Callable[[Candidate], Reasons]:
+    def _read_after(self, scope: Scope, store: LedgerStore) -> Callable[[Candidate], Reasons]:
         try:
             ledger = store.newest().ledger
         except LedgerUnusable:  # as before the first start
             ledger = Ledger()
         try:
-            return self.of(policy, ledger).reasons
+            return self.of(scope.policy, ledger, scope.configuration).reasons
         except CallFailed as error:  # the permission to read the history is optional
             reason = Reason(Code.UNREADABLE, f"can't read the history for `after`: {error}")
             return lambda _: (reason,)
 
-    def _read(self) -> _Stored:
-        sums = self._history.sums(lambda _: None)
+    def _prepare_cache(self, zone: str, *, needs_all: bool) -> None:
+        """Start again if the cache lacks kills, or has dated its failures in another time zone."""
+        keeps_all = self._keeps_all or needs_all
+        if (zone, keeps_all) == (self._zone, self._keeps_all):
+            return
+        self._zone, self._keeps_all = zone, keeps_all
+        summarize = summarize_kills if keeps_all else summarize_for_sparing
+        self._pieces = PieceCache(partial(summarize, zone=zone))
+        self._recent = LedgerSummaries(zone) if keeps_all else None
+        self._stored.expire()
+
+    def _add_ledger(self, stored: _Stored, ledger: Ledger, *, dry_run: bool = False) -> PastKills:
+        summaries = self._recent or LedgerSummaries(self._zone)
+        return PastKills.of(stored.kills, ledger, dry_run=dry_run, summaries=summaries)
+
+    def _read(self, ledger: Ledger, *, is_required: bool) -> _Stored:
+        """Return the history. If it is unreadable, raise CallFailed or use the last one."""
+        try:
+            return self._stored.get(ledger, self._read_history)
+        except CallFailed:
+            if is_required:
+                raise
+            return self._stored.last or _Stored()
+
+    def _read_history(self) -> _Stored:
+        sums = self._history.sums(lambda _: None) if self._keeps_all else None
         totals = sums.workloads if sums else {}
         kills = self._pieces.read(self._history)
         self._standings.keep_only({kill.workload for kill in kills})

@@ -13,7 +13,6 @@ from chaosd.config.model import Action
 from chaosd.config.take import Take
 from chaosd.evidence.fleet.judgement import Evidence, Running, judge_workloads
 from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.selection.known_failures import open_failures
 from chaosd.evidence.selection.past_kills import PastKills
 from chaosd.evidence.selection.queue import Turns
 from chaosd.evidence.wording.conclusion import CONCLUDED_OUTCOMES, conclude
@@ -35,6 +34,7 @@ from chaosd.ledger.shown import (
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.outputs.pages import page
 from chaosd.victims.target import Scope
+from tests.evidence.sparing import open_failures
 from tests.history.kills import START, over
 from tests.ledger.ledgers import WEB, configuration, policy
 from tests.support.accounts import in_history

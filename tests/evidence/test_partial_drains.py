@@ -9,7 +9,6 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.fleet.progress import Progress, Standing
-from chaosd.evidence.selection.known_failures import open_failures
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.wording.account import tell
@@ -18,6 +17,7 @@ from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.partial_drain import PartialDrain, SomeWorkloads
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from chaosd.ledger.worker import Worker
+from tests.evidence.sparing import open_failures
 from tests.support.scenes.scene import policy
 
 WEB = "shop/Deployment/web"

@@ -10,7 +10,8 @@ from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.codes import DROPS_WORK, IGNORES_SIGTERM
 from chaosd.evidence.fleet.progress import Progress, Standing
-from chaosd.evidence.selection.unclean_exits import find_unclean_exits, summarize_exit
+from chaosd.evidence.selection.past_kills import summarize_for_sparing
+from chaosd.evidence.selection.unclean_exits import find_unclean_exits
 from chaosd.evidence.wording.account import tell
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Shown, Weakness
@@ -101,7 +102,7 @@ def test_an_unclean_exit_ends_only_after_a_change_and_is_never_fixed(
     kills = [evicted(3, 1), *([evicted(1, *retest)] if retest else [])]
     progress = Progress.of_kills(WEB, kills, NOW, present)
     assert (progress.standing_of_weakness(DROPS_WORK), progress.fixed) == (standing, ())
-    failure = find_unclean_exits(map(summarize_exit, kills[::-1] * 2), "UTC").get(WEB)
+    failure = find_unclean_exits(summarize_for_sparing(kills[::-1] * 2), "UTC").get(WEB)
     assert bool(failure and not failure.may_be_fixed_in(present)) is is_spared
 
 

@@ -8,7 +8,6 @@ from msgspec.structs import replace
 from chaosd.config.model import Action
 from chaosd.evidence.codes import STAYS_IN_SERVICE, STOPS_BEFORE_PROXY
 from chaosd.evidence.fleet.progress import Progress, ServiceStatus
-from chaosd.evidence.selection.known_failures import open_failures
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.wording.account import tell
@@ -23,6 +22,7 @@ from chaosd.measure.service.shape import shape_of
 from chaosd.measure.shutdown.proxied import without_calls
 from chaosd.measure.shutdown.stop_order import stop_order_of
 from tests.evidence.kills import DOWN, KEPT, NOW, OLD, WEB, kill
+from tests.evidence.sparing import open_failures
 from tests.measure.kills import CRASH, PROBED, Kills, codes, web
 from tests.measure.pod_shapes import (
     APP,

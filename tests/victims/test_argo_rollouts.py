@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from chaosd.config.model import Action, Select, TargetKind
-from chaosd.evidence.selection.known_failures import Failure
+from chaosd.evidence.selection.failure import Failure
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.spare import spare_reasons
 from chaosd.ledger.failure_kind import FailureKind

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.codes import BALANCER_LAGS, NOT_SERVED, Explains, facts_of_weakness
 from chaosd.evidence.fleet.finding import Finding
+from chaosd.evidence.fleet.later_kills import withdraws_pass
 from chaosd.evidence.fleet.obstacles import Unjudged, why_unjudged
 from chaosd.evidence.fleet.recent_assessments import RecentAssessments
 from chaosd.evidence.hit import Tested
@@ -248,15 +249,19 @@ class Progress:
         for finding in findings:
             self._record(finding)
         self._unknown |= assessment.shown.unknown
-        withdraws_pass = assessment.is_forgiven and self._best is ServiceStatus.PASSED
-        if not (assessment.outcome.is_conclusive or withdraws_pass):
+        self._update_status(assessment)
+
+    def _update_status(self, assessment: WorkloadAssessment) -> None:
+        """Note whether this setup has passed, and record a change of the status."""
+        loses_pass = withdraws_pass(assessment) and self._best is ServiceStatus.PASSED
+        if not (assessment.outcome.is_conclusive or loses_pass):
             return
         self._newest = assessment
         is_first_of_setup = self._best is ServiceStatus.UNTESTED
         has_survived = assessment.outcome is Outcome.SURVIVED and not assessment.has_failed_probe
         if has_survived and assessment.aim.tested is Tested.APPLICATION:
             self._best = ServiceStatus.PASSED
-        elif withdraws_pass or self._best is ServiceStatus.UNTESTED:
+        elif loses_pass or self._best is ServiceStatus.UNTESTED:
             self._best = ServiceStatus.UNJUDGED
         if is_first_of_setup or self.changes[-1].status is not self.status:
             self.changes.append(StatusChange(assessment.at, self.status))

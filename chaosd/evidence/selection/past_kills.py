@@ -3,19 +3,26 @@
 from __future__ import annotations
 
 import zlib
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from datetime import datetime
 from hashlib import sha256
+from sys import intern
 
 import msgspec
 from msgspec import Struct
+from msgspec.structs import astuple, replace
 
 from chaosd.evidence.assessment import assess, assess_intent
+from chaosd.evidence.checks.service import follows_pod
 from chaosd.evidence.codes import CALLER_STAYS
-from chaosd.evidence.hit import Tested
+from chaosd.evidence.fleet.later_kills import decides_after, ends_sparing
+from chaosd.evidence.hit import Aim, Tested
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.proxy_doubts import ProxyDoubts, method_of_pass, proxy_of
 from chaosd.evidence.selection.dead_ends import DeadEnd, dead_end_of
+from chaosd.evidence.selection.failure import Failure, failure_of
+from chaosd.evidence.stuck_callers import PastFreeze, summarize_freeze
+from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import FailureKind
@@ -23,6 +30,7 @@ from chaosd.ledger.ledger import Intent, Ledger, Revision, Verdict
 from chaosd.ledger.packing import to_json
 from chaosd.ledger.proxied import Proxied
 from chaosd.ledger.shown import Method
+from chaosd.ledger.worker import Worker
 
 # Created at import: msgspec may crash if two threads decode a type for the first time at once.
 _DECODER = msgspec.json.Decoder(Kill)
@@ -31,38 +39,61 @@ _MAX_DICTIONARY_BYTES = 8192
 
 
 class PastKill(Struct, frozen=True, gc=False):
-    """One attempt, for one of the workloads that it hit or was aimed at.
-
-    ``has_finding``: it showed a failure or a weakness, other than a caller's. ``has_caveat``: it
-    was no clean test.
-    """
+    """One attempt, for one of the workloads that it hit or was aimed at."""
 
     id: str
     workload: str
     kind: FailureKind
+    """What the policy intended, if it aimed at this workload. Otherwise what the workload met."""
     at: datetime
     policy: str
     revision: Revision
     outcome: Outcome = Outcome.INCONCLUSIVE
-    has_finding: bool = False
+    aim: Aim = Aim()
+
+    # For ``spareFailed``.
+    tested_kind: FailureKind | None = None
+    """The kind of failure that it really met; None without a conclusive result."""
+    dependency: str | None = None
+    """What a cut took away from it."""
+    failure: Failure | None = None
+    ends_sparing: bool = False
+    worker: Worker | None = None
+    """How it exited, if it is a worker and was evicted."""
+    freeze: PastFreeze | None = None
+    """What its callers did, if it was frozen."""
+
+    # For ``after``.
+    decides_after: bool = False
+    allows_harsher: bool = False
+    """Whether it meets a policy's ``after``, judged alone."""
     has_caveat: bool = False
+    """Whether it was no clean test."""
     proxied: Proxied | None = None
     passed_by: Method | None = None
     """The method of its Service check, if it has survived by that alone, maybe through a proxy."""
     is_unproxied: bool = False
-    is_sidecar_pass: bool = False
-    """Whether it passed a fault in a sidecar that the policy names."""
-    allows_harsher: bool = False
-    """Whether it meets a policy's ``after``, judged alone."""
-    dead_end: DeadEnd = DeadEnd.NO
-    """Whether it would have no verdict again, with the same setup and ``check_settings``."""
-    check_settings: str | None = None
-    may_have_missed: bool = False
-    """Whether it may have hit another container than the application, without being told to."""
     record: bytes | None = None
     """The compressed kill. Only the few workloads with a failure and a later pass need it."""
     dictionary: bytes = b""
     """The zlib dictionary of ``record``, which many kills share."""
+
+    # For the queue.
+    has_finding: bool = False
+    """Whether it showed a failure or a weakness, other than a caller's."""
+    dead_end: DeadEnd = DeadEnd.NO
+    """Whether it would have no verdict again, with the same setup and ``check_settings``."""
+    check_settings: str | None = None
+
+    @property
+    def is_sidecar_pass(self) -> bool:
+        """Whether it passed a fault in a sidecar that the policy names."""
+        return self.outcome.has_passed and self.aim.tested is Tested.NAMED_SIDECAR
+
+    @property
+    def may_have_missed(self) -> bool:
+        """Whether it may have hit another container than the application, without being told to."""
+        return not self.aim.tested.can_survive
 
 
 def records_of(kills: Iterable[PastKill]) -> Iterator[Kill]:
@@ -77,8 +108,8 @@ def doubts_from(kills: Iterable[PastKill]) -> ProxyDoubts:
     return ProxyDoubts((kill.revision, kill.proxied) for kill in kills)
 
 
-def summarize_kills(kills: Iterable[Kill]) -> Iterator[PastKill]:
-    """Summarize many kills in little memory.
+def summarize_kills(kills: Iterable[Kill], zone: str = "UTC") -> Iterator[PastKill]:
+    """Summarize many kills in little memory. Failures are dated in ``zone``.
 
     Most of a record is field names and stock sentences. So the first kill with the same action and
     weaknesses serves as the dictionary for compressing the others.
@@ -88,73 +119,118 @@ def summarize_kills(kills: Iterable[Kill]) -> Iterator[PastKill]:
         key = (kill.action, *(weakness.code for weakness in kill.shown.weaknesses))
         if key not in dictionaries and len(dictionaries) < _MAX_DICTIONARIES:
             dictionaries[key] = to_json(kill)[:_MAX_DICTIONARY_BYTES]
-        yield from summarize_kill(kill, dictionaries.get(key, b""))
+        yield from summarize_kill(kill, zone, dictionaries.get(key, b""))
 
 
-def summarize_kill(kill: Kill, dictionary: bytes = b"") -> Iterator[PastKill]:
-    """Yield a summary of the kill for each workload that it hit or was aimed at.
-
-    The workload that a kill was aimed at has had its turn, whatever came of it.
-    """
-    assessment = assess(kill)
+def summarize_kill(kill: Kill, zone: str = "UTC", dictionary: bytes = b"") -> Iterator[PastKill]:
+    """Yield a summary of the kill for each workload that it hit or was aimed at."""
     compressor = zlib.compressobj(zdict=dictionary)
     record = compressor.compress(to_json(kill)) + compressor.flush()
-    aimed = FailureKind(kill.planned or kill.action)
-    if kill.workload not in assessment.workloads:
-        yield PastKill(kill.id, kill.workload, aimed, kill.at, kill.policy, kill.revision)
-    for workload, assessed in assessment.workloads.items():
-        outcome = Outcome.FAILED if assessed.is_forgiven else assessed.outcome
-        caveats = assessment.caveats_of(workload)
-        own = (weakness for weakness in assessed.weaknesses if weakness.code != CALLER_STAYS)
-        has_weakness = outcome.is_conclusive and any(own)
-        has_failed = outcome is Outcome.FAILED and not assessed.is_callers_fault
-        yield PastKill(
-            id=kill.id,
-            workload=workload,
-            kind=aimed if workload == kill.workload else assessed.kind,
-            at=kill.at,
-            policy=kill.policy,
-            revision=assessed.revision,
-            outcome=outcome,
-            has_finding=has_failed or has_weakness,
-            has_caveat=bool(caveats),
-            proxied=proxy_of(assessed),
-            passed_by=method_of_pass(assessed),
-            is_unproxied=assessed.checks.main.result.is_unproxied,
-            is_sidecar_pass=outcome.has_passed and assessed.aim.tested is Tested.NAMED_SIDECAR,
-            allows_harsher=assessed.allows_harsher,
-            dead_end=DeadEnd.NO if caveats else dead_end_of(assessed),
-            check_settings=assessed.shown.check_settings,
-            may_have_missed=not assessed.aim.tested.can_survive,
-            record=record,
-            dictionary=dictionary,
-        )
+    for summary in _summarize_without_record(kill, zone):
+        yield replace(summary, record=record, dictionary=dictionary)
 
 
-def _unforgiven(outcome: Outcome, verdict: str | None) -> Outcome:
-    """Count a forgiven kill as failed.
+def summarize_for_sparing(kills: Iterable[Kill], zone: str = "UTC") -> list[PastKill]:
+    """Summarize only what ``spareFailed`` needs, for a chaosd without ``after`` or a queue.
 
-    Only a workload that didn't recover is forgiven. That must not let an older pass count.
+    A pass hides all earlier results of the same test, so of a thousand passes only one is kept.
     """
-    return Outcome.FAILED if verdict == Verdict.FORGIVEN else outcome
+    summaries = [summary for kill in kills for summary in _summarize_without_record(kill, zone)]
+    passes = sorted((kill for kill in summaries if kill.ends_sparing), key=lambda kill: kill.at)
+    last_passes = {_test_of(kill): kill.at for kill in passes}
+    return [
+        kill
+        for kill in summaries
+        if kill.worker
+        or kill.freeze
+        or (kill.tested_kind and kill.at >= last_passes.get(_test_of(kill), kill.at))
+    ]
 
 
-def _summarize_intent(intent: Intent) -> Iterable[PastKill]:
+def _test_of(kill: PastKill) -> Hashable:
+    return kill.workload, kill.tested_kind, kill.dependency, kill.aim
+
+
+def _summarize_without_record(kill: Kill, zone: str) -> Iterator[PastKill]:
+    kill = _with_shared_strings(kill)
+    assessment = assess(kill)
+    # The workload that a kill was aimed at has had its turn, whatever came of it.
+    intended = FailureKind(kill.planned or kill.action)
+    turn = PastKill(kill.id, kill.workload, intended, kill.at, kill.policy, kill.revision)
+    turn = replace(turn, freeze=summarize_freeze(kill))
+    if kill.workload not in assessment.workloads:
+        yield turn
+    for workload, assessed in assessment.workloads.items():
+        summary = _summarize_result(
+            kill, assessed, zone, has_caveat=bool(assessment.caveats_of(workload))
+        )
+        if workload == kill.workload:
+            worker = assessed.worker if follows_pod(kill.kind) else None
+            summary = replace(summary, kind=intended, freeze=turn.freeze, worker=worker)
+        yield summary
+
+
+def _with_shared_strings(kill: Kill) -> Kill:
+    """Let the kills of one workload share its name and hashes, which are a third of a summary."""
+    revision = Revision(*map(intern, astuple(kill.revision)))
+    return replace(
+        kill, workload=intern(kill.workload), policy=intern(kill.policy), revision=revision
+    )
+
+
+def _summarize_result(
+    kill: Kill, assessed: WorkloadAssessment, zone: str, *, has_caveat: bool
+) -> PastKill:
+    # Only a workload that didn't recover is forgiven.
+    outcome = Outcome.FAILED if assessed.is_forgiven else assessed.outcome
+    own = (weakness for weakness in assessed.weaknesses if weakness.code != CALLER_STAYS)
+    has_weakness = outcome.is_conclusive and any(own)
+    has_failed = outcome is Outcome.FAILED and not assessed.is_callers_fault
+    failure = failure_of(kill, assessed, zone)
+    return PastKill(
+        id=kill.id,
+        workload=assessed.workload,
+        kind=assessed.kind,
+        at=kill.at,
+        policy=kill.policy,
+        revision=assessed.revision,
+        outcome=outcome,
+        aim=assessed.aim,
+        tested_kind=assessed.kind if assessed.outcome.is_conclusive else None,
+        dependency=assessed.subject,
+        failure=failure,
+        ends_sparing=failure is None and ends_sparing(assessed),
+        decides_after=decides_after(assessed),
+        allows_harsher=assessed.allows_harsher,
+        has_caveat=has_caveat,
+        proxied=proxy_of(assessed),
+        passed_by=method_of_pass(assessed),
+        is_unproxied=assessed.checks.main.result.is_unproxied,
+        has_finding=has_failed or has_weakness,
+        dead_end=DeadEnd.NO if has_caveat else dead_end_of(assessed),
+        check_settings=assessed.shown.check_settings,
+    )
+
+
+def _summarize_intent(intent: Intent, zone: str) -> Iterable[PastKill]:
     if kill := Kill.of(intent):
-        return summarize_kill(kill)
+        return summarize_kill(kill, zone)
     # It was refused or a dry run, or a full ledger has dropped its measurements.
     kind = kind_of_failure(intent)
     if intent.action != intent.performed:
         kind = FailureKind(intent.action)
-    outcome = _unforgiven(assess_intent(intent).outcome, intent.verdict)
+    is_forgiven = intent.verdict is Verdict.FORGIVEN
+    outcome = Outcome.FAILED if is_forgiven else assess_intent(intent).outcome
     at = intent.reserved_at
-    return [PastKill(intent.id, intent.workload, kind, at, intent.policy, intent.revision, outcome)]
+    turn = PastKill(intent.id, intent.workload, kind, at, intent.policy, intent.revision)
+    return [replace(turn, outcome=outcome, decides_after=outcome.is_conclusive)]
 
 
 class LedgerSummaries:
     """Summarizes an intent only when it has changed. Between two draws, few have."""
 
-    def __init__(self) -> None:
+    def __init__(self, zone: str = "UTC") -> None:
+        self._zone = zone
         self._by_id: dict[str, tuple[bytes, list[PastKill]]] = {}
 
     def read(self, intents: Iterable[Intent]) -> list[PastKill]:
@@ -164,7 +240,7 @@ class LedgerSummaries:
             digest = sha256(to_json(intent)).digest()
             known = self._by_id.get(intent.id)
             if known is None or known[0] != digest:
-                known = digest, [*_summarize_intent(intent)]
+                known = digest, [*_summarize_intent(intent, self._zone)]
             current[intent.id] = known
         self._by_id = current
         return [kill for _, kills in current.values() for kill in kills]
@@ -193,7 +269,10 @@ class PastKills:
         dry_run: bool,
         summaries: LedgerSummaries | None = None,
     ) -> PastKills:
-        """Add the ledger's attempts to those of the history. Dry runs count only for dry runs."""
+        """Add the ledger's attempts to those of the history. Dry runs count only for dry runs.
+
+        If both have a kill, the ledger's is the newer record, unless it is abridged.
+        """
         stored_ids = {kill.id for kill in stored}
         intents = {
             intent.id: intent

@@ -38,7 +38,7 @@ def unearned_reasons(
     ``is_asked``: its own annotation lists the policy's action, so a recovery is enough.
     """
     recent = [kill for kill in kills if now - kill.at <= EVIDENCE_SPAN]
-    counted = [kill for kill in recent if kill.outcome.is_conclusive]
+    counted = [kill for kill in recent if kill.decides_after]
     for kind in map(FailureKind, policy.after):
         of_kind = (kill for kill in reversed(counted) if kill.kind == kind)
         # A sidecar's pass earns nothing, and takes nothing from an earlier pass of the application.

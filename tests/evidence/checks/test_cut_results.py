@@ -11,7 +11,6 @@ from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.fleet.judgement import Running, judge_workloads
 from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.selection.known_failures import open_failures
 from chaosd.history.records import Kill
 from chaosd.history.times import Times
 from chaosd.ledger.action_state import CutAim
@@ -21,6 +20,7 @@ from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.outputs.pages.timeline import build_timeline
+from tests.evidence.sparing import open_failures
 from tests.support.scenes.cuts import cut_scene
 from tests.support.scenes.scene import only
 from tests.support.tables import named_rows

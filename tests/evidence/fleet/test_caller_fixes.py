@@ -6,7 +6,6 @@ from msgspec.structs import replace
 
 from chaosd.evidence.fleet.judgement import Running, judge_workloads
 from chaosd.evidence.selection.caller_retests import CallerRetests, Retest
-from chaosd.evidence.selection.known_failures import open_failures
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.stuck_callers import StuckCallers, summarize_freeze
 from chaosd.ledger.callers import Conduct, Protocol, RealCallers
@@ -19,6 +18,7 @@ from chaosd.outputs.pages.page import text
 from chaosd.outputs.pages.recent import describe_recent, recently_killed
 from tests.evidence.findings import showed
 from tests.evidence.kills import API, NOW, OLD, WEB
+from tests.evidence.sparing import open_failures
 from tests.evidence.stuck import FRONTEND, GRPC, LETS_GO, SENDS, WAITS, froze
 from tests.outputs.rendering import shown
 from tests.support.tables import named_rows

@@ -9,7 +9,6 @@ from msgspec.structs import replace
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.fleet.judgement import Running, judge_workloads
-from chaosd.evidence.selection.known_failures import open_failures
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.ledger.failure_kind import FailureKind
@@ -19,6 +18,7 @@ from chaosd.ledger.shown import Burst, KeptConnection, ServiceCheck, Shown, Weak
 from chaosd.outputs.pages.recent import recently_killed
 from tests.evidence.findings import drops, showed
 from tests.evidence.kills import DOWN, KEPT, NOW, WEB, kill
+from tests.evidence.sparing import open_failures
 from tests.outputs.witness_stories import LOST
 from tests.support.scenes.scene import policy
 from tests.support.tables import named_rows

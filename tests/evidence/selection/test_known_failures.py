@@ -7,10 +7,11 @@ from itertools import permutations
 import pytest
 
 from chaosd.config.model import Action
-from chaosd.evidence.selection.known_failures import Failure, open_failures
+from chaosd.evidence.selection.failure import Failure
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Served, ServiceCheck, Shown
 from tests.evidence.kills import API, DOWN, KEPT, OLD, WEB, checked, kill
+from tests.evidence.sparing import open_failures
 from tests.support.tables import named_rows
 
 

@@ -1,0 +1,43 @@
+"""What a later kill does to an earlier result, in the report, ``after`` and ``spareFailed``.
+
+All three go by the same kills. But a wrong answer costs each of them something else, so they
+differ on purpose in two cases. With the same setup and release:
+
+    evictions              the report        ``after: evict``    ``spareFailed``
+    failure, pass          needs a fix       waits               evicts again
+    pass, not measured     passed            waits               evicts again
+
+The report and ``after`` must not take luck for a fix. They end a failure only after the change that
+its fix needs, which ``Finding.is_fixed_in`` decides. The other rules are in this module, so that a
+change to one is made in sight of the others. docs/evidence.md has them for users.
+"""
+
+from __future__ import annotations
+
+from chaosd.evidence.workload_assessment import WorkloadAssessment
+
+
+def withdraws_pass(later: WorkloadAssessment) -> bool:
+    """Whether a kill takes back an earlier pass, although it leaves no failure on record.
+
+    The report then says "no clear result", and ``after`` waits for the next pass. Only a workload
+    that didn't recover is forgiven, so forgiving must not let an older pass count again.
+    """
+    return later.is_forgiven
+
+
+def decides_after(later: WorkloadAssessment) -> bool:
+    """Whether ``after`` goes by this kill, instead of earlier ones of its kind.
+
+    That includes a kill that wasn't measured: in doubt, chaosd causes no harsher failure.
+    """
+    return later.outcome.is_conclusive or withdraws_pass(later)
+
+
+def ends_sparing(later: WorkloadAssessment) -> bool:
+    """Whether ``spareFailed`` stops sparing a workload from the failure that this kill repeated.
+
+    Any pass does, even without a fix. Sparing only avoids a kill whose result is known, and the
+    result of a workload that fails sometimes is not.
+    """
+    return later.is_decided and not later.has_own_failure
