@@ -124,6 +124,25 @@ def test_the_report_and_after_use_one_judgement(story, status, note, why):
     assert bool(row.fixes) == (status == "needsFix")
 
 
+@named_rows(
+    ("story", "status", "is_earned", "is_spared"),
+    {
+        "a failure": ("fail", "needsFix", False, True),
+        "any pass ends the sparing": ("fail pass", "needsFix", False, False),
+        "no measurement ends nothing": ("fail blind", "needsFix", False, True),
+        "a pass": ("pass", "passed", True, False),
+        "only after waits for a measurement": ("pass blind", "passed", False, False),
+        "a withdrawn pass": ("pass excused", "unjudged", False, False),
+    },
+)
+def test_what_a_later_kill_does_to_an_earlier_result(story, status, is_earned, is_spared):
+    kills, revision, _ = play(story)
+    past = [summary for each in kills for summary in summarize_kill(each)]
+    assert report(story).status == status
+    assert (not unearned_reasons(CRASH, past, revision, NOW, is_asked=False)) is is_earned
+    assert bool(open_failures(kills)) is is_spared
+
+
 def test_a_withdrawal_changes_no_count_and_not_the_past():
     before, after = report("pass drops"), report("pass drops forgive")
     assert after.by_action == before.by_action

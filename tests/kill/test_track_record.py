@@ -1,0 +1,70 @@
+"""One cache serves policies that need little of the history, and those that need all of it."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+from msgspec.structs import replace
+
+from chaosd.api_client.documents import history_documents
+from chaosd.config.model import Action
+from chaosd.evidence.selection.past_kills import summarize_for_sparing
+from chaosd.history.records import Piece
+from chaosd.k8s.meta import WorkloadKey
+from chaosd.kill.track_record import TrackRecords
+from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.ledger import Ledger
+from chaosd.victims.target import Candidate
+from tests.evidence.kills import DOWN, KEPT, OLD, WEB, checked
+from tests.support.scenes.cluster_side import NAMESPACE, connection
+from tests.support.scenes.scene import Scene, configured, policy
+
+EVICT = policy(spare_failed=True)
+CRASH = policy("crash", action=Action.CRASH, after=("evict",))
+CONFIGURATION = configured(EVICT, CRASH)
+CANDIDATE = Candidate(WEB, WorkloadKey.parse(WEB)).with_revision(OLD)
+
+
+def after_evictions(*checks):
+    """Return a scene whose history has an eviction of web on each of the last days, at noon."""
+    scene = Scene()
+    noon = scene.now().replace(hour=12)
+    kills = [
+        replace(checked(days, check), at=noon - timedelta(days=days))
+        for days, check in enumerate(reversed(checks), 1)
+    ]
+    connected = connection(scene.sandbox, scene.clock)
+    history_documents(connected.api, NAMESPACE)[0].create(Piece(0).plus(kills).encode(), {})
+    return scene, TrackRecords(connected.history, connected.clock)
+
+
+def test_after_sees_a_failure_that_sparing_had_no_need_to_keep():
+    _, records = after_evictions(DOWN, KEPT)
+    assert records.of(EVICT, Ledger(), CONFIGURATION).sparing.is_empty
+    (reason,) = records.of(CRASH, Ledger(), CONFIGURATION).reasons(CANDIDATE)
+    assert "it fails sometimes" in reason.detail
+
+
+def test_sparing_keeps_no_result_from_before_the_last_pass():
+    kills = [checked(4, DOWN), checked(3, KEPT), checked(2, KEPT), checked(1, DOWN)]
+    kept = summarize_for_sparing(kills)
+    assert [(each.id, each.record) for each in kept] == [(each.id, None) for each in kills[2:]]
+
+
+def test_a_failure_is_dated_in_the_present_time_zone():
+    scene, records = after_evictions(DOWN)
+    today = scene.now().date()
+    for zone, day in (("UTC", today - timedelta(days=1)), ("Pacific/Kiritimati", today)):
+        failure = records.known_failures(Ledger(), zone).open()[WEB, FailureKind.EVICT]
+        assert f" on {day.day} {day:%B}" in failure.summary
+
+
+def test_a_queue_still_has_the_last_history_if_reading_all_of_it_fails():
+    scene, records = after_evictions(KEPT)
+    records.of(EVICT, Ledger(), CONFIGURATION)
+    scene.fault(do="status", status=403, path="chaosd-history", count=99)
+    untested = [
+        Candidate(name, WorkloadKey.parse(name)) for name in (f"{WEB}-{n}" for n in range(9))
+    ]
+    record = records.of(policy(draw="evidence"), Ledger(), CONFIGURATION)
+    assert record.draw([CANDIDATE, *untested], "seed", "id", 10)[-1] == CANDIDATE
