@@ -1,4 +1,12 @@
-"""Put a stuck caller's fix into the caller's report, and a pointer into its backends'. Pure."""
+"""Give a stuck caller's fix to the caller's owner, and not to the workload that was frozen.
+
+Most findings belong to the workload that was killed. But if a client keeps sending to a frozen pod,
+it is the client that needs a fix, such as a keepalive.
+
+For example, chaosd froze a pod of pay, and frontend stayed on it. In the report, frontend needs a
+fix, although it was never killed. pay has no clear result, and points to frontend. This module adds
+both to entries that are otherwise complete.
+"""
 
 from __future__ import annotations
 
@@ -15,10 +23,10 @@ from chaosd.ledger.shown import Weakness
 
 def with_caller_fixes(service: Judgement, stuck: StuckCallers, zone: str) -> Judgement:
     """Add what freezes showed of a service's callers, and of the service as a caller."""
-    return _as_caller(_as_backend(service, stuck, zone), stuck, zone)
+    return _with_findings_as_caller(_with_findings_as_backend(service, stuck, zone), stuck, zone)
 
 
-def _as_caller(service: Judgement, stuck: StuckCallers, zone: str) -> Judgement:
+def _with_findings_as_caller(service: Judgement, stuck: StuckCallers, zone: str) -> Judgement:
     stays = stuck.of_caller(service.workload, StayState.OPEN)
     if not stays:
         fixed = stuck.of_caller(service.workload, StayState.FIXED)
@@ -47,7 +55,7 @@ def _as_caller(service: Judgement, stuck: StuckCallers, zone: str) -> Judgement:
     )
 
 
-def _as_backend(service: Judgement, stuck: StuckCallers, zone: str) -> Judgement:
+def _with_findings_as_backend(service: Judgement, stuck: StuckCallers, zone: str) -> Judgement:
     """A backend has nothing to fix, but hasn't passed until its caller lets go of it."""
     for stay in stuck.at_backend(service.workload, *StayState):
         has_own_fix = service.status is ServiceStatus.NEEDS_FIX

@@ -1,4 +1,12 @@
-"""Group what services need fixed by its cause: many have one fix, in a shared chart. Pure."""
+"""Group the services that need a fix by its cause, so that the report is a short list of tasks.
+
+Nobody reads 190 findings. But services are often made from the same Helm chart, and then one change
+fixes them all. For example, 190 services drop connections when a pod stops. The report lists that
+once, with "190 from chart base-service" and the patch that fits them.
+
+A patch is shown for a whole group only if all its members were given the same. Otherwise the report
+says for whom it is.
+"""
 
 from __future__ import annotations
 
@@ -196,7 +204,7 @@ def _build_cause(code: str, action: FailureKind | None, members: Sequence[_Membe
     A service can be a member twice, as with two dependencies.
     """
     services = {service.workload: service for service, _ in members}
-    charts = _largest(service.chart for service in services.values())
+    charts = _largest_shares(service.chart for service in services.values())
     chart = charts[0].name if charts and charts[0].services > 1 else None
     of_all = common_remedy(to_fix.remedy for _, to_fix in members)
     from_chart = [(service, each) for service, each in members if chart and service.chart == chart]
@@ -212,7 +220,7 @@ def _build_cause(code: str, action: FailureKind | None, members: Sequence[_Membe
         services=len(services),
         failed=len({service.workload for service, to_fix in members if to_fix.has_failed}),
         charts=charts,
-        owners=_largest(service.owner_or_namespace for service in services.values()),
+        owners=_largest_shares(service.owner_or_namespace for service in services.values()),
         fix=facts.fix,
         remedy=of_all or of_chart,
         remedy_chart=chart if of_chart else None,
@@ -246,7 +254,7 @@ def _typical_first(members: Sequence[_Member], chart: str | None) -> tuple[str, 
     return tuple(sorted(remedies, key=lambda name: (name not in of_chart, -counts[remedies[name]])))
 
 
-def _largest(names: Iterable[str | None]) -> tuple[Share, ...]:
+def _largest_shares(names: Iterable[str | None]) -> tuple[Share, ...]:
     counts = Counter(filter(None, names))
     largest = sorted(counts, key=lambda name: (-counts[name], name))[:MAX_SHARES]
     return tuple(Share(name, counts[name]) for name in largest)

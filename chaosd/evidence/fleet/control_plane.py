@@ -1,4 +1,9 @@
-"""The report's lines about etcd and the control plane, which don't count as services."""
+"""Keep failures of etcd and the control plane in the report, although they aren't services.
+
+The report counts services, so a failed kill of etcd would otherwise appear nowhere in it. For
+example, if a kill of etcd's leader stalled the Kubernetes API for too long, the report gets a line
+that begins with "Etcd/main needs a fix". A cluster or component that passed gets no line.
+"""
 
 from __future__ import annotations
 

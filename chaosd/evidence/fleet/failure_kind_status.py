@@ -1,4 +1,9 @@
-"""A workload's status for one kind of failure. The page, report and metrics share it."""
+"""A workload's status for one kind of failure: one cell of the status page's matrix.
+
+Ten survived evictions say nothing about a crash, so each kind has its own status. For example, web
+can be ``survived`` for evictions, ``failed`` for crashes and ``untested`` for freezes. The page,
+the report and the metrics share these values. ``ServiceStatus`` is the one status across all kinds.
+"""
 
 from __future__ import annotations
 

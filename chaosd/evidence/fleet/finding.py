@@ -1,4 +1,17 @@
-"""One failure or weakness of a workload, and what a later kill says about it. Pure."""
+"""One failure or weakness of a workload, and whether a later kill shows that it is fixed.
+
+"Fixed" must not be said too early. A later kill may pass by luck, or because it didn't look in the
+same place. For example, web lost writes in an eviction, which its witness (the owner's test client)
+noticed. If the next eviction passes without that witness, nothing is confirmed.
+
+So a ``Finding`` asks three ever stricter questions about a later kill:
+
+1. ``is_absent_from``: did it look for the same thing, and not find it?
+2. ``is_ruled_out_by``: did it also have a clear result, and see as much as the first kill?
+3. ``is_fixed_in``: had the workload also changed in the way that the fix needs?
+
+``progress`` asks them for each kill in turn.
+"""
 
 from __future__ import annotations
 

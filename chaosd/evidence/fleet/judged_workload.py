@@ -1,4 +1,12 @@
-"""What kills have shown about one workload. :mod:`chaosd.evidence.fleet.judgement` builds it."""
+"""One workload's entry in the report: its counts, its status and what to fix.
+
+The command, the pages, the metrics and the JSON all show this one structure, so that they agree.
+For example, web's entry says that it survived 10 of 10 evictions, failed its only crash, and
+therefore needs a fix. Its fields are public JSON.
+
+:mod:`chaosd.evidence.fleet.judgement` builds the entries. The methods here only read one, or put
+parts of it into words.
+"""
 
 from __future__ import annotations
 

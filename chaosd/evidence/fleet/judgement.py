@@ -1,6 +1,14 @@
-"""Build the fleet's report: what kills have shown about each workload.
+"""Build the report: for each workload that runs now, what the kills of 90 days have shown.
 
-The evidence is counts, such as "survived 10 of 10 evictions, back in 14 s".
+The history lists kills, but people ask about services: which need a fix, and which were never
+tested? So ``judge_workloads`` joins the kills with the workloads in the cluster (``Running``), and
+returns the report (``Evidence``), worst first.
+
+For example, web survived 10 evictions, cart failed one, and api was never killed. The report lists
+cart as "needs a fix", api as "untested", and then web as "passed".
+
+For each workload, ``progress`` decides the status and ``tally`` counts the kills. This module adds
+what the kills of other workloads did to it, and the risks from the nightly scan.
 """
 
 from __future__ import annotations
@@ -144,7 +152,7 @@ class Evidence(Struct, frozen=True, rename="camel"):
             untested=len(without_weakness) - recovered,
             workloads=tuple(judged),
             recovered=recovered,
-            by_action=tuple(_kinds_of_failure(judged)),
+            by_action=tuple(_summarize_kinds(judged)),
         )
 
     def without_witnesses(self) -> Evidence:
@@ -270,7 +278,7 @@ class Owners(Struct, frozen=True):
     is_complete: bool = True
 
 
-class _Past:
+class _KillsByWorkload:
     """What the kills say of each workload."""
 
     def __init__(self, kills: Iterable[Kill], now: datetime) -> None:
@@ -279,7 +287,7 @@ class _Past:
         """The newest kill that is too old to count, and not yet among the totals."""
         cascades = Cascades()
         self._freezes: list[PastFreeze] = []
-        self.assessments = RecentAssessments(self._noted_in(cascades, kills), now)
+        self.assessments = RecentAssessments(self._note_side_effects(cascades, kills), now)
         self.stuck = StuckCallers(self._freezes)
         self.fallen = cascades.weaknesses()
         self.coincidences = cascades.coincidences()
@@ -294,7 +302,7 @@ class _Past:
             it.revision.setup for it in self.assessments[workload]
         )
 
-    def _noted_in(self, cascades: Cascades, kills: Iterable[Kill]) -> Iterator[Kill]:
+    def _note_side_effects(self, cascades: Cascades, kills: Iterable[Kill]) -> Iterator[Kill]:
         """Pass on the kills, which can be read only once, and note whom the recent ones hurt."""
         for kill in kills:
             if kill.at >= self.begins:
@@ -322,7 +330,7 @@ def judge_workloads(
     those that are known only from kills. ``find_revision`` is asked about a workload whose kills
     have a setup, if ``running`` has none to compare it with.
     """
-    past = _Past(kills, now)
+    past = _KillsByWorkload(kills, now)
     affected = (*past.fallen, *past.coincidences, *past.stuck.callers)
     known = (*past.assessments, *affected, *running.failing_checks)
     names = sorted({*running.workloads, *filter(running.may_have, known)})
@@ -337,14 +345,16 @@ def judge_workloads(
     return replace(empty, timezone=running.zone, owners_complete=owners.is_complete).only(judged)
 
 
-def _describe_control_plane(running: Running, past: _Past) -> Iterator[ControlPlaneFinding]:
+def _describe_control_plane(
+    running: Running, past: _KillsByWorkload
+) -> Iterator[ControlPlaneFinding]:
     for name in sorted(filter(is_of_control_plane, past.assessments)):
         if running.place.has(name):
             progress = Progress(past.of(name), withdrawals=running.withdrawals(name))
             yield from describe_failures(name, progress, running.zone)
 
 
-def _kinds_of_failure(judged: Sequence[Judgement]) -> Iterator[KindSummary]:
+def _summarize_kinds(judged: Sequence[Judgement]) -> Iterator[KindSummary]:
     """Sum up every kind that was tried, the one that most services met first."""
     by_action: dict[FailureKind, list[Tally]] = {}
     for judgement in judged:
@@ -365,7 +375,9 @@ def _kinds_of_failure(judged: Sequence[Judgement]) -> Iterator[KindSummary]:
         )
 
 
-def _judge_workload(workload: str, owner: str | None, running: Running, past: _Past) -> Judgement:
+def _judge_workload(
+    workload: str, owner: str | None, running: Running, past: _KillsByWorkload
+) -> Judgement:
     cascades = past.fallen.get(workload, ())
     risks = running.nightly.get(workload, ())
     profile = running.profiles.get(workload) or Profile()
@@ -382,7 +394,7 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _P
     status = ServiceStatus.NEEDS_FIX if cascades else progress.status
     of_cascades = (ToFix(weakness.code, remedy=weakness.remedy) for weakness in cascades)
     expired = past.expired.get(workload, last)
-    changes = _whole_past(progress.changes, max(past.begins, profile.created), expired)
+    changes = _with_earlier_statuses(progress.changes, max(past.begins, profile.created), expired)
     judgement = Judgement(
         workload,
         survived=sum(tally.survived for tally in by_action),
@@ -426,7 +438,7 @@ def _why_spared(
     return Spared.CHECK_FAILS if has_failing_check else None
 
 
-def _whole_past(
+def _with_earlier_statuses(
     changes: Sequence[StatusChange], begins: datetime, expired: datetime | None
 ) -> tuple[StatusChange, ...]:
     """Add the time before the first kill that counts. An ``expired`` one still counted then."""

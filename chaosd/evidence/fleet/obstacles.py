@@ -1,4 +1,12 @@
-"""Why a service gets no kill, or no verdict, until somebody changes something."""
+"""Why a service gets no kill, or no verdict, until somebody changes something.
+
+"40 have no clear result" gives nobody anything to do. So the report groups such services by their
+obstacle, and names the next step where there is one. For example, a database recovered from an
+eviction, but nobody checked its data. It is counted under "not tested for data loss (run a
+witness)".
+
+``Unjudged`` is why a kill gave no verdict, and ``Spared`` why there is no kill at all.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""Sum up a fleet on one screen: how many services have each status, and why. Pure."""
+"""Sum up a fleet on one screen: how many services have each status, and why.
+
+With hundreds of services, a line for each is too much to read. So the report begins with counts,
+such as "300 services: 190 need a fix, 80 passed, 30 are untested". Then come the causes to fix, and
+the reasons why others have no result. The same counts for each past week show whether the fleet is
+getting better.
+
+Everything here is counted from the workloads' finished entries. It judges no kill.
+"""
 
 from __future__ import annotations
 

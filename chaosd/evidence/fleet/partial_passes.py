@@ -1,4 +1,10 @@
-"""Find the blind spots behind which a service that passed may still fail its users. Pure."""
+"""Find the blind spots behind which a service that passed may still fail its users.
+
+"Passed" must not promise more than was tested. For example, web answered every test request at its
+Service during an eviction. But its users come through a load balancer, which chaosd didn't call,
+and which may have kept sending to the old pod. The report counts web under "Passed, but not fully
+tested". Its status stays the same.
+"""
 
 from __future__ import annotations
 

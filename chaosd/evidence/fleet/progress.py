@@ -1,6 +1,17 @@
-"""Follows one workload through its kills: what they found, and which fixes they confirmed. Pure.
+"""Follow one workload through its kills: what is open, and which fixes are confirmed.
 
-This is the one judgement across kills. The report, ``after``, messages and the pages all ask it.
+A workload's status isn't simply its last result. A pass may be luck, a new setup may or may not be
+a fix, and a rollback brings a weakness back. So ``Progress`` replays the kills, oldest first, and
+keeps track of each finding. For example:
+
+    web drops connections in an eviction      open: it needs a fix
+    its owner adds a preStop hook             unconfirmed: it awaits a retest
+    the next eviction drops none              confirmed: it has passed
+
+After ``chaosd forgive``, a failure is *withdrawn*, and also awaits a retest.
+
+Only this decides whether something is fixed. The report, ``after``, messages and the pages all ask
+it. Whether a kill may be repeated is another question: see ``later_kills``.
 """
 
 from __future__ import annotations
@@ -124,12 +135,13 @@ class Progress:
         self._unconfirmed: dict[object, Finding] = {}
         self._confirmed: dict[object, tuple[Finding, WorkloadAssessment]] = {}
         self._unknown: dict[str, str] = {}
-        self._best = ServiceStatus.UNTESTED
+        self._setup_result = ServiceStatus.UNTESTED
+        """The status that the present setup has earned, apart from any findings."""
         self._newest: WorkloadAssessment | None = None
         self.changes: list[StatusChange] = []
         """Oldest first. A new setup shows only with its first kill."""
         for each_setup, of_setup in reversed([*by_setup(assessments, setup)]):
-            self._begin(each_setup)
+            self._begin_setup(each_setup)
             for assessment in reversed(of_setup):
                 while self._withdrawals and self._withdrawals[0] <= assessment.at.timestamp():
                     self._withdraw()
@@ -191,7 +203,7 @@ class Progress:
     def status(self) -> ServiceStatus:
         if self._open:
             return ServiceStatus.NEEDS_FIX
-        return ServiceStatus.CHANGED if self._unconfirmed or self._withdrawn else self._best
+        return ServiceStatus.CHANGED if self._unconfirmed or self._withdrawn else self._setup_result
 
     @property
     def unjudged(self) -> Unjudged | None:
@@ -199,11 +211,11 @@ class Progress:
         is_unjudged = self.status is ServiceStatus.UNJUDGED
         return why_unjudged(self._newest) if is_unjudged and self._newest else None
 
-    def _begin(self, setup: Revision) -> None:
+    def _begin_setup(self, setup: Revision) -> None:
         self._unconfirmed |= self._open
         self._open = {}
         self._unknown = {}
-        self._best = ServiceStatus.UNTESTED
+        self._setup_result = ServiceStatus.UNTESTED
         # A rollback brings back what that setup showed.
         for key, (finding, retest) in [*self._confirmed.items()]:
             then = finding.assessment.revision
@@ -237,7 +249,7 @@ class Progress:
             findings.append(Finding(assessment))
             self.withdrawn_kinds.discard(assessment.kind)
         if any(finding.facts.is_at_front_door for finding in findings):
-            self._forget_balancer()
+            self._drop_front_door_findings()
         elif BALANCER_LAGS in self._open:
             # This kill's usual sleep would undo the longer one that the balancer needs.
             findings = [
@@ -247,26 +259,26 @@ class Progress:
                 or finding.facts.explains is not Explains.FAILURES_AT_STOP
             ]
         for finding in findings:
-            self._record(finding)
+            self._open_finding(finding)
         self._unknown |= assessment.shown.unknown
         self._update_status(assessment)
 
     def _update_status(self, assessment: WorkloadAssessment) -> None:
         """Note whether this setup has passed, and record a change of the status."""
-        loses_pass = withdraws_pass(assessment) and self._best is ServiceStatus.PASSED
+        loses_pass = withdraws_pass(assessment) and self._setup_result is ServiceStatus.PASSED
         if not (assessment.outcome.is_conclusive or loses_pass):
             return
         self._newest = assessment
-        is_first_of_setup = self._best is ServiceStatus.UNTESTED
+        is_first_of_setup = self._setup_result is ServiceStatus.UNTESTED
         has_survived = assessment.outcome is Outcome.SURVIVED and not assessment.has_failed_probe
         if has_survived and assessment.aim.tested is Tested.APPLICATION:
-            self._best = ServiceStatus.PASSED
-        elif loses_pass or self._best is ServiceStatus.UNTESTED:
-            self._best = ServiceStatus.UNJUDGED
+            self._setup_result = ServiceStatus.PASSED
+        elif loses_pass or self._setup_result is ServiceStatus.UNTESTED:
+            self._setup_result = ServiceStatus.UNJUDGED
         if is_first_of_setup or self.changes[-1].status is not self.status:
             self.changes.append(StatusChange(assessment.at, self.status))
 
-    def _record(self, finding: Finding) -> None:
+    def _open_finding(self, finding: Finding) -> None:
         """Open a finding, in place of any earlier one with its key."""
         key = finding.key
         earlier = self._open.get(key)
@@ -280,7 +292,8 @@ class Progress:
         self._confirmed.pop(key, None)
         self._confirmed.pop((finding.sort, frozenset()), None)
 
-    def _forget_balancer(self) -> None:
+    def _drop_front_door_findings(self) -> None:
+        """Make room for a newer finding about the load balancer, which replaces them all."""
         for findings in (self._open, self._unconfirmed):
             for key, finding in [*findings.items()]:
                 codes = finding.explained_by or {finding.code}

@@ -1,4 +1,12 @@
-"""The assessments of the last 90 days, kept in little memory."""
+"""Sort the kills of the last 90 days by workload, in little memory.
+
+The history comes as one stream of kills, but the report judges one workload at a time. Keeping all
+assessments until their turn would take too much memory in a large fleet. So this keeps the kills,
+and assesses those of one workload when it is looked up.
+
+For example, ``RecentAssessments(kills, now)["shop/Deployment/web"]`` gives what each of web's kills
+proved. It is no cache: it lasts for one report or scan.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,9 @@
-"""Describe how often each service is tested.
+"""Tell the reader of a report how often each service is tested, and warn if that is too seldom.
 
-A round is the time in which a policy could test each of its services once.
+Results expire after 90 days, so a schedule that is too thin leaves services untested for good. A
+*round* is the time in which a policy could test each of its services once. For example, 300
+services and 80 evictions a week give "At 80 evictions a week, each service is tested every 4
+weeks." A round of more than 30 days also gets a warning.
 """
 
 from __future__ import annotations

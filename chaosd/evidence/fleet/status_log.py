@@ -1,7 +1,11 @@
-"""The statuses that services had in past weeks, as they are stored for the plot. Pure.
+"""Remember each service's status in past weeks, for the plot of the fleet's progress.
 
-A status goes by the kills of the 90 days before it, so the history soon lacks what an old one
-needs. Worked out again later, the early weeks would always have too few findings.
+A status goes by the kills of the 90 days before it, and the history soon lacks what an old one
+needs. For example, web failed a kill 100 days ago, so it needed a fix 80 days ago. That kill has
+expired, so working it out again today would miss the finding, and the early weeks would always look
+too good.
+
+So chaosd stores the statuses each night, and the report prefers those to what it works out.
 """
 
 from __future__ import annotations

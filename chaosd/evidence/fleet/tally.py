@@ -1,4 +1,12 @@
-"""A workload's kills, counted for each kind of failure: survived 10 of 10 evictions."""
+"""Count a workload's kills for each kind of failure, as in "survived 10 of 10 evictions".
+
+One pass may be luck, so the report shows how much evidence there is. It keeps the kinds apart,
+because evictions say nothing about crashes. It also keeps kills without a measurement apart from
+those that were survived. For example, two passes, a failure and a kill that wasn't measured give
+"survived 2 of 3 evictions and recovered from 1 more eviction, serving not measured".
+
+A tally only counts. ``progress`` decides whether a failure still needs a fix.
+"""
 
 from __future__ import annotations
 
@@ -183,7 +191,7 @@ def _tally(assessments: Sequence[WorkloadAssessment], release: str) -> Tally:
         no_service=any(check.served is Served.NO_SERVICE for check in checks),
         why=explain_unmeasured(missing[0].measurement) if missing else "",
         why_method=checks[0].why if checks and checks[0].method and not newest.subject else "",
-        latest=_latest(assessments),
+        latest=_describe_latest(assessments),
         last_kill=newest.kill_id,
         last_failed_kill=next(
             (assessment.kill_id for assessment in assessments if assessment.failed), None
@@ -198,7 +206,7 @@ def _tally(assessments: Sequence[WorkloadAssessment], release: str) -> Tally:
     )
 
 
-def _latest(assessments: Sequence[WorkloadAssessment]) -> str | None:
+def _describe_latest(assessments: Sequence[WorkloadAssessment]) -> str | None:
     """The figures of the newest assessment, or of the newest for each dependency."""
     newest: dict[str | None, WorkloadAssessment] = {}
     for assessment in assessments:

@@ -1,4 +1,10 @@
-"""Add up the kills of each week."""
+"""Add up the kills of each week: their outcomes, recovery times and failed test requests.
+
+This shows over time how much chaosd has tested, and what that has cost. For example, one week may
+have 80 kills, of which 3 weren't survived, and 120 failed test requests out of 20,000.
+
+It counts kills. The weeks in ``overview`` count services by their status instead.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,11 @@
-"""Decide when a backend with a stuck caller may be frozen again. Pure.
+"""Decide when a backend with a stuck caller may be frozen again.
 
-docs/evidence.md has the rules.
+A caller that keeps sending to a frozen pod has a real outage, so chaosd doesn't repeat that freeze.
+But only another freeze can confirm the caller's fix, and the backend itself never changes.
+
+For example, frontend stayed on frozen pods of pay and of cart, so both are spared. A new release of
+frontend gets one retest, on one of them. If it lets go, both may be frozen again. If not, somebody
+has to run ``chaosd forgive``. docs/evidence.md has all the rules.
 """
 
 from __future__ import annotations

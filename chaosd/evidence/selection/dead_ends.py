@@ -1,6 +1,11 @@
-"""Dead ends: crashes and freezes that can't get a verdict, however often they are repeated. Pure.
+"""Recognize crashes and freezes that can't get a verdict, however often they are repeated.
 
-The first one still shows whether the workload recovers, and whether a frozen pod stays Ready.
+Such a kill is a *dead end*: it costs a pod and a turn in the queue, and shows nothing new. For
+example, a workload has no Service, so chaosd can't test whether it keeps serving. Its first crash
+still shows whether it recovers. After that, the queue skips it with ``nothingToShow``.
+
+This module judges one kill, and hashes the settings that could change the answer. ``queue`` decides
+for how long a dead end lasts.
 """
 
 from __future__ import annotations
@@ -17,7 +22,7 @@ from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, WITNESS
 from chaosd.ledger.proxied import Reach
 from chaosd.ledger.shown import CheckCause, Method, Served
 
-_NOT_ITS_SETUP = (
+_CAUSES_OUTSIDE_SETUP = (
     CheckCause.SERVICE_UNREAD,
     CheckCause.SERVICE_FORBIDDEN,
     CheckCause.NETWORK_POLICY,
@@ -66,7 +71,7 @@ def _may_show_more(assessed: WorkloadAssessment) -> bool:
     if callers and any(caller.is_judged and caller.has_opted_in for caller in callers.seen):
         return True  # such a caller can fail the next freeze
     check = assessed.checks.main.result
-    if check.was_slow or check.is_failover or check.cause in _NOT_ITS_SETUP:
+    if check.was_slow or check.is_failover or check.cause in _CAUSES_OUTSIDE_SETUP:
         return True
     return check.proxied is not None and check.proxied.reach is Reach.UNCLEAR
 

@@ -1,4 +1,13 @@
-"""Summarize each workload's past kills: all that the queue and ``after`` need of them."""
+"""Summarize past kills, so that the daemon can keep 90 days of them in memory.
+
+``spareFailed``, ``after`` and the queue all need a workload's past before each attempt. Reading and
+judging thousands of records each time would be too slow, and keeping them whole would take too much
+memory. So each kill is judged once, and becomes a ``PastKill`` with the answers that those rules
+ask for.
+
+For example, a drain of node n1 that evicts pods of web and api gives three summaries: one for the
+node, and one for each workload. If web stopped serving, only its summary has a ``failure``.
+"""
 
 from __future__ import annotations
 

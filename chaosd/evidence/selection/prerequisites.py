@@ -1,6 +1,11 @@
-"""Check the prerequisites in a policy's ``after``. Pure.
+"""Check a policy's ``after``: a workload meets a harsher failure only after a gentler one.
 
-A workload meets a harsher failure only once it has survived a gentler one.
+A workload that can't survive a graceful eviction won't survive a crash either, so crashing it would
+only hurt its users. For example, a crash policy has ``after: evict``. It skips web with "it must
+first survive one eviction", until web's last eviction is a pass with its present setup.
+
+The pass must also be believable. It doesn't count if it hit only a sidecar, if a proxy may have
+answered for the application, or if the report still holds an earlier failure against the workload.
 """
 
 from __future__ import annotations
@@ -56,14 +61,14 @@ def unearned_reasons(
             why = f"its last {noun} was not measured"
         elif last.has_caveat:
             why = f"its last {noun} passed only with a caveat"
-        elif failure := _earlier_failure(last, recent, revision, withdrawals, standings):
+        elif failure := _explain_unfixed_failure(last, recent, revision, withdrawals, standings):
             why = failure
         elif last.is_sidecar_pass:
             why = f"its last {noun} hit a sidecar, and not its application"
         elif not (last.allows_harsher or is_asked):
             step = f"its owner can list {policy.action} in the workload's {ACTIONS}"
             why = f"its last {noun} showed only that it recovers; {step}"
-        elif not is_asked and (doubt := _doubt_pass(last, recent, possible_proxy)):
+        elif not is_asked and (doubt := _explain_proxy_doubt(last, recent, possible_proxy)):
             why = doubt
         else:
             continue
@@ -86,7 +91,7 @@ def _is_partial_drain(kill: PastKill) -> bool:
     return any(record.shown.partial_drain for record in records_of([kill]))
 
 
-def _earlier_failure(
+def _explain_unfixed_failure(
     last: PastKill,
     kills: Sequence[PastKill],
     revision: Revision,
@@ -116,7 +121,7 @@ def _earlier_failure(
     }.get(judgement.standing)
 
 
-def _doubt_pass(
+def _explain_proxy_doubt(
     last: PastKill, kills: Sequence[PastKill], possible_proxy: str | None
 ) -> str | None:
     """Say why the ``last`` pass may be that of a proxy; None if it stands."""

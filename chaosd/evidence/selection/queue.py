@@ -1,8 +1,16 @@
-"""Which workload a policy with ``draw: evidence`` tests next. Pure; docs/fleet.md has the rules.
+"""Choose which workload a policy with ``draw: evidence`` tests next.
 
-Nothing is stored for the queue. A kill counts as a *retest* if the workload had a finding before
-it, and had changed since. So does a gentler kill that ``after`` demands before that test,
-and a freeze that could confirm a caller's fix.
+By chance alone, some of 300 services would wait months for a test, and a team that has just made a
+fix would wait as long to see it confirmed. So the workloads take turns: the untested first, then
+the oldest tests. One kill in three may skip the queue, to retest a possible fix.
+
+For example, web dropped connections last week, and has a new preStop hook today. It goes first.
+Next comes cart, which was never tested, and then api, whose last test is a month old.
+
+Nothing is stored for the queue: it is worked out from past kills. One of those counts as a *retest*
+if the workload had a finding before it, and had changed since. So does a gentler kill that
+``after`` demands before that test, and a freeze that could confirm a caller's fix. docs/fleet.md
+has the rules.
 """
 
 from __future__ import annotations
@@ -45,7 +53,7 @@ _RETEST_GAPS = {
 """So that a workload which changes all the time can't keep the front of the queue."""
 
 
-class _Group(IntEnum):
+class _QueuePart(IntEnum):
     """The parts of the queue, in order."""
 
     OVERDUE = 0
@@ -53,10 +61,13 @@ class _Group(IntEnum):
     TESTED = 2
 
 
-class _Record(Struct, gc=False):
-    """What a workload's kills of one kind come to. ``finding`` is that of the newest result.
+class _RetestState(Struct, gc=False):
+    """When a workload last had its turn for one kind of failure, and what a retest could confirm.
 
-    ``by_kind`` has the open findings of this kind and of those that come ``after`` it.
+    This only orders the queue. Whether a finding is fixed is up to the report.
+
+    ``finding`` is that of the newest result. ``by_kind`` has the open findings of this kind and of
+    those that come ``after`` it.
     """
 
     withdrawals: Sequence[int] = ()
@@ -117,7 +128,7 @@ class _Record(Struct, gc=False):
                 return Change.SETUP
         if self._is_newly_forgiven(now):
             return Change.FORGIVEN
-        return _change(self.finding, revision) if self.finding else None
+        return _change_since(self.finding, revision) if self.finding else None
 
     def _is_newly_forgiven(self, now: datetime) -> bool:
         """Whether a person has withdrawn a failure since its last turn."""
@@ -126,7 +137,7 @@ class _Record(Struct, gc=False):
         return any(self.last.at.timestamp() < at <= now.timestamp() for at in self.withdrawals)
 
 
-def _change(finding: PastKill, revision: Revision) -> Change | None:
+def _change_since(finding: PastKill, revision: Revision) -> Change | None:
     if has_new_setup(finding.revision, revision):
         return Change.SETUP
     return Change.RELEASE if releases_since(finding.revision.release, revision.release) else None
@@ -163,41 +174,41 @@ class Turns:
         self._past = past
         self._now = now
         self._long_ago = long_ago
-        self._records: dict[str, _Record] = {}
+        self._states: dict[str, _RetestState] = {}
         self._retested: dict[tuple[str, str], float] = {}  # by namespace, and by chart
 
-    def _record(self, workload: str) -> _Record:
+    def _state_of(self, workload: str) -> _RetestState:
         kills = self._past.of_workload(workload)
         if not kills:
-            return _Record()
-        if workload not in self._records:
-            self._records[workload] = record = _Record(self._past.withdrawals(workload))
+            return _RetestState()
+        if workload not in self._states:
+            self._states[workload] = state = _RetestState(self._past.withdrawals(workload))
             for kill in kills:
                 # The kills of a take count for it, however many pods they came to.
                 is_own_take = self._policy.take and kill.policy == self._policy.name
                 if kill.kind == self._kind or is_own_take:
-                    record.add(kill)
+                    state.add(kill)
                 elif kill.kind in self._harsher:
-                    record.note_finding(kill)
-        return self._records[workload]
+                    state.note_finding(kill)
+        return self._states[workload]
 
     def place(
         self, workload: str, revision: Revision, created: datetime | None = None
     ) -> tuple[int, float]:
         """A workload's sort key: the untested come first, then the oldest tests."""
-        last = self._record(workload).last
+        last = self._state_of(workload).last
         if last is None:
             # Previews come and go all day, and must not keep an expired test from its turn.
             is_new = created is None or self._now - created <= EVIDENCE_SPAN
             if workload not in self._long_ago and is_new:
-                return _Group.NEW, 0
-            return _Group.OVERDUE, self._long_ago.get(workload, 0)
+                return _QueuePart.NEW, 0
+            return _QueuePart.OVERDUE, self._long_ago.get(workload, 0)
         age = self._now - last.at
         if age > EVIDENCE_SPAN:
-            return _Group.OVERDUE, last.at.timestamp()
+            return _QueuePart.OVERDUE, last.at.timestamp()
         if releases_since(last.revision.release, revision.release):
             age *= _AGING_AFTER_RELEASE
-        return _Group.TESTED, -age.total_seconds()
+        return _QueuePart.TESTED, -age.total_seconds()
 
     def is_dead_end(
         self, workload: str, revision: Revision, annotations: Mapping[str, str]
@@ -238,35 +249,35 @@ class Turns:
         return not any(map(self._is_retest, of_this_three))
 
     def _is_retest(self, kill: PastKill) -> bool:
-        own = self._record(kill.workload).retest_ids
+        own = self._state_of(kill.workload).retest_ids
         return kill.id in own or kill.id in self._callers.stuck.retest_ids
 
     def possible_fix(self, workload: str, revision: Revision) -> Change | None:
         """Return the change that may have fixed a finding, if the workload is due for a retest."""
-        record = self._record(workload)
-        change = record.change(revision, self._now)
+        state = self._state_of(workload)
+        change = state.change(revision, self._now)
         of_caller = Change.RELEASE if self._callers.may_skip_queue(workload) else None
         if change is None:
             return of_caller
-        retested = record.retested.get(change)
+        retested = state.retested.get(change)
         return of_caller if retested and self._now - retested < _RETEST_GAPS[change] else change
 
     def note(self, workload: str, chart: str | None) -> None:
         """Learn a workload's chart. Call it for all, eligible or not, before ``retest_place``."""
-        if retested := self._record(workload).retested:
+        if retested := self._state_of(workload).retested:
             at = max(retested.values()).timestamp()
-            for group in _groups(workload, chart):
+            for group in _namespace_and_chart(workload, chart):
                 self._retested[group] = max(self._retested.get(group, 0), at)
 
     def retest_place(self, workload: str, chart: str | None, change: Change) -> Sequence[float]:
         """A sort key among retests. Charts and namespaces take turns, then the oldest finding."""
-        waits = [self._retested.get(group, 0) for group in _groups(workload, chart)]
-        record = self._record(workload)
-        finding = record.finding or next(iter(record.by_kind.values()), None)
+        waits = [self._retested.get(group, 0) for group in _namespace_and_chart(workload, chart)]
+        state = self._state_of(workload)
+        finding = state.finding or next(iter(state.by_kind.values()), None)
         return change, max(waits), min(waits), finding.at.timestamp() if finding else 0
 
 
-def _groups(workload: str, chart: str | None) -> list[tuple[str, str]]:
+def _namespace_and_chart(workload: str, chart: str | None) -> list[tuple[str, str]]:
     namespace = ("namespace", workload.partition("/")[0])
     return [namespace, ("chart", chart)] if chart else [namespace]
 

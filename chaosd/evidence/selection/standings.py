@@ -1,4 +1,10 @@
-"""Ask the report's judgement what has become of a workload's failures, and remember the answer."""
+"""Let ``after`` ask the report whether a failure is fixed, and remember the answer.
+
+A workload's last pass may have been luck. For example, web failed an eviction on Monday, and passed
+one on Tuesday without any change. The report says that it fails sometimes, so it must not earn a
+crash. To be sure that both agree, ``after`` has no rule of its own for that: it unpacks the
+workload's kills, and runs the report's ``Progress`` on them.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +18,7 @@ from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
 
 
-class Judgement(NamedTuple):
+class FailureStanding(NamedTuple):
     """What has become of a workload's failures of one kind."""
 
     standing: Standing
@@ -27,7 +33,7 @@ class Standings:
     """
 
     def __init__(self) -> None:
-        self._known: dict[tuple[str, FailureKind], tuple[object, Judgement]] = {}
+        self._known: dict[tuple[str, FailureKind], tuple[object, FailureStanding]] = {}
 
     def judge(
         self,
@@ -35,7 +41,7 @@ class Standings:
         kills: Sequence[PastKill],
         revision: Revision,
         withdrawals: Sequence[int],
-    ) -> Judgement:
+    ) -> FailureStanding:
         """Judge a workload by those of its ``kills`` that still count, oldest first."""
         # As of the oldest kill, none has expired. A wrong clock may have dated the newest.
         workload, as_of = kills[0].workload, kills[0].at
@@ -45,7 +51,9 @@ class Standings:
         if known and known[0] == inputs:
             return known[1]
         progress = Progress.of_kills(workload, records_of(kills), as_of, revision, withdrawals)
-        judgement = Judgement(progress.standing_of_failure(kind), progress.has_failure_to_withdraw)
+        judgement = FailureStanding(
+            progress.standing_of_failure(kind), progress.has_failure_to_withdraw
+        )
         self._known[workload, kind] = inputs, judgement
         return judgement
 

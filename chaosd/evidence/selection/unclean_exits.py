@@ -1,4 +1,11 @@
-"""Finds the workers whose jobs another eviction would probably cut off again. Pure."""
+"""Find the workers whose jobs another eviction would probably cut off again.
+
+A worker takes jobs from a queue, so test requests can't show that an eviction hurt it. Its exit
+code can. For example, a Celery worker is still busy at the end of its grace period, and is killed
+with code 137. chaosd then spares it from evictions, until it has a new setup or release.
+
+A clean exit of the same release ends nothing, because the worker may only have been idle.
+"""
 
 from __future__ import annotations
 
