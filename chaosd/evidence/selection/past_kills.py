@@ -148,7 +148,7 @@ def summarize_for_sparing(kills: Iterable[Kill], zone: str = "UTC") -> list[Past
     passes = sorted((kill for kill in summaries if kill.ends_sparing), key=lambda kill: kill.at)
     last_passes = {_test_of(kill): kill.at for kill in passes}
     return [
-        kill
+        replace(kill, proxied=None, check_settings=None)  # these take memory of their own
         for kill in summaries
         if kill.worker
         or kill.freeze
@@ -180,7 +180,7 @@ def _summarize_without_record(kill: Kill, zone: str) -> Iterator[PastKill]:
 
 
 def _with_shared_strings(kill: Kill) -> Kill:
-    """Let the kills of one workload share its name and hashes, which are a third of a summary."""
+    """Let the kills of one workload share its name and hashes, instead of holding a copy each."""
     revision = Revision(*map(intern, astuple(kill.revision)))
     return replace(
         kill, workload=intern(kill.workload), policy=intern(kill.policy), revision=revision
