@@ -278,8 +278,8 @@ class Owners(Struct, frozen=True):
     is_complete: bool = True
 
 
-class _KillsByWorkload:
-    """What the kills say of each workload."""
+class _Kills:
+    """The kills by workload, and what they did to workloads that they were not aimed at."""
 
     def __init__(self, kills: Iterable[Kill], now: datetime) -> None:
         self.begins = now - EVIDENCE_SPAN
@@ -330,7 +330,7 @@ def judge_workloads(
     those that are known only from kills. ``find_revision`` is asked about a workload whose kills
     have a setup, if ``running`` has none to compare it with.
     """
-    past = _KillsByWorkload(kills, now)
+    past = _Kills(kills, now)
     affected = (*past.fallen, *past.coincidences, *past.stuck.callers)
     known = (*past.assessments, *affected, *running.failing_checks)
     names = sorted({*running.workloads, *filter(running.may_have, known)})
@@ -345,9 +345,7 @@ def judge_workloads(
     return replace(empty, timezone=running.zone, owners_complete=owners.is_complete).only(judged)
 
 
-def _describe_control_plane(
-    running: Running, past: _KillsByWorkload
-) -> Iterator[ControlPlaneFinding]:
+def _describe_control_plane(running: Running, past: _Kills) -> Iterator[ControlPlaneFinding]:
     for name in sorted(filter(is_of_control_plane, past.assessments)):
         if running.place.has(name):
             progress = Progress(past.of(name), withdrawals=running.withdrawals(name))
@@ -375,9 +373,7 @@ def _summarize_kinds(judged: Sequence[Judgement]) -> Iterator[KindSummary]:
         )
 
 
-def _judge_workload(
-    workload: str, owner: str | None, running: Running, past: _KillsByWorkload
-) -> Judgement:
+def _judge_workload(workload: str, owner: str | None, running: Running, past: _Kills) -> Judgement:
     cascades = past.fallen.get(workload, ())
     risks = running.nightly.get(workload, ())
     profile = running.profiles.get(workload) or Profile()
