@@ -46,7 +46,7 @@ policies:
   - name: chaos                 # appears in metrics, logs and action ids
     target: pod                 # what to kill
     action: evict               # how; chaoskube deletes
-    gracePeriodSeconds: 30      # --grace-period=30s
+    gracePeriodSeconds: 30      # --grace-period=30s; leave it out for -1s, the pod's own
     schedule: {every: 10m}      # --interval=10m
     count: 1                    # --max-kill=1
     cooldown: 1h                # a workload is spared this long after it recovers; chaoskube has 0s

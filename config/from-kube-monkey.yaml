@@ -12,7 +12,7 @@
 #   kube-monkey (labels of a workload)
 #   kube-monkey/enabled: enabled               optIn, below
 #   kube-monkey/mtbf: "30"                     keeps working, down to schedule.meanTimeBetweenKills
-#   kube-monkey/kill-mode: fixed, "1"          count: 1 (the other modes have no counterpart)
+#   kube-monkey/kill-mode: fixed, "1"          count: 1 (for several pods, see policies[].take)
 #   kube-monkey/identifier                     not needed: chaosd follows owner references
 
 dryRun: true                    # kube-monkey's default too; false once `chaosd explain` looks right

@@ -74,16 +74,23 @@ def check(session: Session, bare: BareFile = None, cluster: Cluster = False) -> 
         raise
     for warning in placeholder_warnings(configuration):
         write(warning, err=True, color="yellow")  # so that it shows with JSON too
-    live = sum(not policy.dry_run for policy in configuration.policies)
-    halted = "; halted: true, so nothing is killed" if configuration.halted else ""
-    count = several(len(configuration.policies), "policy", "policies")
-    summary = f"{session.source} is valid: {count}, {live} live (not a dry run){halted}"
+    summary = f"{session.source} is valid: {_count_policies(configuration)}"
     if uses_cluster:
         connection = session.connection.for_command()
         _check_cluster(session, configuration, connection, summary)
     else:
-        limits = limit_warnings(configuration, datetime.now(UTC))
-        session.print_result([], summary, *limits, *list_warnings(configuration))
+        now = datetime.now(UTC)
+        limits = limit_warnings(configuration, now)
+        session.print_result([], summary, *limits, *list_warnings(configuration, now))
+
+
+def _count_policies(configuration: Configuration) -> str:
+    total = len(configuration.policies)
+    dry = sum(policy.dry_run for policy in configuration.policies)
+    text = f"{several(total, 'policy', 'policies')}, {total - dry} live"
+    if total:
+        text += f", {dry} in a dry run" if dry else " (not a dry run)"
+    return text + ("; halted: true, so nothing is killed" if configuration.halted else "")
 
 
 def _load_configuration(session: Session) -> Configuration:

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import datetime, timedelta
 from enum import StrEnum
 from fnmatch import fnmatchcase
 from typing import Annotated, Any, Literal, get_args
@@ -27,17 +27,9 @@ from chaosd.duration import render
 from chaosd.k8s import meta
 from chaosd.k8s.owner_keys import ENABLED
 from chaosd.k8s.selector import Selector
+from chaosd.schedule.period import EACH_YEAR, Period, has_offset, render_boundary
 from chaosd.schedule.times import Every, MeanTime, Schedule
-from chaosd.schedule.windows import (
-    EACH_YEAR,
-    Always,
-    Dates,
-    Holidays,
-    Rule,
-    Weekly,
-    Windows,
-    check_holidays,
-)
+from chaosd.schedule.windows import Always, Dates, Holidays, Rule, Weekly, Windows, check_holidays
 from chaosd.text import OpenEnum
 
 DEFAULT_FREEZE = timedelta(seconds=60)
@@ -116,16 +108,32 @@ class WeeklyKeys(Keys):
 
 @dataclass(frozen=True, slots=True)
 class DatesKeys(Keys):
-    """Whole local days."""
+    """Whole local days, or the time between two hours on the calendar."""
 
-    first: types.Day
-    """The first day. Without a year, like `12-24`, the rule repeats every year."""
-    last: types.Day
-    """The last day, included."""
+    first: types.FirstDay
+    """The first day, or the start, like `2027-06-11 15:00`. Without a year, like `12-24`, the rule
+    repeats every year."""
+    last: types.LastDay
+    """The last day, included. With a time, like `2027-06-14 08:00`, the rule ends at that time."""
+
+    def rule(self, name: str = "") -> Dates | Period:
+        """The rule."""
+        has_time = isinstance(self.first, datetime) or isinstance(self.last, datetime)
+        return (Period if has_time else Dates)(self.first, self.last, name)
 
     def mistakes(self) -> Mistakes:
+        rule = self.rule()
         if (self.first.year == EACH_YEAR) != (self.last.year == EACH_YEAR):
             yield ("last",), "write both first and last with a year, or neither"
+        elif has_offset(self.first) != has_offset(self.last):
+            yield (
+                ("last",),
+                "write both first and last with a time and an offset, or neither with an offset",
+            )
+        elif isinstance(rule, Period):
+            if rule.end <= rule.start and not rule.is_over_new_year:
+                last, first = map(render_boundary, (self.last, self.first))
+                yield ("last",), f"{last} isn't after first, {first}: write a later time"
         elif self.first > self.last and self.first.year != EACH_YEAR:
             reason = f"{self.last} is before first, {self.first}"
             yield ("last",), f"{reason}: swap them, or correct the year"
@@ -137,8 +145,9 @@ class HolidaysKeys(Keys):
 
     country: types.Country
     """The country's two-letter ISO 3166-1 code."""
-    subdivision: types.Text | None = None
-    """The ISO 3166-2 code of a state or region, like `BE`."""
+    subdivision: types.PastedText | None = None
+    """The ISO 3166-2 code of a state or region, like `BE` or `ENG`. Without it, only the holidays
+    that are common to all regions count."""
 
     def mistakes(self) -> Mistakes:
         try:
@@ -154,7 +163,7 @@ class RuleKeys(Keys):
 
     __pydantic_config__ = one_of("weekly", "dates", "holidays")
 
-    name: types.Text = ""
+    name: types.PastedText = ""
     """A name for messages."""
     weekly: WeeklyKeys | None = None
     """Hours of the week."""
@@ -168,8 +177,8 @@ class RuleKeys(Keys):
         match self.weekly or self.dates or self.holidays:
             case WeeklyKeys(days, start, end):
                 return Weekly(days, start, end, self.name)
-            case DatesKeys(first, last):
-                return Dates(first, last, self.name)
+            case DatesKeys() as dates:
+                return dates.rule(self.name)
             case HolidaysKeys(country, subdivision):
                 return Holidays(country, subdivision, self.name)
         raise AssertionError("exactly one of them is written")

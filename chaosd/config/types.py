@@ -7,9 +7,10 @@ import pydantic.
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date, timedelta
 from functools import partial
 from ipaddress import ip_address
@@ -20,9 +21,10 @@ from chaosd import duration as durations
 from chaosd.config import kinds
 from chaosd.k8s.owner_keys import ENABLED
 from chaosd.k8s.selector import Selector, key_problem, value_problem
+from chaosd.schedule.period import BOUNDARY_PATTERN, parse_boundary
 from chaosd.schedule.times import Cron
 from chaosd.schedule.week import CLOCK_PATTERN, parse_clock, parse_days
-from chaosd.schedule.windows import EACH_YEAR, check_holidays
+from chaosd.schedule.windows import check_holidays
 from chaosd.schedule.zones import parse_zone
 from chaosd.text import OpenEnum, closest_match
 
@@ -257,9 +259,7 @@ def text(
             )
         if read is None:
             if unprintable := next((char for char in value if not char.isprintable()), ""):
-                raise ValueError(
-                    f"contains the character {unprintable!r}, which can't be shown: remove it"
-                )
+                raise ValueError(_explain_unprintable(unprintable))
             if pattern and not re.fullmatch(pattern, value):
                 advice = write or f"one such as {example}"
                 raise ValueError(f"{quote(value)} is not a valid {title}: write {advice}")
@@ -274,6 +274,29 @@ def text(
 
     examples = [example] if example else None
     return Value(title, parse, _drop_unset(type="string", pattern=pattern, examples=examples))
+
+
+def _explain_unprintable(char: str) -> str:
+    if unicodedata.category(char) == "Zs":
+        return f"contains a {unicodedata.name(char).lower()} ({char!r}): type a plain space there"
+    return f"contains the character {char!r}, which can't be shown: remove it"
+
+
+def clean_pasted(written: str) -> str:
+    """Return a text as it looks: with plain spaces, and without invisible formatting."""
+    if written.isprintable():
+        return written
+    visible = "".join(char for char in written if unicodedata.category(char) != "Cf")
+    return " ".join(visible.split())
+
+
+def pasted(value: Value) -> Value:
+    """Let a text be pasted from a web page. Not for identifiers, which others must match."""
+
+    def read(written: object) -> object:
+        return value.read(clean_pasted(written) if isinstance(written, str) else written)
+
+    return replace(value, read=read)
 
 
 def _drop_unset(**keywords: object) -> Mapping[str, object]:
@@ -339,14 +362,11 @@ def _parse_flag(value: object) -> bool:
     raise ValueError(f"expected true or false, without quotes, {describe_value(value)}")
 
 
-def _parse_day(written: str) -> date:
-    """Parse a date in the years with known zones and holidays, or MM-DD for every year."""
-    with suppress(ValueError):
-        if re.fullmatch(_DATE, written):
-            *year, month, day = map(int, re.split("[-/]", written))
-            if not year or 2000 <= year[0] < 2200:
-                return date(year[0] if year else EACH_YEAR, month, day)
-    raise ValueError("no such day from 2000 to 2199: write one like 2026-12-24, or 12-24 each year")
+def _parse_grace(value: object) -> object:
+    if isinstance(value, int) and value < 0:  # chaoskube's default
+        advice = "to use the pod's own grace period, leave this key out"
+        raise ValueError(f"expected at least 1, {describe_value(value)}: {advice}")
+    return _GRACE.read(value)
 
 
 def _parse_country(code: str) -> str:
@@ -381,9 +401,7 @@ def _parse_query(written: str) -> str:
     if not written.strip():
         raise ValueError("the query is empty: write one, or remove the key")
     if unprintable := [char for char in written if not char.isprintable() and char not in "\t\r\n"]:
-        raise ValueError(
-            f"contains the character {unprintable[0]!r}, which can't be shown: remove it"
-        )
+        raise ValueError(_explain_unprintable(unprintable[0]))
     return written.strip()
 
 
@@ -438,7 +456,7 @@ _CRON_MACROS = {
     "@yearly": "0 0 1 1 *",
     "@annually": "0 0 1 1 *",
 }
-_DAYS_TEXT = text("list of days", "Mon-Fri", read=parse_days)
+_DAYS_TEXT = pasted(text("list of days", "Mon-Fri", read=parse_days))
 _DAYS_SCHEMA = {
     **_DAYS_TEXT.schema,
     "type": ["string", "array"],
@@ -446,7 +464,9 @@ _DAYS_SCHEMA = {
     "minItems": 1,
 }
 _DNS_LABEL = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"
-_DATE = "^([0-9]{4}[-/][0-9]{1,2}[-/][0-9]{1,2}|[0-9]{2}-[0-9]{2})$"
+_GRACE = integer(
+    below="; 0 would free the pod's name while its processes may still run, so write 1"
+)
 _END = f"^({CLOCK_PATTERN}|24:00(:00)?)$"
 _MATCHER = r'[a-zA-Z_][a-zA-Z0-9_]*(=|!=|=~|!~)"([^"\\]|\\.)*"'
 _NUMBER = r"-?[0-9]+(\.[0-9]+)?(e-?[0-9]+)?"
@@ -462,13 +482,12 @@ KillsADay = Annotated[int, integer(maximum=MAX_KILLS_PER_DAY, below=_HOW_TO_STOP
 Count = Annotated[int, integer()]
 CountOrZero = Annotated[int, integer(minimum=0)]
 Port = Annotated[int, integer(maximum=65535)]
-GraceSeconds = Annotated[
-    int, integer(below="; 0 would free the pod's name while its processes may still run")
-]
+GraceSeconds = Annotated[int, replace(_GRACE, read=_parse_grace)]
 Duration = Annotated[timedelta, duration()]
 DurationOrZero = Annotated[timedelta, duration(zero=True)]
 UpToADay = Annotated[timedelta, duration(maximum=timedelta(hours=24))]
 Text = Annotated[str, text("text", "")]
+PastedText = Annotated[str, pasted(text("text", ""))]
 Filled = Annotated[
     str, text("text", "", r"^.*\S.*$", write="one that isn't empty, or remove the key")
 ]
@@ -493,13 +512,23 @@ OptInValue = Annotated[str, text("label value", "true", read=_parse_opt_in_value
 Image = Annotated[
     str, text("image", "registry.example.com/chaosd:1.0", "^[A-Za-z0-9][A-Za-z0-9._:/@-]*$")
 ]
-Zone = Annotated[str, text("time zone", "Europe/Berlin", read=parse_zone)]
+Zone = Annotated[str, pasted(text("time zone", "Europe/Berlin", read=parse_zone))]
 Days = Annotated[frozenset[int], Value(_DAYS_TEXT.title, _parse_days, _DAYS_SCHEMA)]
-Start = Annotated[int, text("time of day", "09:00", f"^({CLOCK_PATTERN})$", read=parse_clock)]
-End = Annotated[int, text("time of day", "17:00", _END, read=partial(parse_clock, end=True))]
-Day = Annotated[date, text("date", "2026-12-24", _DATE, read=_parse_day)]
-Country = Annotated[str, text("country code", "DE", "^[A-Za-z]{2,3}$", read=_parse_country)]
-CronTimes = Annotated[Cron, text("cron expression", "0 10 * * TUE", read=_parse_cron)]
+Start = Annotated[
+    int, pasted(text("time of day", "09:00", f"^({CLOCK_PATTERN})$", read=parse_clock))
+]
+End = Annotated[
+    int, pasted(text("time of day", "17:00", _END, read=partial(parse_clock, end=True)))
+]
+FirstDay = Annotated[
+    date, pasted(text("date", "2026-12-24", BOUNDARY_PATTERN, read=parse_boundary))
+]
+LastDay = Annotated[
+    date,
+    pasted(text("date", "2026-12-24", BOUNDARY_PATTERN, read=partial(parse_boundary, end=True))),
+]
+Country = Annotated[str, pasted(text("country code", "DE", "^[A-Za-z]{2,3}$", read=_parse_country))]
+CronTimes = Annotated[Cron, pasted(text("cron expression", "0 10 * * TUE", read=_parse_cron))]
 Expectation = Annotated[
     str, text("expectation", "< 0.01", f"^(empty|(<|<=|>|>=|==|!=) *{_NUMBER})$")
 ]

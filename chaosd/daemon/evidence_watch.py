@@ -106,6 +106,7 @@ class EvidenceWatch:
             _TIMEOUT_SECONDS,
             on_service=opt_ins.note,
         )
+        self._metrics.expect_kills_in(opt_ins.opted_in_namespaces)
         return list_evidence(evidence, weeks, opt_ins.by_workload.get)
 
 
@@ -119,6 +120,7 @@ class _OptIns:
         self._opt_in = opt_in
         self._namespaces = namespaces
         self.by_workload: dict[str, bool | None] = {}
+        self.opted_in_namespaces: set[str] = set()
 
     def note(self, workload: Workload) -> None:
         namespace = self._namespaces.get(workload.namespace)
@@ -131,3 +133,5 @@ class _OptIns:
         codes = {reason.code for reason in reasons}
         is_unknown = Code.UNREADABLE in codes and Code.VETOED not in codes
         self.by_workload[str(workload.key)] = None if is_unknown else not codes
+        if not codes:
+            self.opted_in_namespaces.add(workload.namespace)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from datetime import datetime
 from functools import partial
 from typing import NamedTuple
@@ -18,14 +18,14 @@ from chaosd.kill.halt import StrayWatch
 from chaosd.kill.track_record import TrackRecords
 from chaosd.ledger.store import LedgerStore
 from chaosd.outputs.pages.outlook import outlook
-from chaosd.reasons import Code, Reason
+from chaosd.reasons import Code, Reason, has_permanent
 from chaosd.victims.helper import describe_helper_readiness
 from chaosd.victims.rights import (
     find_missing_permissions,
     forbidden_namespace_reasons,
     may_list_nodes,
 )
-from chaosd.victims.target import Right
+from chaosd.victims.target import Candidate, Right, Scope, Target
 
 _STEP_INTERVAL = 2.0
 _RECHECK_INTERVAL = 30.0
@@ -140,7 +140,16 @@ class Preflight:
         recent = partial(self._context.surveys.candidates, boot=connection.clock.boot())
         records = TrackRecords(connection.history, connection.clock)
         read = records.with_after(LedgerStore(connection.ledger), recent)
-        for line in outlook(configuration, targets, connection.clock.now(), read).says:
+        namespaces = set[str]()
+
+        def read_and_note(scope: Scope, target: Target) -> Iterator[Candidate]:
+            for candidate in read(scope, target):
+                if not has_permanent(candidate.reasons):
+                    namespaces.add(candidate.workload.namespace)
+                yield candidate
+
+        for line in outlook(configuration, targets, connection.clock.now(), read_and_note).says:
             report.noted(line)
+        self._context.preflight.candidate_namespaces = frozenset(namespaces)
         for line in describe_helper_readiness(ClusterClient(connection.api), configuration):
             report.noted(line)

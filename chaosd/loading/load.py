@@ -19,7 +19,7 @@ from pydantic import TypeAdapter, ValidationError
 
 from chaosd.actions import facts_of
 from chaosd.config.model import Configuration, Policy, TargetKind
-from chaosd.config.types import KeyPath, Mistakes, describe_value
+from chaosd.config.types import KeyPath, Mistakes, clean_pasted, describe_value
 from chaosd.interfaces import Loaded
 from chaosd.loading.aliases import find_windows, respell
 from chaosd.loading.checks import check
@@ -101,7 +101,7 @@ def _check_hours(keys: Json) -> Mistakes:
             for number, rule in enumerate(rules if isinstance(rules, list) else ()):
                 try:
                     if weekly := rule.get("weekly"):
-                        check_hours(weekly["from"], weekly["to"])
+                        check_hours(clean_pasted(weekly["from"]), clean_pasted(weekly["to"]))
                 except ValueError as error:
                     yield (*path, key, number, "weekly"), str(error)
 

@@ -17,6 +17,7 @@ from zoneinfo import ZoneInfo
 
 from msgspec import Struct
 
+from chaosd.schedule.period import EACH_YEAR, Period
 from chaosd.schedule.week import (
     DASH,
     check_hours,
@@ -32,9 +33,6 @@ EARLIEST = datetime(1900, 1, 1, tzinfo=UTC)
 LATEST = datetime(9900, 1, 1, tzinfo=UTC)
 
 _SECOND = timedelta(seconds=1)
-
-EACH_YEAR = 4
-"""The year of dates that are written without one; it has a 29 February."""
 
 _DAY = timedelta(days=1)
 HORIZON = timedelta(days=2 * 366)
@@ -61,11 +59,13 @@ def utc(value: datetime) -> datetime:
 
 
 def instant(local: datetime, zone: ZoneInfo, *, earlier: bool) -> datetime:
-    """Find the instant (UTC) of the naive wall-clock time `local`.
+    """Find the instant (UTC) of the wall-clock time `local`, in `zone` unless it has an offset.
 
     A time that the clock skips is taken at the first instant after the skip. Of a time that comes
     twice, `earlier` takes the first, else the second.
     """
+    if local.tzinfo:
+        return local.astimezone(UTC)
     first = local.replace(tzinfo=zone, fold=0).astimezone(UTC)
     second = local.replace(tzinfo=zone, fold=1).astimezone(UTC)
     if first <= second:
@@ -114,6 +114,19 @@ def check_holidays(country: str, subdivision: str | None) -> None:
             f"{country} has no subdivision {subdivision[:32]!r}: "
             + (f"write one of {subdivisions}" if subdivisions else "leave subdivision out")
         )
+
+
+@lru_cache(maxsize=16)
+def find_regional_holidays(country: str, year: int) -> Mapping[str, Sequence[date]]:
+    """List the holidays of a year that the whole country lacks, by the subdivisions with any."""
+    import holidays  # noqa: PLC0415
+
+    common = holidays_in(country, None, year).keys()
+    further = {
+        subdivision: sorted(holidays_in(country, subdivision, year).keys() - common)
+        for subdivision in getattr(holidays, country).subdivisions
+    }
+    return {subdivision: days for subdivision, days in further.items() if days}
 
 
 Interval = tuple[datetime, datetime]
@@ -199,7 +212,7 @@ class Always:
     name: str = ""
 
 
-Rule = Weekly | Dates | Holidays | Always
+Rule = Weekly | Dates | Period | Holidays | Always
 
 
 def describe(rule: Rule, zone: str, day: date | None = None) -> str:
@@ -223,6 +236,8 @@ def _describe_rule(rule: Rule, zone: str) -> str:
             return f"{rule.first:%m-%d}{to} each year"
         case Dates():
             return str(rule.first) + (f" to {rule.last}" if rule.last != rule.first else "")
+        case Period():
+            return rule.describe(zone)
         case Holidays():
             return "holidays " + " ".join(filter(None, (rule.country, rule.subdivision)))
         case Always():
@@ -251,9 +266,12 @@ def holding(
 
 
 def _local_intervals(
-    rule: Weekly | Dates | Holidays, first: date, last: date
+    rule: Weekly | Dates | Period | Holidays, first: date, last: date
 ) -> Iterator[Interval]:
-    """Yield the naive local intervals of the days from `first` to `last`."""
+    """Yield the local intervals of the days from `first` to `last`, as they are written."""
+    if isinstance(rule, Period):
+        yield from rule.intervals(first.year, last.year)
+        return
     start, end = (rule.start, rule.end) if isinstance(rule, Weekly) else (0, 86_400)
     if isinstance(rule, Dates) and rule.first.year != EACH_YEAR:
         first = max(first, rule.first)

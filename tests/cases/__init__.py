@@ -1,4 +1,4 @@
-"""Manifests in shapes that are easy to misjudge. Each begins with its right answer."""
+"""Manifests and configurations that are easy to misjudge. Each begins with its right answer."""
 
 from __future__ import annotations
 

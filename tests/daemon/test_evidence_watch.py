@@ -101,3 +101,15 @@ def test_a_failed_read_gives_no_figures_and_is_retried_later(tmp_path: Path) -> 
     world.skip(RETRY_SECONDS)
     assert world.reads()
     assert world.opt_ins()["web"] == "true"
+
+
+def test_a_namespace_that_opts_in_gets_its_counter_before_its_first_kill(tmp_path: Path) -> None:
+    world = Watched(tmp_path)
+    scenarios.deployment(world.cluster, "late", "web", 2, opt_in=True)
+    scenarios.deployment(world.cluster, "shy", "web", 2)
+    world.metrics.render()
+    assert world.reads()
+    kill = {"target": "pod", "policy": "web", "action": "evict", "result": "killed"}
+    for namespace, value in (("late", 0), ("shy", None)):
+        labels = kill | {"namespace": namespace}
+        assert world.metrics.get_sample_value("chaosd_kills_total", labels) == value

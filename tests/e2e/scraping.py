@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 import httpx
@@ -61,14 +61,19 @@ def _api_proxy(release: Release) -> Iterator[str]:
             process.kill()
 
 
-@contextmanager
-def _prometheus(targets: list[Json], folder: Path) -> Iterator[Scraper]:
+def _prometheus(targets: list[Json], folder: Path) -> AbstractContextManager[Scraper]:
     job = {"job_name": "chaosd", "honor_labels": True, "static_configs": targets}
     settings = {
         "global": {"scrape_interval": "1s", "evaluation_interval": "5s"},
         "rule_files": [str(ALERTS)],
         "scrape_configs": [job],
     }
+    return run_prometheus(settings, folder)
+
+
+@contextmanager
+def run_prometheus(settings: Json, folder: Path) -> Iterator[Scraper]:
+    """Run a Prometheus on loopback, with this configuration."""
     (folder / "prometheus.yaml").write_text(yaml.safe_dump(settings))
     [port] = steady_ports(1)
     command = [

@@ -10,21 +10,25 @@ from pathlib import Path
 
 import yaml
 
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import PATIENCE, Cluster
 from tests.e2e.manifests import NGINX, Json, Workload
 from tests.e2e.release import Release
+from tests.e2e.scraping import scraping
 from tests.support.waiting import until
+from tests.tools.monitoring.expressions import of_panel
 from tests.tools.reference.blocks import read_blocks
 
 ROOT = Path(__file__).parents[2]
 WEB = Workload("web")
 DROPS = "dropsConnections"
+NOT_RUN = ("text", "console", "promql")
 
 
 class Tutorial:
     """Follows the page in a folder of its own.
 
-    It replaces only the namespaces and the images, and keeps the pods off the spare node.
+    It replaces only the namespaces and the images, and keeps the pods off the spare node. It
+    leaves out the commands that keep running: tests/cli/test_tutorial.py covers their step.
     """
 
     def __init__(self, chaosd: Release, folder: Path) -> None:
@@ -34,7 +38,7 @@ class Tutorial:
         self._script = ""
         self._kills = 0
         blocks = read_blocks(ROOT / "docs" / "tutorial.md")
-        self.remaining = [block for block in blocks if block.language != "text"]
+        self.remaining = [block for block in blocks if block.language not in NOT_RUN]
         (folder / "deploy").symlink_to(ROOT / "deploy")
 
     def run_through(self, command: str) -> str:
@@ -86,6 +90,7 @@ class Tutorial:
         affinity = shlex.quote(json.dumps(self._cluster.steady_affinity))
         flags = f"{repository} --set-string image.tag={tag} --set-json affinity={affinity}"
         text = re.sub(r"(-n|namespace) chaosd\b", rf"\1 {self._chaosd.namespace}", text)
+        text = text.replace("/namespaces/chaosd/", f"/namespaces/{self._chaosd.namespace}/")
         text = re.sub(r"\bshop\b", self._chaosd.shop, text)
         return text.replace("registry.example/chaosd", flags)
 
@@ -105,6 +110,24 @@ class Tutorial:
 def suggested_fixes(kill: Json) -> dict[str, str]:
     weaknesses = kill.get("shown", {}).get("weaknesses", ())
     return {weakness["code"]: weakness.get("remedy", "") for weakness in weaknesses}
+
+
+def follow_the_schedule(tutorial: Tutorial, chaosd: Release, folder: Path) -> None:
+    """A kill that nobody asked for reaches the counter, and the dashboard's table."""
+    asked_for = len(chaosd.kills())
+    tutorial.run_through("every: 1m")
+    scheduled = tutorial.wait_for_verdict()["id"]
+    metrics = tutorial.run_through("/proxy/metrics")
+    [count] = re.findall(r'result="killed".*} (\S+)', metrics)
+    assert float(count) > asked_for
+    table = of_panel("Recent kills A").asked
+    folder.mkdir()
+    with scraping(chaosd, folder) as prometheus:
+        until(
+            lambda: scheduled in {row["metric"]["kill_id"] for row in prometheus.query(table)},
+            "the scheduled kill in the dashboard's table",
+            PATIENCE,
+        )
 
 
 def test_the_tutorial_leads_from_the_installation_to_a_fixed_weakness(
@@ -144,5 +167,6 @@ def test_the_tutorial_leads_from_the_installation_to_a_fixed_weakness(
     assert DROPS in shown.get("passed", ()) or shown.get("blind"), shown
     assert "preStop:" not in tutorial.run_through("chaosd report")
 
+    follow_the_schedule(tutorial, chaosd, tmp_path / "prometheus")
     tutorial.run_through("helm uninstall")
     assert tutorial.remaining == []

@@ -28,7 +28,7 @@ from prometheus_client import (
 from prometheus_client.metrics_core import Metric
 
 from chaosd.actions import facts_of
-from chaosd.config.model import Action, TargetKind
+from chaosd.config.model import Action, Policy, TargetKind
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.checks.table import check_types, checks_of_intent
 from chaosd.evidence.outcome import Outcome
@@ -44,6 +44,7 @@ from chaosd.ledger.shown import Shown
 from chaosd.outputs.metrics import evidence_series, kill_series, rows
 from chaosd.outputs.metrics.declared import Declared, Values, by_labels, gauge_family
 from chaosd.outputs.metrics.evidence_series import EvidenceSeries
+from chaosd.outputs.metrics.expected_kills import ExpectedKills
 from chaosd.outputs.metrics.exposition import EncodedRows, encode, with_cluster
 from chaosd.outputs.metrics.new_results import NewResults
 from chaosd.outputs.metrics.owner_index import OwnerIndex
@@ -544,6 +545,9 @@ class Metrics(CollectorRegistry):
             collector(registry=self)
         self._failure_labels: set[str] = set()
         self._initialized: set[object] = set()
+        self._expected = ExpectedKills()
+        self._opted_in: frozenset[str] = frozenset()  # namespaces, as last read
+        self._expected_from: tuple[object, ...] = ()
         self._backups: BackupStates = {}
         self._drill: DrillStatus | None = None
         self._frozen_until: Mapping[tuple[str, ...], float] = {}
@@ -582,7 +586,9 @@ class Metrics(CollectorRegistry):
             self._leaders_ledger = (current.ledger, context.clock.now())
             self._count_results(*self._leaders_ledger)
         loaded = context.loaded
-        for policy in loaded.configuration.policies if loaded.configuration else ():
+        policies = loaded.configuration.policies if loaded.configuration else ()
+        self._initialize_expected(policies, context.preflight.candidate_namespaces)
+        for policy in policies:
             may_hit_api = policy.target in (TargetKind.ETCD, TargetKind.CONTROL_PLANE)
             shown = Shown(kubernetes_api=ApiReads() if may_hit_api else None)
             if not policy.dry_run and has_conclusion(kind := intended_kind(policy), shown):
@@ -591,6 +597,20 @@ class Metrics(CollectorRegistry):
         if is_valid and loaded.fingerprint != self._loaded_fingerprint:
             self._loaded_at = context.clock.now().timestamp()
         self._loaded_fingerprint = loaded.fingerprint if is_valid else None
+
+    def expect_kills_in(self, namespaces: Iterable[str]) -> None:
+        """Note the namespaces with workloads that have opted in."""
+        self._opted_in = frozenset(namespaces)
+
+    def _initialize_expected(self, policies: Sequence[Policy], at_start: frozenset[str]) -> None:
+        """Start the series of namespaces at zero that no policy names, before their first kill."""
+        opted_in = self._opted_in
+        if self._expected_from == (policies, at_start, opted_in):
+            return
+        self._expected_from = (policies, at_start, opted_in)
+        for policy in policies:
+            for namespace, is_timed in self._expected.admit(policy, at_start | opted_in).items():
+                self._initialize_kills(policy, namespace, is_timed=is_timed)
 
     def _count_results(self, ledger: Ledger, now: datetime) -> None:
         if ledger.leader is None:
@@ -663,17 +683,21 @@ class Metrics(CollectorRegistry):
         for kill_result in KillResult:
             if kill_result is not KillResult.PENDING:
                 self._instruments["chaosd_results_total"].labels(policy.name, kill_result)
-        kills = self._instruments["chaosd_kills_total"]
-        for result in Result:
-            if policy.dry_run != (result is Result.DRY_RUN):
-                continue  # a dry run has only this result, and a live policy never has it
+        for result in (*_possible_results(policy), "skipped"):
             self._instruments["chaosd_attempts_total"].labels(policy.name, policy.target, result)
-            for namespace in namespaces:
-                kills.labels(policy.target, policy.name, namespace, policy.action, result)
-                if result is Result.KILLED and facts_of(policy.action).stops_machine:
-                    kills.labels(policy.target, policy.name, namespace, Action.DRAIN, result)
-                if not policy.dry_run:
-                    self._instruments["chaosd_recovery_seconds"].labels(policy.name, namespace)
+        for namespace in namespaces:
+            self._initialize_kills(policy, namespace, is_timed=True)
+
+    def _initialize_kills(
+        self, policy: Policy | PolicyNow, namespace: str, *, is_timed: bool
+    ) -> None:
+        kills = self._instruments["chaosd_kills_total"]
+        for result in _possible_results(policy):
+            kills.labels(policy.target, policy.name, namespace, policy.action, result)
+            if result is Result.KILLED and facts_of(policy.action).stops_machine:
+                kills.labels(policy.target, policy.name, namespace, Action.DRAIN, result)
+        if is_timed and not policy.dry_run:
+            self._instruments["chaosd_recovery_seconds"].labels(policy.name, namespace)
 
     def _count(self, name: str, *labels: str) -> None:
         self._instruments[name].labels(*labels).inc()
@@ -798,6 +822,11 @@ class Metrics(CollectorRegistry):
         if evidence:
             body = self._encoded.encode(evidence.series, self._cluster, accept) + body
         return body, content_type
+
+
+def _possible_results(policy: Policy | PolicyNow) -> Sequence[Result]:
+    """A dry run has only its own result, and a live policy never has that one."""
+    return [result for result in Result if policy.dry_run == (result is Result.DRY_RUN)]
 
 
 def _literal_namespaces(policy: PolicyNow) -> Sequence[str]:
