@@ -28,7 +28,7 @@ class Tutorial:
     """Follows the page in a folder of its own.
 
     It replaces only the namespaces and the images, and keeps the pods off the spare node. It
-    leaves out the commands that keep running: tests/cli/test_tutorial.py covers their step.
+    leaves out the commands that keep running: tests/cli/test_simple_job.py covers their step.
     """
 
     def __init__(self, chaosd: Release, folder: Path) -> None:
