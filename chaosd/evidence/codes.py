@@ -180,7 +180,7 @@ READY_TOO_EARLY = _add(
         fix="Make the readiness probe wait until it serves",
         advice="Make the readiness probe wait until it serves: the new pod was Ready too early",
         meaning="The new pod was Ready, but refused connections, failed `chaosd.io/check-path` or"
-        " returned its proxy's errors for a second or more.",
+        " returned its proxy's errors for a second or more, or let a request for that path hang.",
         page="shutdown.md#other-fixes",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
@@ -361,6 +361,46 @@ STAYS_BROKEN = _add(
         page="cut.md#the-result",
         retest=Retest.PASSES,
         fix_place=FixPlace.RELEASE,
+    )
+)
+TOO_LITTLE_CAPACITY = _add(
+    WeaknessFacts(
+        code="tooLittleCapacity",
+        problem="Can't carry its load with a pod missing",
+        fix="Add a replica, or more capacity",
+        has_short_remedy=True,
+        meaning="After the kill, requests to a remaining pod timed out, although it still accepted"
+        " connections.",
+        page="service-check.md#overload",
+        retest=Retest.PASSES,
+        explains=Explains.FAILURES,
+        fix_place=FixPlace.RELEASE,
+        fits_whole_chart=False,
+    )
+)
+NO_POD_ON_NODE = _add(
+    WeaknessFacts(
+        code="noPodOnNode",
+        problem="Leaves a node's callers without a pod",
+        fix="Let callers fall back to other nodes",
+        has_short_remedy=True,
+        meaning="A Service with `internalTrafficPolicy: Local` had no serving pod on the victim's"
+        " node.",
+        page="service-check.md#node-local-services-and-sessions",
+        retest=Retest.PASSES,
+        explains=Explains.FAILURES,
+    )
+)
+LISTS_UNREADY_PODS = _add(
+    WeaknessFacts(
+        code="listsUnreadyPods",
+        problem="Sends requests to pods that aren't Ready",
+        fix="Remove publishNotReadyAddresses",
+        has_short_remedy=True,
+        meaning="Test requests failed at a Service with `publishNotReadyAddresses`.",
+        page="service-check.md#node-local-services-and-sessions",
+        retest=Retest.PASSES,
+        explains=Explains.FAILURES,
     )
 )
 FAILS = _add(

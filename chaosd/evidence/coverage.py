@@ -87,6 +87,8 @@ class Blind(StrEnum):
     """For how long a load balancer went on using the pod."""
     STAYS_DOWN = "staysDown"
     """What happens if the victim doesn't come back."""
+    SESSIONS = "sessions"
+    """Whether callers that a Service keeps on one pod lose their sessions with it."""
     WRITES = "writes"
     """For how long writes hung, where chaosd sent only reads."""
 

@@ -6,7 +6,7 @@ always say "test", and never speak of users.
 
 from __future__ import annotations
 
-from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck
+from chaosd.ledger.shown import CheckCause, FrozenPod, Method, Served, ServiceCheck
 from chaosd.text import several
 
 NOT_TESTED = "chaosd didn't test whether it kept serving"
@@ -44,7 +44,8 @@ def describe_endpoints(check: ServiceCheck) -> str:
     if check.served is Served.YES:
         return f"{service} was never without a serving pod for long; it got no test requests"
     lasting = f" for {in_seconds(check.seconds)}" if check.seconds else ""
-    return f"{service} had no serving pod{lasting}"
+    where = " on the victim's node" if check.cause is CheckCause.NODE_LOCAL else ""
+    return f"{service} had no serving pod{where}{lasting}"
 
 
 def _name_service(check: ServiceCheck) -> str:

@@ -80,7 +80,7 @@ class Method(StrEnum):
 
 
 class CheckCause(OpenEnum):
-    """Why a check has no result, or no better method. It has the reasons that decide something."""
+    """Why a check has failed, or has no result or better method, if that decides something."""
 
     NOT_OPTED_IN = "notOptedIn"
     """Nothing was sent, because some pods of the Service have not opted in."""
@@ -120,6 +120,20 @@ class CheckCause(OpenEnum):
     """A cut dropped nothing."""
     REAL_ERRORS = "realErrors"
     """A drained workload passed, but real traffic speaks against that."""
+    OVERLOAD = "overload"
+    """The check failed, and requests to a remaining pod hung although its network worked."""
+    SLOW_PODS = "slowPods"
+    """The remaining pods timed out too, but chaosd can't tell that the kill was the cause."""
+    NODE_LOCAL = "nodeLocal"
+    """The check failed because a node-local Service had no pod on the victim's node."""
+
+
+class Routing(OpenEnum):
+    """A setting of a Service that changes what a kill costs its callers."""
+
+    LISTS_UNREADY = "publishNotReadyAddresses"
+    NODE_LOCAL = "internalTrafficPolicy"
+    SESSIONS = "sessionAffinity"
 
 
 class ServiceCheck(Struct, frozen=True, omit_defaults=True):
@@ -182,6 +196,11 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     """How many more tries than ``failed`` went wrong, for a reason that may not be the kill."""
     worker: Worker | None = None
     """None for a server, and for a kill of an earlier release."""
+    routing: tuple[Routing, ...] = ()
+    """Such settings of the pod's Services. An earlier release stored none."""
+    pods: int = 0
+    """How many Ready pods shared the load before the kill. 0 if no request was sent, and for a
+    kill of an earlier release."""
 
     @property
     def went_wrong(self) -> int:

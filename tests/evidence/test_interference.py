@@ -115,7 +115,7 @@ def test_an_outage_is_reported_if_the_recovery_could_not_be_judged() -> None:
 
 
 def test_an_empty_service_is_reported_if_the_change_spoiled_the_check() -> None:
-    spoiled = ServiceCheck(why="chaosd could not reach the untouched pods either")
+    spoiled = ServiceCheck(why="chaosd could not reach the remaining pods either")
     intent = changed(timed(showing(GOOD, checks={WEB: spoiled}), outage=(5, 37)), 1)
     assert outputs(intent) == NO_RESULT
     assert tell_intent(intent).cost.endswith("its Service had no serving pod for 32 s.")

@@ -96,7 +96,7 @@ def test_unimplemented_is_an_answer_and_a_frozen_server_gives_none() -> None:
     with grpcio() as (process, port):
         assert dial(0, HOST, port, CALL, 30) == Sample(0, status=200)
         process.send_signal(SIGSTOP)
-        until(lambda: dial(0, HOST, port, CALL, 0.2) == Sample(0, "no answer within 0.2 s"))
+        until(lambda: dial(0, HOST, port, CALL, 0.2).has_hung)
 
 
 @pytest.mark.parametrize("signal", [SIGTERM, SIGKILL])

@@ -116,7 +116,7 @@ def test_a_frozen_server_accepts_connections_and_answers_no_request() -> None:
     with socket.create_server((HERE, 0)) as frozen:
         port = frozen.getsockname()[1]
         assert dial(0, HERE, port, None, PATIENT, linger=0.05) == Sample(0)
-        assert dial(0, HERE, port, STRICT, 0.2) == Sample(0, "no answer within 0.2 s")
+        assert dial(0, HERE, port, STRICT, 0.2).error == "no answer within 0.2 s"
 
 
 def test_a_reset_by_a_proxy_counts_as_refused() -> None:

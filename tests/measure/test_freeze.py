@@ -164,7 +164,7 @@ def test_a_spoiled_measurement_is_inconclusive() -> None:
     early = [Sample(-5, "no answer"), *hung.tries[20:]]
     gap = [tried for tried in observe(4).tries if not 33 < tried.at < 55]
     for observed, why in (
-        (replace(hung, controls=controls), "could not reach the untouched pods"),
+        (replace(hung, controls=controls), "could not reach the remaining pods"),
         (replace(hung, tries=early), "failed before the kill"),
         (replace(observe(4), tries=gap), "checks of it had gaps"),
     ):

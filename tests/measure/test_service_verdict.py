@@ -109,20 +109,23 @@ FAILING = tries(every_third(2, 9))
     [
         ({"tries": tries(lambda at: at == -3 or 2 < at < 9)}, "failed before the kill"),
         ({"tries": FAILING[48:]}, "no time to try it before"),
-        ({"tries": FAILING, "controls": [Sample(at, "timeout") for at in (3, 7)]}, "untouched"),
+        (
+            {"tries": FAILING, "controls": [Sample(at, "timeout") for at in (3, 7)]},
+            "remaining pods",
+        ),
         (
             {
                 "tries": FAILING,
                 "snapshots": [snapshot for snapshot in snapshots() if not 1 < snapshot.at < 10],
             },
-            "untouched",
+            "remaining pods",
         ),
         (
             {
                 "tries": FAILING,
                 "snapshots": [replace(snapshot, took=2) for snapshot in snapshots()],
             },
-            "untouched",
+            "remaining pods",
         ),
     ],
     ids=["dirty baseline", "no baseline", "busy node", "no API server", "slow chaosd"],

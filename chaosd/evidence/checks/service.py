@@ -14,13 +14,20 @@ from msgspec.structs import replace
 
 from chaosd.actions import facts_of
 from chaosd.evidence.checks.base import STORE_TIME, Check
-from chaosd.evidence.codes import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS, NO_READY_ENDPOINT
+from chaosd.evidence.codes import (
+    CLOSES_WITHOUT_GOAWAY,
+    CUTS_REQUESTS,
+    LISTS_UNREADY_PODS,
+    NO_POD_ON_NODE,
+    NO_READY_ENDPOINT,
+    TOO_LITTLE_CAPACITY,
+)
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, unchecked_callers
 from chaosd.evidence.steps import Step, StepText
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.proxied import Reach
-from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck, Shown
+from chaosd.ledger.shown import CheckCause, Method, Routing, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import listed
 
@@ -35,6 +42,19 @@ BEYOND_ENDPOINTS: dict[CheckCause | None, Step] = {
     CheckCause.SERVICE_UNREAD: Step.REPEAT,
 }
 """The step that lets chaosd send requests, by the reason why it only read the endpoints."""
+_ADD_CAPACITY = (
+    "Add a replica, or give each pod more CPU or workers, so that the others can carry the load"
+    " while one is missing. With an autoscaler, raise minReplicas or lower its target."
+)
+_FALL_BACK = (
+    "If callers may use a pod on another node, replace internalTrafficPolicy: Local in the Service"
+    " with trafficDistribution: PreferSameNode (Kubernetes 1.34 or newer). Otherwise, make them"
+    " retry for as long as a pod takes to start."
+)
+_LIST_READY_PODS = (
+    "Remove publishNotReadyAddresses from the Service. If the pods need it to find each other, give"
+    " callers a second Service without it."
+)
 
 
 class ServingCheck(Check):
@@ -69,6 +89,20 @@ class ServingCheck(Check):
             return not self.keeps_data
         return basis in (Basis.PROBE_PATH, Basis.PATH)
 
+    @property
+    def failure(self) -> Weakness | None:
+        result = self.result
+        if result.cause is CheckCause.OVERLOAD:
+            return Weakness(TOO_LITTLE_CAPACITY, result.why, _ADD_CAPACITY)
+        if result.cause is CheckCause.NODE_LOCAL:
+            seen = f"{result.why}, and had no serving pod on the victim's node"
+            return Weakness(NO_POD_ON_NODE, seen, _FALL_BACK)
+        # A freeze's sampler stores a weakness of its own for this.
+        if Routing.LISTS_UNREADY in result.routing and result.failed and not self.shown.freeze:
+            seen = f"Service {result.service} sent requests to pods that were starting or stopping"
+            return Weakness(LISTS_UNREADY_PODS, seen, _LIST_READY_PODS)
+        return None
+
     def is_replaced_by(self, witnessed: Witnessed) -> bool:
         has_failed_tries = self.result.served is Served.NO and self.basis is not Basis.ENDPOINTS
         return not has_failed_tries or self.result.seconds <= witnessed.tolerance
@@ -93,6 +127,14 @@ class ServingCheck(Check):
 
     @property
     def coverage(self) -> Coverage:
+        coverage = self._coverage_of_tries()
+        if Routing.SESSIONS not in self.result.routing:
+            return coverage
+        why = "its Service keeps each caller on one pod, and that pod's sessions may end with it"
+        sessions = BlindSpot(self.workload, Blind.SESSIONS, "sessions", why=why)
+        return replace(coverage, blind_spots=(sessions, *coverage.blind_spots))
+
+    def _coverage_of_tries(self) -> Coverage:
         basis = self.basis
         if self.result.worker and not self.result.is_failover:
             spots = unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)

@@ -19,6 +19,7 @@ _QUESTIONS = {
     "replicas catching up": "whether its replicas caught up afterwards",
     "callers": "whether it answered requests",
     "clients": "whether its clients saw errors",
+    "sessions": "whether its users lost their sessions",
     "its jobs": "whether it lost any work in progress",
     "responses": "whether requests get a good response",
     "error responses": "whether its responses were errors",

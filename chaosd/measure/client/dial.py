@@ -27,7 +27,7 @@ from chaosd.measure.client.proxy_errors import (
     is_proxy_error,
     is_unrouted_call,
 )
-from chaosd.measure.client.wire import SYSTEM_SOCKETS, BadAnswer, Sockets
+from chaosd.measure.client.wire import SYSTEM_SOCKETS, BadAnswer, Silence, Sockets
 from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.shutdown.check import Sample
 
@@ -37,6 +37,8 @@ Start = Callable[[Callable[[], None]], object]
 EVERY = 0.1
 TIMEOUT = 2.0
 """Real seconds for one try of a Service, from its connection to its answer."""
+_MIN_SILENCE = 0.75
+"""The share of a timeout that must be the peer's silence. A lost SYN alone costs a second."""
 _RESET_WITHIN = 0.05  # real seconds: a proxy accepts first, and resets if its pod refuses
 _TRIES_PER_REQUEST = 5
 """Only every fifth try requests a probe's path, whose handler often queries a database. Control
@@ -91,7 +93,8 @@ def dial(
 def judge_error(at: float, error: OSError, timeout: float) -> Sample | None:
     """Describe a try that got no response; None if this process was out of resources."""
     if isinstance(error, TimeoutError):
-        return Sample(at, f"no answer within {timeout:g} s")
+        has_hung = isinstance(error, Silence) and error.seconds >= _MIN_SILENCE * timeout
+        return Sample(at, f"no answer within {timeout:g} s", has_hung=has_hung, is_timeout=True)
     if error.errno in LOCAL_ERRNOS:
         return None
     refused = isinstance(error, ConnectionRefusedError)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import socket
 import ssl
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import cache
 
 from chaosd.http import Deadline, client_context
@@ -13,6 +15,28 @@ USER_AGENT = "chaosd-service-check"
 
 class BadAnswer(OSError):
     """The peer sent too much, or something else than the protocol allows."""
+
+
+class Silence(TimeoutError):
+    """The peer had accepted the connection, and then sent nothing for so many ``seconds``.
+
+    The kernel did that waiting, so a pause of this process can't cause it.
+    """
+
+    def __init__(self, seconds: float) -> None:
+        super().__init__("timed out")
+        self.seconds = seconds
+
+
+@contextmanager
+def _waiting(connection: socket.socket, deadline: Deadline) -> Iterator[None]:
+    """Wait for the peer until the deadline. Raises Silence."""
+    seconds = _seconds_left(deadline)
+    connection.settimeout(seconds)
+    try:
+        yield
+    except TimeoutError:
+        raise Silence(seconds) from None
 
 
 class Sockets:
@@ -65,8 +89,8 @@ class Wire:
         try:
             self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if tls_host is not None:
-                self._socket.settimeout(_seconds_left(deadline))
-                self._socket = sockets.start_tls(self._socket, tls_host, self.protocol)
+                with _waiting(self._socket, deadline):
+                    self._socket = sockets.start_tls(self._socket, tls_host, self.protocol)
         except OSError:
             self.close()
             raise
@@ -79,8 +103,8 @@ class Wire:
         """Read up to ``size`` bytes; none if the peer has closed the connection."""
         if self.received > self.max_bytes:
             raise BadAnswer(f"it sent more than {self.max_bytes // 1024} KiB")
-        self._socket.settimeout(_seconds_left(deadline))
-        data = self._socket.recv(size)
+        with _waiting(self._socket, deadline):
+            data = self._socket.recv(size)
         self.received += len(data)
         return data
 

@@ -23,8 +23,10 @@ from chaosd.measure.service.check import (
     Observed,
     baseline_problem,
     controlled_failures,
+    explain_failed_controls,
     is_too_short,
     odd_answers,
+    with_overload,
     without_redirects,
 )
 from chaosd.measure.service.containers import Container
@@ -194,6 +196,10 @@ def _check(
         return check.with_why(*blame_service(check.service, "is for this pod alone")), None
     if route.request is None:
         return _check_by_endpoints(check.with_why(route.why, route.cause), hold, observed), None
+    # Requests to another Service reach other nodes, which the callers of a node-local one can't.
+    by_endpoints = _check_by_endpoints(check, hold, observed)
+    if frozen.serving.local_service and by_endpoints.served is Served.NO:
+        return by_endpoints, None
     if why := baseline_problem(observed.baseline, route.method):
         check = replace(check.with_why(*why), was_slow=is_too_short(observed.baseline))
         return _check_by_endpoints(check, hold, observed), None
@@ -212,9 +218,10 @@ def _check(
     )
     check = replace(check, tries=len(tries), failed=len(failures))
     if has_failed:
+        check = with_overload(check, observed)
         return replace(check, served=Served.NO, seconds=round(last - hold.began, 1)), last
     if late and not has_strays and counted[-len(late) :] != late:
-        return replace(check, why="chaosd could not reach the untouched pods either"), None
+        return check.with_why(*explain_failed_controls(observed)), None
     if not is_covered:
         return replace(check, why="chaosd's checks of it had gaps", was_slow=True), None
     check = replace(check, seconds=round(last - hold.began, 1))

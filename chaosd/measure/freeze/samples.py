@@ -18,7 +18,7 @@ from chaosd.measure.client.dial import Start
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
 from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze, judge_hang
 from chaosd.measure.moments import service_moments
-from chaosd.measure.service.check import Observed, count_other_answers, with_ports
+from chaosd.measure.service.check import Observed, count_other_answers
 from chaosd.measure.service.containers import Container
 from chaosd.measure.service.new_probe import may_wait_for_peers
 from chaosd.measure.service.samples import SNAPSHOT_INTERVAL, ServiceSamples
@@ -111,7 +111,7 @@ class FreezeSamples(ServiceSamples):
         )
         check, shown = evaluate_freeze(frozen, self._hold, observed)
         check = self._with_other_causes(count_other_answers(check, observed), observed)
-        check = with_ports(check, self.serving)
+        check = self._describe_service(check)
         application = self.serving.shape.application
         if check.worker and container in list_job_containers(self.pod, application):
             hang = judge_hang(container, self._hold)

@@ -113,6 +113,17 @@ class Observed(Struct, frozen=True):
             if tried.error or not (tried.is_served or tried.is_excused or tried.status in usual)
         ]
 
+    @property
+    def is_overloaded(self) -> bool:
+        """Whether a remaining pod could not carry the load."""
+        return any(tried.is_overloaded for tried in self.controls)
+
+    def has_quick_reads_at(self, at: float) -> bool:
+        """Whether chaosd read from the API server without delay, shortly before and after."""
+        near = [each for each in self.snapshots if abs(each.at - at) <= _CONTROL_WINDOW / 2]
+        is_between = any(each.at < at for each in near) and any(each.at >= at for each in near)
+        return is_between and all(each.took <= _MAX_CONTROL_READ for each in near)
+
     def with_senders(self, senders: Senders, ends: Iterable[tuple[KillTimes, float]]) -> Observed:
         """Tell a stopping application's 503s from all others.
 
@@ -159,7 +170,8 @@ def check_service(
         return check
     began, seconds = outage
     meanwhile = [tried for tried in observed.tries if began <= tried.at <= began + seconds]
-    if meanwhile and not any(tried.error for tried in meanwhile):
+    # Tries of another Service reach other nodes, which the callers of a node-local one can't.
+    if meanwhile and not (serving.local_service or any(tried.error for tried in meanwhile)):
         return _not_measured(check, "tries succeeded while the Service had no serving endpoint")
     # The tries missed it, or can't be trusted. Without an endpoint, no caller is served.
     by_endpoints = ServiceCheck(
@@ -194,6 +206,7 @@ def _check_by_tries(check: ServiceCheck, serving: Serving, observed: Observed) -
     if certain:  # a failure that the control missed was no success
         if serving.lists_unready:
             check = check.with_why(*blame_service(serving.service, "has publishNotReadyAddresses"))
+        check = with_overload(check, observed)
         return replace(
             check, served=Served.NO, failed=len(failures), seconds=round(total_seconds, 1)
         )
@@ -201,7 +214,7 @@ def _check_by_tries(check: ServiceCheck, serving: Serving, observed: Observed) -
         return _not_measured(check, *doubt)
     if total_seconds >= observed.limit.near:
         if len(counted) < len(failures):
-            unsure = _not_measured(check, "chaosd could not reach the untouched pods either")
+            unsure = _not_measured(check, *explain_failed_controls(observed))
             return replace(unsure, was_slow=not _unanswered_controls(observed))  # its reads were
         return _not_measured(
             check, f"failures were too close to {observed.limit.seconds:g} s to tell"
@@ -209,6 +222,38 @@ def _check_by_tries(check: ServiceCheck, serving: Serving, observed: Observed) -
     if not _is_covered(observed):
         return _too_slow(check, "chaosd's checks of it had gaps")
     return _pass_if_answered(check, serving, observed)
+
+
+def with_overload(check: ServiceCheck, observed: Observed) -> ServiceCheck:
+    """Name overload as the cause of a failed check, if a remaining pod has shown it."""
+    if not observed.is_overloaded:
+        return check
+    why = "a remaining pod stopped answering in time, but still accepted connections"
+    return check.with_why(why, CheckCause.OVERLOAD)
+
+
+def explain_failed_controls(observed: Observed) -> Why:
+    """Say why failures decide nothing while tries of the remaining pods failed too."""
+    during = [tried for tried in observed.controls if tried.at >= observed.sent]
+    has_worked = not any(tried.error for tried in observed.controls if tried.at < observed.sent)
+    # A slow chaosd has single timeouts too, and a broken network slows the reads as well.
+    times = [tried.at for tried in during if tried.is_timeout]
+    if has_worked and sum(map(observed.has_quick_reads_at, times)) >= MIN_FAILURES:
+        why = "the remaining pods timed out too, as from overload or a slow dependency"
+        return Why(why, CheckCause.SLOW_PODS)
+    return Why("chaosd could not reach the remaining pods either")
+
+
+def with_node_local_cause(
+    check: ServiceCheck, serving: Serving, observed: Observed
+) -> ServiceCheck:
+    """Name the node-local Service, if only the victim's node was left without a serving pod."""
+    has_outage = check.served is Served.NO and check.method is Method.ENDPOINTS
+    empty = [snapshot for snapshot in observed.snapshots if not snapshot.serving]
+    if not (serving.local_service and has_outage and any(snapshot.ready for snapshot in empty)):
+        return check
+    why = f"Service {serving.local_service} has internalTrafficPolicy: Local"
+    return replace(check.with_why(why, CheckCause.NODE_LOCAL), service=serving.local_service)
 
 
 def _pass_if_answered(check: ServiceCheck, serving: Serving, observed: Observed) -> ServiceCheck:
@@ -325,6 +370,7 @@ def with_ports(check: ServiceCheck, serving: Serving) -> ServiceCheck:
         bypasses_balancer=serving.bypasses_balancer,
         lacks_http=serving.lacks_http,
         worker=serving.worker,
+        routing=serving.routing,
     )
     if check.method in (None, Method.ENDPOINTS):
         return check
@@ -429,7 +475,9 @@ def _is_covered(observed: Observed) -> bool:
 
 def count_lost_at_stop(observed: Observed) -> int:
     """How many tries failed while evicted pods were leaving their Service."""
-    return sum(_is_while_leaving(at, observed) for at in controlled_failures(observed))
+    hung = {tried.at for tried in observed.during if tried.has_hung and observed.is_overloaded}
+    failures = (at for at in controlled_failures(observed) if at not in hung)
+    return sum(_is_while_leaving(at, observed) for at in failures)
 
 
 def _check_by_endpoints(check: ServiceCheck, serving: Serving, observed: Observed) -> ServiceCheck:

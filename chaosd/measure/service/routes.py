@@ -16,6 +16,7 @@ from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.proxied import Proxied, Reach
 from chaosd.ledger.shown import CheckCause, Method
 from chaosd.measure.service.containers import HTTP2_ONLY, TLS, ProbeHeaders
+from chaosd.measure.service.routing import has_sessions, is_node_local
 from chaosd.measure.service.services import Endpoint, Service
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.why import Why, blame_path, blame_service
@@ -240,8 +241,11 @@ def why_not_dialed(
         known = addresses.get(endpoint.uid)
         if known is None or not known.issuperset(endpoint.addresses or ()):
             return "also has endpoints that are not this workload's pods"
-    sticky = spec.session_affinity != "None" or spec.internal_traffic_policy != "Cluster"
-    if sticky or any(endpoint.hints for endpoint in endpoints):
+    if (
+        has_sessions(service)
+        or is_node_local(service)
+        or any(endpoint.hints for endpoint in endpoints)
+    ):
         return "sends each caller to only some of its pods"
     return None
 

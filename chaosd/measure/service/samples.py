@@ -13,7 +13,7 @@ from chaosd.history.kinds import kind_of_failure
 from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.ledger import Intent, Step, StepState, Verdict
 from chaosd.ledger.shown import CheckCause, Method, Moments, Served, ServiceCheck
-from chaosd.measure.client.dial import Dialer, Start
+from chaosd.measure.client.dial import TIMEOUT, Dialer, Start
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
 from chaosd.measure.moments import service_moments
 from chaosd.measure.service.application_port import ApplicationPort
@@ -28,10 +28,12 @@ from chaosd.measure.service.check import (
     longest_outage,
     odd_baseline,
     refusals,
+    with_node_local_cause,
     with_ports,
 )
 from chaosd.measure.service.destination import Destination
 from chaosd.measure.service.late_kubelet import ExitReport, allow_for_late_kubelet
+from chaosd.measure.service.overload import mark_overload
 from chaosd.measure.service.reach import ASK_VICTIM_SECONDS, with_reach_in_crash
 from chaosd.measure.service.readiness_path import Senders, is_readiness_path
 from chaosd.measure.service.routes import Request, Route
@@ -78,7 +80,10 @@ class ServiceSamples:
         self.sockets = sockets
         self.pod = read_pod_as_written(api, subject.workload.namespace, subject.pod)
         self.destination = destination = Destination(api, subject, self.pod, connects=connects)
-        self.serving = destination.serving
+        # A drain takes the callers off the node too.
+        self.serving = (
+            replace(destination.serving, local_service=None) if node else destination.serving
+        )
         self.endpoints = _pods_of(destination.endpoints)
         self.port_names = sorted({name for name, _ in destination.ports})
         self._before = frozenset(destination.pods)  # a new pod may fail because of the kill
@@ -281,7 +286,7 @@ class ServiceSamples:
         if not self._read_endpoints(interval):
             return None
         at = self.destination.read_at
-        serves = sum(endpoint.serves for endpoint in self.endpoints)
+        serves = sum(endpoint.serves for endpoint in self.endpoints if self._is_in_reach(endpoint))
         victim = [endpoint for endpoint in self.endpoints if endpoint.uid == self.pod.uid]
         snapshot = EndpointSnapshot(
             at,
@@ -306,6 +311,10 @@ class ServiceSamples:
         self._dialer.victim = self._victim_address(at)
         self._follow_siblings()
         return snapshot
+
+    def _is_in_reach(self, endpoint: Endpoint) -> bool:
+        """Whether the callers on the victim's node can use an endpoint."""
+        return self.serving.local_service is None or endpoint.node_name == self.pod.node
 
     def _note_staying(self, at: float) -> None:
         if self._node and not self.subject.is_only_victim:
@@ -460,9 +469,6 @@ class ServiceSamples:
         if not self.is_dialing:
             self._dialer.join()
         kills = sorted(self._kills.values(), key=lambda kill: kill.sent)
-        controls = [
-            tried for uid, tried in self._dialer.control_tries() if uid not in self._touched
-        ]
         tries = self._dialer.tries()
         if not kills:
             return None
@@ -471,7 +477,7 @@ class ServiceSamples:
         observed = Observed(
             kills=kills,
             tries=[tried for tried in tries if tried.at < until],
-            controls=controls,
+            controls=self._list_controls(kills[0].sent),
             snapshots=tuple(snapshot for snapshot in self._snapshots if snapshot.at <= until),
             recovered_at=self._recovered_at,
             crash=self._crash,
@@ -481,6 +487,26 @@ class ServiceSamples:
         evicted = self._evicted if self.is_readiness_path else ()
         ends = ((self._kills[uid], self._ended.get(uid, math.inf)) for uid in evicted)
         return observed.with_senders(self.senders, ends)
+
+    def _list_controls(self, sent: float) -> list[Sample]:
+        """List the tries of the remaining pods. Only the workload's own can be overloaded."""
+        own: dict[str, list[Sample]] = {}
+        others = []
+        for uid, tried in self._dialer.control_tries():
+            if uid in self._touched:
+                continue
+            # chaosd's own sidecar accepts each connection, whatever the network does.
+            if uid in self.destination.siblings.uids or self.subject.why_blind:
+                others.append(tried)
+            else:
+                own.setdefault(uid, []).append(tried)
+        return [*mark_overload(own, sent, self._recovered_at), *others]
+
+    def has_slow_controls(self, at: float) -> bool:
+        """Whether a remaining pod timed out while a request that began ``at`` then waited."""
+        controls = (tried for _, tried in self._dialer.control_tries())
+        meanwhile = [tried for tried in controls if at <= tried.at <= at + TIMEOUT]
+        return any(tried.is_timeout for tried in meanwhile)
 
     def check(self, observed: Observed) -> ServiceCheck:
         """Decide whether the workload's callers were served."""
@@ -494,10 +520,17 @@ class ServiceSamples:
             unreported_until = self._exit_report.unreported_until(observed)
             check = allow_for_late_kubelet(check, observed, unreported_until)
         check = self._with_other_causes(check, observed)
-        return self._with_interruption(with_ports(check, self.serving))
+        return self._with_interruption(self._describe_service(check))
+
+    def _describe_service(self, check: ServiceCheck) -> ServiceCheck:
+        """Add the ports and, if requests were sent, how many pods shared the load."""
+        has_requests = check.tries and check.method is not Method.CONNECTIONS
+        pods = self._ready_before if has_requests else 0
+        return replace(with_ports(check, self.serving), pods=pods)
 
     def _with_other_causes(self, check: ServiceCheck, observed: Observed) -> ServiceCheck:
         """Name what else made tries fail: a NetworkPolicy, or another workload of the Service."""
+        check = with_node_local_cause(check, self.serving, observed)
         why = None
         if check.served is not Served.NO:
             why = self._explain_baseline(observed.baseline)

@@ -15,7 +15,7 @@ from chaosd.k8s.owner_values import parse_local_service_port, parse_service_port
 from chaosd.k8s.roles import Role
 from chaosd.k8s.workers import is_worker
 from chaosd.kill.measurement_plan import Subject
-from chaosd.ledger.shown import MAX_UNCHECKED
+from chaosd.ledger.shown import MAX_UNCHECKED, Routing
 from chaosd.ledger.worker import Worker
 from chaosd.measure.service.application import role_in
 from chaosd.measure.service.balancers import balances, has_balancer_gate
@@ -27,6 +27,7 @@ from chaosd.measure.service.containers import (
     parse_last_word,
     parse_protocol,
 )
+from chaosd.measure.service.routing import has_sessions, is_node_local, leads_callers_to
 from chaosd.measure.service.services import Service, ServicePort, ServiceSlice
 from chaosd.measure.service.shape import Shape, shape_of
 from chaosd.measure.service.worker import describe_worker
@@ -91,6 +92,20 @@ class Serving(Struct, frozen=True):
     """None for a server."""
     has_http_readiness: bool = False
     """Whether the port's container is Ready only while a request at that port succeeds."""
+    local_service: str | None = None
+    """The first of the pod's Services that has ``internalTrafficPolicy: Local``, if any."""
+    has_sessions: bool = False
+    """Whether any of the pod's Services has a session affinity."""
+
+    @property
+    def routing(self) -> tuple[Routing, ...]:
+        """The settings of its Services that change what a kill costs."""
+        settings = {
+            Routing.LISTS_UNREADY: self.lists_unready,
+            Routing.NODE_LOCAL: self.local_service is not None,
+            Routing.SESSIONS: self.has_sessions,
+        }
+        return tuple(setting for setting, is_set in settings.items() if is_set)
 
     def is_cut_short(self, grace: float | None) -> bool:
         """Whether ``grace`` is shorter than the grace period that the pod gets in a deploy."""
@@ -283,8 +298,12 @@ def _choose_service(
 ) -> Serving:
     options = {}
     has_balancer = is_reachable = has_balancer_gate(pod)
+    local_service, is_sticky = None, False
     for service in services:
         listing = listings.get(service.name)
+        if leads_callers_to(service, pod, lists_pod=listing is not None):
+            local_service = local_service or (service.name if is_node_local(service) else None)
+            is_sticky |= has_sessions(service)
         if balances(service, pod, lists_pod=listing is not None):
             has_balancer = True
             is_reachable |= not service.status.load_balancer.is_bypassed
@@ -301,6 +320,8 @@ def _choose_service(
         http_ports=chooser.find_http_ports(listings.values()),
         has_balancer=has_balancer,
         bypasses_balancer=has_balancer and not is_reachable,
+        local_service=local_service,
+        has_sessions=is_sticky,
     )
 
 

@@ -52,6 +52,11 @@ class Sample(Struct, frozen=True):
     """Whether the response is known to be a stopping application's 503 on its readiness path."""
     grpc_status: int | None = None
     """The gRPC error for which ``status`` stands in."""
+    is_timeout: bool = False
+    has_hung: bool = False
+    """Whether it timed out although it had connected at once. That is not the network's doing."""
+    is_overloaded: bool = False
+    """Whether it is a control that hung at a remaining pod because of the kill."""
 
     def describe(self) -> str:
         """Say what a try got that was not served."""
@@ -73,8 +78,8 @@ class Sample(Struct, frozen=True):
 
     @property
     def turned_away(self) -> bool:
-        """Whether the pod itself rejected the try. Any other failure may be the network's."""
-        return self.refused or bool(self.error and self.status)
+        """Whether the pod itself failed the try. Any other failure may be the network's."""
+        return self.refused or self.is_overloaded or bool(self.error and self.status)
 
 
 class EndpointSnapshot(Struct, frozen=True):
@@ -93,7 +98,8 @@ class EndpointSnapshot(Struct, frozen=True):
     took: float = 0.0
     """How many seconds the request took."""
     serving: int = 1
-    """Like ``ready``, but including terminating pods that still pass their probe."""
+    """Like ``ready``, but including terminating pods that still pass their probe. Behind a
+    node-local Service, only those on the victim's node count."""
     is_victim_listed: bool = True
     """Whether kube-proxy sends requests to the victim, whether it is Ready or not."""
 
@@ -157,6 +163,13 @@ class Timeline(Struct, frozen=True):
         tries = (tried for tried in self.successor if tried.turned_away or not turned_away)
         failed = [tried.at for tried in tries if tried.error]
         return 0.0 if ready is None or not failed else failed[-1] - ready
+
+    @property
+    def cold_until(self) -> float | None:
+        """When the successor first answered, if a request to it had hung before; else None."""
+        if not any(tried.has_hung for tried in self.successor):
+            return None
+        return next((tried.at for tried in self.successor if not tried.error), math.inf)
 
     @property
     def has_no_gaps(self) -> bool:
@@ -349,6 +362,11 @@ def drops_connections(serving: Serving, observation: str) -> Weakness:
 def _check_start(timeline: Timeline, request: Request | None) -> Iterator[Result]:
     """Check whether the successor accepted connections, or the ``request``, once it was Ready."""
     if timeline.successor_ready is None:
+        return
+    if request and request.strict and (cold_until := timeline.cold_until) is not None:
+        seconds = cold_until - timeline.successor_ready
+        lasting = "" if math.isinf(seconds) else f" for its first {seconds:.0f} s"
+        yield Weakness(READY_TOO_EARLY, f"a new pod was Ready, but requests to it hung{lasting}")
         return
     if not timeline.accepted:
         yield Undecided(READY_TOO_EARLY, "its new pod was not seen to serve")

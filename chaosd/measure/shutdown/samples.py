@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from queue import SimpleQueue
 
 from msgspec.structs import replace
 
@@ -13,7 +15,7 @@ from chaosd.calls import CallFailed
 from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Method, Moments, Shown
-from chaosd.measure.client.dial import Start, dial
+from chaosd.measure.client.dial import TIMEOUT, Start, dial
 from chaosd.measure.moments import with_pods, with_proxy_errors
 from chaosd.measure.service.check import KillTimes
 from chaosd.measure.service.containers import ServingPod
@@ -47,6 +49,8 @@ class ShutdownSamples:
         self._service = service
         self._known_uids = {endpoint.uid for endpoint in service.endpoints}
         self._successor_pod: ServingPod | None = None
+        self._start = start
+        self._asked: tuple[str, SimpleQueue[Sample | None]] | None = None  # a UID, and its answer
         self._timeline = Timeline(sent=math.inf)
         self._has_victim_failed = False  # until then, no round has to search the earlier tries
         self._diverted: Why | None = None
@@ -147,18 +151,42 @@ class ShutdownSamples:
         return self._destination.may_connect(self._pod.uid)
 
     def _try_successor(self, pod: ServingPod) -> Sample | None:
-        if (request := self._proxied.request_for(pod)) is None:
-            return self._try(pod, self.request)
-        tried = self._try(pod, request)
-        if tried and not (tried.error or tried.is_served):
+        proxied = self._proxied.request_for(pod)
+        request = proxied or self.request
+        if request and request.strict:
+            tried = self._request_owners_path(pod, request)
+        else:
+            tried = self._try(pod, request)
+        if proxied and tried and not (tried.error or tried.is_served):
             # Anybody may have answered so. Without its status, it neither clears nor accuses.
             return Sample(tried.at, f"status {tried.status}")
         return tried
 
-    def _try(self, pod: ServingPod, request: Request | None = None) -> Sample | None:
+    def _request_owners_path(self, pod: ServingPod, request: Request) -> Sample | None:
+        """Return the last request's result, or else send one. It may hang, so it has a thread.
+
+        Nothing is sent before the pod is Ready: that would warm up a server that users find cold.
+        """
+        if self._timeline.successor_ready is None:
+            return None
+        if self._asked and self._asked[0] == pod.uid:
+            answer = self._asked[1]
+            if answer.empty():
+                return None
+            self._asked = None
+            return answer.get()
+        answer = SimpleQueue[Sample | None]()
+        with suppress(RuntimeError):  # no more threads: the gap keeps it from passing
+            self._start(lambda: answer.put(self._try(pod, request, TIMEOUT)))
+            self._asked = pod.uid, answer
+        return None
+
+    def _try(
+        self, pod: ServingPod, request: Request | None = None, timeout: float = POD_TIMEOUT
+    ) -> Sample | None:
         at = self._api.clock.boot()
         address, port = pod.status.pod_ip, self._serving.port
-        return dial(at, address, port, request, POD_TIMEOUT, sockets=self._service.sockets)
+        return dial(at, address, port, request, timeout, sockets=self._service.sockets)
 
     def record_snapshot(self, snapshot: EndpointSnapshot, endpoints: Sequence[Endpoint]) -> None:
         """Find the victim and its successor among the Service's endpoints."""
@@ -200,7 +228,11 @@ class ShutdownSamples:
 
     def evaluate(self, intent: Intent, kill: KillTimes) -> Shown:
         """Evaluate how the victim stopped and its successor started."""
-        timeline = self._timeline.since(kill.known)
+        successor = [
+            replace(tried, has_hung=False) if self._may_not_be_its_own(tried) else tried
+            for tried in self._timeline.successor
+        ]
+        timeline = replace(self._timeline, successor=successor).since(kill.known)
         grace = intent.grace_period_seconds
         shown = evaluate_shutdown(self._serving, timeline, intent.desired, grace, self.request)
         shown = self._proxied.correct(shown, timeline, kill, grace)
@@ -212,6 +244,12 @@ class ShutdownSamples:
         seen = {weakness.code for weakness in shown.weaknesses} | shown.passed.keys()
         unseen = {code: why for code in (DROPS_CONNECTIONS, READY_TOO_EARLY) if code not in seen}
         return replace(shown, unknown=shown.unknown | unseen)
+
+    def _may_not_be_its_own(self, tried: Sample) -> bool:
+        """Whether a request may have hung in our own proxy, or for what slowed old pods too."""
+        if not tried.has_hung:
+            return False
+        return self._proxied.is_relayed or self._service.has_slow_controls(tried.at)
 
     def describe_gap(self, intent: Intent, kill: KillTimes) -> str | None:
         """Say where its samples could have missed a weakness; None if nowhere."""

@@ -32,6 +32,10 @@ _STEPS: dict[CheckCause | None, str] = {
     CheckCause.UNREACHABLE: (
         "check that NetworkPolicies let chaosd reach its pods, and repeat the test"
     ),
+    CheckCause.SLOW_PODS: (
+        "check the load of its pods and of their dependencies at that time, before you repeat the"
+        " test"
+    ),
     CheckCause.LATE_KUBELET: "check the load on the pod's node, and repeat the test",
 }
 

@@ -1,0 +1,29 @@
+"""Finds the settings of a pod's Services under which a plain Service's pass would mislead.
+
+For example, with ``internalTrafficPolicy: Local``, callers reach only the pods on their own node.
+A second, plain Service answers every test request while those callers get nothing. So the check
+looks at all Services that lead to the pod, whichever one it calls.
+"""
+
+from __future__ import annotations
+
+from chaosd.k8s.pods import Pod
+from chaosd.measure.service.services import Service
+
+
+def leads_callers_to(service: Service, pod: Pod, *, lists_pod: bool) -> bool:
+    """Whether kube-proxy takes callers to the pod through this Service. Scrapers don't count."""
+    spec = service.spec
+    is_selected = lists_pod or bool(spec.selector and spec.selector.items() <= pod.labels.items())
+    is_for_callers = any("metrics" not in port.name for port in spec.ports or ())
+    return is_selected and is_for_callers and spec.cluster_ip != "None"
+
+
+def is_node_local(service: Service) -> bool:
+    """Whether callers reach only the pods on their own node."""
+    return service.spec.internal_traffic_policy == "Local"
+
+
+def has_sessions(service: Service) -> bool:
+    """Whether each caller stays with one pod."""
+    return service.spec.session_affinity != "None"
