@@ -134,8 +134,8 @@ def _judge_beside(witnessed: Witnessed, checks: CombinedChecks) -> CombinedCheck
     main, additional = checks.main, checks.additional
     if checks.result.served is Served.NO_SERVICE:
         return None
-    # Without data, the witness may never have reached the victim. So it replaces nothing.
-    if not main.keeps_data:
+    # Without data, the witness may never have reached the victim. So it replaces no result.
+    if not (main.keeps_data or main.leaves_it_to_witness):
         return checks
     counted = [check for check in additional if not check.is_excused_by(witnessed)]
     if not main.is_replaced_by(witnessed):

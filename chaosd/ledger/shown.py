@@ -19,6 +19,8 @@ from chaosd.text import OpenEnum
 
 MAX_HURT = 10
 """How many other workloads the record of one kill names."""
+FREEZE_ROUNDING = 0.5
+"""Seconds by which a freeze that lasted its whole tolerance can seem shorter."""
 MAX_UNCHECKED = 5
 """How many other ports of its Service the record of one check names."""
 
@@ -230,6 +232,11 @@ class FrozenPod(Struct, frozen=True, rename="camel", omit_defaults=True):
     """By when its readiness probe should notice; None if it has no probe that can."""
     restarted: bool = False
     """Whether the freeze ended because the container did, as after a failed liveness probe."""
+
+    @property
+    def is_too_short(self) -> bool:
+        """Whether it thawed before its tolerance was used up, so that no caller could fail."""
+        return not self.restarted and self.held < self.tolerance - FREEZE_ROUNDING
 
 
 KEPT_ROLE = "the frozen leader kept its role, so nothing failed over"

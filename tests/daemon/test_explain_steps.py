@@ -368,6 +368,17 @@ def test_no_path_is_asked_for_a_balancer_that_cannot_be_checked(route):
     assert setup.ask().load_balancer == add_path(setup).ask().load_balancer
 
 
+def test_no_second_service_is_advised_for_a_node_local_one():
+    best = Setup(services={"web": {"internalTrafficPolicy": "Local"}}, notes=PATHS).ask()
+    assert (best.outcome, best.step) == ("recovered", None)
+
+
+def test_a_witness_decides_a_freeze_that_gets_no_requests():
+    setup = Setup(("dns",), policy=FREEZE)
+    assert (setup.ask().outcome, "witness" in setup.ask().step) == ("unmeasured", True)
+    assert add_witness(setup).ask().outcome == "survived"
+
+
 def test_a_freeze_of_grpc_says_what_it_asks_of_real_callers():
     assert Setup(GRPC, policy=FREEZE).ask().real_callers.endswith("within 35 s")
     assert Setup(policy=FREEZE).ask().real_callers is None

@@ -177,6 +177,16 @@ def test_an_error_in_three_kills_in_a_row_is_a_dead_end(between, is_repeated):
     assert ("nothingToShow" not in str(ended.reasons)) is is_repeated
 
 
+def test_a_probe_that_always_fails_is_not_frozen_again_and_again():
+    unavailable = ServiceCheck(method=Method.PROBE_PATH, tries=200).with_why(
+        *odd_baseline([Sample(-5, status=503)], Method.PROBE_PATH)
+    )
+    scene, process = after_one("freeze", unavailable)
+    for _ in range(2):
+        kill_again(scene, process, unavailable)
+    assert "nothingToShow" in str(process.attempt().reasons)
+
+
 def test_errors_under_an_earlier_setup_do_not_count():
     scene, process = after_one("crash", RATE_LIMITED)
     kill_again(scene, process, RATE_LIMITED)

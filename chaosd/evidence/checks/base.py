@@ -105,6 +105,11 @@ class Check(ABC):
         """Whether the witness of a workload with data decides, and this check is only reported."""
         return False
 
+    @property
+    def leaves_it_to_witness(self) -> bool:
+        """Whether any workload's witness decides, because this check could not have done so."""
+        return False
+
     def is_proven_by(self, witnessed: Witnessed) -> bool:
         """Whether a witness that saw nothing wrong is enough to have survived."""
         return False

@@ -15,6 +15,7 @@ from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.coverage import Blind, BlindSpot
 from chaosd.evidence.steps import Step
 from chaosd.ledger.ledger import Intent
+from chaosd.ledger.shown import Method, Served
 from chaosd.ledger.witnessed import Witnessed
 
 
@@ -33,6 +34,27 @@ class FreezeCheck(ServingCheck):
         held_until = intent.freeze.until if intent.freeze else judged_at
         return super().stored_by(intent, max(judged_at, held_until), is_sampled=is_sampled)
 
+    @property
+    def leaves_it_to_witness(self) -> bool:
+        """Whether chaosd could send no request, as to a DNS server, in a freeze that was valid."""
+        result, pod = self.result, self.shown.freeze
+        was_nothing_sent = (
+            result.served is Served.NOT_MEASURED and result.method is Method.ENDPOINTS
+        )
+        return was_nothing_sent and pod is not None and not pod.is_too_short
+
+    def is_proven_by(self, witnessed: Witnessed) -> bool:
+        return not self._may_have_missed_pod(witnessed)
+
+    def _may_have_missed_pod(self, witnessed: Witnessed) -> bool:
+        """Whether the deciding witness noticed nothing, although callers could reach the pod."""
+        pod = self.shown.freeze
+        if pod is None or self.keeps_data or not self.leaves_it_to_witness:
+            return False
+        out_at = pod.held if pod.restarted and pod.left_service is None else pod.left_service
+        has_left_in_time = out_at is not None and out_at <= pod.tolerance
+        return not (has_left_in_time or witnessed.outage or witnessed.failed or witnessed.unknown)
+
     def _beyond_tries(self) -> Iterator[BlindSpot]:
         # Each try is a new connection, but a channel stays on the pod that it has.
         if self.result.grpc:
@@ -45,6 +67,8 @@ class FreezeCheck(ServingCheck):
 
         A witness without a failure may have had its channel to another pod.
         """
+        if self._may_have_missed_pod(witnessed):
+            yield BlindSpot(self.workload, Blind.CALLERS, "callers", Step.REPEAT_FOR_WITNESS.text())
         for spot in super().blind_spots_beside(witnessed):
             if spot.code is not Blind.OPEN_CHANNELS:
                 yield spot

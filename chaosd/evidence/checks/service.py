@@ -147,7 +147,11 @@ class ServingCheck(Check):
         if self.result.is_failover:
             step = Step.KILL_LEADER.text()
             yield BlindSpot(self.workload, Blind.FAILOVER, "the failover", step)
-        if self.basis is Basis.ENDPOINTS and not self.keeps_data:
+        if self.basis is Basis.ENDPOINTS and Routing.NODE_LOCAL in self.result.routing:
+            # Requests to another Service would go to other nodes, and so show nothing.
+            why = "its Service is node-local, so chaosd watched the endpoints on the victim's node"
+            yield BlindSpot(self.workload, Blind.CALLERS, "callers", why=why)
+        elif self.basis is Basis.ENDPOINTS and not self.keeps_data:
             step = BEYOND_ENDPOINTS.get(self.result.cause, step_past_proxy(self.result)).text()
             yield BlindSpot(self.workload, Blind.CALLERS, "callers", step)
         else:

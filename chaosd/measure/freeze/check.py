@@ -13,7 +13,15 @@ from msgspec.structs import replace
 
 from chaosd.evidence.codes import STAYS_IN_SERVICE
 from chaosd.evidence.figures import in_seconds
-from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck, Shown, Weakness
+from chaosd.ledger.shown import (
+    FREEZE_ROUNDING,
+    FrozenPod,
+    Method,
+    Served,
+    ServiceCheck,
+    Shown,
+    Weakness,
+)
 from chaosd.ledger.worker import Hang
 from chaosd.measure.freeze.readiness import promised_seconds, suggest_probe
 from chaosd.measure.service.check import (
@@ -41,7 +49,6 @@ SLACK = 5.0
 after a probe has failed, and the start of a freeze is known only to a few seconds."""
 _MAX_START_LAG = 5.0
 """Seconds by which the ledger may date a freeze too late."""
-_ROUNDING = 0.5
 _REQUESTS_PER_POD = 7
 """With so many requests for each pod, the chance that all miss the frozen one is below 0.1%."""
 
@@ -67,7 +74,7 @@ class Hold(Struct, frozen=True):
     @property
     def is_too_short(self) -> bool:
         """Whether it ended before the tolerance was used up."""
-        return self.ended - self.began < self.tolerance - _ROUNDING
+        return self.ended - self.began < self.tolerance - FREEZE_ROUNDING
 
 
 class Frozen(Struct, frozen=True):

@@ -14,6 +14,7 @@ from chaosd.evidence.figures import (
     describe_tries,
     in_seconds,
 )
+from chaosd.evidence.steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.freeze import FreezeRows
 from chaosd.evidence.timeline.rows import Entry
@@ -66,6 +67,16 @@ class FreezeWording(ServingWording):
     @property
     def has_figures(self) -> bool:
         return self.check.shown.freeze is not None or super().has_figures
+
+    @property
+    def step_to_measure(self) -> str | None:
+        pod, has_witness = (
+            self.check.shown.freeze,
+            self.check.workload in self.check.shown.witnesses,
+        )
+        if pod and has_witness and pod.is_too_short:
+            return Step.HOLD_LONGER.text(limit=pod.tolerance)
+        return super().step_to_measure
 
     def cost_after_others(self, *, is_covered: bool) -> str | None:
         """Always give the tries' figures: what real callers did doesn't say whether any failed."""

@@ -26,7 +26,7 @@ from chaosd.evidence.timeline.service import ServiceRows
 from chaosd.evidence.wording.checks.base import CheckWording
 from chaosd.evidence.wording.checks.proxied import describe_reach, with_view
 from chaosd.evidence.workers import describe_sign
-from chaosd.ledger.shown import CheckCause, Method, Served
+from chaosd.ledger.shown import CheckCause, Method, Routing, Served
 from chaosd.ledger.witnessed import Witnessed
 
 _ONLY_ENDPOINTS = "only its Service's endpoints were watched"
@@ -154,6 +154,8 @@ class ServingWording(CheckWording[ServingCheck]):
         if result.cause is CheckCause.SIBLING_FAILS:
             return _FIX_SELECTOR
         if self.check.shown.freeze and result.method is Method.ENDPOINTS:
+            if Routing.NODE_LOCAL in result.routing:
+                return Step.ADD_WITNESS.text()
             return BEYOND_ENDPOINTS.get(result.cause, Step.ADD_PATH).text()
         if result.cause is not CheckCause.UNPROBED:
             return super().step_to_measure

@@ -1,0 +1,36 @@
+"""A freeze that chaosd can't send requests to, as of a DNS server, is judged by its witness."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from chaosd.config.model import Action
+from chaosd.evidence.wording.account import tell
+from chaosd.ledger.shown import CheckCause, FrozenPod, Method, ServiceCheck, Shown
+from chaosd.ledger.witnessed import Witnessed, WitnessFault
+from tests.evidence.kills import WEB, kill
+from tests.support.tables import named_rows
+
+NO_PORT = ServiceCheck(method=Method.ENDPOINTS, why="it speaks no HTTP", cause=CheckCause.NO_PORT)
+LEFT, STAYED = FrozenPod(45, 30, left_service=20), FrozenPod(45, 30, stayed=True)
+CALM = Witnessed(ok=400, tolerance=30, is_final=True)
+FELT = replace(CALM, failed=20, outage=8)
+
+
+@named_rows(
+    ("pod", "witnessed", "word", "step"),
+    {
+        "it felt the freeze": (STAYED, FELT, "survived", ""),
+        "the pod left in time": (LEFT, CALM, "survived", ""),
+        "it may have used another pod": (STAYED, CALM, "recovered", "may have used another pod"),
+        "too long an outage": (STAYED, replace(FELT, outage=40), "not survived", "Fix:"),
+        "it fell silent": (LEFT, replace(FELT, fault=WitnessFault.SILENT), "not measured", "works"),
+        "too short a freeze": (FrozenPod(10, 30), FELT, "not measured", "a longer freeze"),
+    },
+)
+def test_the_witness_decides(pod, witnessed, word, step):
+    shown = Shown(checks={WEB: NO_PORT}, freeze=pod, witnesses={WEB: witnessed})
+    account = tell(kill(1, action=Action.FREEZE, shown=shown))
+    assert account.word == word
+    assert step in account.next_step
+    assert "run a witness" not in account.next_step
