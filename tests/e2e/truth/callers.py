@@ -102,11 +102,11 @@ def _longest_run(times: Sequence[float], max_gap: float) -> float:
 
 
 class Client:
-    """A script that calls a Service from the pod ``client`` until it is stopped."""
+    """A script that calls a Service from a ``pod`` until it is stopped."""
 
-    def __init__(self, cluster: Cluster, namespace: str, *script: str) -> None:
+    def __init__(self, cluster: Cluster, namespace: str, *script: str, pod: str = "client") -> None:
         self._process = subprocess.Popen(
-            ["kubectl", "-n", namespace, "exec", "-i", "client", "--", "python3", *script],
+            ["kubectl", "-n", namespace, "exec", "-i", pod, "--", "python3", *script],
             env=cluster.environ,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,

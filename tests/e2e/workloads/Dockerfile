@@ -9,4 +9,4 @@ RUN apt-get update -qq \
 # Debian's Python comes first: it has gRPC.
 ENV PATH=/usr/sbin:/usr/bin PYTHONUNBUFFERED=1
 WORKDIR /srv
-COPY client.py elector.py grpc_server.py http_server.py nginx.conf server.js ./
+COPY client.py elector.py grpc_server.py http_server.py nginx.conf queue_server.py server.js ./

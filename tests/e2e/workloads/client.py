@@ -1,8 +1,9 @@
-"""What a Service's callers meet: client.py http|grpc SERVICE PORT CONTROL. No code of chaosd.
+"""What a Service's callers meet: client.py http|grpc SERVICE PORT CONTROL [RATE].
 
-Sends ten requests a second to SERVICE and five to CONTROL, which nobody kills, each on a new
-connection and without waiting for the one before. Prints "started" after three seconds. When its
-input ends, or after ten minutes, it prints each request's start and error as JSON.
+It shares no code with chaosd. It sends RATE requests a second to SERVICE, by default ten, and five
+to CONTROL, which nobody kills, each on a new connection and without waiting for the one before.
+Prints "started" after three seconds. When its input ends, or after ten minutes, it prints each
+request's start and error as JSON.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 TIMEOUT = 2
-MAX_REQUESTS = 6000
+MAX_ROUNDS = 6000
 
 
 def get(address, port=80):
@@ -44,7 +45,8 @@ def call(address, port):
     return None
 
 
-def main(protocol, service_name, port, control_name):
+def main(protocol, service_name, port, control_name, rate="10"):
+    per_round = int(rate) // 10
     send = {"http": get, "grpc": call}[protocol]
     service = socket.gethostbyname(service_name)
     control = socket.gethostbyname(control_name)
@@ -52,9 +54,10 @@ def main(protocol, service_name, port, control_name):
     stop = threading.Event()
     threading.Thread(target=lambda: (sys.stdin.read(), stop.set()), daemon=True).start()
     requests = {"service": [], "control": []}
-    with ThreadPoolExecutor(48) as pool:
-        for number in range(MAX_REQUESTS):
-            requests["service"].append((time.time(), pool.submit(send, service, int(port))))
+    with ThreadPoolExecutor(24 + 24 * per_round) as pool:
+        for number in range(MAX_ROUNDS):
+            for _ in range(per_round):
+                requests["service"].append((time.time(), pool.submit(send, service, int(port))))
             if number % 2 == 0:
                 requests["control"].append((time.time(), pool.submit(get, control)))
             if number == 30:
