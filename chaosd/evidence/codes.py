@@ -45,6 +45,8 @@ class FixPlace(Enum):
     """It may lie in an image or a configuration file, so a new release earns one retest."""
     CLUSTER = auto()
     """Outside the workload, which needn't change."""
+    AROUND = auto()
+    """In its Service or its number of pods. Only a kill sees those, since no setup covers them."""
 
 
 class Onset(Enum):
@@ -374,7 +376,7 @@ TOO_LITTLE_CAPACITY = _add(
         page="service-check.md#overload",
         retest=Retest.PASSES,
         explains=Explains.FAILURES,
-        fix_place=FixPlace.RELEASE,
+        fix_place=FixPlace.AROUND,
         fits_whole_chart=False,
     )
 )
@@ -389,6 +391,7 @@ NO_POD_ON_NODE = _add(
         page="service-check.md#node-local-services-and-sessions",
         retest=Retest.PASSES,
         explains=Explains.FAILURES,
+        fix_place=FixPlace.AROUND,
     )
 )
 LISTS_UNREADY_PODS = _add(
@@ -401,6 +404,7 @@ LISTS_UNREADY_PODS = _add(
         page="service-check.md#node-local-services-and-sessions",
         retest=Retest.PASSES,
         explains=Explains.FAILURES,
+        fix_place=FixPlace.AROUND,
     )
 )
 FAILS = _add(

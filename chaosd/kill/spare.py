@@ -148,7 +148,8 @@ def _advise(workload: str, failure: Failure) -> str:
         return f"Once a node has room for it, run {command}"
     if failure.fix_place is FixPlace.RELEASE and failure.is_retested:
         return f"The retest of a new release has confirmed no fix. For another, run {command}"
-    return f"Fix it, {'or' if failure.revision.setup else 'then'} run {command}"
+    would_see_fix = failure.revision.setup and failure.fix_place is not FixPlace.AROUND
+    return f"Fix it, {'or' if would_see_fix else 'then'} run {command}"
 
 
 def _repeated_by(policy: Policy, failures: Failures, workload: str) -> Iterator[Failure]:

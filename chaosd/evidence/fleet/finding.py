@@ -31,7 +31,7 @@ from chaosd.evidence.coverage import Basis, Blind
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.ledger.ledger import UNKNOWN, Revision
-from chaosd.ledger.shown import MAX_UNCHECKED, Method, Served, Weakness
+from chaosd.ledger.shown import MAX_UNCHECKED, CheckCause, Method, Routing, Served, Weakness
 
 _CAN_HIDE_A_FAILURE = frozenset({Blind.DATA, Blind.CALLERS, Blind.REQUESTS, Blind.RECONNECTING})
 _MAX_INHERITED = 8  # a tenant can fail at a new route in every kill
@@ -152,6 +152,8 @@ class Finding(Struct, frozen=True):
         then, now = earlier.revision, later.revision
         if not self.is_ruled_out_by(later):
             return False
+        if _has_changed_around(earlier, later):
+            return True
         if self.weakness:
             return _may_differ(then, now)
         if has_new_setup(then, now) or earlier.fix_place is FixPlace.CLUSTER:
@@ -183,6 +185,14 @@ class Finding(Struct, frozen=True):
         if later.worker and later.checks.result.method is earlier.checks.result.method:
             return True  # an earlier release didn't list a worker's jobs as unchecked
         return _sees_as_much(earlier, later)
+
+
+def _has_changed_around(earlier: WorkloadAssessment, later: WorkloadAssessment) -> bool:
+    """Whether its Services have lost a harmful setting, or an overloaded workload has more pods."""
+    then, now = earlier.checks.main.result, later.checks.main.result
+    removed = {*then.routing} - {*now.routing, Routing.SESSIONS}
+    has_grown = then.cause is CheckCause.OVERLOAD and now.pods > then.pods
+    return has_grown or bool(removed and now.service)
 
 
 def _sees_as_much(earlier: WorkloadAssessment, later: WorkloadAssessment) -> bool:

@@ -7,6 +7,8 @@ differ on purpose in two cases. With the same setup and release:
     failure, pass          needs a fix       waits               evicts again
     pass, not measured     passed            waits               evicts again
 
+That pass is withdrawn only if the remaining pods timed out, which users will have noticed.
+
 The report and ``after`` must not take luck for a fix. They end a failure only after the change that
 its fix needs, which ``Finding.is_fixed_in`` decides. The other rules are in this module, so that a
 change to one is made in sight of the others. docs/evidence.md has them for users.
@@ -14,7 +16,9 @@ change to one is made in sight of the others. docs/evidence.md has them for user
 
 from __future__ import annotations
 
+from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.workload_assessment import WorkloadAssessment
+from chaosd.ledger.shown import CheckCause
 
 
 def withdraws_pass(later: WorkloadAssessment) -> bool:
@@ -24,6 +28,15 @@ def withdraws_pass(later: WorkloadAssessment) -> bool:
     that didn't recover is forgiven, so forgiving must not let an older pass count again.
     """
     return later.is_forgiven
+
+
+def has_doubtful_timeouts(later: WorkloadAssessment) -> bool:
+    """Whether a kill has no result because the workload's remaining pods timed out.
+
+    That takes back an earlier pass of its own kind, until the next one. A slow chaosd never does.
+    """
+    is_unmeasured = later.outcome is Outcome.UNMEASURED
+    return is_unmeasured and later.checks.result.cause is CheckCause.SLOW_PODS
 
 
 def decides_after(later: WorkloadAssessment) -> bool:

@@ -13,6 +13,7 @@ from __future__ import annotations
 from enum import StrEnum
 
 from chaosd.evidence.coverage import Basis, Blind
+from chaosd.evidence.fleet.later_kills import has_doubtful_timeouts
 from chaosd.evidence.hit import Tested
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.workload_assessment import WorkloadAssessment
@@ -33,6 +34,7 @@ class Unjudged(StrEnum):
     ONLY_RECOVERY = "onlyRecovery"
     STUCK_CALLER = "stuckCaller"
     WORKER = "worker"
+    SLOW_PODS = "slowPods"
 
 
 PHRASES: dict[Unjudged | Spared, str] = {
@@ -43,6 +45,7 @@ PHRASES: dict[Unjudged | Spared, str] = {
     Unjudged.ONLY_PROXY: "whose test may have reached only a proxy",
     Unjudged.PROBE_FAILED: "for which a query or URL of chaosd's probes failed",
     Unjudged.NOT_MEASURED: "that chaosd couldn't measure",
+    Unjudged.SLOW_PODS: "whose remaining pods timed out (check their load and dependencies)",
     Unjudged.FORGIVEN: "whose failed recovery was withdrawn with chaosd forgive",
     Unjudged.ONLY_RECOVERY: "only known to become Ready again",
     Unjudged.STUCK_CALLER: "waiting for a fix in a calling service",
@@ -67,6 +70,8 @@ def why_unjudged(assessment: WorkloadAssessment) -> Unjudged:
         return Unjudged.FORGIVEN
     if assessment.outcome is Outcome.SURVIVED and assessment.has_failed_probe:
         return Unjudged.PROBE_FAILED
+    if has_doubtful_timeouts(assessment):
+        return Unjudged.SLOW_PODS
     if assessment.outcome is Outcome.UNMEASURED:
         return Unjudged.NOT_MEASURED
     coverage = assessment.coverage

@@ -25,7 +25,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.codes import BALANCER_LAGS, NOT_SERVED, Explains, facts_of_weakness
 from chaosd.evidence.fleet.finding import Finding
-from chaosd.evidence.fleet.later_kills import withdraws_pass
+from chaosd.evidence.fleet.later_kills import has_doubtful_timeouts, withdraws_pass
 from chaosd.evidence.fleet.obstacles import Unjudged, why_unjudged
 from chaosd.evidence.fleet.recent_assessments import RecentAssessments
 from chaosd.evidence.hit import Tested
@@ -137,6 +137,9 @@ class Progress:
         self._unknown: dict[str, str] = {}
         self._setup_result = ServiceStatus.UNTESTED
         """The status that the present setup has earned, apart from any findings."""
+        self._passed_kinds: set[FailureKind] = set()
+        self._doubted_kinds: set[FailureKind] = set()
+        """Those of the passed kinds whose last clear kill left the remaining pods timing out."""
         self._newest: WorkloadAssessment | None = None
         self.changes: list[StatusChange] = []
         """Oldest first. A new setup shows only with its first kill."""
@@ -203,12 +206,16 @@ class Progress:
     def status(self) -> ServiceStatus:
         if self._open:
             return ServiceStatus.NEEDS_FIX
-        return ServiceStatus.CHANGED if self._unconfirmed or self._withdrawn else self._setup_result
+        if self._unconfirmed or self._withdrawn:
+            return ServiceStatus.CHANGED
+        return ServiceStatus.UNJUDGED if self._doubted_kinds else self._setup_result
 
     @property
     def unjudged(self) -> Unjudged | None:
         """Why it can't be judged, if that is its status."""
         is_unjudged = self.status is ServiceStatus.UNJUDGED
+        if is_unjudged and self._doubted_kinds:
+            return Unjudged.SLOW_PODS
         return why_unjudged(self._newest) if is_unjudged and self._newest else None
 
     def _begin_setup(self, setup: Revision) -> None:
@@ -216,6 +223,7 @@ class Progress:
         self._open = {}
         self._unknown = {}
         self._setup_result = ServiceStatus.UNTESTED
+        self._passed_kinds, self._doubted_kinds = set(), set()
         # A rollback brings back what that setup showed.
         for key, (finding, retest) in [*self._confirmed.items()]:
             then = finding.assessment.revision
@@ -273,6 +281,10 @@ class Progress:
         has_survived = assessment.outcome is Outcome.SURVIVED and not assessment.has_failed_probe
         if has_survived and assessment.aim.tested is Tested.APPLICATION:
             self._setup_result = ServiceStatus.PASSED
+            self._passed_kinds.add(assessment.kind)
+            self._doubted_kinds.discard(assessment.kind)
+        elif has_doubtful_timeouts(assessment) and assessment.kind in self._passed_kinds:
+            self._doubted_kinds.add(assessment.kind)
         elif loses_pass or self._setup_result is ServiceStatus.UNTESTED:
             self._setup_result = ServiceStatus.UNJUDGED
         if is_first_of_setup or self.changes[-1].status is not self.status:
