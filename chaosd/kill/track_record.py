@@ -264,11 +264,15 @@ class TrackRecords:
             return self._stored.last or _Stored()
 
     def _read_history(self) -> _Stored:
-        sums = self._history.sums(lambda _: None) if self._keeps_all else None
-        totals = sums.workloads if sums else {}
         kills = self._pieces.read(self._history)
         self._standings.keep_only({kill.workload for kill in kills})
-        return _Stored(
-            kills=kills,
-            long_ago={workload: total.last for workload, total in totals.items()},
-        )
+        return _Stored(kills, self._read_long_ago() if self._keeps_all else {})
+
+    def _read_long_ago(self) -> Mapping[str, int]:
+        """The totals only order the queue. If they are unreadable, the kills must still count."""
+        try:
+            sums = self._history.sums(lambda _: None)
+        except CallFailed:
+            return (self._stored.last or _Stored()).long_ago
+        totals = sums.workloads if sums else {}
+        return {workload: total.last for workload, total in totals.items()}

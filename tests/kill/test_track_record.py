@@ -14,6 +14,7 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.track_record import TrackRecords
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Ledger
+from chaosd.ledger.worker import Worker
 from chaosd.victims.target import Candidate
 from tests.evidence.kills import DOWN, KEPT, OLD, WEB, checked
 from tests.support.scenes.cluster_side import NAMESPACE, connection
@@ -68,3 +69,16 @@ def test_a_queue_still_has_the_last_history_if_reading_all_of_it_fails():
     ]
     record = records.of(policy(draw="evidence"), Ledger(), CONFIGURATION)
     assert record.draw([CANDIDATE, *untested], "seed", "id", 10)[-1] == CANDIDATE
+
+
+def test_unreadable_totals_hide_no_unclean_exit_from_a_queue():
+    scene, records = after_evictions(replace(KEPT, worker=Worker("Celery", 137)))
+    scene.fault(do="status", status=500, path="chaosd-history-sums", count=99)
+    assert WEB in records.of(policy(draw="evidence"), Ledger(), CONFIGURATION).sparing.exits
+
+
+def test_unreadable_totals_dont_stop_sparing_beside_a_queue():
+    scene, records = after_evictions(DOWN)
+    scene.fault(do="status", status=500, path="chaosd-history-sums", count=99)
+    records.of(policy(draw="evidence"), Ledger(), CONFIGURATION)
+    assert (WEB, FailureKind.EVICT) in records.of(EVICT, Ledger(), CONFIGURATION).sparing.failures
