@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from datetime import time
 
 from chaosd.config.model import Configuration
-from chaosd.schedule.period import Period, has_offset, render_boundary
 from chaosd.schedule.windows import Holidays, Rule, find_regional_holidays
 
 
@@ -24,12 +22,6 @@ def _warn(rules: Sequence[Rule], year: int) -> Iterator[str]:
     for rule in rules:
         if isinstance(rule, Holidays) and rule.country not in with_region:
             yield from _warn_of_regions(rule.country, year)
-        # Some YAML tools rewrite an unquoted day as its first instant in UTC.
-        elif isinstance(rule, Period) and has_offset(rule.last) and rule.end.time() == time():
-            yield (
-                f"WARNING: the deny rule with last: {render_boundary(rule.last)} ends when that day"
-                f' begins. To include the day, write last: "{rule.end.date()}", in quotes.'
-            )
 
 
 def _warn_of_regions(country: str, year: int) -> Iterator[str]:

@@ -21,6 +21,8 @@ _BOUNDARY = re.compile(
     rf"(?P<day>{_DATE})(?:[Tt ](?P<clock>[0-9:]+(?: ?[AaPp][Mm])?) ?(?P<offset>.*))?"
 )
 _DAY = timedelta(days=1)
+_REWRITTEN_DAY = "T00:00:00Z"
+"""What some YAML tools add to an unquoted day. As an end, it would leave out that whole day."""
 
 
 def parse_boundary(text: str, *, end: bool = False) -> date:
@@ -39,6 +41,11 @@ def parse_boundary(text: str, *, end: bool = False) -> date:
     zone = _read_offset(match["offset"]) if match["offset"] else None
     if zone and day.year == EACH_YEAR:
         raise ValueError("a time of each year is local: remove the offset, or add the year")
+    if end and text.endswith(_REWRITTEN_DAY):
+        raise ValueError(
+            f'this may be a day that a YAML tool has rewritten. To include the day, write "{day}",'
+            f' in quotes. To end when it begins, write "{day} 00:00Z"'
+        )
     if since_midnight == _DAY and not zone:
         return day
     return datetime.combine(day, time(), zone) + since_midnight

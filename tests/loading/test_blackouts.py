@@ -36,6 +36,7 @@ def dates(first: str, last: str) -> str:
         ("2027-06-11", "2027-06-14 08:00", "2027-06-10 22:00/2027-06-14 06:00"),
         ("2027-06-11T15:00+05:30", "2027-06-11 08:00 -0400", "2027-06-11 09:30/2027-06-11 12:00"),
         ("2027-06-12T01:00+14:00", "2027-06-11T24:00Z", "2027-06-11 11:00/2027-06-12 00:00"),
+        ("2027-06-11T00:00:00Z", "2027-06-14T00:00Z", "2027-06-11 00:00/2027-06-14 00:00"),
         # The clocks skip 02:30 in March, and show it twice in October.
         ("2027-03-26 15:00", "2027-03-29 08:00", "2027-03-26 14:00/2027-03-29 06:00"),
         ("2027-03-28 02:30", "2027-03-28 04:00", "2027-03-28 01:00/2027-03-28 02:00"),
@@ -88,6 +89,7 @@ def test_a_rule_names_the_zone_of_its_times(first: str, last: str, words: str) -
         ("2027-06-11", "2027-06-14 23:59:59", "write HH:MM"),
         ("12-24 15:00Z", "12-27", "remove the offset, or add the year"),
         ("12-24 15:00", "2027-12-27", "with a year, or neither"),
+        ("2027-06-11T00:00:00Z", "2027-06-14T00:00:00Z", 'write "2027-06-14", in quotes'),
         ("Fri 15:00", "2027-06-14", "2026-12-24 15:00"),
     ],
 )
@@ -102,8 +104,6 @@ def test_an_unclear_rule_is_refused(first: str, last: str, advice: str) -> None:
         (["holidays: {country: DE}"], "only the holidays of DE"),
         (["holidays: {country: DE}", "holidays: {country: DE, subdivision: BY}"], None),
         (["holidays: {country: PL}"], None),
-        ([dates("2027-06-11T00:00:00Z", "2027-06-14T00:00:00Z")], 'write last: "2027-06-14"'),
-        ([dates("2027-06-11 15:00", "2027-06-14 00:00")], None),
     ],
 )
 def test_a_rule_that_may_cover_too_little_gets_a_warning(rules, warning) -> None:
