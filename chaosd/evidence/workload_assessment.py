@@ -1,8 +1,12 @@
-"""Holds what one kill proved about one workload: the unit that the report and the queue work with.
+"""What one kill proved about one workload, so that the report can judge each workload apart.
 
-A drain of a node with five workloads gives one for each. It answers, for example: did ``cart``
-fail, which weaknesses did it show, and does this kill clear one that an earlier kill found?
+A drain of a node with five workloads gives one assessment for each. From the stored measurements
+(``shown``), it derives the answers that others need. For example: did ``cart`` fail, which
+weaknesses explain that, and does this kill clear one that an earlier kill found?
 :mod:`chaosd.evidence.assessment` builds it.
+
+A result holds only for one *setup*: the probes, hooks and resources that the workload had then. The
+functions at the end split a workload's assessments wherever that changed.
 """
 
 from __future__ import annotations

@@ -1,13 +1,12 @@
-"""What a later kill does to an earlier result, in the report, ``after`` and ``spareFailed``.
+"""What a later kill does to an earlier result, for each of the three things that go by results.
 
-All three go by the same kills. But a wrong answer costs each of them something else, so they
-differ on purpose in two cases. With the same setup and release:
+The report tells people what to fix. A policy's ``after`` allows a harsher kill only after a pass,
+and its ``spareFailed`` doesn't repeat a kill that failed. They differ on purpose, for example after
+two evictions of an unchanged workload:
 
-    evictions              the report        ``after: evict``    ``spareFailed``
+    first, second          the report        ``after: evict``    ``spareFailed``
     failure, pass          needs a fix       waits               evicts again
     pass, not measured     passed            waits               evicts again
-
-That pass is withdrawn only if the remaining pods timed out, which users will have noticed.
 
 The report and ``after`` must not take luck for a fix. They end a failure only after the change that
 its fix needs, which ``Finding.is_fixed_in`` decides. The other rules are in this module, so that a
@@ -24,8 +23,8 @@ from chaosd.ledger.shown import CheckCause
 def withdraws_pass(later: WorkloadAssessment) -> bool:
     """Whether a kill takes back an earlier pass, although it leaves no failure on record.
 
-    The report then says "no clear result", and ``after`` waits for the next pass. Only a workload
-    that didn't recover is forgiven, so forgiving must not let an older pass count again.
+    The report then says "no clear result", and ``after`` waits for the next pass. That is so if it
+    didn't recover, and somebody ran ``chaosd forgive`` to make chaosd stop waiting for it.
     """
     return later.is_forgiven
 
