@@ -53,7 +53,7 @@ def tell_story(steps: Steps, *, has_traffic: bool) -> None:
     """``has_traffic``: pods have addresses of their own, which only Linux has on loopback."""
     steps.wait_for_daemon()
     _narrate("1. It is 08:59. chaosd may kill only in office hours.")
-    _attempt(steps, _API, Code.WINDOW_CLOSED)
+    _attempt(steps, _API, Code.WINDOW_CLOSED, with_step=False)  # the story itself waits
     steps.wait_for_window()
     _narrate("2. Office hours have begun, but search's disruption budget needs all its pods.")
     _attempt(steps, _SEARCH, Code.DISRUPTION_BUDGET)
@@ -71,7 +71,7 @@ def tell_story(steps: Steps, *, has_traffic: bool) -> None:
     steps.wait_for_routing(max(_TIMINGS.proxy))
     _attempt(steps, _WEB, Word.SURVIVED, with_step=False)  # it would repeat api's
     _narrate("6. Now a database. Its witness, a test client, writes to it and reads back.")
-    _attempt(steps, _DB, Word.LOST_DATA)
+    _attempt(steps, _DB, Word.LOST_DATA, with_step=False)  # the report has the fix
 
 
 def _narrate(line: str) -> None:

@@ -24,6 +24,8 @@ from chaosd.text import OpenEnum, as_sentence
 
 OPEN_CONNECTIONS = "streams and idle keep-alive connections"
 """What a stopping pod can cut unseen. No step would check it, so it is no :class:`BlindSpot`."""
+HUNG_STREAMS = "streams, such as WebSockets, which can hang with a frozen pod"
+"""The same for a freeze."""
 _NOTHING_SENT = (
     CheckCause.NO_PORT,
     CheckCause.NOT_OPTED_IN,

@@ -6,6 +6,7 @@ always say "test", and never speak of users.
 
 from __future__ import annotations
 
+from chaosd.ledger.request_path import quotable_path
 from chaosd.ledger.shown import CheckCause, FrozenPod, Method, Served, ServiceCheck
 from chaosd.text import several
 
@@ -31,11 +32,27 @@ def describe_excused(count: int) -> str:
 
 
 def describe_tries(check: ServiceCheck, *, in_full: bool = False) -> str:
-    """Count a check's tries, as in "160 test connections". ``in_full`` adds where they went."""
+    """Count a check's tries, as in "160 test requests to /orders". ``in_full`` adds the Service."""
     noun = "connection" if check.method is Method.CONNECTIONS else "request"
     tries = several(check.tries, f"test {noun}")
-    path = " for the probe's path" if check.method is Method.PROBE_PATH else ""
-    return f"{tries}{path} to {_name_service(check)}" if in_full else tries
+    if check.is_mixed and not in_full:
+        tries = f"{check.tries:,} test connections and requests"
+    path = quotable_path(check.path) if check.method is Method.PATH else None
+    if path == "/":  # alone, it looks like punctuation
+        path = "the path /"
+    if check.method is Method.PROBE_PATH:
+        path = "the probe's path" if in_full else name_health_check(check)
+    if in_full:
+        return f"{tries}{f' for {path}' if path else ''} to {_name_service(check)}"
+    return f"{tries} to {path}" if path else tries
+
+
+def name_health_check(check: ServiceCheck) -> str:
+    """Name the probe that a check requested, as in "its health check (/healthz)"."""
+    if check.grpc:
+        return "its gRPC health check"
+    path = quotable_path(check.path)
+    return f"its health check ({path})" if path else "its health check"
 
 
 def describe_endpoints(check: ServiceCheck) -> str:

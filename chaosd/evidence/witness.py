@@ -82,7 +82,7 @@ def describe_witness(witnessed: Witnessed, kind: FailureKind) -> str:
         return f"lost data ({describe_writes(witnessed)}), and had {outage}"
     why = why_incomplete(witnessed)
     if why is None:
-        return f"had {outage}, with {describe_writes(witnessed)}"
+        return f"had {_describe_figures(witnessed, kind)}"
     if is_too_long(witnessed, kind):
         return f"had {outage}"
     return f"outcome not measured: {why}" + (f"; it had {outage}" if witnessed.outage else "")
@@ -100,11 +100,22 @@ def cost_to_witness(witnessed: Witnessed, kind: FailureKind) -> str:
         return f"it lost data ({writes}). Its {_WITNESS} made those writes, and saw {outage}"
     why = why_incomplete(witnessed)
     if why is None:
-        return f"its {_WITNESS} saw {outage}, with {writes}"
+        return f"its {_WITNESS} saw {_describe_figures(witnessed, kind)}"
     if has_failed:
         return f"its {_WITNESS} saw {outage}"
     seen = f". The witness saw {outage_of(witnessed)}" if witnessed.outage else ""
     return f"outcome not measured: {why.replace('witness', _WITNESS, 1)}{seen}"
+
+
+def _describe_figures(witnessed: Witnessed, kind: FailureKind) -> str:
+    """Give the outage and the operations. Without an outage, the failed ones come first."""
+    failures = witnessed.failed + witnessed.unknown
+    if witnessed.outage or not failures:
+        return f"{describe_outage(witnessed, kind)}, with {describe_writes(witnessed)}"
+    operations = several(witnessed.ok + failures, "test operation")
+    limit = "" if kind.excuses_any_outage else f" (the limit is {witnessed.tolerance:g} s)"
+    writes = "" if witnessed.lost is None else f", and {describe_writes(witnessed)}"
+    return f"{several(failures, 'failure')} in {operations}, but no full outage{limit}{writes}"
 
 
 def describe_writes(witnessed: Witnessed) -> str:

@@ -203,6 +203,12 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     pods: int = 0
     """How many Ready pods shared the load before the kill. 0 if no request was sent, and for a
     kill of an earlier release."""
+    path: str | None = None
+    """The start of the path that was requested, without its query. None for gRPC, for a path with
+    unusual characters, and for a kill of an earlier release."""
+    is_mixed: bool = False
+    """Whether only some ``tries`` were requests, and the others connected. An earlier release
+    didn't store that."""
 
     @property
     def went_wrong(self) -> int:

@@ -116,6 +116,11 @@ class Witnessed(Struct, frozen=True, rename="camel", omit_defaults=True):
     """How much of ``outage`` had passed when the evicted pod was last seen shutting down."""
 
     @property
+    def has_failures(self) -> bool:
+        """Whether any operation failed or got no answer."""
+        return bool(self.outage or self.failed or self.unknown)
+
+    @property
     def is_beyond_tolerance(self) -> bool:
         """Whether the outage was longer than the owner accepts."""
         return self.outage > self.tolerance

@@ -85,7 +85,7 @@ def test_every_request_has_the_probes_header_and_no_credentials(
         headers = containers(workload)[0]["readinessProbe"]["httpGet"]["httpHeaders"]
         headers.append({"name": "Authorization", "value": "hunter2"})
         if method is Method.PATH:
-            paths = {"chaosd.io/check-path": "/menu", "chaosd.io/slow-path": "/report"}
+            paths = {"chaosd.io/check-path": "/menu?key=a1", "chaosd.io/slow-path": "/report"}
             workload["metadata"]["annotations"] = paths
 
     server = StrictServer(header, refusal)
@@ -93,6 +93,12 @@ def test_every_request_has_the_probes_header_and_no_credentials(
     check, conclusion = kill_until(kills, has_passed)
     assert (conclusion.outcome, check.method, server.refused) == (Outcome.SURVIVED, method, [])
     assert "hunter2" not in "".join(server.accepted)
+    assert check.path
+    assert check.path in conclusion.account.cost
+    assert (check.path == "/menu", check.is_mixed) == (
+        method is Method.PATH,
+        method is not Method.PATH,
+    )
 
 
 @linux_only

@@ -27,7 +27,8 @@ from tests.ledger.ledgers import changed, intent
 
 
 def without_figures(text: str) -> str:
-    """Victims are drawn and figures are measured, so both vary."""
+    """Victims are drawn and figures are measured, so both vary, and the line breaks with them."""
+    text = re.sub(r"\n {4}(?=\S)", " ", text)
     return re.sub(r"(?<=eviction of )\S+|(?<=[ (])\d+(\.\d+)?", "N", text)
 
 

@@ -109,7 +109,7 @@ def account_of_outage(shop: Shop) -> list[str]:
     return [
         f"NOT SURVIVED  {WEB}, eviction of {intent.victim.name}",
         (
-            f"  Service web had no serving pod for 8.0 s."
+            "  chaosd evicted this pod as a test. Service web had no serving pod for 8.0 s."
             f" It was Ready again in {whole_seconds(seconds)}."
         ),
         (

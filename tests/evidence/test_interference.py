@@ -94,7 +94,7 @@ def test_a_failure_after_a_change_blames_nobody(intent: Intent, limit: float) ->
     ("name", "figures"),
     [
         ("eviction", "9 of 160 test connections failed, over 1.6 s"),
-        ("freeze", "99 of 300 test requests failed, over 58 s"),
+        ("freeze", "99 of 300 test requests to its health check failed, over 58 s"),
         ("leader", "it had no leader for 99 s"),
         ("witness", "its witness (the owner's test client) saw an outage of 70 s"),
         ("front door", "104 of 550 test requests through Ingress web failed, over 21 s"),

@@ -16,6 +16,7 @@ from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from tests.support.accounts import in_history
 
 NOW = datetime(2026, 12, 3, 16, 0, tzinfo=UTC)
+INTRO = "chaosd evicted this pod as a test."
 TITLE = "shop/Deployment/web, eviction of web-1"
 BEGAN = Sums(datetime(2026, 10, 1, 9, 0, tzinfo=UTC))
 MINUTE = timedelta(minutes=1)
@@ -87,7 +88,9 @@ def test_a_kill_counts_until_its_workload_has_recovered(ended: datetime | None) 
     (line,) = describe_answer(asked("shop", late), NOW, "UTC")
     assert line == "chaosd hit shop 1 time between 13:50 and 14:20"
     state = "did not recover in time" if ended else "has not recovered"
-    assert in_history(late).startswith(f"NOT RECOVERED {TITLE} It {state}: 0 of 1 pods Ready.")
+    assert in_history(late).startswith(
+        f"NOT RECOVERED {TITLE} {INTRO} It {state}: 0 of 1 pods Ready."
+    )
     assert asked("shop", kill("13:20")).by_chaosd is False
 
 
@@ -222,7 +225,7 @@ def test_a_kill_that_took_a_service_down_is_not_just_recovered() -> None:
     check = ServiceCheck(Served.NO, "web", Method.CONNECTIONS, tries=90, failed=40, seconds=4)
     shown = Shown(checks={"shop/Deployment/web": check})
     assert in_history(kill("14:00", shown=shown)).startswith(
-        f"NOT SURVIVED {TITLE} 40 of 90 test connections failed, over 4.0 s."
-        " It was Ready again in 60 s"
+        f"NOT SURVIVED {TITLE} {INTRO} 40 of 90 test connections failed, over 4.0 s."
+        " The limit is 1 s. It was Ready again in 60 s"
     )
     assert in_history(kill("14:00")).startswith(f"NOT MEASURED {TITLE} ")

@@ -156,7 +156,8 @@ def test_the_worst_caller_decides(kill, word):
 def test_the_fix_is_the_callers():
     cost, next_step = tell(freeze(SENDS)).body
     assert cost == (
-        "A real caller, checkout, kept sending to the frozen pod for 44 s, though that pod left"
+        "chaosd froze this pod as a test."
+        " A real caller, checkout, kept sending to the frozen pod for 44 s, though that pod left"
         " its Service after 12 s."
     )
     assert next_step == (

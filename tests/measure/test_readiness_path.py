@@ -111,7 +111,9 @@ def test_a_503_through_a_proxy_is_excused_only_if_it_is_the_applications(
 
 
 def test_a_few_503s_of_an_unknown_sender_are_named_as_failed():
-    assert "2 of 202 test requests failed" in tell(judge(observe(0.4), is_direct=False)).cost
+    assert tell(judge(observe(0.4), is_direct=False)).cost.startswith(
+        "2 of 202 test requests to its health check failed"
+    )
 
 
 def test_failures_near_the_limit_hide_no_other_errors():

@@ -44,7 +44,10 @@ def test_a_workload_that_did_not_recover() -> None:
     assert {request.to for request in sent} == {"shop", PLATFORM}
     for message in sent:
         assert message.title == f"NOT RECOVERED  {EVICTION}"
-        assert message.text.startswith("It has not recovered: 1 of 2 Ready: image x not found.")
+        assert message.text.startswith(
+            "chaosd evicted this pod as a test."
+            " It has not recovered: 1 of 2 Ready: image x not found."
+        )
         assert "It had not recovered after 10 minutes." in message.text
         assert f"chaosd forgive {WEB}" in message.text
     assert tell(known, reported)[0] == []
@@ -98,7 +101,9 @@ def test_a_recovery_is_reported_with_its_service_check() -> None:
     assert tell(Situation(soon, remembered(kill()), kills=True))[0] == []
     ((message,), _) = tell(Situation(soon, remembered(kill(shown=DOWN)), kills=True))
     assert message.title == f"NOT SURVIVED  {EVICTION}"
-    assert message.text.startswith("198 of 240 test connections failed, over 20 s.")
+    assert message.text.startswith(
+        "chaosd evicted this pod as a test. 198 of 240 test connections failed, over 20 s."
+    )
     ((message,), _) = tell(Situation(NOW + HOUR / 2, remembered(kill()), kills=True))
     assert "stored no result of a Service check." in message.text
     assert "\n\nTimeline: http://localhost:8081/kills/" in message.text

@@ -29,7 +29,7 @@ _OUTPUTS = {
     "not measured": (4, 4, "unmeasured", "notMeasured"),
     "inconclusive": (4, 4, "untested", "inconclusive"),
 }
-_NONE_FAILED = re.compile(r"\bnone of [^.;]* failed[^.;]*", re.IGNORECASE)
+_NONE_FAILED = re.compile(r"\bnone of [^.;]* failed|\banswered all \d", re.IGNORECASE)
 
 
 class Trial(NamedTuple):

@@ -49,6 +49,11 @@ class KeptConnectionCheck(AdditionalCheck):
         return self.kept.failures.seconds if self.kept.failures else 0.0
 
     @property
+    def limit(self) -> float:
+        """For how many seconds the requests may fail."""
+        return STOP_LIMIT if self._is_eviction else CRASH_LIMIT
+
+    @property
     def is_beyond_limit(self) -> bool:
         """Whether the requests failed for longer than this kind of failure must cost."""
         is_long = self._seconds > STOP_LIMIT if self._is_eviction else self._seconds >= CRASH_LIMIT
@@ -89,7 +94,7 @@ class KeptConnectionCheck(AdditionalCheck):
     def over_limit_at(self) -> float | None:
         kept = self.kept
         run = kept.proxy_errors if self._has_stopped_before_proxy else kept.failures
-        limit = STOP_LIMIT if self._is_eviction else CRASH_LIMIT
+        limit = self.limit
         if self._has_stopped_before_proxy and self.main.has_weakness(STOPS_BEFORE_PROXY):
             limit = EVICTION_LIMIT
         return run.first + limit if run else None

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from chaosd.actions import facts_of
 from chaosd.evidence.codes import CALLER_STAYS, NOT_SERVED, facts_of_weakness
-from chaosd.evidence.coverage import OPEN_CONNECTIONS, BlindSpot
+from chaosd.evidence.coverage import HUNG_STREAMS, OPEN_CONNECTIONS, BlindSpot
 from chaosd.evidence.fixes.patches import is_patch
 from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus, Outdated
 from chaosd.evidence.fleet.obstacles import Unjudged
@@ -240,9 +240,11 @@ class Judgement(Struct, frozen=True, rename="camel"):
         for spot, names in kinds.items():
             untested = f"Not tested: {spell_out(spot)} (in {', '.join(names)})."
             lines.append(" ".join((untested, *describe_how_to_test(spot))))
-        passed = (tally for tally in self.by_action if tally.survived and tally.methods)
+        passed = [tally for tally in self.by_action if tally.survived and tally.methods]
         if stops := [tally.kind for tally in passed if facts_of(tally.action.action).is_graceful]:
             lines.append(f"Not tested: {OPEN_CONNECTIONS} (in {', '.join(stops)}).")
+        if any(facts_of(tally.action.action).hangs for tally in passed):
+            lines.append(f"Not tested: {HUNG_STREAMS}.")
         return lines
 
 

@@ -4,10 +4,10 @@ They say whether it passed, what happened, and what to do now. Commands, pages, 
 all print them, so that they can't disagree. For example::
 
     NOT SURVIVED  shop/Deployment/web, eviction of web-7f9c-x2k4p
-      9 of 160 test connections failed, over 1.6 s.
+      chaosd evicted this pod as a test. 9 of 160 test connections failed, over 1.6 s. ...
       Fix: add a preStop sleep, so that the pod serves until traffic has moved away.
 
-Nothing else writes a kill's headline. ``cost`` and ``next_step`` word the other two lines.
+Nothing else writes a kill's headline. ``intro``, ``cost`` and ``next_step`` word the rest.
 """
 
 from __future__ import annotations
@@ -29,10 +29,12 @@ from chaosd.evidence.timeline.rows import Tone, whole_seconds
 from chaosd.evidence.witness import describe_writes
 from chaosd.evidence.wording.cost import describe_cost
 from chaosd.evidence.wording.interference import describe_late_change
+from chaosd.evidence.wording.intro import WAS_A_TEST, introduce
 from chaosd.evidence.wording.next_step import WAIT, describe_next_step, step_to_explain
 from chaosd.evidence.wording.node_pods import describe_fates, list_fates
 from chaosd.evidence.wording.overall import describe_serving
 from chaosd.evidence.wording.partial_drain import count_moved, describe_full_drain, describe_moves
+from chaosd.evidence.wording.worth import warn_of_streams
 from chaosd.history.kinds import TAINT, kind_of_failure, nouns
 from chaosd.history.records import Kill, whole_record
 from chaosd.k8s.meta import WorkloadKey
@@ -82,6 +84,7 @@ class Account(Struct, frozen=True, rename="camel"):
     """One kill, for people: whether it passed, what it ``cost`` callers, and the ``next_step``.
 
     ``title`` names the workload and the failure. ``warnings`` are rare, and never left out.
+    ``intro`` precedes the cost, and says that it was a test. It is empty if nothing was killed.
     """
 
     word: str
@@ -90,6 +93,7 @@ class Account(Struct, frozen=True, rename="camel"):
     next_step: str
     tone: Tone = Tone.NEUTRAL
     warnings: tuple[str, ...] = ()
+    intro: str = ""
 
     @property
     def shown_tone(self) -> Tone:
@@ -102,9 +106,14 @@ class Account(Struct, frozen=True, rename="camel"):
         return one_line(f"{self.word.upper()}  {self.title}")
 
     @property
+    def what_happened(self) -> str:
+        """The second line. A table of kills needs only the ``cost``."""
+        return f"{self.intro} {self.cost}".lstrip()
+
+    @property
     def body(self) -> tuple[str, ...]:
         """The lines below the headline. They may quote a tenant, who can't add a line."""
-        return tuple(map(one_line, (self.cost, self.next_step, *self.warnings)))
+        return tuple(map(one_line, (self.what_happened, self.next_step, *self.warnings)))
 
     @property
     def summary(self) -> str:
@@ -138,16 +147,17 @@ def tell(
         )
     if kill.shown.container and name == kill.workload:
         title += f" (container {kill.shown.container.name})"
-    warnings = tuple(_warnings(kill, assessment, name))
+    warnings, intro = tuple(_warnings(kill, assessment, name)), introduce(kill)
     if is_measuring and _awaits_measurement(assessment):
         cost = "It has recovered. chaosd is still measuring the effects."
-        return Account(Word.PENDING, title, cost, WAIT, Tone.OPEN, warnings)
+        return Account(Word.PENDING, title, cost, WAIT, Tone.OPEN, warnings, intro)
     if is_measuring and kill.shown.awaits_api_reads and kill.verdict == Verdict.INCONCLUSIVE.word:
         cost = "The Kubernetes API is still being measured."
-        return Account(Word.PENDING, title, cost, WAIT, Tone.OPEN, warnings)
+        return Account(Word.PENDING, title, cost, WAIT, Tone.OPEN, warnings, intro)
     word, tone = WORDS[result_of(assessment)]
     cost = describe_cost(kill, assessment, name)
-    return Account(word, title, cost, describe_next_step(kill, assessment, name), tone, warnings)
+    step = describe_next_step(kill, assessment, name)
+    return Account(word, title, cost, step, tone, warnings, intro)
 
 
 def _awaits_measurement(assessment: Assessment) -> bool:
@@ -194,7 +204,8 @@ def tell_loss(intent: Intent, workload: str, witnessed: Witnessed) -> Account:
     if account.word is Word.LOST_DATA:
         return account
     cost = f"It lost data ({describe_writes(witnessed)}). {account.cost}"
-    return Account(Word.LOST_DATA, account.title, cost, "Next: read its witness's log.", Tone.BAD)
+    step = "Next: read its witness's log."
+    return Account(Word.LOST_DATA, account.title, cost, step, Tone.BAD, intro=account.intro)
 
 
 def _tell_abridged(intent: Intent, title: str) -> Account:
@@ -202,10 +213,10 @@ def _tell_abridged(intent: Intent, title: str) -> Account:
     step = f"Next: see the full result: chaosd history {intent.workload}"
     if assess_intent(intent).outcome is Outcome.FAILED:
         cost = f"It did not recover in time. {dropped}"
-        return Account(Word.NOT_RECOVERED, title, cost, step, Tone.BAD)
+        return Account(Word.NOT_RECOVERED, title, cost, step, Tone.BAD, intro=WAS_A_TEST)
     if intent.recovery_seconds is not None:
         dropped = f"It recovered in {whole_seconds(intent.recovery_seconds)}. {dropped}"
-    return Account(Word.INCONCLUSIVE, title, dropped, step)
+    return Account(Word.INCONCLUSIVE, title, dropped, step, intro=WAS_A_TEST)
 
 
 def _title(workload: str, kind: FailureKind, victim: str, subject: str | None) -> str:
@@ -232,6 +243,8 @@ def _warnings(kill: Kill, assessment: Assessment, workload: str) -> Iterator[str
     has_other_step = assessment.caveats or assessment.weaknesses
     if has_other_step and (data := unchecked_data(assessment.outcome, assessment.blind_spots)):
         yield data
+    if has_other_step and (streams := warn_of_streams(kill, assessment)):
+        yield streams
     own = assessment.workloads.get(workload)
     has_timed_failure = own and own.failed and not (own.stayed_down or own.has_lost_data)
     if own and has_timed_failure and (late := describe_late_change(own.checks.main)):

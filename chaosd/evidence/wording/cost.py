@@ -6,7 +6,7 @@ hits many workloads, so this chooses the one that did worst, and names or counts
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from chaosd.actions import facts_of
 from chaosd.config.model import ETCD
@@ -26,6 +26,7 @@ from chaosd.evidence.wording.checks.table import wording_of
 from chaosd.evidence.wording.interference import describe_harm, describe_interference
 from chaosd.evidence.wording.measurement import describe_worker
 from chaosd.evidence.wording.node_pods import WHO_ELSE, describe_comeback
+from chaosd.evidence.wording.workload_names import measure_harm, name_workloads, name_worst_first
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import TAINT, nouns
 from chaosd.history.records import Kill
@@ -35,8 +36,6 @@ from chaosd.ledger.ledger import CHECKING_BALANCER, Verdict
 from chaosd.ledger.shown import Served
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import as_sentence, listed, several
-
-_MAX_NAMES_LENGTH = 100
 
 
 def describe_cost(kill: Kill, assessment: Assessment, workload: str) -> str:
@@ -73,7 +72,7 @@ def _unblamed_harm(kill: Kill, assessment: Assessment, workload: str) -> list[st
     (name, harm), *others = harms
     clauses = [("" if name == workload else f"{name}: ") + harm]
     if others:
-        clauses.append(f"{_name_or_count([name for name, _ in others])} had failures too")
+        clauses.append(f"{name_workloads([name for name, _ in others])} had failures too")
     return clauses
 
 
@@ -93,8 +92,7 @@ def _costliest(kill: Kill, assessment: Assessment) -> WorkloadAssessment | None:
         ),
         key=lambda assessed: (
             _were_callers_seen(assessed),
-            assessed.witnessed.outage if assessed.witnessed else assessed.checks.result.seconds,
-            assessed.checks.result.failed,
+            measure_harm(assessed),
             assessed is deciding,
         ),
         default=deciding,
@@ -129,12 +127,12 @@ def _of_result(
     if down:
         yield _missed_deadline(kill, down[0], workload)
     if down[1:]:
-        yield f"{_name_or_count([each.workload for each in down[1:]])} did not recover either"
+        yield f"{name_worst_first(down[1:])} did not recover either"
     if not (kill.shown.kubernetes_api and assessed.checks.is_measured):
         yield from _of_etcd(kill)
-    if (count := _count_if_none_tested(kill, assessment)) > 1:
-        subject = "both workloads" if count == 2 else f"all {count:,} workloads"
-        yield f"{subject} are Ready again. chaosd didn't test whether they kept serving"
+    if _count_if_none_tested(kill, assessment) > 1:
+        names = name_workloads([name for name in assessment.workloads if has_callers(kill, name)])
+        yield f"{names} are Ready again. chaosd didn't test whether they kept serving"
         return
     if assessed.stayed_down and not (assessed.witnessed or assessed.checks.is_measured):
         if not kill.etcd and kill.planned is None:
@@ -211,7 +209,9 @@ def _of_measurement(measurement: Measurement) -> Iterator[str]:
     yield cost_to_witness(witnessed, checks.main.kind)
     yield from reaction
     if not measurement.is_check_judged or checks.result.served is Served.YES:
-        yield from _beside_witness(CombinedWording(checks), witnessed, checks.is_measured)
+        but = "however, " if checks.result.failed and not witnessed.has_failures else ""
+        clauses = _beside_witness(CombinedWording(checks), witnessed, checks.is_measured)
+        yield from (but + clause for clause in clauses)
     elif checks.is_measured or not witnessed.lost:  # a loss may be all that is known
         would_deny_outage = not checks.is_measured and is_too_long(witnessed, checks.main.kind)
         yield ("apart from that outage, " if would_deny_outage else "") + _of_checks(checks)
@@ -253,34 +253,24 @@ def _of_other_workloads(
     ]
     if assessment.outcome.has_passed:
         with_callers = [assessed for assessed in others if has_callers(kill, assessed.workload)]
-        unchecked = [
-            assessed.workload for assessed in with_callers if not _were_callers_seen(assessed)
-        ]
-        if (checked := len(with_callers) - len(unchecked)) and _were_callers_seen(told):
-            yield f"chaosd tested {checked + 1:,} workloads, and none did worse"
+        checked = [assessed for assessed in with_callers if _were_callers_seen(assessed)]
+        unchecked = [assessed for assessed in with_callers if not _were_callers_seen(assessed)]
+        if checked and _were_callers_seen(told):
+            yield f"chaosd also tested {name_worst_first(checked)}, which did no worse"
         if unchecked:
-            yield f"chaosd didn't test whether {_name_or_count(unchecked)} kept working"
+            yield f"chaosd didn't test whether {name_worst_first(unchecked)} kept working"
     if changed := list(assessment.interferences):
-        yield f"there is no result for {_name_or_count(changed)}, which somebody changed meanwhile"
-    if failed := [assessed.workload for assessed in others if assessed.failed]:
-        yield f"{_name_or_count(failed)} did not survive either"
-    if unmeasured := [each.workload for each in others if each.outcome is Outcome.UNMEASURED]:
-        yield f"chaosd could not measure {_name_or_count(unmeasured)}"
+        yield f"there is no result for {name_workloads(changed)}, which somebody changed meanwhile"
+    if failed := [assessed for assessed in others if assessed.failed]:
+        yield f"{name_worst_first(failed)} did not survive either"
+    if unmeasured := [each for each in others if each.outcome is Outcome.UNMEASURED]:
+        yield f"chaosd could not measure {name_worst_first(unmeasured)}"
 
 
 def _were_callers_seen(assessed: WorkloadAssessment) -> bool:
     if assessed.worker and not assessed.witnessed:
         return False
     return assessed.coverage.basis not in (Basis.NOTHING, Basis.ENDPOINTS)
-
-
-def _name_or_count(workloads: Sequence[str]) -> str:
-    """Name a few workloads, or count many. Names can be long, and an Event has a limit."""
-    *first, last = workloads
-    if not first:
-        return last
-    names = f"{', '.join(first)} and {last}"
-    return names if len(names) <= _MAX_NAMES_LENGTH else f"{len(workloads):,} other workloads"
 
 
 def _caveats(kill: Kill, assessment: Assessment) -> Iterator[str]:

@@ -6,7 +6,7 @@ tested, and how to test that. Without a result, it is what would give one.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from chaosd.actions import facts_of
 from chaosd.evidence.assessment import Assessment, Caveat, has_callers
@@ -20,6 +20,8 @@ from chaosd.evidence.wording.checks.base import REPEAT
 from chaosd.evidence.wording.checks.combined import CombinedWording
 from chaosd.evidence.wording.partial_drain import describe_full_drain
 from chaosd.evidence.wording.untested import describe_untested, find_worst_blind_spot
+from chaosd.evidence.wording.workload_names import name_worst_first
+from chaosd.evidence.wording.worth import describe_worth, warn_of_streams
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import TAINT
 from chaosd.history.records import Kill
@@ -110,14 +112,16 @@ def _step_after_pass(kill: Kill, assessment: Assessment, workload: str) -> str:
             f"Next: give {whose} a preStop sleep if it has none, so that its pod serves until"
             " traffic has moved away. A policy with action: evict tests that, and gives the patch."
         )
-    if assessment.blind_spots:
-        lead = _introduce_untested(kill, assessment)
-        return " ".join(filter(None, (lead, *describe_untested(assessment, workload))))
-    if not any(has_callers(kill, name) for name in assessment.workloads):
+    has_workloads = any(has_callers(kill, name) for name in assessment.workloads)
+    if not (has_workloads or assessment.blind_spots):
         return "No workload was tested. Repeat the test on a node that runs some."
-    if facts_of(kill.kind.action).is_graceful:
-        return f"Found nothing to fix. chaosd can't test {OPEN_CONNECTIONS}."
-    return "Found nothing to fix."
+    sentences = [*_introduce_untested(kill, assessment)]
+    if assessment.blind_spots:
+        sentences += describe_untested(assessment, workload)
+    elif facts_of(kill.kind.action).is_graceful:
+        sentences.append(f"chaosd can't test {OPEN_CONNECTIONS}.")
+    sentences += filter(None, [warn_of_streams(kill, assessment)])
+    return " ".join(sentences) or "chaosd has no further test to suggest."
 
 
 def _find_hurt_by_drain(kill: Kill, assessment: Assessment) -> WorkloadAssessment | None:
@@ -130,15 +134,14 @@ def _find_hurt_by_drain(kill: Kill, assessment: Assessment) -> WorkloadAssessmen
     return max(hurt, key=lambda each: each.checks.result.failed, default=None)
 
 
-def _introduce_untested(kill: Kill, assessment: Assessment) -> str | None:
+def _introduce_untested(kill: Kill, assessment: Assessment) -> Iterable[str]:
     """Say whether there is anything to do, besides testing more."""
     workers = (assessed.worker for assessed in assessment.workloads.values())
     if any(worker and worker.hang is Hang.NO_PROBE for worker in workers):
-        return "Consider a liveness probe that fails when it hangs."
+        return ["Consider a liveness probe that fails when it hangs."]
     drain = kill.shown.partial_drain
     has_warning = (drain and any(describe_full_drain(drain))) or list_unexplained(kill.shown)
-    is_clean = assessment.outcome is Outcome.SURVIVED and not has_warning
-    return "Found nothing to fix." if is_clean else None
+    return describe_worth(kill, assessment, has_warning=bool(has_warning))
 
 
 def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], workload: str) -> str:
@@ -151,7 +154,8 @@ def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], work
     if more := sum(other.workload == fix.workload for other in fixes[1:]):
         step += f" chaosd found {several(more, 'more problem')} in this workload."
     if others := {other.workload for other in fixes} - {fix.workload, workload}:
-        step += f" chaosd also found problems in {several(len(others), 'other workload')}."
+        hit = (assessed for name, assessed in assessment.workloads.items() if name in others)
+        step += f" chaosd also found problems in {name_worst_first(hit)}."
     if fix.code in (NOT_RECOVERED, NO_CAPACITY) and kill.ended is None:
         return f"{step} Details: chaosd status"
     if not WorkloadKey.parse(fix.workload).namespace:

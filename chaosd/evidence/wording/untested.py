@@ -11,7 +11,8 @@ from collections.abc import Iterator
 from chaosd.evidence.assessment import Assessment
 from chaosd.evidence.coverage import Blind, BlindSpot
 from chaosd.evidence.outcome import Outcome
-from chaosd.text import as_sentence, several
+from chaosd.evidence.wording.workload_names import name_worst_first
+from chaosd.text import as_sentence
 
 _QUESTIONS = {
     "data": "whether it lost data",
@@ -22,7 +23,7 @@ _QUESTIONS = {
     "sessions": "whether its users lost their sessions",
     "its jobs": "whether it lost any work in progress",
     "responses": "whether requests get a good response",
-    "error responses": "whether its responses were errors",
+    "error responses": "real pages, which can fail while a health check answers",
     "requests in flight": "whether a stopping pod finishes its requests",
     "reconnecting": "whether it reconnects to the dependency",
     "the failover": "how soon another pod takes over as the leader",
@@ -37,11 +38,16 @@ _QUESTIONS = {
 def find_worst_blind_spot(assessment: Assessment) -> BlindSpot:
     """Choose the most important blind spot.
 
-    Data comes first, then those of the deciding workload, since they limit the outcome.
+    Data comes first, then those of the deciding workload, since they limit the outcome. Whether
+    it answers real requests at all matters more than those in flight.
     """
     deciding = assessment.deciding
     own = deciding.coverage.blind_spots if deciding else ()
-    return min((*own, *assessment.blind_spots), key=lambda spot: spot.code is not Blind.DATA)
+    spots = (*own, *assessment.blind_spots)
+    worst = min(spots, key=lambda spot: spot.code is not Blind.DATA)
+    if worst.code is not Blind.IN_FLIGHT:
+        return worst
+    return next((spot for spot in spots if spot.code is Blind.REQUESTS), worst)
 
 
 def describe_untested(assessment: Assessment, workload: str) -> Iterator[str]:
@@ -54,11 +60,11 @@ def describe_untested(assessment: Assessment, workload: str) -> Iterator[str]:
     if same := [spell_out(spot) for spot in rest if spot.workload == worst.workload]:
         yield f"Also not tested: {'; '.join(same)}."
     if others := {spot.workload for spot in rest} - {worst.workload, workload}:
-        count = several(len(others), "other workload")
-        if all(assessment.workloads[name].outcome is Outcome.SURVIVED for name in others):
-            yield f"{count} passed too. To see what wasn't tested there, run: chaosd report"
+        hit = [assessed for name, assessed in assessment.workloads.items() if name in others]
+        if all(assessed.outcome is Outcome.SURVIVED for assessed in hit):
+            yield "To see what wasn't tested in the other workloads, run: chaosd report"
         else:
-            yield f"chaosd didn't fully test {count} either."
+            yield f"chaosd didn't fully test {name_worst_first(hit)} either."
 
 
 def describe_how_to_test(spot: BlindSpot) -> Iterator[str]:

@@ -12,6 +12,7 @@ from chaosd.api_client.api import Api
 from chaosd.history.kinds import kind_of_failure
 from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.ledger import Intent, Step, StepState, Verdict
+from chaosd.ledger.request_path import quotable_path
 from chaosd.ledger.shown import CheckCause, Method, Moments, Served, ServiceCheck
 from chaosd.measure.client.dial import TIMEOUT, Dialer, Start
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
@@ -523,10 +524,14 @@ class ServiceSamples:
         return self._with_interruption(self._describe_service(check))
 
     def _describe_service(self, check: ServiceCheck) -> ServiceCheck:
-        """Add the ports and, if requests were sent, how many pods shared the load."""
+        """Add the ports and, if requests were sent, their path and how many pods shared them."""
         has_requests = check.tries and check.method is not Method.CONNECTIONS
         pods = self._ready_before if has_requests else 0
-        return replace(with_ports(check, self.serving), pods=pods)
+        route = self.route
+        request = route.request if has_requests else None
+        path = quotable_path(request.path) if request and not request.grpc else None
+        is_mixed = request is not None and not (route.only_requests or route.is_all_requests)
+        return replace(with_ports(check, self.serving), pods=pods, path=path, is_mixed=is_mixed)
 
     def _with_other_causes(self, check: ServiceCheck, observed: Observed) -> ServiceCheck:
         """Name what else made tries fail: a NetworkPolicy, or another workload of the Service."""

@@ -19,6 +19,7 @@ from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import KillResult, result_of
 from chaosd.evidence.witness import why_incomplete
 from chaosd.evidence.wording.cost import describe_cost
+from chaosd.evidence.wording.intro import introduce
 from chaosd.evidence.wording.measurement import describe_measurement
 from chaosd.evidence.wording.next_step import describe_step_briefly
 from chaosd.evidence.wording.overall import describe_serving
@@ -33,6 +34,7 @@ from chaosd.outputs.metrics.declared import Declared
 from chaosd.outputs.metrics.owner_index import OwnerIndex
 from chaosd.outputs.metrics.rows import (
     MAX_ROWS,
+    MAX_TEXT_LENGTH,
     WORKLOAD,
     Series,
     Table,
@@ -206,9 +208,11 @@ def _outcome_labels(intent: Intent, kill: Kill, workload: str, now: datetime) ->
 
 def _result_labels(kill: Kill, assessment: Assessment, workload: str) -> dict[str, str]:
     """Build a label for each of the three lines of a result."""
+    cost = describe_cost(kill, assessment, workload)
+    introduced = f"{introduce(kill)} {cost}"  # the figures matter more, if both don't fit
     return {
         "result": str(result_of(assessment)),
-        "cost": as_label(describe_cost(kill, assessment, workload)),
+        "cost": as_label(introduced if len(introduced) <= MAX_TEXT_LENGTH else cost),
         "next_step": as_label(describe_step_briefly(kill, assessment, workload) or ""),
     }
 

@@ -226,9 +226,9 @@ def test_the_queue_neither_waits_for_the_backend_nor_tries_for_ever():
 def test_an_old_pass_of_a_grpc_freeze_only_recovered():
     old = replace(froze(30), shown=Shown(checks={WEB: GRPC}))
     assert entry(fleet(old), WEB).status == "unjudged"
-    assert (
-        fleet(showed(31), old).overview.blind_spots_in_short
-        == "Passed, but not fully tested: 1 whose real clients weren't observed."
+    assert fleet(showed(31), old).overview.blind_spots_in_short == (
+        "Passed, but not fully tested: 1 whose test only opened connections,"
+        " 1 whose real clients weren't observed."
     )
     assert not retests(old).sparing(WEB)
 

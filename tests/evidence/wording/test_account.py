@@ -70,7 +70,7 @@ def squeezed(text):
 @pytest.mark.parametrize("name", REAL)
 def test_every_output_has_the_account(name):
     account = tell(record_of(KILLS[name]))
-    parts = [squeezed(part) for part in (account.headline, account.cost, account.next_step)]
+    parts = [squeezed(part) for part in (account.headline, *account.body[:2])]
     assert all(parts)
     texts = {output: squeezed(text) for output, text in texts_of(KILLS[name]).items()}
     opening = re.compile(r"\.?".join(map(re.escape, parts)))
@@ -125,7 +125,7 @@ FROZEN = with_shown(
 @named_rows(
     ("intent", "cost"),
     {
-        "freeze": (FROZEN, "59 of 271 test requests failed, over 28 s, which is within the limit"),
+        "freeze": (FROZEN, "59 of 271 test requests to its gRPC health check failed, over 28 s"),
         "slow requests": (SLOW_CUT, "a slow request that chaosd sent"),
         "beside a witness": (witnessed(SLOW_CUT, SOUND), "a slow request that chaosd sent"),
         "more than its witness saw": (
@@ -254,7 +254,9 @@ def test_a_drain_counts_no_unchecked_workload_as_better(unchecked):
 def test_a_drain_that_tested_no_workload_says_so_once():
     checks = {WEB: ENDPOINTS, CART: ServiceCheck(Served.NO_SERVICE)}
     cost = tell_intent(with_shown(KILLS["drain"], checks=checks)).cost
-    assert cost == "Both workloads are Ready again. chaosd didn't test whether they kept serving."
+    assert cost == (
+        f"{WEB} and {CART} are Ready again. chaosd didn't test whether they kept serving."
+    )
 
 
 def test_a_drains_timeline_speaks_of_test_requests_only_where_some_were_sent():

@@ -42,13 +42,13 @@ def test_a_short_stall_is_survived():
     account = tell_intent(intent)
     assert account.headline == "SURVIVED  Etcd/main, kill of the leader etcd-cp-0"
     assert re.fullmatch(
-        r"Reads from the Kubernetes API stalled for 2.0 s."
+        r"Reads from the Kubernetes API stalled for 2.0 s \(the limit is 10 s\)."
         r" chaosd sent only reads: writes weren't tested, and can hang for longer."
         r" The member was healthy again in \d+ s.",
         account.cost,
     )
     assert account.next_step == (
-        "Found nothing to fix. Not tested: a member that stays down."
+        "Not tested: a member that stays down."
         " Also not tested: the API servers' load balancer; writes."
     )
     assert_outputs(intent, SURVIVED)

@@ -40,7 +40,7 @@ def test_no_output_calls_the_server_beside_the_killed_member_a_coincidence():
     )
     account = tell_intent(intent)
     assert account.warnings == (explained,)
-    assert account.next_step.startswith("Found nothing to fix.")
+    assert account.next_step.startswith("Not tested:")
     (event,) = plane.scene.events("ChaosOthersHurt")
     texts = texts_of(intent) | {"others": event["message"]}
     texts["details"] = " ".join(details_of(record_of(intent)))

@@ -62,6 +62,7 @@ def test_lost_data_comes_first_then_failures_then_numbers():
         "   Fix: Finish work and exit on SIGTERM.",
         "   Example: chaosd report shop/Deployment/java.0",
         "",
+        "Passed, but not fully tested: 5 whose test only opened connections.",
         "Not tested at all: crashes, freezes, drains.",
     ]
 
@@ -174,10 +175,15 @@ def test_one_line_counts_the_passes_with_a_blind_spot():
         *of_chart("rpc", 1, check=grpc),
         *of_chart("rpc", 1, check=grpc, action=Action.FREEZE),
         *of_chart("checked", 1),
+        *of_chart("real", 1, check=replace(KEPT, method=Method.PATH)),
+        *of_chart("real", 1, action=Action.CRASH),
         *of_chart("checked", 1, check=balanced, action=Action.CRASH),
     )
-    start = "Passed, but not fully tested: 2 whose load balancer wasn't tested"
-    line = f"{start}, 1 whose real clients weren't observed."
+    start = "Passed, but not fully tested: 3 whose test only opened connections"
+    line = (
+        f"{start}, 2 whose load balancer wasn't tested, 1 whose test requested only a health check,"
+        " 1 whose real clients weren't observed."
+    )
     assert line in " ".join(report(fleet).split())
     assert line == fleet.overview.blind_spots_in_short
     assert start in view(fleet).words

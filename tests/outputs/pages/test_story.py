@@ -112,7 +112,7 @@ def test_a_pending_result_is_not_shown_as_fine() -> None:
     assert times(story) == {"signal": "by 0.1 s", "waiting": "5 s so far", "deadline": "at 10m"}
     assert "failed test requests" in unmeasured(story)
     assert {gap.why for gap in story.unmeasured} == {"there is no result yet"}
-    assert "nothing to fix" not in page(story).words.lower()
+    assert "no patch to apply" not in page(story).words.lower()
 
 
 def test_uninformative_connections_are_named_with_their_cause() -> None:
@@ -167,7 +167,7 @@ def test_a_failed_probe_is_not_an_all_clear() -> None:
     intent = replace(INTENTS["good"], probes={"errors": "0.4 is not < 0.01"})
     story = story_of_intent(intent, LATER)
     assert story.tone is Tone.OPEN
-    assert "nothing to fix" not in page(story).words.lower()
+    assert "no patch to apply" not in page(story).words.lower()
     (row,) = recently_killed([record(intent)], LATER)
     assert [*row.fixes] == ["Find out why a probe failed"]
 

@@ -48,7 +48,7 @@ class FreezeWording(ServingWording):
             return f"{cost} (the limit is {limit})"
         if result.served is Served.YES:
             return f"{cost}, which is within the limit of {limit}"
-        return cost if is_within else f"{cost}. The limit is {limit}"
+        return cost + self._name_exceeded_limit(pod.callers_failed, pod.tolerance)
 
     def details(self) -> Iterator[str]:
         check, pod = self.check, self.check.shown.freeze

@@ -46,7 +46,8 @@ class KeptConnectionWording(AdditionalWording[KeptConnectionCheck]):
             return ""
         if self.check.is_beyond_limit:
             return ", which doesn't count, because the mesh moves real callers to other pods"
-        return ", which is within the limit"
+        of_what = "" if self.check.result.seconds else " of failures"
+        return f", which is within the limit of {self.check.limit:g} s{of_what}"
 
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         if (failures := self.check.kept.failures) is None:

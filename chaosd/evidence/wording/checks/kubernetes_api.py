@@ -33,8 +33,12 @@ class KubernetesApiWording(CheckWording[KubernetesApiCheck]):
 
     def cost(self, *, in_full: bool = False) -> str:
         stall = describe_worst_stall(self.check.reads, is_of_etcd=self.check.is_of_etcd)
-        # The details have every server, and the caveat.
-        return stall if in_full else f"{stall}{self._describe_excused()}. {_READS_ONLY}"
+        if in_full:  # the details have every server, and the caveat
+            return stall
+        longest = max(server.stall for server in self.check.reads.judged)
+        if NOTICEABLE_STALL <= longest < STALL_LIMIT:
+            stall += f" (the limit is {STALL_LIMIT:g} s)"
+        return f"{stall}{self._describe_excused()}. {_READS_ONLY}"
 
     def _describe_excused(self) -> str:
         """Name a stall that doesn't count: "kept answering" alone would deny what chaosd saw."""

@@ -18,7 +18,9 @@ from chaosd.evidence.figures import (
     describe_excused,
     describe_failed,
     describe_tries,
+    name_health_check,
 )
+from chaosd.evidence.limits import CRASH_LIMIT, EVICTION_LIMIT
 from chaosd.evidence.steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry
@@ -86,10 +88,35 @@ class ServingWording(CheckWording[ServingCheck]):
         result = self.check.result
         tries = describe_tries(result, in_full=in_full)
         cost = describe_failed(result.went_wrong, tries, result.seconds)
-        is_tolerated = result.served is Served.YES and not self.check.kind.costs_an_outage
-        if result.went_wrong and is_tolerated and not in_full:  # there, the outcome says so
-            return f"{cost}, which is within the limit"
-        return cost
+        if in_full:  # there, the outcome says whether that is within the limit
+            return cost
+        if result.went_wrong:
+            return cost + self._compare_with_limit()
+        if result.method is not Method.PROBE_PATH or result.tries < 2 or result.stops_at_proxy:
+            return cost
+        answered = f"{name_health_check(result)} answered"
+        if result.is_mixed:
+            connections = describe_failed(0, f"{result.tries:,} test connections")
+            return f"{answered} every test request, and {connections}"
+        return f"{answered} all {result.tries:,} test requests"
+
+    def _compare_with_limit(self) -> str:
+        """Name the limit, in words that follow the figures of failed tries."""
+        result, kind = self.check.result, self.check.kind
+        facts = facts_of(kind.action)
+        if kind.costs_an_outage or facts.lasts:
+            return ""
+        limit = CRASH_LIMIT if facts.ends_container else EVICTION_LIMIT
+        if result.served is Served.YES:
+            of_what = "" if result.seconds else " of failures"
+            return f", which is within the limit of {limit:g} s{of_what}"
+        return self._name_exceeded_limit(result.seconds, limit)
+
+    def _name_exceeded_limit(self, seconds: float, limit: float) -> str:
+        """Give a sentence with the limit, unless a store's witness has a limit of its own."""
+        check = self.check
+        has_other_limit = check.keeps_data and check.workload in check.shown.witnesses
+        return "" if has_other_limit or seconds < limit else f". The limit is {limit:g} s"
 
     @property
     def _hidden_costs(self) -> list[str]:
@@ -120,7 +147,9 @@ class ServingWording(CheckWording[ServingCheck]):
             return None
         has_failed = result.went_wrong or result.served is Served.NO
         has_cost = has_failed or result.excused or self._hidden_costs or not is_covered
-        return f"At the workload's Service, {self.cost()}" if has_cost else None
+        has_requests = self.check.basis in (Basis.PROBE_PATH, Basis.PATH)
+        where = "On new connections to its Service" if has_requests else "At the workload's Service"
+        return f"{where}, {self.cost()}" if has_cost else None
 
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
         result = self.check.result

@@ -1,0 +1,73 @@
+"""Tells the reader of a pass how much it is worth, since a pass can have failures or a stand-in.
+
+For example: "Found nothing to fix" needs the owner's path or a witness, and no failures. Otherwise
+the result says "It passed, but real clients may have seen failures too", or names the stand-in.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from chaosd.actions import facts_of
+from chaosd.evidence.assessment import Assessment, has_callers
+from chaosd.evidence.coverage import HUNG_STREAMS, Basis
+from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.workload_assessment import WorkloadAssessment
+from chaosd.history.records import Kill
+
+NOTHING_TO_FIX = "Found nothing to fix."
+_WITH_FAILURES = "It passed, but real clients may have seen failures too."
+_NOTICE_SOONER = "To shorten them, make its readiness probe notice a hang sooner."
+_ONLY_GRPC_HEALTH = "Real calls can fail while a health check answers."
+_OWNERS_BASES = (Basis.PATH, Basis.URL)
+
+
+def describe_worth(kill: Kill, assessment: Assessment, *, has_warning: bool) -> Iterator[str]:
+    """Yield sentences on what a survival means for real clients. A recovery gets none.
+
+    ``has_warning``: another line of the result names a problem.
+    """
+    if assessment.outcome is not Outcome.SURVIVED:
+        return
+    hit = [each for each in assessment.workloads.values() if has_callers(kill, each.workload)]
+    if any(map(has_failures, hit)):
+        yield _WITH_FAILURES
+        if any(map(_has_waited_for_probe, hit)):
+            yield _NOTICE_SOONER
+    elif all(map(_is_tested_by_owner, hit)) and not has_warning:
+        yield NOTHING_TO_FIX
+    # For HTTP, a blind spot says this. chaosd has no step that would send a real gRPC call.
+    if any(_has_only_grpc_health(each) for each in hit):
+        yield _ONLY_GRPC_HEALTH
+
+
+def warn_of_streams(kill: Kill, assessment: Assessment) -> str | None:
+    """Say after a freeze's pass that streams weren't tested: each test request is a new one."""
+    has_passed = assessment.outcome is Outcome.SURVIVED and facts_of(kill.kind.action).hangs
+    return f"chaosd can't test {HUNG_STREAMS}." if has_passed else None
+
+
+def has_failures(assessed: WorkloadAssessment) -> bool:
+    """Whether any test request or operation of a workload failed, even within the limit."""
+    measurement, witnessed = assessed.measurement, assessed.witnessed
+    if witnessed and witnessed.has_failures:
+        return True
+    results = (check.result for check in (measurement.checks.main, *measurement.reported))
+    if any(result.went_wrong for result in results):
+        return True
+    return any(check.result.failed for check in measurement.checks.additional)
+
+
+def _is_tested_by_owner(assessed: WorkloadAssessment) -> bool:
+    return assessed.witnessed is not None or assessed.coverage.basis in _OWNERS_BASES
+
+
+def _has_waited_for_probe(assessed: WorkloadAssessment) -> bool:
+    """Whether test requests failed while a frozen pod was still in its Service."""
+    pod = assessed.shown.freeze
+    return bool(pod and pod.callers_failed and pod.left_service is not None)
+
+
+def _has_only_grpc_health(assessed: WorkloadAssessment) -> bool:
+    coverage = assessed.coverage
+    return coverage.grpc and coverage.basis is Basis.PROBE_PATH and not assessed.witnessed

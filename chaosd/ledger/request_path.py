@@ -1,0 +1,24 @@
+"""Reduces the path of a test request to what a record may store, and a result may quote."""
+
+from __future__ import annotations
+
+import re
+
+MAX_PATH_LENGTH = 50
+_PARAMETERS = re.compile(r"[?#;]")
+_PLAIN_PATH = re.compile(r"/[\w./~%-]*", re.ASCII)
+_ELLIPSIS = "..."
+
+
+def quotable_path(path: str | None) -> str | None:
+    """Return a path without its parameters, which may be a secret, and cut it if it is long.
+
+    A tenant wrote it. None if it has other characters than a plain path, because those could forge
+    a sentence, or a link or mention in a chat message.
+    """
+    path = _PARAMETERS.split(path or "", maxsplit=1)[0]
+    if not _PLAIN_PATH.fullmatch(path):
+        return None
+    if len(path) <= MAX_PATH_LENGTH:
+        return path
+    return path[: MAX_PATH_LENGTH - len(_ELLIPSIS)] + _ELLIPSIS
