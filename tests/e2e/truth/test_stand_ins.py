@@ -19,6 +19,8 @@ RATE = 60
 SERVER = ("python3", "queue_server.py")
 PAGES = Workload("web", SERVER, pre_stop=5, probe_path="/healthz", check_path="/", cpu="100m")
 BUSY = replace(PAGES, command=(*SERVER, "--capacity=43", "--refuse=10"))
+BUSY_WITH_PATH = replace(BUSY, command=(*SERVER, "--capacity=52", "--refuse=10"))
+"""chaosd adds 12 pages a second. At 43, the queue would outlast the check, like a dependency's."""
 COLD = replace(PAGES, command=(*SERVER, "--cold=5"))
 _GET = "import sys, urllib.request; urllib.request.urlopen(sys.argv[1], timeout=30)"
 
@@ -110,7 +112,7 @@ def play(referee, scene):
 
 def test_two_busy_replicas_need_a_third(shop, referee):
     def scene(name):
-        two = replace(BUSY, name=name)
+        two = replace(BUSY_WITH_PATH, name=name)
         shop.cluster.deploy(shop.name, two)
         yield from shop.evict(two, RATE).compare("NOT SURVIVED", "add a replica", served="no")
         shop.kubectl("scale", f"deployment/{name}", "--replicas=3")
