@@ -116,6 +116,11 @@ class Finding(Struct, frozen=True):
         """The weaknesses of the same kill that can explain why callers failed."""
         return frozenset(() if self.weakness else (cause.code for cause in self.assessment.causes))
 
+    @property
+    def _is_seen_at_port(self) -> bool:
+        """Whether it is about what the callers of a Service meet."""
+        return self.code == NOT_SERVED or self.facts.explains is not Explains.NOTHING
+
     def is_repeated_by(self, later: WorkloadAssessment) -> bool:
         """Whether a later kill caused the same kind of failure, in the same container."""
         earlier = self.assessment
@@ -129,8 +134,7 @@ class Finding(Struct, frozen=True):
         )
         if needs_path and later.checks.result.method is not Method.PATH:
             return False
-        is_seen_at_port = self.code == NOT_SERVED or self.facts.explains is not Explains.NOTHING
-        if is_seen_at_port and not _is_at_same_port(self.assessment, later):
+        if self._is_seen_at_port and not _is_at_same_port(self.assessment, later):
             return False
         if self.facts.is_at_front_door and _route_of(self.assessment) != _route_of(later):
             door = later.shown.front_door
@@ -152,7 +156,7 @@ class Finding(Struct, frozen=True):
         then, now = earlier.revision, later.revision
         if not self.is_ruled_out_by(later):
             return False
-        if _has_changed_around(earlier, later):
+        if self._is_seen_at_port and _has_changed_around(earlier, later):
             return True
         if self.weakness:
             return _may_differ(then, now)

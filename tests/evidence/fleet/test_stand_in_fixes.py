@@ -5,9 +5,10 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
+from chaosd.evidence.codes import IGNORES_SIGTERM
 from chaosd.evidence.fleet.progress import Progress
-from chaosd.ledger.shown import CheckCause, Method, Routing, Served, ServiceCheck
-from tests.evidence.kills import NEW, NOW, WEB, checked
+from chaosd.ledger.shown import CheckCause, Method, Routing, Served, ServiceCheck, Shown, Weakness
+from tests.evidence.kills import NEW, NOW, WEB, checked, kill
 from tests.support.tables import named_rows
 
 PASSED = ServiceCheck(Served.YES, "web", Method.PATH, 200, pods=2)
@@ -63,3 +64,14 @@ def test_timeouts_of_the_remaining_pods_take_back_a_pass_of_that_kind(later, sta
     progress = progress_of(checked(9, PASSED), *kills)
     assert progress.status == status
     assert progress.unjudged == ("slowPods" if status == "unjudged" else None)
+
+
+@named_rows(
+    ("failure", "retest"),
+    {"a third replica": (OVERLOADED, replace(PASSED, pods=3)), "a Service": (NODE_LOCAL, PASSED)},
+)
+def test_a_fix_around_the_pods_confirms_none_inside_them(failure, retest):
+    weak = Shown((Weakness(IGNORES_SIGTERM, "it was killed"),), checks={WEB: failure})
+    lucky = Shown(passed={IGNORES_SIGTERM: "it exited"}, checks={WEB: retest})
+    (fix,) = progress_of(kill(2, shown=weak), kill(1, shown=lucky)).fixed
+    assert fix.code != IGNORES_SIGTERM
