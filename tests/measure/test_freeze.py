@@ -267,3 +267,16 @@ def test_a_short_freeze_proves_nothing_without_a_service_either(
 def test_an_injected_container_gets_no_patch() -> None:
     _, shown = judge(observe(NEVER), container=container(), is_injected=True)
     assert shown.weaknesses[0].remedy.startswith("Container main is not in the pod template.")
+
+
+@pytest.mark.parametrize(
+    ("held", "back_at", "served"), [(33, NEVER, NOT_MEASURED), (45, NEVER, NO), (33, 20, YES)]
+)
+def test_another_service_does_not_pass_while_the_node_has_no_pod(
+    held: float, back_at: float, served: Served
+) -> None:
+    observed = observe(4, held)
+    local = [replace(read, serving=not 4 <= read.at < back_at) for read in observed.snapshots]
+    serving = Serving("plain", 8080, "main", local_service="web")
+    check, _ = judge(replace(observed, snapshots=local), held, serving=serving)
+    assert check.served is served

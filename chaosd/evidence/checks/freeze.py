@@ -18,6 +18,9 @@ from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Method, Served
 from chaosd.ledger.witnessed import Witnessed
 
+_THAW_MARGIN = 5.0
+"""Seconds by which an outage that only the thaw has ended can seem shorter than the freeze."""
+
 
 class FreezeCheck(ServingCheck):
     """The Service check with the policy's tolerance, and what became of the frozen pod."""
@@ -41,7 +44,19 @@ class FreezeCheck(ServingCheck):
         was_nothing_sent = (
             result.served is Served.NOT_MEASURED and result.method is Method.ENDPOINTS
         )
-        return was_nothing_sent and pod is not None and not pod.is_too_short
+        return was_nothing_sent and pod is not None and self.unreached_limit is None
+
+    @property
+    def unreached_limit(self) -> float | None:
+        """The limit that a longer freeze must outlast, before a witness can fail or pass it."""
+        pod, witnessed = self.shown.freeze, self.shown.witnesses.get(self.workload)
+        if pod is None or witnessed is None:
+            return None
+        if pod.is_too_short:
+            return pod.tolerance
+        has_waited_for_thaw = not pod.restarted and witnessed.outage >= pod.held - _THAW_MARGIN
+        is_open = has_waited_for_thaw and not witnessed.is_beyond_tolerance
+        return witnessed.tolerance if is_open else None
 
     def is_proven_by(self, witnessed: Witnessed) -> bool:
         return not self._may_have_missed_pod(witnessed)

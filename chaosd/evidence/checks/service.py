@@ -53,7 +53,7 @@ _FALL_BACK = (
 )
 _LIST_READY_PODS = (
     "Remove publishNotReadyAddresses from the Service. If the pods need it to find each other, give"
-    " callers a second Service without it."
+    " them a second, headless Service with it."
 )
 
 

@@ -203,10 +203,8 @@ def _check(
         return check.with_why(*blame_service(check.service, "is for this pod alone")), None
     if route.request is None:
         return _check_by_endpoints(check.with_why(route.why, route.cause), hold, observed), None
-    # Requests to another Service reach other nodes, which the callers of a node-local one can't.
-    by_endpoints = _check_by_endpoints(check, hold, observed)
-    if frozen.serving.local_service and by_endpoints.served is Served.NO:
-        return by_endpoints, None
+    if frozen.serving.local_service and (on_node := _check_on_node(check, hold, observed)):
+        return on_node, None
     if why := baseline_problem(observed.baseline, route.method):
         check = replace(check.with_why(*why), was_slow=is_too_short(observed.baseline))
         return _check_by_endpoints(check, hold, observed), None
@@ -279,6 +277,21 @@ def _check_by_endpoints(check: ServiceCheck, hold: Hold, observed: Observed) -> 
     return replace(check, served=Served.NO, method=Method.ENDPOINTS, seconds=seconds)
 
 
+def _check_on_node(check: ServiceCheck, hold: Hold, observed: Observed) -> ServiceCheck | None:
+    """Judge a node-local Service; None if the victim's node had a serving pod in the end.
+
+    Requests to another Service reach other nodes, which its callers can't.
+    """
+    by_endpoints = _check_by_endpoints(check, hold, observed)
+    if by_endpoints.served is Served.NO:
+        return by_endpoints
+    frozen = [each for each in observed.snapshots if hold.began <= each.at <= hold.ended]
+    if not frozen or frozen[-1].serving:
+        return None
+    why = _why_unproven(hold, hold.ended, has_spared_callers=False)
+    return check.with_why(why or "")
+
+
 def _proven_request(route: Route, observed: Observed) -> Request | None:
     """The request for the owner's path, if a probe would have accepted all its answers."""
     statuses = [tried.status or 0 for tried in observed.baseline]
@@ -293,7 +306,7 @@ def _publishes_unready(frozen: Frozen) -> Weakness:
         f"a frozen pod was no longer Ready, but stayed in Service {service}, which has"
         " publishNotReadyAddresses",
         f"Remove publishNotReadyAddresses from Service {service}. If the pods need it to find each"
-        " other, give callers a second Service without it.",
+        " other, give them a second, headless Service with it.",
     )
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
+from chaosd.evidence.steps import Step
 from chaosd.evidence.wording.account import tell
 from chaosd.ledger.shown import CheckCause, FrozenPod, Method, ServiceCheck, Shown
 from chaosd.ledger.witnessed import Witnessed, WitnessFault
@@ -25,6 +26,12 @@ FELT = replace(CALM, failed=20, outage=8)
         "it may have used another pod": (STAYED, CALM, "recovered", "may have used another pod"),
         "too long an outage": (STAYED, replace(FELT, outage=40), "not survived", "Fix:"),
         "it fell silent": (LEFT, replace(FELT, fault=WitnessFault.SILENT), "not measured", "works"),
+        "only the thaw ended its outage": (
+            STAYED,
+            replace(FELT, outage=44, tolerance=60),
+            "not measured",
+            Step.HOLD_LONGER.text(limit=60),
+        ),
         "too short a freeze": (FrozenPod(10, 30), FELT, "not measured", "a longer freeze"),
     },
 )

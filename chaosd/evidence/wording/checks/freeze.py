@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from chaosd.evidence.checks.freeze import FreezeCheck
 from chaosd.evidence.figures import (
     NOT_TESTED,
     describe_failed,
@@ -70,12 +71,8 @@ class FreezeWording(ServingWording):
 
     @property
     def step_to_measure(self) -> str | None:
-        pod, has_witness = (
-            self.check.shown.freeze,
-            self.check.workload in self.check.shown.witnesses,
-        )
-        if pod and has_witness and pod.is_too_short:
-            return Step.HOLD_LONGER.text(limit=pod.tolerance)
+        if isinstance(self.check, FreezeCheck) and (limit := self.check.unreached_limit):
+            return Step.HOLD_LONGER.text(limit=limit)
         return super().step_to_measure
 
     def cost_after_others(self, *, is_covered: bool) -> str | None:
