@@ -12,7 +12,7 @@ from chaosd.ledger.shown import CheckCause, Method, Served
 from chaosd.measure.client.dial import dial, judge_error
 from chaosd.measure.client.wire import Silence
 from chaosd.measure.service.check import KillTimes, Observed, check_service, count_lost_at_stop
-from chaosd.measure.service.overload import mark_overload
+from chaosd.measure.service.overload import as_sibling, mark_overload
 from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
@@ -66,6 +66,12 @@ def test_a_remaining_pod_that_accepts_connections_but_hangs_fails_the_kill():
 def test_otherwise_nobody_is_blamed(controls, failing, cause):
     check = judge(observe(controls, failing=failing))
     assert (check.served, check.cause) == (Served.NOT_MEASURED, cause)
+
+
+def test_a_siblings_timeouts_say_nothing_of_the_workloads_own_pods():
+    controls = [as_sibling(tried) for tried in samples(1, 20)]
+    check = judge(replace(observe([]), controls=controls))
+    assert (check.served, check.cause) == (Served.NOT_MEASURED, None)
 
 
 def test_a_slow_chaosd_neither_blames_nor_suspects_the_pods():

@@ -13,9 +13,10 @@ from chaosd.sandbox.listener import Listener
 from chaosd.sandbox.objects import is_ready
 from chaosd.sandbox.pods import START, Kubelet
 from chaosd.sandbox.server import HttpPods
-from tests.measure.kills import PATH, PRE_STOP, PROBED, WEB, Kills, codes, web
+from tests.measure.kills import DRAIN, PATH, PRE_STOP, PROBED, WEB, Kills, codes, web
 from tests.support import scenarios
 from tests.support.marks import linux_only
+from tests.support.scenes.partial_drains import on_n1
 
 pytestmark = [pytest.mark.slow, linux_only]
 CAREFUL = PROBED | PRE_STOP
@@ -55,6 +56,15 @@ def test_a_load_that_needs_two_pods_needs_a_third(tmp_path, replicas, served):
     check = shown.checks[WEB]
     assert (check.cause is CheckCause.OVERLOAD, check.pods) == (served is Served.NO, replicas)
     assert codes(shown) == set()
+
+
+def test_a_drain_blames_no_hang_on_capacity_since_it_may_have_taken_a_dependency(tmp_path):
+    fill = on_n1(web(2, CAREFUL, SLOW_START, PATH))
+    keys = f"{DRAIN}, node: {{partial: true}}"
+    kills = Kills(tmp_path, fill, keys, kubelet=pods_that_wait(has_two_pods))
+    with kills.site, kills.daemon:
+        check = kills.next().checks[WEB]
+    assert check.served is Served.NOT_MEASURED
 
 
 def test_a_cold_server_gets_no_request_until_it_is_ready(tmp_path):

@@ -41,6 +41,11 @@ def mark_overload(
     return [tried for of_pod in controls.values() for tried in _mark_pod(of_pod, sent)]
 
 
+def as_sibling(tried: Sample) -> Sample:
+    """Keep another workload's timeout from taking back this one's pass. It is still a failure."""
+    return replace(tried, is_timeout=False)
+
+
 def _mark_pod(controls: Iterable[Sample], sent: float) -> list[Sample]:
     in_order = sorted(controls, key=lambda tried: tried.at)
     first_failure = next((tried for tried in in_order if tried.error), None)

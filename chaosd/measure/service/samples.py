@@ -34,7 +34,7 @@ from chaosd.measure.service.check import (
 )
 from chaosd.measure.service.destination import Destination
 from chaosd.measure.service.late_kubelet import ExitReport, allow_for_late_kubelet
-from chaosd.measure.service.overload import mark_overload
+from chaosd.measure.service.overload import as_sibling, mark_overload
 from chaosd.measure.service.reach import ASK_VICTIM_SECONDS, with_reach_in_crash
 from chaosd.measure.service.readiness_path import Senders, is_readiness_path
 from chaosd.measure.service.routes import Request, Route
@@ -496,8 +496,10 @@ class ServiceSamples:
         for uid, tried in self._dialer.control_tries():
             if uid in self._touched:
                 continue
-            # chaosd's own sidecar accepts each connection, whatever the network does.
-            if uid in self.destination.siblings.uids or self.subject.why_blind:
+            if uid in self.destination.siblings.uids:
+                others.append(as_sibling(tried))
+            # chaosd's own sidecar accepts each connection, and a drain may take a dependency too.
+            elif self.subject.why_blind or self._node:
                 others.append(tried)
             else:
                 own.setdefault(uid, []).append(tried)

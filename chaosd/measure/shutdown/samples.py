@@ -176,8 +176,13 @@ class ShutdownSamples:
             self._asked = None
             return answer.get()
         answer = SimpleQueue[Sample | None]()
+
+        def ask() -> None:
+            is_permitted = self._destination.is_permitted  # a thread may start late
+            answer.put(self._try(pod, request, TIMEOUT) if is_permitted else None)
+
         with suppress(RuntimeError):  # no more threads: the gap keeps it from passing
-            self._start(lambda: answer.put(self._try(pod, request, TIMEOUT)))
+            self._start(ask)
             self._asked = pod.uid, answer
         return None
 
