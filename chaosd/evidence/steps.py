@@ -68,6 +68,7 @@ class Step(Enum):
         "repeat the test under load from callers that have opted in (chaosd.io/enabled=true),"
         f" or run {_WITNESS}"
     )
+    NOTICE_HANG = "make its readiness probe take a frozen pod out of its Service within the limit"
     REPEAT_FOR_WITNESS = "repeat the test: its witness may have used another pod"
 
     ADD_DEPENDENT_PATH = (

@@ -19,6 +19,7 @@ from chaosd.k8s.default_container import DEFAULT_CONTAINER
 from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SLOW_PATH
 from chaosd.ledger.refusing_hosts import with_refusal
 from chaosd.sandbox.scenarios import witness
+from tests.evidence.steps import ONLY_AFTER_A_KILL
 from tests.measure.front_door.routes import ADDRESS, HOST, LISTED, PORT, balancer, ingress, install
 from tests.measure.reach import NEIGHBORS_ONLY, add_canary, apply_policy
 from tests.support import scenarios
@@ -199,22 +200,6 @@ TAKE = {
     Step.EXEMPT_CHAOSD: lambda setup, **_: replace(setup, refused_days_ago=None),
 }
 """What an owner does who reads each step. It gets the details that the step names."""
-ONLY_AFTER_A_KILL = {
-    Step.ADMIT_TO_MESH,
-    Step.SEE_REPLICAS,
-    Step.REPEAT_FOR_WITNESS,
-    Step.FIX_CALLER,
-    Step.FIX_REDIAL,
-    Step.REPEAT_WITH_CALLERS,
-    Step.KILL_LEADER,
-    Step.FREEZE_LEADER,
-    Step.EVICT_LEADER,
-    Step.OUTLAST_ELECTION,
-    Step.AVOID_CACHE,
-    Step.OTHER_PATH,
-    Step.REPEAT_AT_DOOR,
-}
-"""These answer something that went wrong in a kill, and ``explain`` assumes that nothing does."""
 
 GRPC = ("grpc",)
 BOTH_PATHS = [Step.ADD_PATH, Step.ADD_SLOW_PATH]

@@ -34,8 +34,8 @@ from chaosd.ledger.shown import (
     Shown,
 )
 from chaosd.ledger.witnessed import Witnessed
-from tests.daemon.test_explain_steps import ONLY_AFTER_A_KILL
 from tests.evidence.kills import API, WEB, kill
+from tests.evidence.steps import ONLY_AFTER_A_KILL
 from tests.support.tables import named_rows
 
 PASSED = ServiceCheck(Served.YES, "web", Method.PATH, 200)
@@ -107,7 +107,10 @@ CASES = {
     "the path fails": Case(Step.FIX_PATH, unmeasured(CheckCause.OWNERS_PATH)),
     "a policy keeps chaosd out": Case(Step.ADMIT_CHAOSD, unmeasured(CheckCause.NETWORK_POLICY)),
     "no probe": Case(Step.ADD_PATH, evicted(UNPROBED)),
-    "a calm witness": Case(Step.REPEAT_FOR_WITNESS, frozen(UNSENT, CALM, STAYED), *BY_WITNESS),
+    "a calm witness": Case(
+        Step.REPEAT_FOR_WITNESS, frozen(GRPC, CALM), frozen(GRPC, FELT), frozen(GRPC, DOWN)
+    ),
+    "the frozen pod stayed": Case(Step.NOTICE_HANG, frozen(UNSENT, FELT, STAYED), *BY_WITNESS),
     "a frozen node-local pod": Case(
         Step.ADD_WITNESS, frozen(replace(UNSENT, routing=(Routing.NODE_LOCAL,))), *BY_WITNESS
     ),

@@ -15,7 +15,7 @@ from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.coverage import Blind, BlindSpot
 from chaosd.evidence.steps import Step
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import Method, Served
+from chaosd.ledger.shown import Method
 from chaosd.ledger.witnessed import Witnessed
 
 _THAW_MARGIN = 5.0
@@ -40,11 +40,8 @@ class FreezeCheck(ServingCheck):
     @property
     def leaves_it_to_witness(self) -> bool:
         """Whether chaosd could send no request, as to a DNS server, in a freeze that was valid."""
-        result, pod = self.result, self.shown.freeze
-        was_nothing_sent = (
-            result.served is Served.NOT_MEASURED and result.method is Method.ENDPOINTS
-        )
-        return was_nothing_sent and pod is not None and self.unreached_limit is None
+        was_nothing_sent = not self.is_measured and self.result.method is Method.ENDPOINTS
+        return was_nothing_sent and self.shown.freeze is not None and self.unreached_limit is None
 
     @property
     def unreached_limit(self) -> float | None:
@@ -59,16 +56,20 @@ class FreezeCheck(ServingCheck):
         return witnessed.tolerance if is_open else None
 
     def is_proven_by(self, witnessed: Witnessed) -> bool:
-        return not self._may_have_missed_pod(witnessed)
+        return not self._may_hide_failures
 
-    def _may_have_missed_pod(self, witnessed: Witnessed) -> bool:
-        """Whether the deciding witness noticed nothing, although callers could reach the pod."""
+    @property
+    def _may_hide_failures(self) -> bool:
+        """Whether a witness decides, and callers could reach the frozen pod beyond the limit.
+
+        It may have used another pod. And it times only full outages, so a third of its operations
+        can fail throughout the freeze without one.
+        """
         pod = self.shown.freeze
         if pod is None or self.keeps_data or not self.leaves_it_to_witness:
             return False
         out_at = pod.held if pod.restarted and pod.left_service is None else pod.left_service
-        has_left_in_time = out_at is not None and out_at <= pod.tolerance
-        return not (has_left_in_time or witnessed.outage or witnessed.failed or witnessed.unknown)
+        return out_at is None or out_at > pod.tolerance
 
     def _beyond_tries(self) -> Iterator[BlindSpot]:
         # Each try is a new connection, but a channel stays on the pod that it has.
@@ -82,8 +83,10 @@ class FreezeCheck(ServingCheck):
 
         A witness without a failure may have had its channel to another pod.
         """
-        if self._may_have_missed_pod(witnessed):
-            yield BlindSpot(self.workload, Blind.CALLERS, "callers", Step.REPEAT_FOR_WITNESS.text())
+        if self._may_hide_failures:
+            yield BlindSpot(
+                self.workload, Blind.CALLERS, "all its callers", Step.NOTICE_HANG.text()
+            )
         for spot in super().blind_spots_beside(witnessed):
             if spot.code is not Blind.OPEN_CHANNELS:
                 yield spot

@@ -21,9 +21,15 @@ FELT = replace(CALM, failed=20, outage=8)
 @named_rows(
     ("pod", "witnessed", "word", "step"),
     {
-        "it felt the freeze": (STAYED, FELT, "survived", ""),
+        "it felt the freeze": (LEFT, FELT, "survived", ""),
         "the pod left in time": (LEFT, CALM, "survived", ""),
-        "it may have used another pod": (STAYED, CALM, "recovered", "may have used another pod"),
+        "it may have used another pod": (STAYED, CALM, "recovered", "readiness probe"),
+        "a third failed throughout": (
+            STAYED,
+            replace(CALM, failed=150),
+            "recovered",
+            "its Service",
+        ),
         "too long an outage": (STAYED, replace(FELT, outage=40), "not survived", "Fix:"),
         "it fell silent": (LEFT, replace(FELT, fault=WitnessFault.SILENT), "not measured", "works"),
         "only the thaw ended its outage": (
