@@ -161,8 +161,8 @@ fmt: $(READY) ## Format the code, and fix what can be fixed
 bench: $(READY) ## Measure what chaosd costs to run (docs/test-results.md)
 	$(BIN)/python -m tools.benchmarks
 
-bench-endurance: $(READY) ## Look for leaks in the daemon over 1,000 measured kills (needs a free core)
-	$(BIN)/python -m tools.benchmarks endurance
+bench-endurance: $(READY) ## Look for leaks in the daemon over 1,000 measured kills and 315 simulated days (needs a free core)
+	$(BIN)/python -m tools.benchmarks endurance retention
 
 bench-fleet: $(READY) ## Simulate a year of 300 services, and measure their report (12 minutes)
 	$(BIN)/python -m tools.benchmarks fleet
@@ -173,10 +173,10 @@ bench-page: $(READY) ## Measure the status page of 15,000 workloads in your Chro
 bench-largest: $(READY) ## Measure the daemon's memory with 150,000 simulated pods (10 minutes)
 	$(BIN)/python -m tools.benchmarks largest
 
-bench-real: $(READY) ## Measure on a real API server with 50,000 pods (needs Go, 25 minutes, 10 GB)
+bench-real: $(READY) ## Measure on a real API server with 50,000 pods (needs Go, 40 minutes, 10 GB)
 	@if command -v go >/dev/null; then $(MAKE) --no-print-directory tools; \
 	else echo "Go is missing (https://go.dev/dl/): going on with the binaries that there are."; fi
-	$(BIN)/python -m tools.benchmarks real-10k real-50k
+	$(BIN)/python -m tools.benchmarks real-10k real-50k versus
 
 soak-etcd: $(READY) ## Kill members of a real etcd 600 times, and count what it cost (needs Go, 90 minutes)
 	@if command -v go >/dev/null; then $(MAKE) --no-print-directory tools; \

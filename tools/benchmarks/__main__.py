@@ -26,12 +26,14 @@ from tools.benchmarks import (
     bench_nodes,
     bench_page,
     bench_real,
+    bench_retention,
     bench_risks,
     bench_sampling,
     bench_schedule,
     bench_sift,
     bench_slot,
     bench_survey,
+    bench_versus,
     bench_witness,
     bench_zones,
     yardstick,
@@ -60,6 +62,7 @@ BENCHMARKS: Mapping[str, Measure] = {
     "daemon": bench_daemon.measure,
     "history": bench_history.measure,
     "endurance": bench_endurance.measure,
+    "retention": bench_retention.measure,
     "fleet": bench_fleet.measure,
     "largest": bench_largest.measure,
     "metrics": bench_metrics.measure,
@@ -67,13 +70,24 @@ BENCHMARKS: Mapping[str, Measure] = {
     "witness": bench_witness.measure,
     "real-10k": bench_real.smaller,
     "real-50k": bench_real.larger,
+    "versus": bench_versus.measure,
 }
 _REAL = ("real-10k", "real-50k")
-ONLY_GOALS = ("endurance", "fleet", "largest", "metrics", "page", "witness")
-"""Benchmarks without budgets. They fail if a goal is missed."""
+ONLY_GOALS = ("endurance", "retention", "fleet", "largest", "metrics", "page", "witness", "versus")
+"""Benchmarks without budgets. They fail if a goal for memory or a count is missed."""
 ONLY_WHEN_NAMED = (*ONLY_GOALS, *_REAL)
 """Benchmarks that need a browser, or minutes and gigabytes."""
-NEED_PROC = ("imports", "daemon", "history", "endurance", "largest", "witness", *_REAL)
+NEED_PROC = (
+    "imports",
+    "daemon",
+    "history",
+    "endurance",
+    "retention",
+    "largest",
+    "witness",
+    "versus",
+    *_REAL,
+)
 
 
 def main(arguments: Sequence[str] | None = None, scale: Scale = Scale()) -> int:  # noqa: B008
@@ -117,11 +131,7 @@ def main(arguments: Sequence[str] | None = None, scale: Scale = Scale()) -> int:
     exceeded = [] if options.record else over_budget(results)
     for line in exceeded:
         print(f"budget exceeded: {line}", file=sys.stderr)
-    is_missed = any(
-        figure.met is False if name in ONLY_GOALS else misses_hard_goal(figure)
-        for name, measured in results.items()
-        for figure in measured
-    )
+    is_missed = any(misses_hard_goal(figure) for run in results.values() for figure in run)
     return 1 if exceeded or is_missed else 0
 
 
@@ -129,10 +139,8 @@ def _measure(name: str, lab: Lab) -> list[Figure]:
     """Run one benchmark. Budgets hold only for the full sizes."""
     if name in ONLY_GOALS or lab.scale != Scale():
         return list(BENCHMARKS[name](lab))
-    samples = yardstick.sample()
     figures = list(BENCHMARKS[name](lab))
-    samples += yardstick.sample()
-    return list(apply_budgets(figures, yardstick.typical(samples), read_budgets().get(name, {})))
+    return list(apply_budgets(figures, yardstick.measure(), read_budgets().get(name, {})))
 
 
 def machine() -> dict[str, object]:

@@ -55,10 +55,10 @@ def measure(lab: Lab) -> Iterator[Figure]:
     bare = fastest.pop("bare")
     yield Figure("Python and the libraries of halt, alone: CPU", libraries, "s", bare, _BARE)
     status = fastest["status"]
-    yield Figure("status beside Python", status, "s", bare, _BARE, is_watched=True)
+    yield Figure("status beside Python", status, "s", bare, _BARE, is_paired=True)
     for name, seconds in fastest.items():
         goal = _GOAL_SECONDS.get(name)
-        yield Figure(f"{name}: CPU", seconds, "s", libraries, "libraries", goal, is_watched=True)
+        yield Figure(f"{name}: CPU", seconds, "s", libraries, "libraries", goal, is_paired=True)
 
 
 def _measure_round(store: LedgerStore, environ: Mapping[str, str]) -> dict[str, float]:

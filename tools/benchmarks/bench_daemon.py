@@ -103,7 +103,7 @@ def _daemon(lab: Lab, home: str, case: Case) -> Daemon:
 
 def _start_figures(name: str, fastest: Daemon) -> Iterator[Figure]:
     own_seconds = fastest.seconds - fastest.waited
-    yield Figure(f"start to ready, {name}", own_seconds, "s", is_watched=True)
+    yield Figure(f"start to ready, {name}", own_seconds, "s")
     yield Figure("  and waiting while others had the cores", fastest.waited, "s")
     for stage, seconds in fastest.stages.items():
         yield Figure(f"  of both, {stage}", seconds, "s", fastest.seconds, "both")

@@ -31,17 +31,21 @@ def measure(lab: Lab) -> Iterator[Figure]:
     yield Figure("  each pod", size / 1e3 / scale.pods / scale.pages, "KB")
     sample = pages[: scale.modelled_pages]
     official_models(sample[:1])
-    baseline = fastest({"": partial(official_models, sample)}, 1)[""] * len(pages) / len(sample)
     against = "the official client"
-    yield Figure(f"the official client's models (from {len(sample)} pages)", baseline, "CPU s")
     readers = {
+        against: partial(official_models, sample),
         "json.loads alone": partial(only_json, pages),
         FACTS: partial(read_pods, pages),
         "chaosd, metadata alone": partial(read_pods, pages, metadata=True),
     }
-    for name, seconds in fastest(readers, scale.repeat).items():
+    timings = fastest(readers, scale.repeat)
+    baseline = timings.pop(against) * len(pages) / len(sample)
+    yield Figure(f"the official client's models (from {len(sample)} pages)", baseline, "CPU s")
+    for name, seconds in timings.items():
         goal = GOAL if name == FACTS else None
-        yield Figure(name, seconds, "CPU s", baseline, against, ratio_at_most=goal)
+        yield Figure(
+            name, seconds, "CPU s", baseline, against, ratio_at_most=goal, is_paired=bool(goal)
+        )
 
 
 class CannedTransport:

@@ -69,7 +69,7 @@ def _figures(name: str, ours: DrainCost, theirs: DrainCost | None) -> Iterator[F
         label = "  with the decision and the way back"
         yield Figure(label, total, _UNIT, drain + back, _KUBECTL_TOTAL, ratio_at_most=_MAX_RATIO)
         yield Figure("  on the clock", ours.seconds, "s", theirs.seconds, _KUBECTL_DRAIN)
-    yield Figure("  until all workloads are whole", parts.get(RECOVERY, 0.0), _UNIT)
+    yield Figure("  until all workloads are healthy", parts.get(RECOVERY, 0.0), _UNIT)
     yield Figure("  its own ledger, lease and Events", float(sum(ours.own.values())), _UNIT)
     kinds = {**(theirs.parts[DRAIN] if theirs else {}), **ours.parts[DRAIN]}
     for kind in sorted(kinds):

@@ -36,7 +36,7 @@ MAX_HANDLES_PER_100_KILLS = 0.5
 """Goal for threads, and for descriptors. Their pools vary by a few."""
 _MEASURED = (Word.SURVIVED, Word.NOT_SURVIVED)
 """The results that only samples can give."""
-_PAGES = ("", "workloads", "policies", "calendar", "risks", "api/v1/status", "api/v1/workloads")
+PAGES = ("", "workloads", "policies", "calendar", "risks", "api/v1/status", "api/v1/workloads")
 _VISIT_SECONDS = 20.0
 _DAY_TIMEOUT = 1200.0
 
@@ -71,7 +71,7 @@ def measure(lab: Lab) -> Iterator[Figure]:
                     raise RuntimeError(f"no kill of a day was measured: {tell_intent(kills[-1])}")
                 results.update(today)
                 measured += sum(word in _MEASURED for _, word in today)
-                readings.append(_read_at_rest(daemon, measured))
+                readings.append(read_at_rest(daemon, measured))
                 _print_progress(readings[-1], results.total(), daemon.cpu_seconds())
                 clock.skip(KEEP + timedelta(minutes=1))
             yield Figure("measured kills", measured, "kills", results.total(), "all kills")
@@ -111,7 +111,7 @@ def _run_day(cluster: Cluster, daemon: Daemon, limit: int) -> list[Intent]:
         is_done = len(kills) >= limit and not kills_being_measured(ledger, cluster.now())
         if is_done or time.monotonic() - visited > _VISIT_SECONDS:
             daemon.scrape("chaosd_workloads")
-            for page in (*_PAGES, *(f"kills/{kill.id}" for kill in kills[-2:])):
+            for page in (*PAGES, *(f"kills/{kill.id}" for kill in kills[-2:])):
                 daemon.view(page)
             visited = time.monotonic()
             print(f"endurance: {len(kills)} of today's {limit} kills", file=sys.stderr)
@@ -125,7 +125,7 @@ def _read_ledger(cluster: Cluster) -> Ledger:
     return store.decode(*stored["data"].values()) if stored else Ledger()
 
 
-def _read_at_rest(daemon: Daemon, kills: int) -> Reading:
+def read_at_rest(daemon: Daemon, kills: int) -> Reading:
     """Take the lowest values of three seconds, since periodic work comes and goes."""
     samples = []
     for _ in range(30):

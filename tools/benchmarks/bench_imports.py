@@ -46,7 +46,7 @@ def measure(lab: Lab) -> Iterator[Figure]:
     yield Figure("all: memory", memory, "MiB", is_watched=True)
     for name, step in zip(steps, costs, strict=True):
         yield Figure(f"{name}: CPU", step.cpu * 1e3, "ms", cpu * 1e3, "all")
-    yield Figure("all: CPU", cpu * 1e3, "ms", is_watched=True)
+    yield Figure("all: CPU", cpu * 1e3, "ms")
     for name, modules in islice(ALONE.items(), scale.imports):
         _, (step,) = _fastest([modules], scale.repeat)
         yield Figure(f"{name}, alone: memory", step.memory, "MiB")

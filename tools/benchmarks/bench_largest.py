@@ -6,13 +6,9 @@ https://kubernetes.io/docs/setup/best-practices/cluster-large/
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from functools import partial
-from http import HTTPStatus
-from typing import Any
-from urllib.error import HTTPError
 
 from tools.benchmarks.bench_history import night_settings
 from tools.benchmarks.bench_real import IMAGE, PEAK
@@ -48,7 +44,7 @@ def measure(lab: Lab) -> Iterator[Figure]:
             yield _peak(daemon, "after surveys, and attempts on pods and nodes", PEAK)
             _wait_for_gauges(daemon)
             yield _peak(daemon, "with the gauges of all workloads", PEAK)
-            until(partial(_read_workloads, daemon), daemon, _TIMEOUT, 5)
+            until(daemon.workloads, daemon, _TIMEOUT, 5)
             yield _peak(daemon, "after it judged every workload", PEAK)
         with start(HOMES[1], _FILE.format(**night_settings(datetime.now(UTC)))) as daemon:
             _wait_for_gauges(daemon)
@@ -61,18 +57,7 @@ def measure(lab: Lab) -> Iterator[Figure]:
 
 def _reports_risks(daemon: Daemon) -> bool:
     """A report has the risks only after the scan has stored them."""
-    return any(workload["risks"] for workload in _read_workloads(daemon))
-
-
-def _read_workloads(daemon: Daemon) -> list[dict[str, Any]]:
-    """Return the report's rows, or none if a busy machine misses the route's time limit."""
-    try:
-        return list(daemon.ask("workloads")["workloads"])
-    except HTTPError as error:
-        if error.code != HTTPStatus.BAD_GATEWAY:
-            raise
-        print(f"largest: asking again after {error.read().decode()}", file=sys.stderr)
-        return []
+    return any(workload["risks"] for workload in daemon.workloads())
 
 
 def _wait_for_gauges(daemon: Daemon) -> None:

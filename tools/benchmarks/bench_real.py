@@ -15,7 +15,7 @@ from functools import partial
 
 from rich.console import Console
 
-from tools.benchmarks import attempts, bench_nodes, chaoskube, official
+from tools.benchmarks import attempts, bench_nodes, official
 from tools.benchmarks.api_server import HOMES, ApiServer, missing
 from tools.benchmarks.children import until
 from tools.benchmarks.daemon import Daemon, zone_at_noon
@@ -33,7 +33,7 @@ PEAK = 128.0
 """Goal: MiB of a whole daemon."""
 CONSTANT = 30
 """Goal: requests of a decision beside the pages of its survey."""
-_DAEMON = """
+DAEMON = """
 dryRun: true
 timezone: {zone}
 windows: {{allow: always}}
@@ -64,17 +64,20 @@ def larger(lab: Lab) -> Iterator[Figure]:
 
 def measure(lab: Lab, deployments: int) -> Iterator[Figure]:
     """For each way of opting in: a decision, a survey, and a whole daemon."""
-    if missing_binaries := missing():
-        print(
-            f"LEFT OUT: `make tools` (it needs Go) builds {', '.join(missing_binaries)}",
-            file=sys.stderr,
-        )
+    if not has_binaries():
         return
     stock = Stock(deployments)
-    with _show_progress() as progress, ApiServer(stock, progress, lab.scale.real_store) as server:
+    with show_progress() as progress, ApiServer(stock, progress, lab.scale.real_store) as server:
         for number, way in enumerate(WAYS):
             yield from _measure(lab, server, stock, way, number, progress)
         yield from _nodes(lab, server, stock, progress)
+
+
+def has_binaries() -> bool:
+    """Whether etcd and the API server are installed. If not, say how to get them."""
+    if names := missing():
+        print(f"LEFT OUT: `make tools` (it needs Go) builds {', '.join(names)}", file=sys.stderr)
+    return not names
 
 
 def _measure(
@@ -101,7 +104,7 @@ def _measure(
     expected = stock.deployments if way is BY_NAMESPACE else stock.opted_in_deployments
     if len(survey["results"]) != expected:
         raise RuntimeError(f"it found {len(survey['results'])} eligible workloads")
-    yield Figure(f"{name}: a survey for mean times: CPU", survey["cpu"], "s", is_watched=True)
+    yield Figure(f"{name}: a survey for mean times: CPU", survey["cpu"], "s")
     progress(f"{name}: a daemon")
     yield from _daemon(lab, server, name, way, "pod", HOMES[6 + number])
     if way in MAX_PROCESS_CPU:
@@ -110,21 +113,7 @@ def _measure(
             _daemon, lab, server, f"{name}, one policy", way, "pod", one_policy=True
         )
         runs = [list(measure_daemon(home)) for home in homes[: lab.scale.repeat]]
-        fastest = min(runs, key=lambda figures: figures[0].value)
-        yield from fastest
-        if way is BY_POD:
-            yield from _compare_with_chaoskube(lab, server, fastest[0].value)
-
-
-def _compare_with_chaoskube(lab: Lab, server: ApiServer, ours: float) -> Iterator[Figure]:
-    scale = lab.scale
-    theirs = chaoskube.measure_cpu(
-        server.kubeconfig, BY_POD.label, scale.real_every, scale.real_decisions
-    )
-    if theirs is None:
-        print("LEFT OUT: the comparison with chaoskube, which is not on the PATH", file=sys.stderr)
-    else:
-        yield Figure("  beside chaoskube", ours, "s", theirs, "chaoskube", is_watched=True)
+        yield from min(runs, key=lambda figures: figures[0].value)
 
 
 def _nodes(
@@ -209,7 +198,7 @@ def _daemon(
 
     Unless ``one_policy`` is set, it also has a policy with mean times.
     """
-    configuration = (_DAEMON + ("" if one_policy else _AND_MEAN_TIMES)).format(
+    configuration = (DAEMON + ("" if one_policy else _AND_MEAN_TIMES)).format(
         label=way.label,
         every=lab.scale.real_every,
         target=target,
@@ -226,7 +215,6 @@ def _daemon(
             daemon.cpu_seconds(),
             "s",
             at_most=MAX_PROCESS_CPU[way] if one_policy else None,
-            is_watched=True,
         )
         yield Figure("  of it, until it was ready", daemon.cpu, "s", daemon.cpu_seconds(), "all")
         yield Figure("  ready after", daemon.seconds, "s")
@@ -237,7 +225,7 @@ def _daemon(
 
 
 @contextmanager
-def _show_progress() -> Iterator[Callable[[str], None]]:
+def show_progress() -> Iterator[Callable[[str], None]]:
     """Yield a function that shows progress: one status line on a terminal, else a line a step."""
     console = Console(stderr=True)
     if console.is_terminal:

@@ -11,7 +11,7 @@ import os
 import shutil
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from textwrap import indent
@@ -33,6 +33,7 @@ FILE_PEAK = 150.0
 """The same goals for 10,000 documents."""
 LINEAR = 4.4
 """Goal: how much more CPU four times the documents take."""
+_MAX_FILE_ROUNDS = 2
 
 LINTERS = {
     "kube-linter": "lint --do-not-auto-add-defaults --include "
@@ -142,6 +143,15 @@ def run_linter(name: str, file: Path) -> float:
     return usage.ru_utime + usage.ru_stime
 
 
+def _read_in_turns(lab: Lab, files: Sequence[Path]) -> list[CommandCost]:
+    """Run ``chaosd risks --file`` on each file in turn, and return the fastest run of each."""
+    rounds = [
+        [lab.run(run_command, arguments=["risks", "--file", str(file)]) for file in files]
+        for _ in range(min(lab.scale.repeat, _MAX_FILE_ROUNDS))
+    ]
+    return [min(runs, key=lambda run: run["cpu"]) for runs in zip(*rounds, strict=True)]
+
+
 def measure_files(lab: Lab, folder: Path) -> Iterator[Figure]:
     """CPU and peak memory of ``chaosd risks --file``."""
     count = lab.scale.deployments
@@ -150,13 +160,19 @@ def measure_files(lab: Lab, folder: Path) -> Iterator[Figure]:
     larger_files = write_manifests(folder, 4 * count)
     costs = {}
     for form, file in files.items():
-        cost = lab.run(run_command, arguments=["risks", "--file", str(file)])
-        larger = lab.run(run_command, arguments=["risks", "--file", str(larger_files[form])])
+        cost, larger = _read_in_turns(lab, (file, larger_files[form]))
         costs[form] = cost
         yield Figure(f"{count:,} objects as {form}: CPU", cost["cpu"], "s", at_most=goals[0])
         yield Figure("  peak memory", cost["peak"], "MiB", at_most=goals[1])
         yield Figure(
-            "  four times as many", larger["cpu"], "s", cost["cpu"], "these", None, goals[2]
+            "  four times as many",
+            larger["cpu"],
+            "s",
+            cost["cpu"],
+            "these",
+            None,
+            goals[2],
+            is_paired=True,
         )
     ours = costs["documents"]
     for name in filter(shutil.which, LINTERS):

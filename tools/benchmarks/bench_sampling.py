@@ -63,7 +63,9 @@ def measure(lab: Lab) -> Iterator[Figure]:
     against = "the same with bare sockets"
     yield Figure("sampling one eviction", ours, "m CPU", least, against, at_most=_CPU_REQUEST)
     yield Figure("  threads started", len(threads) / seconds, "a second")
-    yield Figure("  reads of the API server", len(reads) / seconds, "a second")
+    yield Figure(
+        "  reads of the API server", len(reads) / seconds, "a second", at_most=_READS_PER_SECOND
+    )
 
 
 def _millicores(work: Callable[[], None], seconds: float) -> float:

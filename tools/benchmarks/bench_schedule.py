@@ -44,7 +44,9 @@ def measure(lab: Lab) -> Iterator[Figure]:
         goal = GOAL if workloads == max(scale.workloads) else None
         for name, plan in plans.items():
             label = f"{workloads:,} workloads, {name}: {plan():,} slots"
-            yield Figure(label, seconds[name], "CPU s", seconds[FLOOR], FLOOR, at_most=goal)
+            yield Figure(
+                label, seconds[name], "CPU s", seconds[FLOOR], FLOOR, goal, is_paired=bool(goal)
+            )
 
 
 def plan_a_day(workloads: int, windows: Windows, mean: timedelta) -> int:

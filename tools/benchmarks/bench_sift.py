@@ -6,7 +6,7 @@ The floor is the minimum work of any draw: one SHA-256 and one comparison for ea
 from __future__ import annotations
 
 import gc
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 from functools import partial
 
@@ -57,22 +57,37 @@ CASES = [
 def measure(lab: Lab) -> Iterator[Figure]:
     """Each case at each size, and how much more a candidate costs at the largest."""
     sizes = lab.scale.candidates
-    seconds = {size: _seconds(size, lab.scale.repeat) for size in sizes}
+    seconds = _seconds(sizes, lab.scale.repeat)
     for size, timings in seconds.items():
         yield Figure(f"{size:,} candidates, {FLOOR}", timings[FLOOR], "CPU s")
         for name, *_ in CASES:
             goal = GOAL if size == max(sizes) else None
             label = f"{size:,} candidates, {name}"
-            yield Figure(label, timings[name], "CPU s", timings[FLOOR], FLOOR, at_most=goal)
+            yield Figure(
+                label, timings[name], "CPU s", timings[FLOOR], FLOOR, goal, is_paired=bool(goal)
+            )
     small = min(sizes)
     large = max(sizes)
     for name, *_ in CASES:
         before, after = (seconds[size][name] / size * 1e6 for size in (small, large))
         label = f"one candidate of {large:,}, {name}"
-        yield Figure(label, after, "µs", before, f"one of {small:,}", ratio_at_most=GROWTH)
+        yield Figure(
+            label, after, "µs", before, f"one of {small:,}", ratio_at_most=GROWTH, is_paired=True
+        )
 
 
-def _seconds(size: int, rounds: int) -> dict[str, float]:
+def _seconds(sizes: Sequence[int], rounds: int) -> dict[int, dict[str, float]]:
+    """Time each case at each size. The sizes take turns too, since they are compared."""
+    jobs = {(size, name): job for size in sizes for name, job in _make_jobs(size).items()}
+    gc.freeze()  # pages come and go in a daemon: the collector does not walk them all
+    try:
+        seconds = fastest(jobs, rounds)
+    finally:
+        gc.unfreeze()
+    return {size: {name: seconds[at, name] for at, name in jobs if at == size} for size in sizes}
+
+
+def _make_jobs(size: int) -> dict[str, Callable[[], int]]:
     keys = [f"team-{number % 50}/Deployment/service-{number}" for number in range(size)]
     workloads = {
         eligible: [workload(number, eligible=eligible or number % 4 > 1) for number in range(size)]
@@ -82,11 +97,7 @@ def _seconds(size: int, rounds: int) -> dict[str, float]:
         name: partial(sift_and_draw, workloads[eligible], SELECTS[select])
         for name, select, eligible in CASES
     }
-    gc.freeze()  # pages come and go in a daemon: the collector does not walk them all
-    try:
-        return fastest({FLOOR: partial(hash_only, keys), **jobs}, rounds)
-    finally:
-        gc.unfreeze()
+    return {FLOOR: partial(hash_only, keys), **jobs}
 
 
 def workload(number: int, *, eligible: bool) -> Workload:

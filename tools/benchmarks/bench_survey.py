@@ -35,7 +35,7 @@ def measure(lab: Lab) -> Iterator[Figure]:
     yield from _official(f"the official client, all {total:,} pods", sample, factor)
     for against, cpu in (("opted-in", opted_in["cpu"]), ("all pods", sample["cpu"] * factor)):
         what = f"a decision: CPU, against {against}"
-        yield Figure(what, decision["cpu"], "s", cpu, "official client", is_watched=True)
+        yield Figure(what, decision["cpu"], "s", cpu, "official client")
     received = decision["received"] / _MIB
     listed = sample["received"] * factor / _MIB
     yield Figure(

@@ -75,8 +75,6 @@ def measure(lab: Lab) -> Iterator[Figure]:
     cost = lab.run(
         forecast_strict, deployments=scale.deployments, pods_each=scale.pods_each, nodes=nodes
     )
-    yield Figure(
-        "hard rules on every workload, without reading: CPU", cost["cpu"], "s", is_watched=True
-    )
+    yield Figure("hard rules on every workload, without reading: CPU", cost["cpu"], "s")
     yield Figure("  peak memory", cost["peak"], "MiB", is_watched=True)
     yield Figure("  its answer", cost["lines"], "findings")

@@ -1,8 +1,13 @@
 """Budgets: how much worse than today a figure may get before its benchmark fails.
 
-A goal says where a figure should be, in seconds or MiB, so it depends on the machine. A budget
-limits a ratio within one run: to the figure's own baseline, or else to the yardstick. Counts need
-neither. Ratios differ between versions of Python, so each version may have budgets of its own.
+Only what a slow or busy machine doesn't change has a budget:
+
+- a count, such as of requests or bytes;
+- memory, as a ratio to the figure's own baseline, or else to the yardstick;
+- the ratio of two CPU times that were measured in turns (``Figure.is_paired``).
+
+Any other time is reported with its goal, and never fails a run. Ratios differ between versions of
+Python, so each version may have budgets of its own.
 """
 
 from __future__ import annotations
@@ -14,14 +19,13 @@ from pathlib import Path
 from sysconfig import get_python_version
 
 from tools.benchmarks.figures import Budget, Figure, full_names
-from tools.benchmarks.yardstick import Yardstick
 
 FILE = Path(__file__).with_name(f"budgets-{get_python_version()}.json")
 _DEFAULTS = "budgets-3.13.json"
 """Those of the image's Python. They apply to each figure that another version hasn't recorded."""
-_TIME_UNITS = frozenset({"s", "CPU s", "ms", "µs", "m CPU", "% of a core"})
-_TIME_HEADROOM = 1.35
-"""On a shared machine, even ratios of CPU times vary by a quarter."""
+_TIME_HEADROOM = 2.0
+"""Another processor or a busy neighbor slows one kind of work more than another, so even paired
+times can only show a doubling, or growth that is worse than linear."""
 _OTHER_HEADROOM = 1.1
 
 Limits = Mapping[str, float]
@@ -34,15 +38,13 @@ def read_budgets(file: Path = FILE) -> dict[str, Limits]:
     return {name: {**defaults.get(name, {}), **own.get(name, {})} for name in defaults | own}
 
 
-def apply_budgets(
-    figures: Sequence[Figure], yardstick: Yardstick, limits: Limits
-) -> Iterator[Figure]:
-    """Give a budget to each figure that has a goal or is watched.
+def apply_budgets(figures: Sequence[Figure], yardstick: float, limits: Limits) -> Iterator[Figure]:
+    """Give a budget to each figure that can be judged. ``yardstick`` is in MiB, or 0 if unknown.
 
     One that ``limits`` doesn't name gets 0, so that a new or renamed figure is noticed.
     """
     for name, figure in zip(full_names(figures), figures, strict=True):
-        if figure.met is None and not figure.is_watched:
+        if not _is_judged(figure):
             yield figure
         else:
             yield replace(figure, budget=Budget(_cost(figure, yardstick), limits.get(name, 0.0)))
@@ -50,10 +52,10 @@ def apply_budgets(
 
 def record_budgets(benchmark: str, figures: Sequence[Figure], file: Path = FILE) -> None:
     """Store what these figures cost, with headroom, as the budgets of their benchmark."""
-    limits = dict(_read_file(file).get(benchmark, {}))  # this run may lack kubectl or chaoskube
+    limits = dict(_read_file(file).get(benchmark, {}))  # this run may lack kubectl
     for name, figure in zip(full_names(figures), figures, strict=True):
         if figure.budget:
-            headroom = _TIME_HEADROOM if figure.unit in _TIME_UNITS else _OTHER_HEADROOM
+            headroom = _TIME_HEADROOM if figure.is_time else _OTHER_HEADROOM
             limits[name] = float(f"{figure.budget.cost * headroom:.3g}")
     budgets = {**_read_file(file), benchmark: limits}
     file.write_text(json.dumps(budgets, indent=2, ensure_ascii=False) + "\n", encoding="utf-8")
@@ -61,19 +63,23 @@ def record_budgets(benchmark: str, figures: Sequence[Figure], file: Path = FILE)
 
 def misses_hard_goal(figure: Figure) -> bool:
     """Whether it misses a goal for memory or a count, which a slow machine doesn't excuse."""
-    return figure.met is False and figure.unit not in _TIME_UNITS
+    return figure.met is False and not figure.is_time
 
 
 def _read_file(file: Path) -> dict[str, Limits]:
     return json.loads(file.read_text(encoding="utf-8")) if file.exists() else {}
 
 
-def _cost(figure: Figure, yardstick: Yardstick) -> float:
+def _is_judged(figure: Figure) -> bool:
+    if figure.is_time:
+        return figure.is_paired
+    return figure.met is not None or figure.is_watched
+
+
+def _cost(figure: Figure, yardstick: float) -> float:
     # The baseline of a count can vary: how often kubectl polls depends on timing.
     if figure.ratio is not None and figure.unit != "requests":
         return figure.ratio
-    if figure.unit in _TIME_UNITS:
-        return figure.value / yardstick.cpu
-    if figure.unit == "MiB" and yardstick.peak:
-        return figure.value / yardstick.peak
+    if figure.unit == "MiB" and yardstick:
+        return figure.value / yardstick
     return figure.value

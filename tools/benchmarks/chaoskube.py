@@ -4,26 +4,50 @@ from __future__ import annotations
 
 import shutil
 import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
+from tempfile import NamedTemporaryFile
+from typing import NamedTuple
 
 from tools.benchmarks.children import environment, until
 from tools.benchmarks.timing import cpu_seconds_of
 
+NAME = "chaoskube"
 
-def measure_cpu(kubeconfig: Path, label: str, every: str, attempts: int) -> float | None:
-    """Its CPU seconds until it has made so many dry runs; None if it isn't installed."""
-    program = shutil.which("chaoskube")
-    if program is None:
-        return None
-    command = [program, "--dry-run", "--metrics-address=", f"--kubeconfig={kubeconfig}"]
-    command += [f"--labels={label}=true", f"--interval={every}"]
-    file = kubeconfig.with_name("chaoskube.log")
+
+class Chaoskube(NamedTuple):
+    """A running chaoskube."""
+
+    pid: int
+    log: Path
+
+    def cpu_seconds(self) -> float:
+        """CPU seconds since its start."""
+        return cpu_seconds_of(self.pid)
+
+    def dry_runs(self) -> int:
+        """Count the pods that it would have deleted."""
+        return self.log.read_text().count("terminating pod")
+
+
+def is_installed() -> bool:
+    """Whether the program is on the PATH."""
+    return shutil.which(NAME) is not None
+
+
+@contextmanager
+def run(kubeconfig: Path, selector: str, every: str) -> Iterator[Chaoskube]:
+    """Start it in dry-run mode, and wait for its first decision, which it makes at once."""
+    command = [NAME, "--dry-run", "--metrics-address=", f"--kubeconfig={kubeconfig}"]
+    command += [f"--labels={selector}", f"--interval={every}"]
     with (
-        file.open("wb") as log,
+        NamedTemporaryFile(prefix="chaoskube-") as log,
         subprocess.Popen(command, stdout=log, stderr=log, env=environment()) as process,
     ):
         try:
-            until(lambda: file.read_text().count("terminating pod") >= attempts, file, every=0.2)
-            return cpu_seconds_of(process.pid)
+            running = Chaoskube(process.pid, Path(log.name))
+            until(running.dry_runs, "chaoskube's first decision", every=0.2)
+            yield running
         finally:
             process.kill()

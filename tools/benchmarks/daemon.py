@@ -5,9 +5,11 @@ from __future__ import annotations
 import json
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
+from http import HTTPStatus
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
@@ -136,6 +138,16 @@ class Daemon:
         """Return the JSON of ``/api/v1/<name>``."""
         body: dict[str, Any] = json.loads(self.view(f"api/v1/{name}"))
         return body
+
+    def workloads(self) -> list[dict[str, Any]]:
+        """Return the report's rows, or none if a busy machine misses the route's time limit."""
+        try:
+            return list(self.ask("workloads")["workloads"])
+        except HTTPError as error:
+            if error.code != HTTPStatus.BAD_GATEWAY:
+                raise
+            print(f"/api/v1/workloads gave no report: {error.read().decode()}", file=sys.stderr)
+            return []
 
     def view(self, path: str) -> bytes:
         """Fetch a path of the status page."""

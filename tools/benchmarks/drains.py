@@ -10,6 +10,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from functools import partial
+from itertools import compress
+from operator import not_
 from pathlib import Path
 from typing import NamedTuple
 
@@ -189,8 +191,14 @@ class _Tally:
 
     def count_observer_step(self, intent: Intent) -> None:
         """Count one step of the observer; ``intent`` is the state before that step."""
-        later_part = BACK if intent.owes_undo else RECOVERY
-        self._add(DRAIN if intent.result is None else later_part, self._journal.requests)
+        requests = list(self._journal.requests)
+        if intent.result is None:
+            self._add(DRAIN, requests)
+            return
+        # The observer already checks the recovery while the node is still out of service.
+        is_back = [intent.owes_undo and "/nodes" in request.path for request in requests]
+        self._add(BACK, list(compress(requests, is_back)))
+        self._add(RECOVERY, list(compress(requests, map(not_, is_back))))
 
     def _add(self, name: str, requests: Sequence[RequestRecord]) -> None:
         own = Requests(request_kind(request) for request in requests if is_own(request))

@@ -10,6 +10,7 @@ from rich.console import Console
 from rich.table import Table
 
 _WIDTH_WITHOUT_TERMINAL = 170
+_TIME_UNITS = frozenset({"s", "CPU s", "ms", "µs", "m CPU", "% of a core"})
 
 
 @dataclass(frozen=True)
@@ -33,6 +34,9 @@ class Figure:
 
     ``at_most`` is the goal for the value, ``ratio_at_most`` the one for the ratio. A figure gets a
     ``budget`` if it has a goal, or ``is_watched``. The others only explain these.
+
+    A time gets a budget only if it ``is_paired``: it and its baseline are CPU times, each the
+    lowest of several rounds in which they took turns. Other times are only reported.
     """
 
     what: str
@@ -43,7 +47,13 @@ class Figure:
     at_most: float | None = None
     ratio_at_most: float | None = None
     is_watched: bool = False
+    is_paired: bool = False
     budget: Budget | None = None
+
+    @property
+    def is_time(self) -> bool:
+        """Whether the value depends on the machine's speed and load."""
+        return self.unit in _TIME_UNITS
 
     @property
     def ratio(self) -> float | None:

@@ -53,11 +53,15 @@ class Scale:
     real_pages: int = 20
     real_every: str = "20s"
     real_decisions: int = 3
+    versus_every: int = 75  # seconds; longer than chaosd reuses a survey
+    versus_decisions: int = 4  # five minutes in all, with one of the daemon's regular surveys
     largest: int = 30_000  # Deployments
     fleet: int = 300  # services
     fleet_weeks: int = 52
     measured_kills: int = 1_000
     kills_per_day: int = 100
+    retention_days: int = 315
+    kills_per_step: int = 225  # 30 a day
 
 
 SMALL = Scale(
@@ -83,11 +87,15 @@ SMALL = Scale(
     real_pages=1,
     real_every="1s",
     real_decisions=1,
+    versus_every=2,
+    versus_decisions=1,
     largest=40,
     fleet=16,
     fleet_weeks=1,
     measured_kills=16,
     kills_per_day=15,
+    retention_days=15,
+    kills_per_step=5,
 )
 """Just enough to see that everything runs."""
 

@@ -28,7 +28,7 @@ def cpu_seconds(work: Callable[[], T]) -> tuple[float, T]:
     return time.process_time() - begin, result
 
 
-def fastest(jobs: Mapping[str, Callable[[], object]], rounds: int) -> dict[str, float]:
+def fastest(jobs: Mapping[T, Callable[[], object]], rounds: int) -> dict[T, float]:
     """Return the CPU seconds of each job's fastest run.
 
     Every round runs each job once, so noise affects all of them and their ratios stay valid.

@@ -1,11 +1,9 @@
-"""A fixed piece of work that is not chaosd's, to compare figures that have no baseline."""
+"""The memory of a Python with the daemon's libraries, for figures that have no baseline."""
 
 from __future__ import annotations
 
-import time
+from functools import cache
 from importlib import import_module
-from statistics import median
-from typing import NamedTuple
 
 from tools.benchmarks import children
 from tools.benchmarks.timing import HAS_PROC, memory_of
@@ -21,28 +19,16 @@ _LIBRARIES = (
     "uvicorn",
     "yaml",
 )
-_RUNS = 5
 
 
-class Yardstick(NamedTuple):
-    """CPU seconds and peak MiB of a Python that imports the daemon's libraries."""
-
-    cpu: float
-    peak: float
-
-
-def import_libraries() -> Yardstick:
-    """Import them, and return what this process has used."""
+def import_libraries() -> float:
+    """Import them, and return this process's peak MiB, or 0 if that is unknown."""
     for name in _LIBRARIES:
         import_module(name)
-    return Yardstick(time.process_time(), memory_of().peak if HAS_PROC else 0.0)
+    return memory_of().peak if HAS_PROC else 0.0
 
 
-def sample() -> list[Yardstick]:
-    """Measure it in a few new processes."""
-    return [Yardstick(*children.run(import_libraries)) for _ in range(_RUNS)]
-
-
-def typical(samples: list[Yardstick]) -> Yardstick:
-    """The median of each part."""
-    return Yardstick(median(run.cpu for run in samples), median(run.peak for run in samples))
+@cache
+def measure() -> float:
+    """Run :func:`import_libraries` in a new process."""
+    return children.run(import_libraries)

@@ -5,21 +5,21 @@ from __future__ import annotations
 import pytest
 
 from tools.benchmarks.__main__ import BENCHMARKS, ONLY_GOALS
-from tools.benchmarks.budgets import apply_budgets, read_budgets, record_budgets
+from tools.benchmarks.budgets import apply_budgets, misses_hard_goal, read_budgets, record_budgets
 from tools.benchmarks.figures import Figure, keep_better, missed, over_budget
-from tools.benchmarks.yardstick import Yardstick
 
 
-def run(limits, cpu=2.0, peak=100, requests=20, slowness=1):
+def run(limits, halt=1.0, peak=100, requests=20, slowness=1, scan=2.0):
     figures = [
-        Figure("scan", cpu * slowness, "s", at_most=1),
+        Figure("scan", scan * slowness, "s", at_most=1),
         Figure("  memory", peak, "MiB", at_most=128),
         Figure("  requests", requests, "requests", is_watched=True),
-        Figure("  lines", cpu, "lines"),
-        Figure("halt", slowness, "s", 0.5 * slowness, "libraries", at_most=9),
+        Figure("  lines", scan, "lines"),
+        Figure("  beside another run", scan, "s", 2.0, "that", is_watched=True),
+        Figure("halt", halt * slowness, "s", 0.5 * slowness, "libraries", is_paired=True),
         Figure("  memory", 40, "MiB", at_most=128),
     ]
-    return list(apply_budgets(figures, Yardstick(0.3 * slowness, 50), limits))
+    return list(apply_budgets(figures, 50, limits))
 
 
 @pytest.fixture
@@ -38,10 +38,20 @@ def test_a_missed_goal_is_listed_and_exceeds_no_budget(limits, slowness):
     assert missed(results) == [f"it: scan: {2 * slowness} s, MISSED: at most 1"]
 
 
+def test_a_time_that_is_not_paired_never_fails(limits):
+    figures = run(limits, scan=200)
+    assert over_budget({"it": figures}) == []
+    assert not any(map(misses_hard_goal, figures))
+
+
+def test_a_missed_goal_for_memory_fails(limits):
+    assert [it.value for it in run(limits, peak=129) if misses_hard_goal(it)] == [129]
+
+
 @pytest.mark.parametrize(
     ("worse", "name"),
     [
-        ({"cpu": 2.9}, "scan"),
+        ({"halt": 2.1}, "halt"),
         ({"peak": 115}, "scan / memory"),
         ({"requests": 23}, "scan / requests"),
     ],
@@ -52,11 +62,11 @@ def test_a_figure_that_gets_worse_is_named(limits, worse, name):
 
 
 def test_a_figure_without_a_recorded_budget_fails():
-    assert len(over_budget({"it": run({})})) == 5
+    assert len(over_budget({"it": run({})})) == 4
 
 
 def test_only_what_is_worse_in_both_runs_counts(limits):
-    both = keep_better(run(limits, cpu=4, peak=120), run(limits, requests=30, peak=120))
+    both = keep_better(run(limits, halt=4, peak=120), run(limits, requests=30, peak=120))
     (line,) = over_budget({"it": both})
     assert "scan / memory" in line
 
@@ -70,6 +80,6 @@ def test_recording_on_one_python_leaves_the_budgets_of_the_others(tmp_path):
     image, older, newer = (tmp_path / f"budgets-3.{minor}.json" for minor in (13, 11, 14))
     record_budgets("it", run({}), image)
     before = read_budgets(image)
-    record_budgets("it", run({}, cpu=4)[:1], older)
+    record_budgets("it", run({}, peak=200)[:2], older)
     assert read_budgets(image) == read_budgets(newer) == before
-    assert read_budgets(older)["it"] == before["it"] | {"scan": 2 * before["it"]["scan"]}
+    assert read_budgets(older)["it"] == before["it"] | {"scan / memory": 4.4}

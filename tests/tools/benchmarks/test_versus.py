@@ -1,0 +1,24 @@
+"""The comparison with other programs keeps a start, a decision and idle time apart."""
+
+from __future__ import annotations
+
+import pytest
+
+from tools.benchmarks.bench_versus import OURS, Costs, Reading, figures, split_costs
+from tools.benchmarks.stock import BY_POD
+
+
+@pytest.mark.parametrize(("known_start", "start"), [(1.25, 1.25), (None, 1.0)])
+def test_a_decision_costs_what_the_idle_twin_did_not_use(known_start, start):
+    first = Reading(at=100, decisions=2, deciding=2.0, idle=1.5)
+    last = Reading(at=400, decisions=6, deciding=5.0, idle=2.5)
+    assert split_costs(first, last, known_start) == Costs(start, decision=0.5, idle_hour=12)
+
+
+@pytest.mark.parametrize(
+    ("other", "goals"),
+    [("chaoskube", {"by pod label: a decision: this checkout": False}), ("release", {})],
+)
+def test_only_our_decision_has_a_goal_and_only_beside_chaoskube(other, goals):
+    result = figures(BY_POD, {OURS: Costs(1, 0.3, 9), other: Costs(0.1, 0.5, 1)})
+    assert {it.what: it.met for it in result if it.met is not None} == goals

@@ -1,0 +1,161 @@
+"""This checkout beside the last two releases and chaoskube, on a real API server with 50,000 pods.
+
+All of them run at the same time, so a busy machine slows them alike. Each runs twice: one process
+makes a dry run at short intervals, and its twin makes none. A decision costs what the first uses
+beyond its twin. An idle hour is extrapolated from the twin's few minutes.
+"""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable, Iterator, Mapping
+from compileall import compile_dir
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple, Protocol
+
+from tests.support.releases import RELEASES, check_out
+from tools.benchmarks import chaoskube
+from tools.benchmarks.api_server import HOMES, ApiServer
+from tools.benchmarks.bench_real import DAEMON, IMAGE, has_binaries, show_progress
+from tools.benchmarks.children import ROOT, until
+from tools.benchmarks.daemon import Daemon, zone_at_noon
+from tools.benchmarks.figures import Figure
+from tools.benchmarks.lab import Lab, Scale
+from tools.benchmarks.stock import BY_NAMESPACE, BY_POD, OptIn, Stock
+
+OURS = "this checkout"
+GOALS = {BY_POD: 1 / 2, BY_NAMESPACE: 1 / 5}
+"""A decision's share of the CPU time that chaoskube takes for one."""
+_NEVER = "8760h"
+_SLACK_SECONDS = 120
+
+
+class Contender(Protocol):
+    """A running process."""
+
+    def cpu_seconds(self) -> float: ...
+
+    def dry_runs(self) -> int: ...
+
+
+class Twins(NamedTuple):
+    """Two processes of one program. ``start`` is its CPU seconds until it is ready, if it says."""
+
+    deciding: Contender
+    idle: Contender
+    start: float | None = None
+
+
+class Reading(NamedTuple):
+    """The CPU seconds of two twins at the end of a decision, and how many there have been."""
+
+    at: float
+    decisions: int
+    deciding: float
+    idle: float
+
+
+class Costs(NamedTuple):
+    """CPU seconds."""
+
+    start: float
+    decision: float
+    idle_hour: float
+
+
+def measure(lab: Lab) -> Iterator[Figure]:
+    """Compare them with a pod selector, and when everything has opted in."""
+    if not has_binaries():
+        return
+    stock = Stock(lab.scale.real[1])
+    with show_progress() as progress, ApiServer(stock, progress, lab.scale.real_store) as server:
+        yield from compare(lab.scale, server, progress)
+
+
+def compare(scale: Scale, server: ApiServer, progress: Callable[[str], None]) -> Iterator[Figure]:
+    """Start all twins, and watch them until each has made its decisions."""
+    sources = {OURS: ROOT}
+    for commit in reversed(RELEASES[-2:]):
+        sources[f"release {commit}"] = folder = check_out(commit, server.folder / commit, "chaosd")
+        compile_dir(folder, quiet=2)
+    if not chaoskube.is_installed():
+        print("LEFT OUT: the comparison with chaoskube, which is not on the PATH", file=sys.stderr)
+    homes = iter(HOMES)
+    every = f"{scale.versus_every}s"
+    twins: dict[tuple[OptIn, str], Twins] = {}
+    with ExitStack() as running:
+        for way in GOALS:
+            progress(f"starting: {way.name}")
+            for name, source in sources.items():
+                daemons = (_daemon(server, source, way, next(homes), it) for it in (every, _NEVER))
+                deciding, idle = map(running.enter_context, daemons)
+                twins[way, name] = Twins(deciding, idle, min(deciding.cpu, idle.cpu))
+            if chaoskube.is_installed():
+                selector = f"{way.label}=true" if way is BY_POD else ""
+                start = partial(chaoskube.run, server.kubeconfig, selector)
+                pair = running.enter_context(start(every)), running.enter_context(start(_NEVER))
+                twins[way, chaoskube.NAME] = Twins(*pair)
+        progress("waiting for decisions")
+        costs = _watch(twins, scale)
+    for way in GOALS:
+        yield from figures(way, {name: cost for (of, name), cost in costs.items() if of is way})
+
+
+def _daemon(server: ApiServer, source: Path, way: OptIn, home: str, every: str) -> Daemon:
+    # Each has a seed of its own, which spreads their decisions over the interval.
+    configuration = f"seed: {home}" + DAEMON.format(
+        label=way.label, every=every, target="pod", action="evict", zone=zone_at_noon()
+    )
+    environ = {**IMAGE, "PYTHONPATH": str(source), "PYTHONSAFEPATH": "1"}
+    return Daemon(server.folder, server.kubeconfig, home, configuration, environ)
+
+
+def _watch(
+    twins: Mapping[tuple[OptIn, str], Twins], scale: Scale
+) -> dict[tuple[OptIn, str], Costs]:
+    """Take a reading after each decision. Until the first, a process is still warming up."""
+    readings: dict[tuple[OptIn, str], list[Reading]] = {key: [] for key in twins}
+    counted = {key: pair.deciding.dry_runs() for key, pair in twins.items()}
+
+    def read_all() -> bool:
+        for key, (deciding, idle, _) in twins.items():
+            if (count := deciding.dry_runs()) > counted[key]:
+                counted[key] = count
+                cpu = deciding.cpu_seconds(), idle.cpu_seconds()
+                readings[key].append(Reading(time.monotonic(), count, *cpu))
+        return all(len(taken) > scale.versus_decisions for taken in readings.values())
+
+    seconds = (scale.versus_decisions + 2) * scale.versus_every + _SLACK_SECONDS
+    until(read_all, "dry runs", seconds, every=0.5)
+    return {
+        key: split_costs(taken[0], taken[scale.versus_decisions], twins[key].start)
+        for key, taken in readings.items()
+    }
+
+
+def split_costs(first: Reading, last: Reading, start: float | None) -> Costs:
+    """Work out the costs. Without ``start``, it is what the decisions so far don't explain."""
+    idle = last.idle - first.idle
+    decision = (last.deciding - first.deciding - idle) / (last.decisions - first.decisions)
+    if start is None:
+        start = max(0.0, first.deciding - first.decisions * decision)
+    return Costs(start, decision, 3600 * idle / (last.at - first.at))
+
+
+def figures(way: OptIn, costs: Mapping[str, Costs]) -> Iterator[Figure]:
+    """Compare each cost with chaoskube's, or else with this checkout's."""
+    against = chaoskube.NAME if chaoskube.NAME in costs else OURS
+    for index, what in enumerate(("a start", "a decision", "an idle hour, extrapolated")):
+        for name, cost in costs.items():
+            has_goal = (what, name, against) == ("a decision", OURS, chaoskube.NAME)
+            yield Figure(
+                f"{way.name}: {what}: {name}",
+                cost[index],
+                "CPU s",
+                costs[against][index],
+                against,
+                ratio_at_most=GOALS[way] if has_goal else None,
+            )
