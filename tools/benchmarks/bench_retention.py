@@ -25,7 +25,7 @@ from chaosd.api_client.transport import ApiServer
 from chaosd.history.records import PERIOD, PIECES
 from chaosd.history.store import HistoryStore
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.ledger.ledger import Intent, Victim
+from chaosd.ledger.ledger import Intent, Ledger, Victim
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.store import LedgerStore
 from chaosd.sandbox import examples, scenarios
@@ -131,7 +131,15 @@ def _record(api: Api, clock: SkippingClock, kills: Sequence[Intent]) -> None:
     """Add kills to the ledger, skip a step, and wait until the daemon has copied them."""
     added = {kill.id: kill for kill in kills}
     store = LedgerStore(LedgerDocument(api, _HOME))
-    store.change(lambda ledger: replace(ledger, outcomes=ledger.outcomes | added))
+
+    def add() -> Ledger | None:
+        changed = store.change(lambda ledger: replace(ledger, outcomes=ledger.outcomes | added))
+        return changed if isinstance(changed, Ledger) else None
+
+    written = until(add, "a write between those of the daemon")
+    assert written is not None
+    # Its next write shows that it has read them. Until then, a skip could prune them uncopied.
+    until(lambda: store.read().ledger.revision > written.revision, "its next write", every=0.5)
     clock.skip(STEP)
     until(partial(_has_kills, api, set(added)), "the daemon copies the kills", every=1)
 
