@@ -3,6 +3,9 @@
 All of them run at the same time, so a busy machine slows them alike. Each runs twice: one process
 makes a dry run at short intervals, and its twin makes none. A decision costs what the first uses
 beyond its twin. An idle hour is extrapolated from the twin's few minutes.
+
+On a busy machine, a survey of everything can outlast the time that an attempt has. That still
+counts as a decision, although it ends before its write to the ledger.
 """
 
 from __future__ import annotations
@@ -38,7 +41,7 @@ class Contender(Protocol):
 
     def cpu_seconds(self) -> float: ...
 
-    def dry_runs(self) -> int: ...
+    def decisions(self) -> int: ...
 
 
 class Twins(NamedTuple):
@@ -118,18 +121,18 @@ def _watch(
 ) -> dict[tuple[OptIn, str], Costs]:
     """Take a reading after each decision. Until the first, a process is still warming up."""
     readings: dict[tuple[OptIn, str], list[Reading]] = {key: [] for key in twins}
-    counted = {key: pair.deciding.dry_runs() for key, pair in twins.items()}
+    counted = {key: pair.deciding.decisions() for key, pair in twins.items()}
 
     def read_all() -> bool:
         for key, (deciding, idle, _) in twins.items():
-            if (count := deciding.dry_runs()) > counted[key]:
+            if (count := deciding.decisions()) > counted[key]:
                 counted[key] = count
                 cpu = deciding.cpu_seconds(), idle.cpu_seconds()
                 readings[key].append(Reading(time.monotonic(), count, *cpu))
         return all(len(taken) > scale.versus_decisions for taken in readings.values())
 
     seconds = (scale.versus_decisions + 2) * scale.versus_every + _SLACK_SECONDS
-    until(read_all, "dry runs", seconds, every=0.5)
+    until(read_all, "decisions", seconds, every=0.5)
     return {
         key: split_costs(taken[0], taken[scale.versus_decisions], twins[key].start)
         for key, taken in readings.items()

@@ -26,7 +26,7 @@ class Chaoskube(NamedTuple):
         """CPU seconds since its start."""
         return cpu_seconds_of(self.pid)
 
-    def dry_runs(self) -> int:
+    def decisions(self) -> int:
         """Count the pods that it would have deleted."""
         return self.log.read_text().count("terminating pod")
 
@@ -47,7 +47,7 @@ def run(kubeconfig: Path, selector: str, every: str) -> Iterator[Chaoskube]:
     ):
         try:
             running = Chaoskube(process.pid, Path(log.name))
-            until(running.dry_runs, "chaoskube's first decision", every=0.2)
+            until(running.decisions, "chaoskube's first decision", every=0.2)
             yield running
         finally:
             process.kill()

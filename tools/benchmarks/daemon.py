@@ -116,6 +116,14 @@ class Daemon:
         ]
         return sum(record["result"] == "dryRun" for record in records)
 
+    def decisions(self) -> int:
+        """Count the dry runs, and the attempts that a busy machine made too late for one."""
+        return sum(
+            record["result"] == "dryRun"
+            or any(reason["code"] == "tooLate" for reason in record.get("reasons", ()))
+            for record in self.log_lines("attempt ended")
+        )
+
     def cpu_seconds(self) -> float:
         """CPU seconds since its start."""
         return cpu_seconds_of(self._process.pid)
