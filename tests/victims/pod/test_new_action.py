@@ -153,7 +153,7 @@ def test_a_new_signal_is_sent_judged_and_told(declare: Declare) -> None:
     assert scene.events("ChaosTickled")
     assert nouns(kind_of_failure(intent))[0] == "tickle"
     assert (
-        f", tickle of {intent.victim.name}. It has recovered."
+        f", tickle of {intent.victim.name}. chaosd tickled this pod as a test."
         in story_of_intent(intent, scene.now()).summary
     )
 
