@@ -54,7 +54,7 @@ class Scale:
     real_every: str = "20s"
     real_decisions: int = 3
     versus_every: int = 75  # seconds; longer than chaosd reuses a survey
-    versus_decisions: int = 4  # five minutes in all, with one of the daemon's regular surveys
+    versus_decisions: int = 4
     largest: int = 30_000  # Deployments
     fleet: int = 300  # services
     fleet_weeks: int = 52
