@@ -95,10 +95,9 @@ def test_every_request_has_the_probes_header_and_no_credentials(
     assert "hunter2" not in "".join(server.accepted)
     assert check.path
     assert check.path in conclusion.account.cost
-    assert (check.path == "/menu", check.is_mixed) == (
-        method is Method.PATH,
-        method is not Method.PATH,
-    )
+    assert (check.path == "/menu") is (method is Method.PATH)
+    # Behind a proxy, every try is a request.
+    assert check.is_mixed is (method is Method.PROBE_PATH and check.proxied is None)
 
 
 @linux_only
