@@ -1,6 +1,9 @@
 """Decide, from one read of a workload after another, when it had a leader again.
 
 A Lease has its own times, so a daemon that didn't watch can still tell. A label has none.
+
+The time is unknown if chaosd was down while a label moved, or while the Lease changed hands several
+times. It is also unknown if the Lease can't be read, or went to a holder outside the workload.
 """
 
 from __future__ import annotations

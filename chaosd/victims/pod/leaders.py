@@ -1,4 +1,9 @@
-"""Decide which pod of a workload leads, by Leases or by labels."""
+"""Decide which pod of a workload leads, by Leases or by labels.
+
+A Lease's ``holderIdentity`` is the pod's name or its full DNS name, in any letter case. It may be
+followed by ``_`` and any text, by ``-`` and a UUID, or by cert-manager's suffix. Without a single
+leader no pod has a known role, so followers are spared too.
+"""
 
 from __future__ import annotations
 

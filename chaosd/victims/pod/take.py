@@ -2,6 +2,11 @@
 
 All of them are chosen and checked before the first goes. Each is then a step of its own, and is
 checked again. A budget drill is the case in which the budget says how many.
+
+No more pods are taken after a halt, a pause, a failing probe or a witness's objection. The same
+goes if the budget refuses one, the owner withdraws consent, ``take`` is lowered, or the workload is
+scaled or changed. A ``take`` also stops if another pod goes down, unless it takes all. Only the
+pods that went count in the result and in the limits.
 """
 
 from __future__ import annotations
