@@ -1,6 +1,10 @@
 """Works out who sends to a frozen server, from the bytes that pile up unread.
 
 The summary's keys are a contract with daemons of other releases: see docs/helper.md.
+
+It sees only accepted connections of the one frozen pod. So it misses calls that the server had
+already read, and HTTP/2 that ends at the pod's own proxy. It tells calls from pings by their size,
+and can miss a single tiny call, or a caller that sends very little and closes within 2 seconds.
 """
 
 from __future__ import annotations

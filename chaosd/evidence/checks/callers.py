@@ -3,6 +3,14 @@
 For example, a frozen pod leaves its Service after 20 s, and all test requests succeed again. But
 the gRPC channel of the workload ``checkout`` keeps sending to it until the freeze ends. That fails
 the freeze, and the fix belongs in ``checkout``.
+
+A caller that hasn't let go when a shorter freeze ends prevents a pass, and so does an HTTP/1.1 pool
+that still sends at the limit. A new connection that waits for the frozen pod does too: that is
+harmless with ``round_robin``, and an outage without.
+
+At a gRPC or h2c port, seeing no harm isn't enough, because no channel may have used that pod. A
+pass needs a witness, or a complete summary with a caller that has opted in, sent, and let go
+without restarting. That includes an ambient mesh, but not a sidecar, which balances each call.
 """
 
 from __future__ import annotations

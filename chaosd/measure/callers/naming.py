@@ -1,6 +1,10 @@
 """Find the workloads behind the addresses that sent to a frozen pod.
 
 It makes a bounded number of requests. In any doubt a caller stays unknown.
+
+That includes a caller that is outside the cluster, behind NAT or on the host's network, one whose
+pod is gone or got its address after the kill began, and one that chaosd may not read. In a
+dual-stack cluster, a pod of another namespace can't be found by its second address.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 Failing while a dependency is gone is no fault. :mod:`chaosd.measure.cut.sampler` takes the samples,
 on the boot clock. Nothing here waits or does I/O.
+
+A pod can't pass if its cut ended early, its path was already failing, chaosd restarted, its
+requests had a gap of over 5 seconds, or the shutdown probe is off. A program that exits or steps
+down by itself is only reported.
 """
 
 from __future__ import annotations

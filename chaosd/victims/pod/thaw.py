@@ -6,6 +6,10 @@ SIGTERM, and sends thaw helpers. What to do next is read from the cluster, so th
 go on where another has stopped, even without the ledger.
 
 If the node can't pull the helper's image, there is no such proof, but there was no freeze either.
+A halt then confirms within a minute, once the thaw helper can't pull the image either.
+
+The last resort is to evict the pod. It is skipped if the first helper was never seen running, or
+was still alive when chaosd deleted it, because the pod may then not be frozen at all.
 """
 
 from __future__ import annotations
