@@ -5,6 +5,8 @@ code can. For example, a Celery worker is still busy at the end of its grace per
 with code 137. chaosd then spares it from evictions, until it has a new setup or release.
 
 A clean exit of the same release ends nothing, because the worker may only have been idle.
+After a new release or setup, it removes the weakness from the report. For the same reason, that
+isn't called a fix.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Judges how an evicted worker exited. Without a witness, nothing else hints at lost jobs. Pure."""
+"""Judges how an evicted worker exited. Without a witness, nothing else hints at lost jobs. Pure.
+
+No exit code is read in a drain, or in the eviction of a leader or of several pods. Nor is that of a
+pod that is still stopping when the measurement ends, or whose grace period the policy shortens.
+"""
 
 from __future__ import annotations
 

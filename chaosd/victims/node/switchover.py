@@ -2,6 +2,13 @@
 
 The operator switches over as soon as the node has one of its DRAIN_TAINTS. So it is the taint that
 hits the database, and the eviction only takes a standby.
+
+The witness is unsafe until the old primary has caught up as a standby, which can take a minute. If
+it objects when the drain gives up, a switchover may have begun, so the drain counts as a kill.
+
+Two results can be "not measured". One is that of an application on the node whose check fails
+during the switchover. The other is that of a database that switched over, while another one on the
+node never did.
 """
 
 from __future__ import annotations

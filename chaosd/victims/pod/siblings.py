@@ -3,6 +3,12 @@
 Some operators, such as Crunchy's for PostgreSQL, make a StatefulSet for each instance. Siblings
 have the same namespace and controller, one replica each, and a first container of the same name.
 That leaves out the operator's backup server, and shards that each elect their own leader.
+
+Siblings share one leader and one witness, whose ``witness-for`` may name any of them. Each has its
+own opt-in and history. Pod policies kill one at a time, and only ``take``, with consent, kills the
+last one that serves. A policy with ``member`` spares them all while one is unhealthy, is in its
+cooldown or has lost writes. If there are too many to read, it spares them too, and other policies
+treat them as separate workloads.
 """
 
 from __future__ import annotations
