@@ -9,7 +9,6 @@ from typing import Any
 import msgspec
 
 from chaosd.loading.schema import json_schema
-from chaosd.reasons import Table
 from chaosd.victims.rights import TABLE
 from tools.reference import (
     configuration,
@@ -36,9 +35,7 @@ def wanted() -> dict[Path, str]:
         DOCS / "annotations.md": owner_keys.markdown(),
         DOCS / "chaosd.schema.json": _json(json_schema()),
         DOCS / "configuration.md": configuration.markdown(),
-        DOCS / "etcd.md": reasons.with_table(DOCS / "etcd.md", Table.ETCD),
         DOCS / "metrics.md": metrics.markdown(),
-        DOCS / "nodes.md": reasons.with_table(DOCS / "nodes.md", Table.NODE),
         DOCS / "platforms.md": platforms.with_table((DOCS / "platforms.md").read_text("utf-8")),
         DOCS / "reasons.md": reasons.markdown(),
         DOCS / "weaknesses.md": weaknesses.markdown(),

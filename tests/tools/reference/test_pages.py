@@ -5,18 +5,20 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from chaosd.reasons import Code
+from chaosd.reasons import Code, facts_of_reason
 from tools.site.build import reachable
 
 DOCS = Path(__file__).parents[3] / "docs"
 
 
 def test_every_reason_is_explained() -> None:
-    """In a table of docs/reasons.md, or of the pages about nodes and etcd."""
-    pages = [(DOCS / name).read_text() for name in ("reasons.md", "nodes.md", "etcd.md")]
-    cells = re.findall(r"^\| (`.*?) \|", "\n".join(pages), re.MULTILINE)
+    """In a generated table of docs/reasons.md."""
+    page = (DOCS / "reasons.md").read_text()
+    cells = re.findall(r"^\| (`.*?) \|", page, re.MULTILINE)
     explained = {word for cell in cells for word in re.findall(r"`(\w+)`", cell)}
-    missing = [str(code) for code in Code if code not in explained]
+    missing = [
+        str(code) for code in Code if code not in explained or not facts_of_reason(code).meanings
+    ]
     assert not missing, f"give {missing} a text in `meanings`, and run `make docs`"
 
 
