@@ -1,4 +1,10 @@
-"""Terminate the machine of a node through its cloud's API. Only EC2 is supported."""
+"""Terminate the machine of a node through its cloud's API. Only EC2 is supported.
+
+The request is sent once. A process that hangs just before it, for longer than
+``Ec2.settles_after``, can still terminate the machine after its intent has been settled.
+
+To add a cloud, write a class like :class:`Ec2`, and change the code that uses it.
+"""
 
 from __future__ import annotations
 

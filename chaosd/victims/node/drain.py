@@ -1,4 +1,15 @@
-"""The steps of a drain, and of the reboot or termination that may follow it."""
+"""The steps of a drain, and of the reboot or termination that may follow it.
+
+A full drain retries refused evictions, and gives up after half of the deadline. Before a reboot or
+termination it waits for volumes to detach, and checks again all that would spare the node.
+
+A partial drain tries each chosen pod once, and never adds one. If a pod must stay after all, the
+others still move. If none moves, the node returns to service at once. Lost writes end it, and so
+does a pod that is still stopping after half of the deadline. A change of ``node.partial`` calls off
+a drain that is under way.
+
+chaosd doesn't pin the node against autoscalers, because that only postpones what they do.
+"""
 
 from __future__ import annotations
 

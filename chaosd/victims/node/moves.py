@@ -2,6 +2,11 @@
 
 A pod moves only if a policy that evicts pods could take it, so the rules are those of
 :class:`PodTarget`. This module adds what matters because the pod is to leave its node.
+
+The second check covers the opt-in, vetoes, the owner's list of actions, the budget, the workload's
+other pods, and whether another node accepts the pod (:mod:`chaosd.victims.pod.replacement`).
+Neither check knows affinity to other workloads, volume zones, host ports or GPUs, so a replacement
+may come back to the same node.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Foresee which workloads would have no Ready pod if a node lost all its pods. Pure."""
+"""Foresee which workloads would have no Ready pod if a node lost all its pods. Pure.
+
+This leaves out Jobs, DaemonSets, custom kinds whose spec has no count of pods, and workloads whose
+budget keeps a pod Ready.
+"""
 
 from __future__ import annotations
 
