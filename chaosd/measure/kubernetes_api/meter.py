@@ -2,6 +2,9 @@
 
 A long stall costs chaosd its own Lease, and another replica may lead afterwards. So nothing here
 asks who leads: the process that sent the kill takes the samples, and stores them when it can.
+
+Such a stall doesn't fail chaosd's liveness probe. If the process dies all the same, the kill is not
+measured.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Decide whether the Kubernetes API judges a kill, and which API servers count."""
+"""Decide whether the Kubernetes API judges a kill, and which API servers count.
+
+It judges the kills of an etcd in which every API server's static pod stores Leases or Namespaces.
+``--etcd-servers`` and ``--etcd-servers-overrides`` are compared with the declared addresses, and
+with the client ports in etcd's member list.
+"""
 
 from __future__ import annotations
 
