@@ -1,4 +1,8 @@
-"""Keep track of the declared etcd clusters: their members, backups, snapshots and drills."""
+"""Keep track of the declared etcd clusters: their members, backups, snapshots and drills.
+
+A snapshot check runs at each interval, in each new leader, and when a cluster's declaration
+changes. The gateway sends base64, so the traffic is a third larger than the database.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Check one backup, from its digest to its contents, and leave nothing of it behind."""
+"""Check one backup, from its digest to its contents, and leave nothing of it behind.
+
+``etcdutl`` alone isn't enough: ``snapshot status`` passes damaged backups, and ``snapshot restore``
+passes empty ones. So etcd is started on the restored data, and asked what it holds.
+"""
 
 from __future__ import annotations
 
