@@ -1,4 +1,4 @@
-"""The glossary and docs/results.md list the values that chaosd really gives for a kill."""
+"""The glossary and the reference of results list the values that chaosd really gives for a kill."""
 
 from __future__ import annotations
 
@@ -47,17 +47,17 @@ def test_the_table_has_the_values_of_each_enum() -> None:
 
 
 def test_every_caveat_is_explained() -> None:
-    rows = rows_of("results.md", "| Caveat | Means |")
+    rows = rows_of("result-reference.md", "| Caveat | Means |")
     assert {code for row in rows for code in codes_in(row[0])} == set(Caveat)
 
 
 def test_every_blind_spot_is_explained() -> None:
-    rows = rows_of("results.md", "| Not checked | `code` |")
+    rows = rows_of("result-reference.md", "| Not checked | `code` |")
     assert {code for row in rows for code in codes_in(row[1])} == set(Blind)
 
 
 def test_every_word_has_the_outcome_and_exit_code_of_its_kills() -> None:
-    rows = rows_of("results.md", "| Word | Outcome | Exit code |")
+    rows = rows_of("result-reference.md", "| Word | Outcome | Exit code |")
     assert sorted(row[0].lower() for row in rows) == sorted(Word)
     states = (judge_answer(answer_of(kill), NOW, has_service_check=True) for kill in KILLS.values())
     assert {(word, outcome, int(code)) for word, outcome, code, _ in rows} == {
@@ -72,7 +72,7 @@ def test_every_word_has_the_outcome_and_exit_code_of_its_kills() -> None:
     [
         ("../README.md", "dropped", 3),
         ("results.md", "dropped", 3),
-        ("service-check.md", "freeze", 2),
+        ("fixes.md", "freeze", 2),
     ],
 )
 def test_the_examples_are_real_accounts(page: str, kill: str, lines: int) -> None:
