@@ -6,6 +6,10 @@ time. Its liveness probe probably calls the database, and the report says so.
 If a workload's trouble has nothing to do with a kill, it is as likely to begin in any second. So a
 workload that was calm for an hour has a chance of about 1 in 60 to fail in the next minute. The
 chances of several kills multiply.
+
+If each kill is watched for a minute, a weakness takes 2 failures in a row of a workload that had
+been calm for an hour, 3 for 15 minutes, and 4 for 5 minutes. Failed requests alone take 6. All
+nodes count as one victim.
 """
 
 from __future__ import annotations

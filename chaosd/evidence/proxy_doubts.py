@@ -3,6 +3,8 @@
 For example, three evictions passed because ``/healthz`` always answered. Then a freeze shows that
 nginx answers that path even while the application hangs. Those three count as RECOVERED from then
 on. Like all evidence, this holds only until the workload's setup changes.
+
+The request is also trusted again once a crash or freeze sees it fail, or after 90 days.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Whether the connections that chaosd opens end at a mesh's proxy on its own side."""
+"""Whether the connections that chaosd opens end at a mesh's proxy on its own side.
+
+Such a proxy accepts every connection, even while the workload is down. So chaosd reads its own pod
+before each kill, for which the chart lets it ``get`` pods in its namespace. ``chaosd explain``
+considers that pod only when it runs there.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,13 @@
 For example, an application stops 10 s before the nginx in its pod. New connections already go to
 other pods, but each request on an old one gets a 502. With the cause known, that fails the kill.
 Otherwise it only prevents a pass.
+
+Outside a mesh, an eviction fails if the proxy's errors last over 2 seconds, or a second if only the
+proxy sleeps. A request that hangs, or other answers than 2xx for over 2 seconds, prevent a pass.
+
+After a crash, errors for 3 seconds prevent a pass, with the weakness ``proxyKeepsConnections``.
+Only a proxy that closes the connection clears it. A gRPC channel gives the same result without the
+weakness, because the suggested settings aren't known to help there.
 """
 
 from __future__ import annotations

@@ -1,6 +1,10 @@
 """Read the pods of other workloads before and after a kill, and compare them.
 
 Events are no substitute: the kubelet stops counting a pod's failed probes after about 25.
+
+It reads the victims' namespaces, then those with the opt-in label and, for the control plane,
+``kube-system``. Unread namespaces are not measured. Jobs, workloads that are rolling out or
+scaling, victims of any kill, and pods on a rebooted node are ignored.
 """
 
 from __future__ import annotations

@@ -1,6 +1,10 @@
 """The Service check's verdict on a freeze: for how long were callers sent to the frozen pod?
 
 ``samples`` takes the samples. Nothing here waits or does I/O.
+
+The Service is tried until ``hold`` ends, even if the container restarts. A freeze's start is
+accurate to about 2 seconds, and its last 2 seconds show no failures. Without a request to send, it
+fails only if the Service has no pod left. Freezing a sidecar that the requests don't need passes.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Add the result at the front door to what a kill showed, with its weakness and its fix. Pure."""
+"""Add the result at the front door to what a kill showed, with its weakness and its fix. Pure.
+
+A weakness needs most failures to be a 502, 503, 504 or no response. If a sleep of 10 seconds is
+enough, only ``dropsConnections`` is reported. A longer one slows every rollout and drain, so the
+report never suggests it for a whole chart.
+"""
 
 from __future__ import annotations
 

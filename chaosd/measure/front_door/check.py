@@ -1,7 +1,7 @@
 """Did a load balancer go on using a pod that had stopped? Pure.
 
 Times are seconds since the eviction, and a request has the time at which it was sent. Of N pods,
-the victim gets one request in N, so each limit grows with N. docs/front-door.md has the reasons.
+the victim gets one request in N, so each limit grows with N.
 """
 
 from __future__ import annotations

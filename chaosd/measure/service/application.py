@@ -2,6 +2,22 @@
 
 The annotation ``default-container`` settles it. Without one, chaosd infers it from the order,
 names, ports and probes of the containers. That can be wrong, so the doubts are kept too.
+
+The application is the first container, unless that has neither a TCP port nor a probe, or is a
+well-known proxy, web server, exporter, log shipper or cache. nginx beside such helpers is itself
+the application.
+
+The container with the Service's port may be a proxy that chaosd doesn't know. So any of these is
+kept as the *alternative*:
+
+- an unknown container with a TCP port and a probe
+- the first one, whatever its name, if it has an HTTP or gRPC probe
+- an application server, such as PHP-FPM or Gunicorn
+- beside a web server, any unknown one, unless its only ports are UDP
+
+A guess alone gives no weakness: nginx may serve files, and never call the container beside it. An
+unknown proxy that comes first is taken for the application, if the real one has no probe, no port,
+or a sidecar's name.
 """
 
 from __future__ import annotations

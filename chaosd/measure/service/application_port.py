@@ -2,6 +2,9 @@
 
 Apache's error looks like a failed readiness check. So chaosd sends the same request to the port at
 which the kubelet probes the application.
+
+It does so only in the eviction of one pod outside a mesh: once before the kill, and then after each
+such 503 on the kept connection.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Find the NetworkPolicy that keeps chaosd from a workload's pods.
 
 This is only advice. A network may ignore NetworkPolicies, so chaosd tries the Service anyway.
+
+The suggested policy admits only chaosd's pods to the checked port, and selects only pods that are
+isolated already. Outside the cluster, chaosd looks for its own pod by the chart's label.
 """
 
 from __future__ import annotations

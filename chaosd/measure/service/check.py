@@ -1,6 +1,16 @@
 """The Service check's verdict: did callers lose more than this kind of failure has to cost?
 
 ``samples`` tries the Service and reads its endpoints. Nothing here waits.
+
+A path should answer 2xx before the kill, because a proxy can send a redirect or a 403 while the
+application is down. Otherwise:
+
+- A redirect without a proxy counts as a connection. In a freeze, it counts if the frozen container
+  has that port.
+- After a 4xx from the probe's path, chaosd stops sending it, and judges by connections.
+- Another status from the probe's path counts as a connection.
+- In those two cases, a freeze is not measured. So is any kill with another status from the owner's
+  path.
 """
 
 from __future__ import annotations

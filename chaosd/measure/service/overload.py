@@ -4,6 +4,10 @@ Both make test requests time out. For example, two replicas each carry 70% of wh
 an eviction, requests queue up at the other one, and so do chaosd's own requests to that pod. Those
 are its *controls*, whose failure usually excuses the workload. But this pod still accepts each
 connection at once, so the network works, and the users' requests time out as well.
+
+The kill stays NOT MEASURED if connections time out too, or if requests still hang long after the
+recovery. It also does in a drain, which may have taken a dependency, and if chaosd's own sidecar
+accepts every connection.
 """
 
 from __future__ import annotations

@@ -1,4 +1,12 @@
-"""Could a request through a proxy have failed? A frozen or dead application shows that. Pure."""
+"""Could a request through a proxy have failed? A frozen or dead application shows that. Pure.
+
+An eviction can't show who answers, so it trusts the request. A crash or freeze also sends it
+straight to the victim, until it fails: ten times a second in a crash, and twice in a freeze. If the
+victim keeps answering, its proxy answers by itself, and the kill is at best RECOVERED.
+
+If crashes and freezes hit the proxy, nothing tests the request. If chaosd is in a mesh, it doesn't
+ask the victim. Behind nginx, a crash that fails few requests is then RECOVERED.
+"""
 
 from __future__ import annotations
 

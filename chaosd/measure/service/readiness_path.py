@@ -1,4 +1,16 @@
-"""A stopping pod may answer 503 on its readiness path, and still serve all its callers. Pure."""
+"""A stopping pod may answer 503 on its readiness path, and still serve all its callers. Pure.
+
+So until the evicted pod has ended, each such 503 counts by who sent it:
+
+- The application's is excused, with the blind spot "error responses". It is the sender if the pod
+  has no proxy, if Envoy marked the answer as passed on, or if its own port answers 503 too.
+- A proxy's is a failure. It has a known error page or lacks Envoy's mark, or the application's own
+  port refuses or serves the request.
+- Any other is no failure, but prevents a pass beyond the limit. That also holds if other pods fail
+  too, and for the application's 503 at a front door.
+
+Only the paths of ``httpGet`` probes are known.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""What chaosd may send to a Service, and why not more."""
+"""What chaosd may send to a Service, and why not more.
+
+Behind a proxy, the request is the owner's path, or else that of the application's readiness,
+liveness or startup probe. A gRPC port gets the health call instead.
+
+Many applications refuse an unknown ``Host``, or redirect to HTTPS. So the ``Host`` and
+``X-Forwarded-Proto`` of the application's probe go with the probe's path, the owner's path and the
+slow path. No other header of a probe is sent, and none to a front door.
+"""
 
 from __future__ import annotations
 

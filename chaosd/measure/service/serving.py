@@ -1,4 +1,15 @@
-"""Choose the Service and the port at which a pod is measured."""
+"""Choose the Service and the port at which a pod is measured.
+
+Among the Services that list the victim, it prefers, in order, one that:
+
+1. isn't only for metrics or for one StatefulSet pod
+2. isn't headless
+3. selects the victim by its role, such as primary
+4. has an HTTP or gRPC port
+5. has the most pods
+
+It takes the first HTTP or gRPC port, and prefers HTTP/1 if the owner has set a path.
+"""
 
 from __future__ import annotations
 

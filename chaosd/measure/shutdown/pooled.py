@@ -1,4 +1,12 @@
-"""Call the victim as a caller with a connection pool does. All times are on the boot clock."""
+"""Call the victim as a caller with a connection pool does. All times are on the boot clock.
+
+If the pod closes the connection, the caller reconnects only while the pod can still be routed to.
+It hangs up before the grace period ends.
+
+A pod of several containers gets this *kept connection* even if chaosd recognizes no proxy, unless
+its manifest shows that the application answers by itself. The caller then hangs up once the pod has
+closed its port and still answers, so that it doesn't keep the application from exiting.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Take samples of an evicted pod and its successor. All times are on the boot clock."""
+"""Take samples of an evicted pod and its successor. All times are on the boot clock.
+
+The successor gets the owner's path only once it is Ready, because an earlier request would warm it
+up. If a request then hangs for 2 seconds while the other pods answer, that is ``readyTooEarly``.
+"""
 
 from __future__ import annotations
 

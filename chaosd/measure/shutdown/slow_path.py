@@ -1,4 +1,9 @@
-"""Hold requests for the owner's slow path on the victim, so that one is in flight at SIGTERM."""
+"""Hold requests for the owner's slow path on the victim, so that one is in flight at SIGTERM.
+
+Between them goes a quick GET: to the probe's path, the owner's ``check-path`` or ``/``, whichever
+the pod first doesn't refuse with a 4xx. A 404 for ``/`` is fine. The workload passes if a request
+was in flight when the pod began to refuse or close connections, and then succeeded.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,21 @@
 
 Gateways and meshes count requests, and Prometheus stores the counts. Only these show what users
 got.
+
+Metrics count errors, but don't time them. So errors never fail a kill: they turn a pass into NOT
+MEASURED, even where they can't be called a weakness. Callers that wait for timeouts produce few
+errors. So a kill with an allowance of a minute or less also has a weakness if a fifth of its
+requests still fail in the fourth minute.
+
+A weakness is neither reported nor cleared if:
+
+- there were too few errors to be sure, or over a third of requests were already failing
+- the kill's allowance exceeds 2 minutes, or it has one and errors began in the minute before it
+- two kills of the workload overlapped, and either has an allowance
+- the eviction shortened the grace period, chaosd restarted, or Prometheus returned a warning
+- Linkerd counted unusually many requests without a response
+- the source may not have attributed errors to the Service, which had no Ready pod, or its counter
+  of unrouted errors rose
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Some minutes after a kill, add what real callers met: of the victims, and of other workloads."""
+"""Some minutes after a kill, add what real callers met: of the victims, and of other workloads.
+
+A caller can fail while it stays Ready. So another workload's requests are counted if it has stable
+pods and a Service of its own. Errors that began before the kill, or after a later one, are ignored.
+"""
 
 from __future__ import annotations
 
