@@ -14,7 +14,7 @@ ROOT = Path(__file__).parents[1]
     ("language", "file"), [("go", "shop/*.go"), ("js", "cart.js"), ("python", "checkout.py")]
 )
 def test_the_docs_quote_the_shop(language: str, file: str) -> None:
-    page = (ROOT / "docs/freeze.md").read_text()
+    page = (ROOT / "docs/fixes.md").read_text()
     snippets = re.findall(f"```{language}\n(.+?)```", page, re.DOTALL)
     sources = "".join(path.read_text() for path in (ROOT / "tests/e2e/callers/image").glob(file))
     assert snippets
@@ -23,7 +23,7 @@ def test_the_docs_quote_the_shop(language: str, file: str) -> None:
 
 
 def test_the_docs_quote_the_trial_of_java() -> None:
-    page = (ROOT / "docs/freeze.md").read_text()
+    page = (ROOT / "docs/fixes.md").read_text()
     (snippet,) = re.findall("```java\n(.+?)```", page, re.DOTALL)
     source = (ROOT / "tools/advice/Peer.java").read_text()
     assert [line for line in snippet.splitlines() if line.partition(" //")[0] not in source] == []

@@ -7,7 +7,7 @@ import java.io.*;
 import java.net.InetSocketAddress;
 import java.util.concurrent.CompletableFuture;
 
-/** A grpc-java peer: "serve|call|wait ADDRESS SETTINGS". docs/freeze.md quotes its settings. */
+/** A grpc-java peer: "serve|call|wait ADDRESS SETTINGS". docs/fixes.md quotes its settings. */
 public class Peer {
   static final MethodDescriptor<Integer, Integer> SLEEP =
       MethodDescriptor.newBuilder(new OneByte(), new OneByte())

@@ -1,4 +1,4 @@
-// A grpc-js peer: peer.js serve|wait ADDRESS. Its caller pings as docs/freeze.md says.
+// A grpc-js peer: peer.js serve|wait ADDRESS. Its caller pings as docs/fixes.md says.
 const grpc = require("@grpc/grpc-js");
 
 const keepalive = { "grpc.keepalive_time_ms": 5000, "grpc.keepalive_timeout_ms": 3000 };

@@ -1,4 +1,4 @@
-// A server that stops as docs/shutdown.md says: server.js PORT.
+// A server that stops as docs/fixes.md says: server.js PORT.
 const server = require("node:http").createServer((request, response) => {
   response.write("begun");
   setTimeout(() => response.end("finished"), 4000);

@@ -19,7 +19,7 @@ PROBE_PATH = "/healthz"
 PROXY_PORTS = {"nginx": 8080, "envoy": 8443, "apache": 8080}
 _ADMIN_PORT = 9901
 _METRICS_PORT = 9102
-_ADVICE = Path(__file__).parents[3] / "docs" / "shutdown.md"
+_ADVICE = Path(__file__).parents[3] / "docs" / "fixes.md"
 _ENVOY_TYPES = "type.googleapis.com/envoy.extensions"
 
 _NGINX = """

@@ -2,7 +2,7 @@
 const http = require("node:http");
 const grpc = require("@grpc/grpc-js");
 
-// docs/freeze.md quotes these options.
+// docs/fixes.md quotes these options.
 const keepalive = { "grpc.keepalive_time_ms": 5000, "grpc.keepalive_timeout_ms": 3000 };
 const roundRobin = { "grpc.service_config": '{"loadBalancingConfig": [{"round_robin": {}}]}' };
 

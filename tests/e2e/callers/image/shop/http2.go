@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// docs/freeze.md quotes this function.
+// docs/fixes.md quotes this function.
 func newTransport() *http.Transport {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.HTTP2 = &http.HTTP2Config{SendPingTimeout: 5 * time.Second, PingTimeout: 3 * time.Second}
