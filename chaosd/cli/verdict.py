@@ -115,7 +115,7 @@ class AttemptState(Struct, frozen=True):
 
 
 class VerdictDocument(Struct, frozen=True, rename="camel"):
-    """The field ``verdict`` of the JSON. docs/pipelines.md explains its fields."""
+    """The field ``verdict`` of the JSON. docs/output.md explains its fields."""
 
     outcome: PipelineOutcome
     summary: str

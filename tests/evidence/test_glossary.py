@@ -1,4 +1,4 @@
-"""The glossary and the reference of results list the values that chaosd really gives for a kill."""
+"""The references of results list the values that chaosd really gives for a kill."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def codes_in(cell: str) -> set[str]:
 
 
 def test_the_table_has_the_values_of_each_enum() -> None:
-    rows = rows_of("glossary.md", "| Word | Question | Values |")
+    rows = rows_of("output.md", "| Word | Question | Values |")
     assert {word: codes_in(values) for word, _, values, _ in rows} == {
         "status": set(Result),
         "result": set(KillResult),
