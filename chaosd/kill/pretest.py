@@ -1,4 +1,11 @@
-"""With ``draw: evidence``, spend no kill on a workload whose check fails beforehand."""
+"""With ``draw: evidence``, spend no kill on a workload whose check fails beforehand.
+
+The policy picks another workload, and retries this one a day later. So it does if the check didn't
+start in time. The report shows the error for a week.
+
+This doesn't apply to a workload that has a witness or that ``chaosd attempt`` names, or to a kill
+of a leader or of all pods. A cut doesn't wait for a path that hangs.
+"""
 
 from __future__ import annotations
 

@@ -6,6 +6,10 @@ it is the client that needs a fix, such as a keepalive.
 For example, chaosd froze a pod of pay, and frontend stayed on it. In the report, frontend needs a
 fix, although it was never killed. pay has no clear result, and points to frontend. This module adds
 both to entries that are otherwise complete.
+
+Only a freeze in which the caller sends and then lets go confirms its fix. Its other backends then
+await their retest. If a backend's new setup ends a hang in time, or survives behind a proxy, the
+finding leaves the list, but doesn't count as fixed.
 """
 
 from __future__ import annotations

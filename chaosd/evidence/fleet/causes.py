@@ -6,6 +6,9 @@ once, with "190 from chart base-service" and the patch that fits them.
 
 A patch is shown for a whole group only if all its members were given the same. Otherwise the report
 says for whom it is.
+
+A cause names the charts that its services share, or else their largest owner. Failed calls are
+attributed to each weakness of the same kill that can break a new connection.
 """
 
 from __future__ import annotations

@@ -10,7 +10,9 @@ two evictions of an unchanged workload:
 
 The report and ``after`` must not take luck for a fix. They end a failure only after the change that
 its fix needs, which ``Finding.is_fixed_in`` decides. The other rules are in this module, so that a
-change to one is made in sight of the others. docs/evidence.md has them for users.
+change to one is made in sight of the others.
+
+A pass after a failure usually comes from a policy without ``spareFailed``.
 """
 
 from __future__ import annotations

@@ -4,6 +4,9 @@
 Service during an eviction. But its users come through a load balancer, which chaosd didn't call,
 and which may have kept sending to the old pod. The report counts web under "Passed, but not fully
 tested". Its status stays the same.
+
+Real clients count as not observed if the last kill of some kind checked none, or if a freeze
+couldn't judge open gRPC channels.
 """
 
 from __future__ import annotations

@@ -12,6 +12,9 @@ After ``chaosd forgive``, a failure is *withdrawn*, and also awaits a retest.
 
 Only this decides whether something is fixed. The report, ``after``, messages and the pages all ask
 it. Whether a kill may be repeated is another question: see ``later_kills``.
+
+A weakness that failed no kill, and disappears within one release, leaves the list but doesn't count
+as fixed. Findings and their fixes expire with the original kill.
 """
 
 from __future__ import annotations

@@ -4,6 +4,8 @@ Results expire after 90 days, so a schedule that is too thin leaves services unt
 *round* is the time in which a policy could test each of its services once. For example, 300
 services and 80 evictions a week give "At 80 evictions a week, each service is tested every 4
 weeks." A round of more than 30 days also gets a warning.
+
+The estimate leaves out halts, holidays and retests.
 """
 
 from __future__ import annotations

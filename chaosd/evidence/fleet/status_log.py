@@ -6,6 +6,10 @@ expired, so working it out again today would miss the finding, and the early wee
 too good.
 
 So chaosd stores the statuses each night, and the report prefers those to what it works out.
+
+They are in the ConfigMap ``chaosd-risks``. Nothing is stored in a dry run, or while records are
+missing, and a rollback of chaosd loses them. Missing weeks are rebuilt from the remaining kills, so
+they can lack findings, or show services as "no longer known". The plot shows only today's services.
 """
 
 from __future__ import annotations

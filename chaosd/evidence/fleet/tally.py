@@ -6,6 +6,10 @@ those that were survived. For example, two passes, a failure and a kill that was
 "survived 2 of 3 evictions and recovered from 1 more eviction, serving not measured".
 
 A tally only counts. ``progress`` decides whether a failure still needs a fix.
+
+A kill counts for 90 days, unless it was inconclusive. A drain counts for each workload that lost a
+pod, by its own Service check. One that didn't recover counts only against workloads whose check
+failed.
 """
 
 from __future__ import annotations

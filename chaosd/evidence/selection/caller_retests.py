@@ -5,7 +5,14 @@ But only another freeze can confirm the caller's fix, and the backend itself nev
 
 For example, frontend stayed on frozen pods of pay and of cart, so both are spared. A new release of
 frontend gets one retest, on one of them. If it lets go, both may be frozen again. If not, somebody
-has to run ``chaosd forgive``. docs/evidence.md has all the rules.
+has to run ``chaosd forgive``. docs/report.md has the rules for users.
+
+Only a caller that has opted in spares a backend: by sending to a frozen HTTP or gRPC port, or by
+waiting at a gRPC port. An inconclusive freeze spares nothing. Backends that were never frozen
+aren't spared, because their callers are unknown.
+
+A freeze of a pod that the caller wasn't using doesn't count as the retest. Neither does one that a
+restart ends in time.
 """
 
 from __future__ import annotations

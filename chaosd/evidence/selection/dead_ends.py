@@ -6,6 +6,19 @@ still shows whether it recovers. After that, the queue skips it with ``nothingTo
 
 This module judges one kill, and hashes the settings that could change the answer. ``queue`` decides
 for how long a dead end lasts.
+
+A kill is also a dead end if chaosd knows no request for the workload, if only its proxy answers, or
+if the fault may have hit a sidecar. It isn't one if it saw a real caller that can fail the
+workload. An error before the kill that may not last (408, 429, 5xx, or no answer outside a mesh)
+makes a dead end only after ``MAX_TEMPORARY_ERRORS`` kills in a row.
+
+A dead end lasts until one of these:
+
+- the setup changes, or a setting of ``hash_check_settings``
+- there is a new release, if the fault may have hit a sidecar or the kills met such an error
+- a finding is due for a retest, or the result is 90 days old
+
+A fix in a Service or in a proxy's configuration isn't noticed.
 """
 
 from __future__ import annotations

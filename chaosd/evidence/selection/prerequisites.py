@@ -6,6 +6,10 @@ first survive one eviction", until web's last eviction is a pass with its presen
 
 The pass must also be believable. It doesn't count if it hit only a sidecar, if a proxy may have
 answered for the application, or if the report still holds an earlier failure against the workload.
+
+A crash in which only chaosd's kept connection failed is enough, although it counts as recovered:
+callers that follow the Service's endpoints weren't hurt. Dry runs don't count. ``after`` isn't
+checked again once the kill is recorded in the ledger.
 """
 
 from __future__ import annotations

@@ -9,8 +9,16 @@ Next comes cart, which was never tested, and then api, whose last test is a mont
 
 Nothing is stored for the queue: it is worked out from past kills. One of those counts as a *retest*
 if the workload had a finding before it, and had changed since. So does a gentler kill that
-``after`` demands before that test, and a freeze that could confirm a caller's fix. docs/fleet.md
-has the rules.
+``after`` demands before that test, and a freeze that could confirm a caller's fix. docs/report.md
+explains the queue to users.
+
+A kill without a clear result still counts as a turn, so that no workload is killed over and over.
+Among the untested, new workloads come last. A withdrawn failure is retested first, like a possible
+fix. A custom kind without a known setup shows no change, so its fixes get no priority.
+
+Workloads that are spared only once their pods are read, as by a full budget, stay at the head of
+the queue. An attempt passes up to 250 of them within 5 s, and then picks at random. It draws for at
+most 10 s.
 """
 
 from __future__ import annotations
