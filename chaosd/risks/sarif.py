@@ -1,6 +1,9 @@
 """Findings as SARIF 2.1.0, which code scanning shows on a pull request.
 
 https://docs.github.com/en/code-security/reference/code-scanning/sarif-files/sarif-support
+
+Each finding points at the field that causes it, or at the nearest key above. If there are too many,
+the worst are kept.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 Kustomize itself would fetch remote bases and forget the lines. What needs it is not guessed at: it
 becomes an UnreadPart. The order of the steps is that of kusttarget_configplugin.go in kustomize.
+
+It applies ``namespace``, ``namePrefix``, ``nameSuffix``, labels, annotations, ``replicas``,
+``images`` and patches.
 """
 
 from __future__ import annotations

@@ -1,4 +1,10 @@
-"""Which workloads the budgets and autoscalers of a text that was not rendered may apply to."""
+"""Which workloads the budgets and autoscalers of a text that was not rendered may apply to.
+
+A budget with literal ``matchLabels``, or next to its own workloads, may cover pods with a label
+that appears in the template. A remote resource or a chart's dependency may cover the same
+kustomization or chart. Any other budget, or a remote resource with ``pdb`` or ``budget`` in its
+name, may cover its namespace if it names one, and otherwise everything.
+"""
 
 from __future__ import annotations
 

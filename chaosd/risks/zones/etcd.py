@@ -1,4 +1,7 @@
-"""Whether etcd and the control plane can do without a zone. No member is asked."""
+"""Whether etcd and the control plane can do without a zone. No member is asked.
+
+It counts etcd's static pods. Without any, it assumes one member per etcd or control plane node.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Patches for spread constraints, and what to check where no patch is safe."""
+"""Patches for spread constraints, and what to check where no patch is safe.
+
+Only Deployments get one. A hard spread is relaxed only if every pod then fits. Pods with a
+``hostPath`` get no new spread. A Deployment with one pod gets no patch if it has a claim, a
+``hostPath`` or the image of a data store.
+"""
 
 from __future__ import annotations
 

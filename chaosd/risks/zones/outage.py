@@ -3,6 +3,9 @@
 The zone's nodes are still there, tainted as unreachable. Their evicted pods stay Terminating,
 because no kubelet confirms their end. Spread constraints don't count such pods; affinity and
 anti-affinity do.
+
+By default, the pods are evicted after five minutes. The filters include a spread's ``maxSkew``,
+``minDomains``, ``matchLabelKeys``, ``nodeAffinityPolicy`` and ``nodeTaintsPolicy``.
 """
 
 from __future__ import annotations
