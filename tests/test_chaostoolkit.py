@@ -1,4 +1,4 @@
-"""The experiment of docs/pipelines.md, run by the real `chaos` against a daemon that kills."""
+"""The experiment of docs/try.md, run by the real `chaos` against a daemon that kills."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slow
 
 pytest.importorskip("chaoslib", reason="Chaos Toolkit needs Python 3.12")
 
-PAGE = Path(__file__).parent.parent / "docs" / "pipelines.md"
+PAGE = Path(__file__).parent.parent / "docs" / "try.md"
 SELDOM = FILE.replace("every: 1s", "every: 52w")
 
 

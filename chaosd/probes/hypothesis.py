@@ -2,6 +2,14 @@
 
 Only what means the same in both is translated. The format of experiments:
 https://chaostoolkit.org/reference/api/experiment/
+
+- ``http``, a GET without headers or parameters, with 2xx statuses: a ``url`` that accepts any 2xx
+- ``query``, with the ``jsonpath`` ``$.data.result[*].value[1]`` and ``expect`` or ``"count": 0``:
+  a ``query``
+- ``compute_mean``, with a range: two ``avg_over_time`` queries
+
+``${name}`` comes only from the experiment's ``configuration``, never from secrets or the
+environment.
 """
 
 from __future__ import annotations

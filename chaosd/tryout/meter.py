@@ -1,4 +1,8 @@
-"""Measure a kill from outside the cluster: by the API server, and by the caller's URL."""
+"""Measure a kill from outside the cluster: by the API server, and by the caller's URL.
+
+No cluster IP or pod IP is called, because on the user's network it may belong to another machine.
+So ``chaosd.io/check-path`` and ``chaosd.io/slow-path`` are ignored.
+"""
 
 from __future__ import annotations
 
