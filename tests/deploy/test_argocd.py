@@ -47,7 +47,7 @@ def test_it_installs_the_fleet_configuration_as_a_valid_dry_run(manifests: str) 
 
 
 def test_helper_pods_have_their_namespace_and_the_image_of_chaosd(helm: Helm) -> None:
-    """Once `helper.image` is removed, as docs/argocd.md says."""
+    """Once `helper.image` is removed, as docs/deploy.md says."""
     fleet = yaml.safe_load((ROOT / "config/fleet.yaml").read_text())
     fleet["helper"].pop("image", None)
     manifests = render(helm, {"configFile": yaml.safe_dump(fleet)})
