@@ -1,6 +1,22 @@
 """Works out who sends to a frozen server, from the bytes that pile up unread.
 
-The summary's keys are a contract with daemons of other releases: see docs/helper.md.
+The summary's keys are a contract with daemons of other releases. It is ``sockets`` in the
+helper's report, and its times are seconds since ``stoppedAt``:
+
+- ``reads``, ``until``, ``longestGap``: the number of complete reads, the time of the last, and the
+  longest time between two.
+- ``problem``, which ``reader`` adds: ``hostNetwork`` (the pod isn't read), or ``unreadable`` (a
+  read failed, or met too many sockets).
+- ``peers``: each ``address`` and server ``port`` with an accepted connection that had more
+  ``unread`` than a ping. About 25 fit. Each also has:
+
+  - ``sends``, ``firstSent``, ``lastSent``: how many reads found a new call, and when.
+  - ``sendsOnOne``: the most ``sends`` on a single connection, if that is fewer.
+  - ``closed``: when the caller had closed all those connections.
+  - ``queuedUntil``: when it last had a new connection waiting in the accept queue.
+
+- ``leftOut``, ``leftOutClosed``: at least how many peers are missing, and when the last of them
+  closed, if all did.
 
 It sees only accepted connections of the one frozen pod. So it misses calls that the server had
 already read, and HTTP/2 that ends at the pod's own proxy. It tells calls from pings by their size,

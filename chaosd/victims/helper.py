@@ -11,6 +11,11 @@ create it can arrive late. It still can't kill twice, because its victim exists 
 restarted machine has a new boot ID, a restarted container has a new ID, and a restarted process is
 younger than the order. After ``--not-after`` the helper refuses, and before that time no step is
 settled as having done nothing.
+
+If a helper never reports and its victim isn't Ready, the victim counts as killed. The kill is
+``unclear`` if the victim was deleted, restarted despite a refusal, or is a process of the host.
+Exit code 4 means ``killed`` if the cluster shows the kill, and otherwise ``refused``. If a full
+node rejects the helper of a reboot, that can take a minute to show.
 """
 
 from __future__ import annotations

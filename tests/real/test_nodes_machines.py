@@ -26,7 +26,7 @@ from tests.support.waiting import until
 
 
 def as_documented(pod: Json, intent: Intent, action: str, node: str, *told: str) -> None:
-    """It is what docs/helper.md says, and may no more."""
+    """It is what docs/security.md says, and may no more."""
     spec, (container,) = pod["spec"], pod["spec"]["containers"]
     labels = pod["metadata"]["labels"]
     assert labels["chaosd.io/helper"] == action

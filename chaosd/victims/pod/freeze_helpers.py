@@ -1,7 +1,7 @@
 """The helper pods of one freeze: how they are made, and what they have reported.
 
 The first helper stops a container's processes, and resumes them by its own clock or when its pod is
-deleted. A thaw helper only resumes, which is always safe. docs/helper.md has their exit codes.
+deleted. A thaw helper only resumes, which is always safe. ``chaosd.helper`` has the exit codes.
 The helper of a cut is made like the first one, and reports like it.
 """
 

@@ -10,6 +10,12 @@
   "^k8s[.]v1[.]cni[.]cncf[.]io/networks$" "^v1[.]multus-cni[.]io/default-network$"
   "^cni[.]projectcalico[.]org/(allowedSourcePrefixes|floatingIPs|ipAddrsNoIpam)$"
 ) }}
+{{- /*
+Admission plug-ins may add pull secrets, a node selector, tolerations, the default PriorityClass, LimitRange defaults,
+RuntimeDefault seccomp, DNS options, and the pod's fsGroup and SELinux options. Anything else is rejected.
+The policy doesn't see writes to pods/status.
+A policy that kills etcd members needs the order `crash`, and also `kill` if the cluster has `endpoints`.
+*/}}
 # Anyone who can create a pod like the helper is root on every node, so its namespace admits no other pods.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
