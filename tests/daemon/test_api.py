@@ -57,8 +57,8 @@ def problem(answer: httpx.Response, status: int) -> Any:
 
 
 def test_the_docs_name_every_endpoint() -> None:
-    """In the table of docs/status-page.md."""
-    rows = (ROOT / "docs" / "status-page.md").read_text()
+    """In the table of docs/api.md."""
+    rows = (ROOT / "docs" / "api.md").read_text()
     assert tuple(re.findall(r"^\| `/api/v1/(\w[\w.]*)", rows, re.MULTILINE)) == NAMES
 
 
