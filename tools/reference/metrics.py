@@ -12,6 +12,7 @@ from chaosd.evidence.fleet.progress import ServiceStatus
 from chaosd.evidence.result import KillResult
 from chaosd.ledger.ledger import KEEP, Result, Verdict
 from chaosd.outputs.metrics.declared import Declared
+from chaosd.outputs.metrics.expected_kills import MAX_COUNTED, MAX_TIMED
 from chaosd.outputs.metrics.kill_series import UNCLEAR, Comeback
 from chaosd.outputs.metrics.metrics import DECLARED, HALT_SOURCES
 from chaosd.outputs.metrics.rows import MAX_ROWS, MAX_TEXT_LENGTH, Table
@@ -22,7 +23,42 @@ _HEAD = """\
 
 <!-- Generated from chaosd/outputs/metrics/metrics.py by `make docs`. Do not edit. -->
 
-chaosd serves these at `/metrics`, beside those of the process (`process_*`) and of Python
+chaosd serves its metrics at `/metrics`. Most people need only these eight:
+"""
+
+_MOST_NEEDED = {
+    "chaosd_kills_total": "How many kills were there?",
+    "chaosd_results_total": "Did the workloads survive them?",
+    "chaosd_recovery_seconds": "How long did they take to recover?",
+    "chaosd_unrecovered": "How many missed their deadline, and are still down?",
+    "chaosd_can_kill": "Can chaosd kill now? If not, why?",
+    "chaosd_skips_total": "Why did an attempt kill nothing?",
+    "chaosd_window_open": "Do the windows allow kills now? It is 0 during a blackout.",
+    "chaosd_halted": "Is chaosd halted?",
+}
+
+_COUNTING = f"""\
+You can [alert on a failed kill](monitoring.md#alert-on-a-failed-kill) with them.
+
+## Count kills
+
+```text
+sum by (namespace) (increase(chaosd_kills_total{{result="killed"}}[1d]))
+```
+
+`increase` misses the first event of a series that Prometheus never saw at zero. So chaosd starts
+this counter at zero for each namespace that a policy names, or in which a workload has opted in. It
+notices a new opt-in within about half an hour. For namespaces that no policy names, it starts up to
+{MAX_COUNTED} pairs of a policy and a namespace, and `chaosd_recovery_seconds` for the first \
+{MAX_TIMED}.
+
+`chaosd_results_total` starts at zero too. So does `chaosd_attempts_total`, for skips and for each
+status of a kill. Other series begin with their first event, as do `chaosd_failures_total` and most
+reasons of `chaosd_skips_total`.
+
+## All metrics
+
+chaosd serves these beside those of the process (`process_*`) and of Python
 (`python_*`). Times are Unix time. If the configuration has a `cluster`, every series has it as a
 label. The number of series doesn't grow with the cluster, because the gauges that
 [list kills and workloads](#kills-and-workloads-by-name) have caps.
@@ -122,7 +158,7 @@ _LABELS: dict[str, str] = {
     " {comebacks}",
     "member": "the name of an etcd member, or its id if the name isn't unique",
     "alarm": "`NOSPACE`, `CORRUPT`, `other`",
-    "kill_id": "the id of a kill; the [status page](status-page.md) shows it at `/kills/ID`",
+    "kill_id": "the id of a kill; the [status page](api.md#one-kill) shows it at `/kills/ID`",
     "primary": "`true` for what a kill was aimed at, `false` for the other workloads that it hit",
     "victim": "the name of the pod, node or etcd member that a kill was aimed at",
     "victim_node": "the victim's node",
@@ -158,7 +194,14 @@ _LABELS: dict[str, str] = {
 def markdown() -> str:
     """The text of docs/metrics.md."""
     head = ["| metric | kind | meaning |", "| --- | --- | --- |"]
-    return "\n".join([_HEAD, *head, *map(_row, DECLARED), "", _LISTS, _labels(DECLARED)])
+    table = [*head, *map(_row, DECLARED), ""]
+    return "\n".join([_HEAD, _most_needed(), _COUNTING, *table, _LISTS, _labels(DECLARED)])
+
+
+def _most_needed() -> str:
+    series = {metric.name: metric.series for metric in DECLARED}
+    rows = [f"| {question} | `{series[name]}` |" for name, question in _MOST_NEEDED.items()]
+    return "\n".join(["| question | metric |", "| --- | --- |", *rows, ""])
 
 
 def _row(metric: Declared) -> str:
