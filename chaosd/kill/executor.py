@@ -33,7 +33,10 @@ _KUBELET_LAG = timedelta(seconds=30)
 """How long a kubelet may need to report its pods after the API is back. It tries every 10 s."""
 _MAX_RECHECKS = 2
 _MAX_RECHECK_SECONDS = 2.0
-"""The result of a recheck that took longer is too old to act on."""
+"""The result of a recheck that took longer is too old to act on.
+
+That can happen with thousands of pods. Time spent on guards and witnesses doesn't count.
+"""
 
 
 def failed_call_reason(error: CallFailed) -> Reason:

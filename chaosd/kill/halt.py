@@ -1,4 +1,14 @@
-"""Halt, resume and undo, as people request them, and stray taints. None of it needs a leader."""
+"""Halt, resume and undo, as people request them, and stray taints. None of it needs a leader.
+
+A halt is confirmed once nothing in progress can still act. docs/operations.md has the usual times.
+These are the finer ones:
+
+- A helper that hasn't started: about 45 s for a freeze, 30 s for etcd and the control plane, and
+  60 s otherwise. A freeze on a node that can't pull the helper's image also takes about 60 s.
+- An unanswered transfer of etcd's leadership: about 40 s, if etcd has a leader.
+- A cut on an unreachable node or, in namespaced mode, of a pod that isn't Ready: 10 s after its
+  ``hold`` ends, or up to 60 s if its start was never reported.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Decide whether a workload recovered in time, by when it did and not when chaosd saw it."""
+"""Decide whether a workload recovered in time, by when it did and not when chaosd saw it.
+
+A missed deadline is ``inconclusive`` if something else interfered: a rollout, scaling, another
+deletion, a node that isn't Ready, a quota or webhook that rejects pods, or a missing permission to
+read. If chaosd wasn't watching, so is a recovery whose time the cluster doesn't show (as of an etcd
+member), one in which other pods changed after the deadline, and one later than ``_MAX_LATE``.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,10 @@
 
 It is asked at the draw, at the last check, while a helper is pending, and while a fault lasts. Only
 :class:`TaintedNodes` reads the cluster.
+
+A fault ends even if it has itself made the other pods unready. A freeze that so ends within its
+tolerance isn't measured, so ``spareFailed`` doesn't prevent the next one. A broken pod doesn't
+serve, and uses one disruption of its budget.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 Autoscalers, upgrades and ``kubectl drain`` taint a node before they evict its pods. Each has its
 own key, so the sign is any blocking taint that the pod doesn't tolerate.
+
+``PreferNoSchedule`` doesn't block. The victim's own node may be tainted: there, only the room for
+its replacement matters.
 """
 
 from __future__ import annotations

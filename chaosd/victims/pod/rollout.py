@@ -1,4 +1,10 @@
-"""Notice a rollout or scaling that has begun since a pod was chosen."""
+"""Notice a rollout or scaling that has begun since a pod was chosen.
+
+A rollout can still begin right after this check. A changed spec doesn't end a freeze, or stop the
+eviction of a pod that can't be thawed. For a custom kind, the only sign is that several ReplicaSets
+want pods. CronJobs and their Jobs aren't checked. An etcd policy notices rollouts only of
+StatefulSets, Deployments and DaemonSets.
+"""
 
 from __future__ import annotations
 
