@@ -7,7 +7,8 @@ import tomllib
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
-LABELS = re.findall(r'class="(package|type)">([\w.]+)<', (ROOT / "docs/structure.svg").read_text())
+PICTURE = (ROOT / "docs/maintainers/structure.svg").read_text()
+LABELS = re.findall(r'class="(package|type)">([\w.]+)<', PICTURE)
 
 
 def test_the_packages_are_in_the_order_of_their_layers():

@@ -1,6 +1,6 @@
 """One attempt to kill, from its scheduled time to its result. Read this file first.
 
-These are stages 2 to 7 of docs/how-it-works.md:
+These are stages 2 to 7 of docs/maintainers/architecture.md:
 
   2. Admit: may anything be killed now? (:mod:`chaosd.kill.admission`)
   3. Draw and examine: choose a workload and one of its pods, and ask the guard.

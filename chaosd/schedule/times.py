@@ -59,6 +59,8 @@ class Cron:
     The meaning is that of Debian's cron (by the library cronsim): weekdays count from 0 for Sunday,
     a time that the clock skips runs right after the skip, one that comes twice runs once unless
     its minute or hour starts with a star. Raises ValueError with what is wrong and what to write.
+
+    APScheduler's cron would differ: it reads 1 as Tuesday, and requires both day fields to match.
     """
 
     expression: str
@@ -330,6 +332,10 @@ def _draw_day(
 
 def _intensity(needed: float, blocked: int) -> float:
     """Give lambda = a / (1 - a O) for the rate a = `needed` and O = `blocked` seconds.
+
+    The minimum gap would otherwise make kills too rare. a is the target rate per open second, and
+    O the open seconds within the last gap. A workload is outside its gap with probability 1 - a O,
+    so drawing at lambda leaves exactly a.
 
     Capped where a O passes what `check_meantime` lets through: the week in which the clock is put
     back can have an hour more than the weeks that were checked.
