@@ -15,6 +15,8 @@ class GarbageCollector:
     A finished sampler is a cycle that holds its samples, and the traceback of a failed write holds
     a whole ledger. Python counts objects and not their size, and chaosd raises its thresholds for
     speed. By itself, it would keep that garbage for hundreds of kills.
+
+    With 150,000 pods, a collection takes 9 to 58 ms of CPU.
     """
 
     def __init__(self, store: LedgerStore) -> None:

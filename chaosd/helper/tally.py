@@ -39,7 +39,17 @@ MAX_PEERS = 1000
 _MAX_PEERS_BYTES = 3200
 """The kubelet keeps 4,096 bytes of a report. The rest is for its other fields."""
 _MIN_CALL_BYTES = 29
-"""An empty gRPC call whose headers are all indexed. A ping has 17 bytes, and a cancellation 13."""
+"""An empty gRPC call whose headers are all indexed. A ping has 17 bytes, and a cancellation 13.
+
+These are the unread bytes in /proc/net/tcp6 of a stopped grpc-go server, without TLS, with TLS 1.3
+and with TLS 1.2:
+
+- an idle channel, also with a health ``Watch``: 0, 0, 0
+- its keepalive pings, in 40 s: 17, 39, 46
+- an idle grpc-go channel that keepalive has closed: 60, 128, 149
+- one empty call of grpc-go: 30, 52, 59
+- one empty call of grpcio: 57, 79, 86
+"""
 _TLS_CONTROL_BYTES = frozenset((35, 39, 42, 46))
 """One cancellation or ping, in TLS 1.3 or 1.2. Clients send no second ping before the answer."""
 _MAX_GOODBYE_BYTES = 200

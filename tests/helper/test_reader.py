@@ -141,6 +141,7 @@ def hold_connections(server: socket.socket, addresses: list[str]) -> None:
 
 @on_a_node
 def test_with_20000_connections_the_memory_and_the_report_suffice(node: Node) -> None:
+    """With a hold of 45 s, the helper needs about 20 MiB and 3.8 s of CPU for these."""
     network = "2001:db8:aaaa:bbbb:cccc:dddd:eeee:0/112"
     run(f"ip route add local {network} dev lo")
     with inside(node.victim):

@@ -90,7 +90,7 @@ class Outcome:
             yield "the store isn't spared after its loss"
 
     def as_row(self) -> str:
-        """A row with the figures for docs/test-results.md."""
+        """A row with the figures for docs/maintainers/measurements.md."""
         client = f"{self.met.lost} of {self.met.writes} lost, {self.met.outage:.1f} s"
         if self.met.lost is None:
             client = f"still down after {self.met.outage:.1f} s"

@@ -1,4 +1,8 @@
-"""What the independent client saw, and whether that counts as "served"."""
+"""What the independent client saw, and whether that counts as "served".
+
+Its longest run of failures decides. Below the first of an action's ``_BOUNDS``, in seconds, it was
+served, and above the second it was not. Between them, either answer of chaosd is accepted.
+"""
 
 from __future__ import annotations
 
