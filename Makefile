@@ -75,7 +75,7 @@ E2E := $(BIN)/pytest -q --e2e -n 3 --dist loadgroup --durations 5 tests/e2e
 RUNS ?= 1
 OUTCOMES := build/truth-table.jsonl
 
-test-e2e: $(READY) ## Install the built image on real kubelets, and test it there (docs/testing.md)
+test-e2e: $(READY) ## Install the built image on real kubelets, and test it there (docs/maintainers/testing.md)
 	tools/cluster/run.sh $(E2E) -m "not full"
 
 # Each group has a cluster of its own, and takes less than an hour.
@@ -158,7 +158,7 @@ fmt: $(READY) ## Format the code, and fix what can be fixed
 	$(BIN)/ruff check --fix-only .
 	$(BIN)/ruff format .
 
-bench: $(READY) ## Measure what chaosd costs to run (docs/test-results.md)
+bench: $(READY) ## Measure what chaosd costs to run (docs/maintainers/measurements.md)
 	$(BIN)/python -m tools.benchmarks
 
 bench-endurance: $(READY) ## Look for leaks in the daemon over 1,000 measured kills and 315 simulated days (needs a free core)

@@ -1,4 +1,4 @@
-"""The cluster, and namespaces of its own for each test. docs/testing.md says how to run them."""
+"""The cluster, and namespaces of its own for each test. See docs/maintainers/testing.md."""
 
 from __future__ import annotations
 

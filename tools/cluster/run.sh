@@ -11,7 +11,7 @@
 # E2E_VM=1 makes the third node a virtual machine, which only namespaces.sh can do.
 # E2E_KUBEADM=1 gives that script's cluster three control plane nodes, as kubeadm sets them up.
 # The cluster is kind's where Docker runs, else that of namespaces.sh; E2E_CLUSTER=kind or
-# E2E_CLUSTER=namespaces chooses. The command gets the variables that docs/testing.md describes.
+# E2E_CLUSTER=namespaces chooses. The command gets the variables of docs/maintainers/testing.md.
 set -euo pipefail
 (($#)) || { echo "usage: tools/cluster/run.sh COMMAND..." >&2; exit 2; }
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
