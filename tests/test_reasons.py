@@ -101,8 +101,8 @@ def test_a_code_must_have_exactly_one_row(tmp_path: Path, row: str, error: str) 
 
 @pytest.mark.slow
 def test_one_row_and_one_rule_add_a_reason(tmp_path: Path) -> None:
-    """They are the two examples of the recipe in CONTRIBUTING.md."""
-    blocks = read_blocks(ROOT / "CONTRIBUTING.md")
+    """They are the two examples of the recipe in docs/maintainers/recipes.md."""
+    blocks = read_blocks(ROOT / "docs/maintainers/recipes.md")
     row, rule = (block.text for block in blocks if "CANARY" in block.text)
     copy = shutil.copytree(ROOT / "chaosd", tmp_path / "chaosd")
     insert(copy / "reasons.py", row, before=FIRST_ROW)

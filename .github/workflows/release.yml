@@ -1,4 +1,5 @@
-# A tag like v1.2.3 publishes the image, the chart, the wheel and the notes: see CONTRIBUTING.md.
+# A tag like v1.2.3 publishes the image, the chart, the wheel and the notes.
+# See docs/maintainers/releasing.md.
 # A manual run only tests and rehearses, without permission to write anything.
 name: Release
 

@@ -1,7 +1,9 @@
 """The Prometheus metrics of one process.
 
-To add a gauge, add a ``Declared`` entry that reads it from the status; CONTRIBUTING.md has the
-steps. Here, only the gauges of kills under way have the name of a workload or pod in a label, so
+To add a gauge, add a ``Declared`` entry that reads it from the status. All steps are in
+docs/maintainers/recipes.md.
+
+Here, only the gauges of kills under way have the name of a workload or pod in a label, so
 that the number of series does not grow with the cluster. The gauges that list kills and workloads
 are capped, in kill_series.py and evidence_series.py. Names end in a base unit, as
 https://prometheus.io/docs/practices/naming/ recommends.
