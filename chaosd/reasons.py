@@ -368,7 +368,8 @@ class Code(OpenEnum):
         try_step="try again over a faster connection, with the edit role",
         meanings={
             Table.ATTEMPT: (
-                "[chaosd's check didn't start](service-check.md#no-result) in time. Check chaosd's"
+                "[chaosd's check didn't start](result-reference.md#kills-without-a-check) in"
+                " time. Check chaosd's"
                 " CPU and the API server, or [schedule fewer](performance.md#limits) attempts."
             ),
         },
@@ -422,7 +423,7 @@ class Code(OpenEnum):
         meanings={
             Table.ATTEMPT: (
                 "An [API request failed](runbooks/ChaosdApiErrors.md), or the victim's ID is"
-                " [too long](operations.md#capacity)."
+                " [too long](performance.md#capacity)."
             ),
         },
     )
@@ -467,7 +468,8 @@ class Code(OpenEnum):
         permanent=Spared.ACTION_NOT_ACCEPTED,
         meanings={
             Table.WORKLOAD: (
-                "The owner's [`chaosd.io/actions`](fleet.md#the-owners-limit) doesn't list this"
+                "The owner's [`chaosd.io/actions`](production.md#the-owners-limit) doesn't list"
+                " this"
                 " action."
             ),
         },
@@ -716,7 +718,7 @@ class Code(OpenEnum):
         meanings={
             Table.WORKLOAD: (
                 "A PodDisruptionBudget doesn't allow the eviction or"
-                " [budget drill](evict-and-crash.md#budget-drills) now."
+                " [budget drill](pods.md#budget-drills) now."
             ),
         },
     )
@@ -773,7 +775,7 @@ class Code(OpenEnum):
         meanings={
             Table.WORKLOAD: (
                 "The workload failed this action before, and the policy has"
-                " [`spareFailed`](evidence.md#skip-workloads-that-failed). Fix it, or run"
+                " [`spareFailed`](report.md#skip-workloads-that-failed). Fix it, or run"
                 " `chaosd forgive`."
             ),
         },
@@ -784,7 +786,7 @@ class Code(OpenEnum):
         step="run `chaosd report` to see which caller to fix",
         meanings={
             Table.WORKLOAD: (
-                "A caller [stayed on the workload's frozen pod](evidence.md#stuck-callers), so it"
+                "A caller [stayed on the workload's frozen pod](report.md#stuck-callers), so it"
                 " isn't frozen again. Fix the caller."
             ),
         },
@@ -795,7 +797,7 @@ class Code(OpenEnum):
         step="run `chaosd report` to see what to fix",
         meanings={
             Table.WORKLOAD: (
-                "The [worker](workers.md#after-an-unclean-exit) didn't exit cleanly, so another"
+                "The [worker](databases.md#how-a-worker-exited) didn't exit cleanly, so another"
                 " eviction may cut off its jobs. Release a fix, or run `chaosd forgive`."
             ),
         },
@@ -807,7 +809,7 @@ class Code(OpenEnum):
         meanings={
             Table.WORKLOAD: (
                 "The workload must first survive the failure in the policy's"
-                " [`after`](fleet.md#from-gentle-to-harsh)."
+                " [`after`](production.md#from-gentle-to-harsh)."
             ),
         },
     )
@@ -821,7 +823,7 @@ class Code(OpenEnum):
         try_step="give --url an address that answers 2xx, without a login, redirect or cache",
         meanings={
             Table.WORKLOAD: (
-                "The check [failed without a kill](fleet.md#a-check-that-fails-beforehand). Correct"
+                "The check [failed without a kill](report.md#the-queue). Correct"
                 " its path, or let chaosd reach it."
             ),
         },
@@ -833,7 +835,7 @@ class Code(OpenEnum):
         meanings={
             Table.WORKLOAD: (
                 "Another crash or freeze [couldn't show whether it keeps serving either]"
-                "(fleet.md#a-kill-that-can-show-nothing-more)."
+                "(report.md#the-queue)."
             ),
         },
     )
@@ -865,7 +867,7 @@ class Code(OpenEnum):
         meanings={
             Table.WORKLOAD: (
                 "The owner hasn't set `chaosd.io/allow-outage` to accept"
-                " [losing](evict-and-crash.md#take-several-pods) all pods, more than the budget"
+                " [losing](pods.md#take-several-pods) all pods, more than the budget"
                 " allows, or a StatefulSet's majority."
             ),
         },
@@ -873,10 +875,11 @@ class Code(OpenEnum):
     LEADER_UNKNOWN = ReasonFacts(
         code="leaderUnknown",
         predicate="has no known leader",
-        step="check that it has one leader, which chaosd can find (docs/leaders.md)",
+        step="check that it has one leader, which chaosd can find (docs/pods.md#kill-a-leader)",
         meanings={
             Table.WORKLOAD: (
-                "The policy has `member`, but chaosd finds no single [leader](leaders.md)."
+                "The policy has `member`, but chaosd finds no single"
+                " [leader](pods.md#kill-a-leader)."
             ),
         },
     )
@@ -892,13 +895,16 @@ class Code(OpenEnum):
         predicate="has no dependency in chaosd.io/cut",
         step="list the Services that it depends on in the annotation chaosd.io/cut",
         permanent=Spared.UNSUITED,
-        meanings={Table.WORKLOAD: "`chaosd.io/cut` lists nothing to [cut](cut.md)."},
+        meanings={
+            Table.WORKLOAD: "`chaosd.io/cut` lists nothing to [cut](freeze.md#what-can-be-cut)."
+        },
     )
     CANNOT_CUT = ReasonFacts(
         code="cannotCut",
-        step="see which connections chaosd can block, in docs/cut.md",
+        step="see which connections chaosd can block, in docs/freeze.md#what-can-be-cut",
         meanings={
-            Table.WORKLOAD: "The pod or a listed Service [can't be cut](cut.md#what-can-be-cut).",
+            Table.WORKLOAD: "The pod or a listed Service [can't be"
+            " cut](freeze.md#what-can-be-cut).",
         },
     )
 
@@ -1059,7 +1065,8 @@ class Code(OpenEnum):
         step=None,
         meanings={
             Table.WORKLOAD: (
-                "No pod on the node may move in a [partial drain](partial-drain.md)."
+                "No pod on the node may move in a [partial"
+                " drain](nodes.md#partial-and-full-drains)."
                 " `chaosd explain Node/NAME` says why each pod stays."
             ),
         },
@@ -1069,7 +1076,8 @@ class Code(OpenEnum):
         step=None,
         meanings={
             Table.WORKLOAD: (
-                "A [partial drain](partial-drain.md#which-pods-move) leaves this pod, although it"
+                "A [partial drain](reasons.md#reasons-that-keep-a-pod-in-a-partial-drain) leaves"
+                " this pod, although it"
                 " could be evicted."
             ),
         },
@@ -1126,7 +1134,8 @@ class Code(OpenEnum):
     NO_HELPER = ReasonFacts(
         code="noHelper",
         predicate="can't be reached by a helper pod",
-        step="see what the helper (a privileged pod on the node) needs, in docs/helper.md",
+        step="see what the helper (a privileged pod on the node) needs, in"
+        " docs/security.md#the-helper-pod",
         permanent=Spared.UNSUITED,
         meanings={
             Table.WORKLOAD: (

@@ -1,6 +1,6 @@
 # The control plane: on Tuesdays one API server is crashed, and on Thursdays the scheduler or the
 # controller manager that leads. This starts as a dry run: `chaosd explain --file control-plane.yaml`
-# shows every reason why nothing can be crashed now. docs/control-plane.md describes the checks.
+# shows every reason why nothing can be crashed now. docs/etcd.md#crash-the-control-plane describes the checks.
 #
 # The components must run as static pods, on two or more nodes. A node opts in with:
 #

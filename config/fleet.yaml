@@ -19,7 +19,7 @@ limits:                     # what the schedules below need, and room for `chaos
 # prometheus:               # nothing is killed while a critical alert is firing there
 #   url: http://prometheus.monitoring:9090
 
-# Crashes and freezes need the helper pod, which runs as root on the node (docs/helper.md).
+# Crashes and freezes need the helper pod, which runs as root on the node (docs/security.md#the-helper-pod).
 helper:
   namespace: chaosd-helper  # admits only helper pods
   # With the chart, remove this key, and set the chart's image.digest. Otherwise write your image's digest.

@@ -20,7 +20,7 @@ limits:                     # each pod counts, so steps 4 and 5 skip workloads t
   perDay: 12                # pods within any 24 hours
   concurrent: 6             # pods that are down at once
 
-# Steps 2 and 6 need the helper pod, which runs as root on the node: read docs/helper.md first. With
+# Steps 2 and 6 need the helper pod, which runs as root on the node: read docs/security.md#the-helper-pod first. With
 # the chart, remove `image` and set the chart's image.digest. Otherwise write your image's digest here.
 helper:
   namespace: chaosd-helper  # admits only helper pods

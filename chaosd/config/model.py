@@ -316,8 +316,9 @@ class NodeRules(Keys):
     """Drain the node of a CloudNativePG primary, and wait until the operator has
     [switched over](databases.md#rehearse-the-switchover)."""
     partial: types.Flag = False
-    """With `drain`: [move only the pods that may be evicted](partial-drain.md), at most one of each
-    workload, and leave the rest. Their workloads or namespaces must have opted in."""
+    """With `drain`: [move only the pods that may be evicted](nodes.md#partial-and-full-drains), at
+    most one of each workload, and leave the rest. Their workloads or namespaces must have opted
+    in."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -359,7 +360,7 @@ class LeaderKeys(Keys):
 
     lease: _LeaseName | None = None
     """The name of a Lease in the workload's namespace, or `kube-system/NAME` for
-    [one in kube-system](leaders.md#a-lease-in-kube-system). Its holder leads."""
+    [one in kube-system](pods.md#a-lease-in-kube-system). Its holder leads."""
     labels: types.Labels | None = None
     """A label selector that matches only the running pod that leads, like `role=primary`."""
 
@@ -381,11 +382,12 @@ class Policy(Keys):
     target: Annotated[TargetKind, Word(TargetKind, "^[a-z0-9][-a-z0-9.]*/[a-z0-9][-a-z0-9]*$")]
     """What is taken down. Plug-ins can add [more kinds](victims.md)."""
     action: Annotated[Action, Word(Action, "^[a-z][a-zA-Z]*$", "target")]
-    """Pods: `evict`, `crash` (SIGKILL of a container's main process), [`freeze`](freeze.md)
-    (stop a container's processes for `hold`), or [`cut`](cut.md) (a dependency stops answering one
-    pod for `hold`). Nodes: `drain`, `reboot` or `terminate`; the last two
-    drain first, unless `pdb` is `bypass`. etcd members: `kill`, or `moveLeader` (the leader hands
-    its role to a follower). The [control plane](control-plane.md): `crash`."""
+    """Pods: `evict`, `crash` (SIGKILL of a container's main process), [`freeze`](freeze.md) (stop a
+    container's processes for `hold`), or [`cut`](freeze.md#cut-a-pod-off-from-a-dependency) (a
+    dependency stops answering one pod for `hold`). Nodes: `drain`, `reboot` or `terminate`; the
+    last two drain first, unless `pdb` is `bypass`. etcd members: `kill`, or `moveLeader` (the
+    leader hands its role to a follower). The [control plane](etcd.md#crash-the-control-plane):
+    `crash`."""
     clusters: tuple[types.Name, ...] = ()
     """Required with `target: etcd`: names of clusters in `etcd`."""
     components: tuple[Component, ...] = COMPONENTS
@@ -397,8 +399,8 @@ class Policy(Keys):
     """For pods with `member`: how the leader is found. By default it is the pod of the workload
     that holds a Lease in its namespace."""
     take: Pods | None = None
-    """With `evict`: [how many pods](evict-and-crash.md#take-several-pods) of one workload go down
-    together, like `2`, `50%` or `all`. Each counts in every limit. By default one."""
+    """With `evict`: [how many pods](pods.md#take-several-pods) of one workload go down together,
+    like `2`, `50%` or `all`. Each counts in every limit. By default one."""
     container: types.Container = ""
     """With `crash` and `freeze`: the container to act on. By default the pod's default one, or
     else its first, but never the proxy of a mesh."""
@@ -413,16 +415,15 @@ class Policy(Keys):
     select: Select = Select()
     """Which victims it may choose from."""
     draw: Draw = "random"
-    """With `every` and `cron`: how the next victim is chosen. `random` picks any.
-    `evidence` is [a queue](fleet.md#the-queue): possible fixes, then untested workloads, then those
-    tested longest ago."""
+    """With `every` and `cron`: how the next victim is chosen. `random` picks any. `evidence` is
+    [a queue](report.md#the-queue): possible fixes, then untested workloads, then those tested
+    longest ago."""
     after: Annotated[tuple[types.FailureName, ...], OrBare(in_schema=True)] = ()
-    """For pods: take only workloads that [survived](fleet.md#from-gentle-to-harsh) their last
+    """For pods: take only workloads that [survived](production.md#from-gentle-to-harsh) their last
     failure of this kind, such as `evict`, or of each kind in a list."""
     pdb: BudgetMode = BudgetMode.RESPECT
     """`respect` never breaks a PodDisruptionBudget. `exercise` evicts as many pods of a workload at
-    once as its budget allows ([budget drills](evict-and-crash.md#budget-drills)). `bypass` ignores
-    budgets."""
+    once as its budget allows ([budget drills](pods.md#budget-drills)). `bypass` ignores budgets."""
     deadline: types.Duration = timedelta(minutes=10)
     """How long a workload may take to recover, or a node to be drained, held and returned. Nothing
     starts if the window closes before that. For nodes the default is `15m`."""
@@ -440,7 +441,7 @@ class Policy(Keys):
     cooldown: types.DurationOrZero = timedelta(hours=1)
     """How long a workload (or node, or etcd cluster) is left alone after it has recovered."""
     spare_failed: types.Flag = False
-    """Spare a workload that [didn't survive](evidence.md#skip-workloads-that-failed) this action,
+    """Spare a workload that [didn't survive](report.md#skip-workloads-that-failed) this action,
     until it has changed, until `chaosd forgive`, or for 90 days. With `freeze`, `cut` or `take`,
     for pods with `member`, and for the control plane, the default is `true`."""
     dry_run: types.Flag = False
@@ -450,13 +451,15 @@ class Policy(Keys):
     probes: Annotated[tuple[types.Name, ...], OrWord("none", NO_PROBE)] = ()
     """Names of the `probes` that apply to this policy. Empty: all. `none`: none of them."""
     shutdown_probe: types.Flag = True
-    """Measure each kill that evicts or crashes pods: [failed requests](service-check.md) at the
-    Service, and [how an evicted pod stops](shutdown.md). Only HTTP and gRPC ports are checked."""
+    """Measure each kill that evicts or crashes pods:
+    [failed requests](clear-result.md#name-a-real-page) at the Service, and
+    [how an evicted pod stops](fixes.md). Only HTTP and gRPC ports are checked."""
     service_check: ServiceCheckMode = "connections"
-    """What the [Service check](service-check.md) sends: only `connections`, or also `requests` for
-    the path of the application's HTTP probe: two a second, or ten [behind a proxy](proxies.md),
-    where connections prove nothing. With `freeze` the default is `requests`, because a frozen
-    server still accepts connections."""
+    """What the [Service check](clear-result.md#name-a-real-page) sends: only `connections`, or also
+    `requests` for the path of the application's HTTP probe: two a second, or ten
+    [behind a proxy](clear-result.md#behind-nginx-or-another-proxy), where connections prove
+    nothing. With `freeze` the default is `requests`, because a frozen server still accepts
+    connections."""
     limits: Limits = Limits()
     """Limits for this policy, in addition to the global ones."""
 
@@ -696,8 +699,8 @@ class Probe(Keys):
 
 @dataclass(frozen=True, slots=True)
 class Messages(Keys):
-    """Where chaosd sends [messages](messages.md) when something needs attention: e-mail, Slack,
-    Teams or any other service that Apprise supports."""
+    """Where chaosd sends [messages](monitoring.md#messages) when something needs attention: e-mail,
+    Slack, Teams or any other service that Apprise supports."""
 
     addresses: types.FilePath = "/etc/chaosd/messages"
     """A folder with one file of addresses per owner, and a file `platform` for the team that runs
@@ -733,7 +736,8 @@ class OptIn(Keys):
 class Helper(Keys):
     """The pod for `crash`, `freeze`, `cut`, `reboot` and `kill`: root on its node, off by default.
 
-    `namespace` allows [helper pods](helper.md). Without them, no policy can use `crash`, `freeze`,
+    `namespace` allows [helper pods](security.md#the-helper-pod). Without them, no policy can use
+    `crash`, `freeze`,
     `cut` or `reboot`, and `kill` only works for etcd members that are pods with their own disk.
     """
 
@@ -755,7 +759,7 @@ class Configuration(Keys):
     cluster: types.Text = ""
     """The name of this cluster in metrics and messages."""
     page_url: types.Url | None = None
-    """Where people open the [status page](status-page.md#links-to-a-kill), such as
+    """Where people open the [status page](monitoring.md#links-to-a-kill), such as
     `https://chaosd.example.com`. Messages and `chaosd history` link to each kill there. By default
     they show how to reach it with `kubectl port-forward`."""
     seed: types.Filled | None = None
@@ -770,8 +774,8 @@ class Configuration(Keys):
     """The label or annotation that names the owner of a workload or its namespace, for
     [risks](risks.md#owners). By default `app.kubernetes.io/part-of`, `team` or `owner`."""
     placebo_every: types.CountOrZero = 20
-    """chaosd follows one in this many evictions with a [placebo run](evidence.md#placebo-runs),
-    which does everything but the kill. `0`: never."""
+    """chaosd follows one in this many evictions with a [placebo run](report.md#placebo-runs), which
+    does everything but the kill. `0`: never."""
     survey_every: types.Duration = timedelta(minutes=5)
     """How often workloads are read for `meanTimeBetweenKills`."""
     pause_after_outage: types.DurationOrZero = timedelta(minutes=5)

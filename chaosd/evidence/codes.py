@@ -120,7 +120,7 @@ DROPS_CONNECTIONS = _add(
         advice="Add a preStop sleep, so that the pod serves until traffic has moved away",
         meaning="The pod refused connections within 2 seconds of leaving its Service, before"
         " routing could catch up.",
-        page="shutdown.md#add-a-prestop-sleep",
+        page="fixes.md#add-a-prestop-sleep",
         retest=Retest.RULES_IT_OUT,
         explains=Explains.FAILURES_AT_STOP,
     )
@@ -132,7 +132,7 @@ STOPS_BEFORE_PROXY = _add(
         fix="Stop the application and its proxy together",
         advice="Stop the application and its proxy together, by giving both the same preStop sleep",
         meaning="The application stopped, and the proxy in its pod went on answering with errors.",
-        page="shutdown.md#behind-a-proxy",
+        page="fixes.md#behind-a-proxy",
         retest=Retest.RULES_IT_OUT,
         explains=Explains.FAILURES_AT_STOP,
     )
@@ -144,7 +144,7 @@ PROXY_KEEPS_CONNECTIONS = _add(
         fix="Make the proxy close connections when the application is down",
         meaning="After a crash, the proxy in the pod kept a connection open, and answered it"
         " with errors for 3 seconds or more.",
-        page="shutdown.md#after-a-crash",
+        page="fixes.md#after-a-crash",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
     )
@@ -156,7 +156,7 @@ CUTS_REQUESTS = _add(
         fix="Finish requests in flight on SIGTERM",
         advice="On SIGTERM, make the application finish its requests in flight before it exits",
         meaning="A request in flight lost its connection or got a 5xx.",
-        page="shutdown.md#how-to-stop-gracefully",
+        page="fixes.md#how-to-stop-gracefully",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
         hidden_cost="the pod cut off a slow request that chaosd sent separately",
@@ -169,7 +169,7 @@ CLOSES_WITHOUT_GOAWAY = _add(
         fix="Stop the gRPC server gracefully",
         advice="Stop the gRPC server gracefully on SIGTERM, so that it warns its clients (GOAWAY)",
         meaning="The pod closed a gRPC connection without GOAWAY.",
-        page="shutdown.md#grpc",
+        page="fixes.md#grpc-servers",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
         hidden_cost="the pod closed chaosd's gRPC connection without warning",
@@ -183,7 +183,7 @@ READY_TOO_EARLY = _add(
         advice="Make the readiness probe wait until it serves: the new pod was Ready too early",
         meaning="The new pod was Ready, but refused connections, failed `chaosd.io/check-path` or"
         " returned its proxy's errors for a second or more, or let a request for that path hang.",
-        page="shutdown.md#other-fixes",
+        page="fixes.md#other-fixes",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
         explains=Explains.FAILURES,
@@ -199,7 +199,7 @@ IGNORES_SIGTERM = _add(
         " one when its grace period ended",
         meaning="A container was killed when its grace period ended (exit code 137).",
         is_about_exit=True,
-        page="shutdown.md#other-fixes",
+        page="fixes.md#other-fixes",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
     )
@@ -213,7 +213,7 @@ PRE_STOP_USES_GRACE_PERIOD = _add(
         " time to stop",
         meaning="The `preStop` hook left the program no time to stop.",
         is_about_exit=True,
-        page="shutdown.md#other-fixes",
+        page="fixes.md#other-fixes",
         retest=Retest.RULES_IT_OUT,
         ruled_out_with=IGNORES_SIGTERM,
     )
@@ -225,7 +225,7 @@ NO_READY_ENDPOINT = _add(
         fix="Keep a second pod Ready",
         advice="Keep a second pod Ready, if two can run at once: its Service had none for a while",
         meaning="The Service had no Ready pod for a second or more, and wasn't seen serving.",
-        page="shutdown.md#other-fixes",
+        page="fixes.md#other-fixes",
         retest=Retest.RULES_IT_OUT,
         explains=Explains.FAILURES,
         onset=Onset.SERVICE_EMPTY,
@@ -265,7 +265,7 @@ DROPS_WORK = _add(
         advice="On SIGTERM, make it finish its work or hand it back, and then exit with code 0",
         meaning="An evicted worker exited with a code other than 0, which may have cut off jobs.",
         is_about_exit=True,
-        page="workers.md#how-it-exited",
+        page="databases.md#how-a-worker-exited",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
     )
@@ -277,7 +277,7 @@ BALANCER_LAGS = _add(
         fix="Sleep in preStop until the load balancer lets go",
         advice="Make the pod sleep in preStop until the load balancer stops sending it requests",
         meaning="The load balancer still sent requests to a pod that had stopped.",
-        page="front-door.md#the-result",
+        page="fixes.md#a-load-balancer-uses-stopped-pods",
         retest=Retest.RULES_IT_OUT,
         explains=Explains.FAILURES,
         is_at_front_door=True,
@@ -293,7 +293,7 @@ BALANCER_OUTLASTS_SLEEP = _add(
         " didn't solve this",
         meaning="After a longer sleep, the load balancer's failures lasted at least half as long"
         " as before.",
-        page="front-door.md#the-result",
+        page="fixes.md#a-load-balancer-uses-stopped-pods",
         retest=Retest.RULES_IT_OUT,
         explains=Explains.FAILURES,
         ruled_out_with=BALANCER_LAGS,
@@ -309,7 +309,7 @@ STAYS_IN_SERVICE = _add(
         " requests to a hung pod",
         meaning="The Service kept sending requests to a frozen pod beyond the policy's"
         " `tolerance`.",
-        page="service-check.md#freezes",
+        page="fixes.md#a-hung-pod-gets-requests",
         retest=Retest.RULES_IT_OUT,
         explains=Explains.FAILURES,
     )
@@ -322,7 +322,7 @@ CALLER_STAYS = _add(
         advice="Turn on keepalive pings in this client, so that it drops its connection to a hung"
         " pod. First make sure that the server permits such pings",
         meaning="A real client kept sending to a frozen pod on its open connection.",
-        page="report.md#a-callers-fix",
+        page="fixes.md#fix-the-caller",
         retest=Retest.FOLLOWS_OWN_RULE,
         fix_place=FixPlace.RELEASE,
     )
@@ -335,7 +335,7 @@ LIVENESS_NEEDS_DEPENDENCY = _add(
         advice="Keep the liveness probe free of dependencies, so that their outage doesn't"
         " restart the pod",
         meaning="The liveness probe restarted a pod that was cut off from a dependency.",
-        page="cut.md#the-result",
+        page="freeze.md#the-result-of-a-cut",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
     )
@@ -348,7 +348,7 @@ HANGS_WHILE_READY = _add(
         advice="Give calls to the dependency a timeout, so that requests don't hang while it is"
         " down",
         meaning="During a cut, a request took 5 seconds or more while the pod was Ready.",
-        page="cut.md#the-result",
+        page="freeze.md#the-result-of-a-cut",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
     )
@@ -360,7 +360,7 @@ STAYS_BROKEN = _add(
         fix="Reconnect when the dependency is back",
         advice="Make the application reconnect by itself when the dependency is reachable again",
         meaning="The pod didn't recover in time after a cut had ended.",
-        page="cut.md#the-result",
+        page="freeze.md#the-result-of-a-cut",
         retest=Retest.PASSES,
         fix_place=FixPlace.RELEASE,
     )
@@ -373,7 +373,7 @@ TOO_LITTLE_CAPACITY = _add(
         has_short_remedy=True,
         meaning="After the kill, requests to a remaining pod timed out, although it still accepted"
         " connections.",
-        page="service-check.md#overload",
+        page="fixes.md#overload",
         retest=Retest.PASSES,
         explains=Explains.FAILURES,
         fix_place=FixPlace.AROUND,
@@ -388,7 +388,7 @@ NO_POD_ON_NODE = _add(
         has_short_remedy=True,
         meaning="A Service with `internalTrafficPolicy: Local` had no serving pod on the victim's"
         " node.",
-        page="service-check.md#node-local-services-and-sessions",
+        page="fixes.md#service-settings",
         retest=Retest.PASSES,
         explains=Explains.FAILURES,
         fix_place=FixPlace.AROUND,
@@ -401,7 +401,7 @@ LISTS_UNREADY_PODS = _add(
         fix="Remove publishNotReadyAddresses",
         has_short_remedy=True,
         meaning="Test requests failed at a Service with `publishNotReadyAddresses`.",
-        page="service-check.md#node-local-services-and-sessions",
+        page="fixes.md#service-settings",
         retest=Retest.PASSES,
         explains=Explains.FAILURES,
         fix_place=FixPlace.AROUND,
@@ -415,7 +415,7 @@ FAILS = _add(
         advice="Make the pod finish its requests before it stops: your gateway or mesh counted"
         " more errors in real traffic",
         meaning="After an eviction, your gateway or mesh counted clearly more errors than before.",
-        page="traffic.md",
+        page="fixes.md#errors-in-real-traffic",
         retest=Retest.RULES_IT_OUT,
         fix_place=FixPlace.RELEASE,
         onset=Onset.UNTIMED,
@@ -429,7 +429,7 @@ KEEPS_FAILING = _add(
         advice="Find out why real requests kept failing: start with the logs of your gateway or"
         " mesh",
         meaning="Your gateway or mesh counted more errors than this kind of kill has to cost.",
-        page="traffic.md#what-each-kind-of-kill-may-cost",
+        page="fixes.md#errors-in-real-traffic",
         retest=Retest.RULES_IT_OUT,
         onset=Onset.UNTIMED,
     )
@@ -455,7 +455,7 @@ LONG_OUTAGE = _add(
         fix="Shorten the outage",
         has_short_remedy=True,
         meaning="The witness saw an outage beyond its tolerance.",
-        page="witness.md",
+        page="fixes.md#other-fixes",
         retest=Retest.PASSES,
         fix_place=FixPlace.RELEASE,
     )
@@ -468,7 +468,7 @@ SLOW_FAILOVER = _add(
         advice="Find out why the failover was slow: check its leader election timeouts, and the"
         " other pods' logs",
         meaning="The workload had no leader for too long.",
-        page="leaders.md#the-failover",
+        page="fixes.md#other-fixes",
         retest=Retest.PASSES,
         fix_place=FixPlace.RELEASE,
     )
@@ -481,7 +481,7 @@ API_STALLS = _add(
         has_short_remedy=True,
         meaning="After a kill of etcd or an API server, an API server on another node answered no"
         " read for 10 seconds.",
-        page="control-plane.md#the-kubernetes-api",
+        page="etcd.md#the-kubernetes-api",
         retest=Retest.PASSES,
         fix_place=FixPlace.CLUSTER,
     )
@@ -518,7 +518,7 @@ NOT_SERVED = _add(
         " shutdown",
         meaning="Test connections or requests failed beyond the limit, and no other weakness"
         " explains that.",
-        page="results.md#kinds-of-failure",
+        page="fixes.md#it-stopped-serving",
         retest=Retest.PASSES,
     )
 )
@@ -539,7 +539,7 @@ FALLS_WITH_OTHERS = _add(
         problem="Fails with another workload",
         fix="Tolerate the loss of a dependency's pod",
         meaning="The workload failed during several kills of another one.",
-        page="cascades.md#coincidence-or-weakness",
+        page="fixes.md#another-workload-fails-too",
         retest=Retest.FOLLOWS_OWN_RULE,
     )
 )

@@ -30,7 +30,10 @@ class Step(Enum):
     PATH_PAST_PROXY = (
         "name a path that the proxy passes on, without a login, in chaosd.io/check-path"
     )
-    ADMIT_TO_MESH = f"let chaosd call it through the mesh (docs/meshes.md), or else run {_WITNESS}"
+    ADMIT_TO_MESH = (
+        "let chaosd call it through the mesh (docs/clear-result.md#in-a-mesh), or"
+        f" else run {_WITNESS}"
+    )
     ADD_CALLS = "set serviceCheck: requests in the policy"
     ADD_SLOW_PATH = (
         "name a slow path (one that takes seconds) in the workload's annotation chaosd.io/slow-path"
@@ -61,7 +64,7 @@ class Step(Enum):
     ADD_READ_BACK = "let its witness read its writes back (docs/witness.md)"
     ADD_SAFE = "make its witness export chaosd_witness_safe, as --replicas does (docs/witness.md)"
     SEE_REPLICAS = "run `chaosd explain {workload}` to see if they still lag"
-    ADD_GRPC_WITNESS = f"run a gRPC client as {_WITNESS}: see docs/freeze.md#fix-the-caller"
+    ADD_GRPC_WITNESS = f"run a gRPC client as {_WITNESS}: see docs/fixes.md#fix-the-caller"
     FIX_CALLER = "permit keepalive pings in the server, and then set keepalive in {caller}"
     FIX_REDIAL = f"give {{caller}} a timeout for connecting, or use round_robin and run {_WITNESS}"
     REPEAT_WITH_CALLERS = (
@@ -86,7 +89,7 @@ class Step(Enum):
 
     ADD_DOOR = (
         "list the load balancer under frontDoor in chaosd's configuration, and evict one pod"
-        " (docs/front-door.md)"
+        " (docs/clear-result.md#behind-a-load-balancer)"
     )
     LIST_DOOR = "ask the team that runs chaosd: {why}"
     NAME_DOOR_SERVICE = "name the balancer's Service and port in chaosd.io/check-service: {why}"

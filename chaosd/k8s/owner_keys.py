@@ -113,7 +113,7 @@ TABLE: Mapping[str, Row] = {
         Effect.PERMITS,
         (Place.ANNOTATION,),
         "true",
-        "Lets a policy [take](evict-and-crash.md#take-several-pods) all pods, more than a budget"
+        "Lets a policy [take](pods.md#take-several-pods) all pods, more than a budget"
         " allows, or a StatefulSet's majority.",
         is_exact=True,
     ),
@@ -121,21 +121,23 @@ TABLE: Mapping[str, Row] = {
         Effect.PERMITS,
         (Place.ANNOTATION,),
         "true",
-        "Allows the abrupt kill of a primary that [replicates asynchronously](witness-guard.md).",
+        "Allows the abrupt kill of a primary that [replicates"
+        " asynchronously](witness.md#how-it-guards-a-kill).",
         is_exact=True,
     ),
     CUT: Row(
         Effect.PERMITS,
         (Place.ANNOTATION,),
         "postgres:5432, dns",
-        "The dependencies that a pod may be [cut off](cut.md) from.",
+        "The dependencies that a pod may be [cut off](freeze.md#cut-a-pod-off-from-a-dependency)"
+        " from.",
         max_length=2000,
     ),
     ACTIONS: Row(
         Effect.RESTRICTS,
         ANNOTATIONS,
         "evict, crash",
-        "The only [actions on pods](fleet.md#the-owners-limit) that its owner accepts. Drains"
+        "The only [actions on pods](production.md#the-owners-limit) that its owner accepts. Drains"
         " ignore it.",
         is_cumulative=True,
         is_for_namespaces=True,
@@ -187,25 +189,26 @@ TABLE: Mapping[str, Row] = {
         Effect.RESTRICTS,
         _ANYWHERE,
         "false",
-        "`false` turns off the [shutdown probe](shutdown.md) and the Service check.",
+        "`false` turns off the [shutdown probe](fixes.md) and the Service check.",
     ),
     CHECK_PATH: Row(
         Effect.INFORMS,
         ANNOTATIONS,
         "/products",
-        "The path that the [Service check](service-check.md) requests.",
+        "The path that the [Service check](clear-result.md#name-a-real-page) requests.",
     ),
     SLOW_PATH: Row(
         Effect.INFORMS,
         ANNOTATIONS,
         "/report",
-        "A path that takes a few seconds, to keep [in flight](shutdown.md) while a pod stops.",
+        "A path that takes a few seconds, to keep [in flight](fixes.md) while a pod stops.",
     ),
     CHECK_SERVICE: Row(
         Effect.INFORMS,
         ANNOTATIONS,
         "web:http",
-        "The Service and port that the [Service check](service-check.md) uses, in the same"
+        "The Service and port that the [Service check](clear-result.md#name-a-real-page) uses, in"
+        " the same"
         " namespace.",
     ),
     IGNORE_RISKS: Row(

@@ -1,4 +1,4 @@
-"""A witness (docs/witness-guard.md) whose metrics follow a script, on the cluster's clock."""
+"""A witness (docs/witness.md) whose metrics follow a script, on the cluster's clock."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-# Installs the chart with config/fleet.yaml. It needs Argo CD 3.3 or newer: see docs/argocd.md.
+# Installs the chart with config/fleet.yaml. It needs Argo CD 3.3 or newer: see docs/deploy.md#argo-cd.
 
 # Helper pods run as root on nodes, and the chart doesn't create their namespace. Put nothing else into it.
 apiVersion: v1

@@ -32,7 +32,7 @@ configFile: ""
 # tls: {ca: /etc/chaosd/etcd/NAME/ca.crt, cert: .../tls.crt, key: .../tls.key}.
 etcdSecrets: []             # such as [etcd-client]
 
-# A Secret with addresses for messages (docs/messages.md): a key for each owner of workloads, and
+# A Secret with addresses for messages (docs/monitoring.md#messages): a key for each owner of workloads, and
 # `platform` for the team that runs chaosd. If empty, no messages are sent.
 messagesSecret: ""          # such as chaosd-messages
 

@@ -13,6 +13,7 @@ from typer.main import get_command
 
 from chaosd.cli.main import app
 from tests.cli.support import EXAMPLES, ROOT
+from tools.site.build import MOVED_PAGES
 
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 CLI = (ROOT / "docs" / "cli.md").read_text()
@@ -94,5 +95,8 @@ def test_no_link_is_broken(path: Path) -> None:
 
 
 def test_the_links_in_released_alerts_messages_and_schemas_still_work() -> None:
-    links = Path(__file__).with_name("released_links.txt").read_text().split()
+    """The site redirects a page that has moved. Alerts name their runbooks, so those can't."""
+    pages = Path(__file__).with_name("released_links.txt").read_text().split()
+    assert [page for page in MOVED_PAGES if page.startswith("runbooks/")] == []
+    links = [*MOVED_PAGES.values(), *(page for page in pages if page not in MOVED_PAGES)]
     assert [link for link in links if is_broken(link, ROOT / "docs" / "README.md")] == []

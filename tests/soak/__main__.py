@@ -1,4 +1,4 @@
-"""``python -m tests.soak``: the two soaks of docs/etcd.md, and their figures as a table."""
+"""``python -m tests.soak``: two soaks of a real etcd, and their figures as a table."""
 
 from __future__ import annotations
 

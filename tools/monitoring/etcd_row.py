@@ -60,7 +60,7 @@ _API_STALLS = PanelInfo(
     "How long the API servers on other nodes answered no read, after a kill of the cluster's own "
     "etcd or of an API server (average over the last day). At 10 s controllers give up their "
     "Leases, and the result is NOT SURVIVED. Writes aren't tested, and can hang for longer. See "
-    "docs/control-plane.md.",
+    "docs/etcd.md.",
     width=24,
     height=6,
 )

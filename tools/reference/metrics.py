@@ -105,7 +105,7 @@ topk by (cluster, kill_id) (1,
   max_over_time(chaosd_kill_outcome_timestamp_seconds{{primary="true"}}[7d]))
 ```
 
-**Workloads and weeks** have the figures of [`chaosd report`](evidence.md), which cover 90 days
+**Workloads and weeks** have the figures of [`chaosd report`](report.md), which cover 90 days
 however long Prometheus keeps samples. The leader reads them after its first scrape, after each
 kill, and every {MAX_AGE_SECONDS / 60:.0f} minutes. In a large cluster, \
 it pauses for 100 times as long as the last read
@@ -150,7 +150,7 @@ _LABELS: dict[str, str] = {
     "outcome": "`survived`, `failed`, `inconclusive`; in `chaosd_conclusions_total` also"
     " `recovered`; in gauges also `unmeasured` (it recovered, but serving was not measured, or"
     " nothing could show a survival), `pending` and `untested`."
-    " See [the glossary](glossary.md#result-verdict-served-and-outcome)",
+    " See [the glossary](output.md#result-verdict-served-and-outcome)",
     "victim_namespace": "the namespace of a frozen pod",
     "victim_pod": "the name of a frozen pod",
     "etcd": "the name of a declared etcd cluster",

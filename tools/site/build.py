@@ -10,13 +10,13 @@ import re
 import shutil
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 SETTINGS = Path(__file__).with_name("zensical.toml")
 SITE = ROOT / "build" / "site"
-MOVED_PAGES = ("docs/take.md", "docs/restore-drill.md")
-"""Only older releases link to these. Each names its new place."""
+MOVED_PAGES: dict[str, str] = tomllib.loads(SETTINGS.with_name("moved_pages.toml").read_text())
 PAGE_NAME = re.compile(r'"([\w/-]+\.md)"')
 LINK = re.compile(r"""(?:\]\(|(?:src|srcset|href)=")(?!\w+:|#)([^)#"\s]+)""")
 
@@ -25,7 +25,7 @@ def reachable() -> tuple[set[Path], list[str]]:
     """Return the files of the site, and the problems with its links."""
     files: set[Path] = set()
     problems = []
-    names = [*PAGE_NAME.findall(SETTINGS.read_text()), *MOVED_PAGES]
+    names = PAGE_NAME.findall(SETTINGS.read_text())
     links = [(SETTINGS, ROOT / name) for name in names]
     while links:
         page, target = links.pop()
@@ -41,6 +41,17 @@ def reachable() -> tuple[set[Path], list[str]]:
     return files, problems
 
 
+def write_redirects(folder: Path) -> None:
+    """Send the readers of each moved page to its new place, in the site's built ``docs``."""
+    for old, new in MOVED_PAGES.items():
+        page, _, anchor = new.partition("#")
+        url = f"../{page.removesuffix('.md')}/" + (f"#{anchor}" if anchor else "")
+        file = folder / old.removesuffix(".md") / "index.html"
+        file.parent.mkdir(parents=True, exist_ok=True)
+        refresh = f'<meta http-equiv="refresh" content="0; url={url}">'
+        file.write_text(f'<!doctype html>{refresh}<a href="{url}">This page has moved.</a>\n')
+
+
 def main() -> int:
     """Copy the files and build the site with zensical, which also checks link anchors."""
     files, problems = reachable()
@@ -54,7 +65,9 @@ def main() -> int:
         shutil.copyfile(file, copy)
     shutil.copy(SETTINGS, SITE)
     command = [sys.executable, "-m", "zensical", "build", "--strict"]
-    return subprocess.run(command, cwd=SITE, check=False).returncode
+    status = subprocess.run(command, cwd=SITE, check=False).returncode
+    write_redirects(SITE / "html" / "docs")
+    return status
 
 
 if __name__ == "__main__":

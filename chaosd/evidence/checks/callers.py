@@ -50,7 +50,7 @@ _NOT_RECORDED = "the pod's connections were not recorded"
 def suggest_caller_fix(caller: Caller) -> str:
     """Say how to make a stuck caller let go, and when that may be needless."""
     remedy = _GRPC_REMEDY if caller.is_grpc else _HTTP_REMEDY
-    return f"{remedy} See docs/freeze.md#fix-the-caller for the settings. {_DOUBT}"
+    return f"{remedy} See docs/fixes.md#fix-the-caller for the settings. {_DOUBT}"
 
 
 class CallersCheck(AdditionalCheck):

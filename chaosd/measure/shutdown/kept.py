@@ -21,7 +21,7 @@ from chaosd.measure.shutdown.proxied import Calls
 
 _CLOSE_CONNECTIONS = (
     "Have container {proxy} close a client's connection when it can't reach the application, so"
-    " that the client connects to another pod. See docs/shutdown.md#after-a-crash for the settings"
+    " that the client connects to another pod. See docs/fixes.md#after-a-crash for the settings"
     " of nginx and Envoy. Clients that follow the Service's endpoints, as ingress controllers do,"
     " are not affected."
 )

@@ -478,7 +478,7 @@ COUNTED = (
     Declared(
         "chaosd_kubernetes_api_stall_seconds{policy}",
         "For each measured kill of the cluster's own etcd or of an API server, the longest"
-        " [stall](control-plane.md#the-kubernetes-api) of reads from an API server on another node."
+        " [stall](etcd.md#the-kubernetes-api) of reads from an API server on another node."
         " Writes aren't tested, and can hang for longer.",
         buckets=_COST_BUCKETS,
     ),

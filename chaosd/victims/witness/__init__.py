@@ -1,4 +1,4 @@
-"""The witness of a workload, as the daemon sees it (docs/witness-guard.md).
+"""The witness of a workload, as the daemon sees it (docs/witness.md).
 
 Start with ``claims``, which says whose witness must be asked. ``identity`` finds its pod,
 ``samples`` judges one reading, and ``tally`` adds the readings of a kill up. ``lost_counts``

@@ -104,7 +104,7 @@ def _keeps_connections(proxy: Sidecar, workload: Deployed) -> Iterator[Mismatch]
     outcome = workload.kill("crash")
     assert outcome.has_hurt("pool"), outcome.details
     assert (outcome.result, outcome.weaknesses) == ("recovered", [_KEEPS]), outcome.details
-    assert "shutdown.md#after-a-crash" in workload.suggested_fix(_KEEPS)["remedy"]
+    assert "fixes.md#after-a-crash" in workload.suggested_fix(_KEEPS)["remedy"]
     workload.configure_proxy(proxy, "closes")
     yield from _survive(workload, "crash")
     _assert_fixed(workload, _KEEPS)
