@@ -18,9 +18,10 @@ helper's report, and its times are seconds since ``stoppedAt``:
 - ``leftOut``, ``leftOutClosed``: at least how many peers are missing, and when the last of them
   closed, if all did.
 
-It sees only accepted connections of the one frozen pod. So it misses calls that the server had
-already read, and HTTP/2 that ends at the pod's own proxy. It tells calls from pings by their size,
-and can miss a single tiny call, or a caller that sends very little and closes within 2 seconds.
+It sees only the one frozen pod. It misses callers that had no accepted connection, calls that the
+server had already read, and HTTP/2 that ends at the pod's own proxy. It tells calls from pings by
+their size. So it can miss a single tiny call, or a caller that sends very little and closes within
+2 seconds.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Store the losses that a witness counts apart from a kill's tally, and watch for them.
 
 ``lost_total`` is also checked before each kill or dry run, and hourly if messages are set up. Any
-rise after the very first reading spares the workload. ``chaosd forgive`` covers the losses so far
-or, if it can't reach the witness, those that were last seen.
+rise after the very first reading spares the workload.
 """
 
 from __future__ import annotations

@@ -11,6 +11,7 @@ harmless with ``round_robin``, and an outage without.
 At a gRPC or h2c port, seeing no harm isn't enough, because no channel may have used that pod. A
 pass needs a witness, or a complete summary with a caller that has opted in, sent, and let go
 without restarting. That includes an ambient mesh, but not a sidecar, which balances each call.
+Behind the pod's own proxy, only a witness counts: the proxy goes on reading, so nothing piles up.
 """
 
 from __future__ import annotations
