@@ -3,10 +3,10 @@
 Talos and k3s run etcd in no pod, so only a node's roles show that it may be a member.
 
 A machine may stop only if all other control plane nodes are in service, and a majority of the
-members is left, which takes at least three. If no node has the role ``etcd``, all control plane
-nodes count as members, even if etcd runs elsewhere. A node is out of service while it is cordoned
-or not Ready, chaosd is acting on it, or its ``EtcdIsVoter`` condition (k3s, RKE2) shows no vote.
-A member can outlive its Node, which only a declared cluster shows.
+members is left. If no node has the role ``etcd``, all control plane nodes count as members, even if
+etcd runs elsewhere. A node is out of service while it is cordoned, not Ready or being removed, or
+chaosd is acting on it. For the quorum, so is one whose ``EtcdIsVoter`` condition (k3s, RKE2) shows
+no vote. A member can outlive its Node, which only a declared cluster shows.
 """
 
 from __future__ import annotations
