@@ -5,9 +5,9 @@ eviction, and test requests fail from 6 s on. That kill is INCONCLUSIVE. Had the
 their limit by 3 s, they would be the workload's own. All times are seconds since the kill began.
 
 A change is dated to the last read without it, so a failure just before it can be excused. A pass
-stands, and so do lost data and a caller that stayed on a frozen pod. Their figures may include the
-change's outage. A scale-down that removes the new pod before it was tested leaves no result, unless
-the workload had failed by then.
+stands, and so do lost data and a caller that stayed on a frozen pod. The figures of a failure that
+stands may include the change's outage. A scale-down that removes the new pod before it was tested
+leaves no result, unless the workload had failed by then.
 
 No kill with a change counts toward cascades, or gets a weakness from real traffic. With
 ``shutdownProbe: false``, or after a change of leader, chaosd looks for changes only after a missed

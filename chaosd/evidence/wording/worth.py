@@ -2,9 +2,6 @@
 
 For example: "Found nothing to fix" needs the owner's path or a witness, and no failures. Otherwise
 the result says "It passed, but real clients may have seen failures too", or names the stand-in.
-
-chaosd stores and shows at most 50 characters of a path, and never its query. It omits a path with
-unusual characters.
 """
 
 from __future__ import annotations

@@ -4,10 +4,10 @@ Through a proxy, an answer to the probe's path counts as follows:
 
 - A failure: none, 502, 504, or gRPC status 4 or 14. Also a 503 with the error page of Apache,
   Envoy, HAProxy or Traefik, or without Envoy's mark if earlier answers had it.
-- A stopping pod's readiness: another 503 in an eviction, within 2 s or with that mark.
 - A success: 2xx, or gRPC status 0, 5 or 12, unless Envoy sent 12 because it has no route. A custom
   ``server`` header or error message hides that.
-- Anything else, three times, leaves the kill not measured.
+
+Another 503 may be a stopping pod's own: see :mod:`chaosd.measure.service.readiness_path`.
 """
 
 from __future__ import annotations

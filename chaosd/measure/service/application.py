@@ -10,8 +10,9 @@ the application.
 The container with the Service's port may be a proxy that chaosd doesn't know. So any of these is
 kept as the *alternative*:
 
-- an unknown container with a TCP port and a probe
-- the first one, whatever its name, if it has an HTTP or gRPC probe
+- an unknown container with an HTTP or gRPC probe, or with a TCP port and any probe
+- the first one, whatever its name, if it has an HTTP or gRPC probe, and the container with the port
+  was only inferred to be the application
 - an application server, such as PHP-FPM or Gunicorn
 - beside a web server, any unknown one, unless its only ports are UDP
 

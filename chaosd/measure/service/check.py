@@ -9,8 +9,8 @@ application is down. Otherwise:
   has that port.
 - After a 4xx from the probe's path, chaosd stops sending it, and judges by connections.
 - Another status from the probe's path counts as a connection.
-- In those two cases, a freeze is not measured. So is any kill with another status from the owner's
-  path.
+- A freeze is not measured in the last two cases, because connections show nothing there.
+- Another status from the owner's path leaves any kill not measured.
 """
 
 from __future__ import annotations

@@ -6,8 +6,8 @@
   ``stopsBeforeProxy`` if the proxy has a preStop hook and sent the errors.
 - Later errors of the proxy are ``stopsBeforeProxy`` if they last over 2 seconds. A mesh is exempt,
   because it moves its callers to other pods.
-- So is a proxy that sleeps over 2 seconds longer than the application, unless a request showed that
-  the application still serves.
+- A proxy that sleeps over 2 seconds longer than the application is ``stopsBeforeProxy`` too, unless
+  a request showed that the application still serves.
 
 gRPC calls use new connections, so they show only the first 2 seconds. They rule out
 ``stopsBeforeProxy`` only if the hooks do nothing but sleep.

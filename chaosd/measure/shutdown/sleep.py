@@ -7,8 +7,8 @@ After a failed liveness probe, the kubelet also runs the hook and waits for the 
 probe's own, or else the pod's (``killContainer`` in pkg/kubelet/kuberuntime).
 
 So the patch gives that probe the old grace period. With a sleep of 10 s, a container that is frozen
-or ignores SIGTERM then restarts no later, or up to 2 s later if the old grace period was under 12
-s. One that hangs but exits on SIGTERM restarts up to 10 s later. So does a native or injected
+or ignores SIGTERM then restarts no later, or up to 2 s later if the old grace period was under
+12 s. One that hangs but exits on SIGTERM restarts up to 10 s later. So does a native or injected
 sidecar, and a container that fails its startup probe.
 
 The patch lists containers in the template's order, so that ``kubectl patch`` keeps that order.

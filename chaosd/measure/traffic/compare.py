@@ -14,9 +14,12 @@ A weakness is neither reported nor cleared if:
 - the kill's allowance exceeds 2 minutes, or it has one and errors began in the minute before it
 - two kills of the workload overlapped, and either has an allowance
 - the eviction shortened the grace period, chaosd restarted, or Prometheus returned a warning
+
+It can be reported, but not cleared, if:
+
 - Linkerd counted unusually many requests without a response
-- the source may not have attributed errors to the Service, which had no Ready pod, or its counter
-  of unrouted errors rose
+- the source may have left errors without a Service's name: the Service had no Ready pod, or the
+  source's counter of unrouted errors rose
 """
 
 from __future__ import annotations
