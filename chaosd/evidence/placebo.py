@@ -4,11 +4,8 @@ A placebo run measures a workload as if a pod had been evicted, but kills nothin
 chaosd sees in one is a false alarm. For example, none in 300 runs means a rate of at most 1.0%,
 with 95% confidence.
 
-A run lasts as long as the workload's last recovery took. A failed Service check is a false alarm
-too. Runs don't count toward limits, cooldowns or evidence. The bound is an exact binomial one.
-
-chaosd can't tell a pod that breaks by itself just after a kill from one that can't handle the extra
-load.
+A run lasts about as long as the workload's last recovery took. A failed Service check is a false
+alarm too. Runs don't count toward limits, cooldowns or evidence.
 """
 
 from __future__ import annotations

@@ -2,8 +2,8 @@
 
 https://docs.github.com/en/code-security/reference/code-scanning/sarif-files/sarif-support
 
-Each finding points at the field that causes it, or at the nearest key above. If there are too many,
-the worst are kept.
+Each finding points at the field that causes it, or at the nearest key above. Its path is relative
+to the Git root.
 """
 
 from __future__ import annotations

@@ -1,11 +1,4 @@
-"""The last line of the account, for somebody who has no chaosd to ask and no policy to change.
-
-The suggested fix depends on when requests failed:
-
-- once a new pod without a readiness probe was Ready: a readiness probe, before any long sleep
-- as behind a load balancer that lags: a sleep that covers the lag
-- in another way as a pod without a ``preStop`` hook stopped, even once: a sleep of 10 seconds
-"""
+"""The last line of the account, for somebody who has no chaosd to ask and no policy to change."""
 
 from __future__ import annotations
 

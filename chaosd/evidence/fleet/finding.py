@@ -12,11 +12,15 @@ So a ``Finding`` asks three ever stricter questions about a later kill:
 
 ``progress`` asks them for each kill in turn.
 
-A new image alone fixes no unexplained failure, because that may be intermittent. A failure that
-only a load balancer showed needs a pass at the same route, or at the only one that is left. If that
-route is gone, a person has to withdraw the failure. If the kill also lost data, nobody can, and it
-awaits a retest until it expires. The releases of a custom kind are unknown, so any kill that rules
-out its weakness confirms a fix.
+A failure may be intermittent, so a new image fixes it only if its fix may lie in a release, or if
+the weaknesses that explain it are gone too.
+
+A failure that only a load balancer showed needs a pass at the same route, or at the only one that
+is left. If there is no such route, a person has to withdraw the failure. If the kill also lost
+data, nobody can, and it awaits a retest until it expires.
+
+The releases of a custom kind without ReplicaSets are unknown, so any kill that rules out its
+weakness confirms a fix.
 """
 
 from __future__ import annotations

@@ -11,8 +11,6 @@ two evictions of an unchanged workload:
 The report and ``after`` must not take luck for a fix. They end a failure only after the change that
 its fix needs, which ``Finding.is_fixed_in`` decides. The other rules are in this module, so that a
 change to one is made in sight of the others.
-
-A pass after a failure usually comes from a policy without ``spareFailed``.
 """
 
 from __future__ import annotations
@@ -52,6 +50,7 @@ def ends_sparing(later: WorkloadAssessment) -> bool:
     """Whether ``spareFailed`` stops sparing a workload from the failure that this kill repeated.
 
     Any pass does, even without a fix. Sparing only avoids a kill whose result is known, and the
-    result of a workload that fails sometimes is not.
+    result of a workload that fails sometimes is not. Such a pass usually comes from a policy
+    without ``spareFailed``.
     """
     return later.is_decided and not later.has_own_failure

@@ -10,9 +10,6 @@ has to run ``chaosd forgive``. docs/report.md has the rules for users.
 Only a caller that has opted in spares a backend: by sending to a frozen HTTP or gRPC port, or by
 waiting at a gRPC port. An inconclusive freeze spares nothing. Backends that were never frozen
 aren't spared, because their callers are unknown.
-
-A freeze of a pod that the caller wasn't using doesn't count as the retest. Neither does one that a
-restart ends in time.
 """
 
 from __future__ import annotations

@@ -17,8 +17,8 @@ Among the untested, new workloads come last. A withdrawn failure is retested fir
 fix. A custom kind without a known setup shows no change, so its fixes get no priority.
 
 Workloads that are spared only once their pods are read, as by a full budget, stay at the head of
-the queue. An attempt passes up to 250 of them within 5 s, and then picks at random. It draws for at
-most 10 s.
+the queue. So :mod:`chaosd.kill.attempt` limits how many of them it passes, and then picks at
+random.
 """
 
 from __future__ import annotations

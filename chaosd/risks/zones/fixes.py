@@ -1,8 +1,8 @@
 """Patches for spread constraints, and what to check where no patch is safe.
 
-Only Deployments get one. A hard spread is relaxed only if every pod then fits. Pods with a
-``hostPath`` get no new spread. A Deployment with one pod gets no patch if it has a claim, a
-``hostPath`` or the image of a data store.
+Only Deployments get one. ``forecast`` decides whether to offer it. A hard spread is relaxed only if
+every pod then fits, and never for a single pod that may keep data: one with a claim, a ``hostPath``
+or the image of a data store. A single pod, or pods with a ``hostPath``, get no new spread.
 """
 
 from __future__ import annotations
