@@ -2,8 +2,11 @@
 
 A missed deadline is ``inconclusive`` if something else interfered: a rollout, scaling, another
 deletion, a node that isn't Ready, a quota or webhook that rejects pods, or a missing permission to
-read. If chaosd wasn't watching, so is a recovery whose time the cluster doesn't show (as of an etcd
-member), one in which other pods changed after the deadline, and one later than ``_MAX_LATE``.
+read.
+
+If chaosd wasn't watching, three more cases are ``inconclusive``: the cluster doesn't show when it
+recovered (as for an etcd member), other pods changed after the deadline, or the last pod became
+Ready more than ``_MAX_LATE`` after it.
 """
 
 from __future__ import annotations
