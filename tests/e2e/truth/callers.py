@@ -1,7 +1,7 @@
 """What the independent client saw, and whether that counts as "served".
 
-Its longest run of failures decides. Below the first of an action's ``_BOUNDS``, in seconds, it was
-served, and above the second it was not. Between them, either answer of chaosd is accepted.
+Its longest run of failures decides. Between the two ``_BOUNDS`` of an action, either answer of
+chaosd is accepted.
 """
 
 from __future__ import annotations
