@@ -137,8 +137,8 @@ TABLE: Mapping[str, Row] = {
         Effect.RESTRICTS,
         ANNOTATIONS,
         "evict, crash",
-        "The only [actions on pods](production.md#the-owners-limit) that its owner accepts. Drains"
-        " ignore it.",
+        "The only [actions on pods](production.md#the-owners-limit) that its owner accepts. Full"
+        " drains ignore it.",
         is_cumulative=True,
         is_for_namespaces=True,
     ),
@@ -201,7 +201,8 @@ TABLE: Mapping[str, Row] = {
         Effect.INFORMS,
         ANNOTATIONS,
         "/report",
-        "A path that takes a few seconds, to keep [in flight](fixes.md) while a pod stops.",
+        "A path that takes a few seconds, to keep [in flight](fixes.md#requests-in-flight) while"
+        " a pod stops.",
     ),
     CHECK_SERVICE: Row(
         Effect.INFORMS,
