@@ -12,6 +12,7 @@ from chaosd.actions import CheckName
 from chaosd.cli.verdict import judge_answer
 from chaosd.daemon.wiring import run_in_background
 from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.wording.measurement import describe_measurement
 from chaosd.ledger.sampling import Sampling
 from chaosd.ledger.shown import Shown
 from chaosd.measure.sampler import KillMeter
@@ -181,6 +182,7 @@ def test_a_pipeline_waits_for_a_pod_that_is_slow_to_stop(tmp_path):
         for intent in (stopping, stopped)
     )
     assert (bool(before.waiting), before.account.word) == (True, "pending")
-    assert "hasn't finished measuring" in assess_intent(stopping).deciding.result
+    measurement = assess_intent(stopping).deciding.measurement
+    assert "hasn't finished measuring" in describe_measurement(measurement)
     assert (after.waiting, after.account.word) == (None, "recovered")
     assert stopped.shown.sampling is Sampling.STARTED
