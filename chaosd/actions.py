@@ -11,7 +11,7 @@ from enum import Enum, auto
 
 from msgspec import Struct
 
-from chaosd.config.model import DEFAULT_FREEZE, Action, Policy, TargetKind
+from chaosd.config.model import DEFAULT_FREEZE, Action, BudgetMode, Policy, TargetKind
 from chaosd.text import OpenEnum
 
 
@@ -43,6 +43,8 @@ class CheckName(OpenEnum):
     SERVICE = "service"
     FREEZE = "freeze"
     CUT = "cut"
+    DEAD_NODE = "deadNode"
+    """For a reboot or termination without a drain. No action has it by itself."""
 
 
 class ActionFacts(Struct, frozen=True, kw_only=True):
@@ -272,6 +274,16 @@ def facts_of_policy(policy: Policy) -> ActionFacts:
     """The same for a policy. A plug-in's action may have a name that was built in later."""
     is_built_in = policy.target in [*TargetKind]
     return facts_of(policy.action) if is_built_in else _of_plugin(str(policy.action))
+
+
+def skips_drain(policy: Policy) -> bool:
+    """Whether a policy takes a machine down with all its pods on it."""
+    return facts_of_policy(policy).stops_machine and policy.pdb is BudgetMode.BYPASS
+
+
+def check_of_policy(policy: Policy) -> CheckName:
+    """Name the check that measures a policy's kills."""
+    return CheckName.DEAD_NODE if skips_drain(policy) else facts_of_policy(policy).check
 
 
 def action_of_step(step_action: str) -> Action | None:

@@ -451,7 +451,7 @@ class Policy(Keys):
     probes: Annotated[tuple[types.Name, ...], OrWord("none", NO_PROBE)] = ()
     """Names of the `probes` that apply to this policy. Empty: all. `none`: none of them."""
     shutdown_probe: types.Flag = True
-    """Measure each kill that evicts or crashes pods:
+    """Measure each kill of pods or nodes:
     [failed requests](clear-result.md#name-a-real-page) at the Service, and
     [how an evicted pod stops](fixes.md). Only HTTP and gRPC ports are checked."""
     service_check: ServiceCheckMode = "connections"

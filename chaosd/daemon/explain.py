@@ -23,6 +23,7 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed
 from chaosd.config.model import COMPONENTS, CONTROL_PLANE, ETCD, Configuration, Policy, TargetKind
 from chaosd.daemon import aliases
+from chaosd.daemon.explain_dead_node import DeadNodeExplained, explain_dead_node
 from chaosd.daemon.explain_partial import PartialDrainExplained, explain_partial_drain
 from chaosd.daemon.foresight import (
     OwnSide,
@@ -114,6 +115,7 @@ class WorkloadExplained(Struct, frozen=True, rename="camel"):
     network_policy: str | None = None
     outages: Mapping[str, int] = {}
     partial_drain: PartialDrainExplained | None = None
+    without_drain: DeadNodeExplained | None = None
 
     def __post_init__(self) -> None:
         msgspec.structs.force_setattr(self, "eligible", not self.reasons)
@@ -372,6 +374,7 @@ class Explainer:
             partial_drain=explain_partial_drain(examined, is_named=only is not None),
             network_policy=self._network_fix(policy, workload, all_pods) if only else None,
             outages=killable.outages if killable else {},
+            without_drain=explain_dead_node(killable, policy.action) if killable else None,
         )
 
     def _network_fix(

@@ -104,6 +104,7 @@ class Assessment(Struct, frozen=True):
             key=lambda assessed: (
                 assessed.outcome is not self.outcome,
                 not assessed.has_lost_data,
+                not assessed.is_cluster_dns,
                 -assessed.failed_seconds,
                 not assessed.coverage.blind_spots,
             ),
@@ -263,12 +264,14 @@ def _assess_each(kill: Kill, undecided: Outcome) -> Iterator[WorkloadAssessment]
 
 
 def _only_losses(shown: Shown) -> Shown:
-    return Shown(witnesses={name: seen for name, seen in shown.witnesses.items() if seen.lost})
+    losses = {name: seen for name, seen in shown.witnesses.items() if seen.lost}
+    return Shown(witnesses=losses, without_drain=shown.without_drain)
 
 
 def _without_measurements(kill: Kill, assessed: WorkloadAssessment) -> WorkloadAssessment:
     """Keep only the change that explains a result, so that no output finds a weakness or a fix."""
-    blank = _assess_if_recovered(kill, assessed.workload, Shown(cut=kill.shown.cut))
+    done = Shown(cut=kill.shown.cut, without_drain=kill.shown.without_drain)
+    blank = _assess_if_recovered(kill, assessed.workload, done)
     change = find_other_cause(assessed.measurement)
     return replace(blank, outcome=assessed.outcome, recovered=False, interference=change)
 
@@ -276,9 +279,11 @@ def _without_measurements(kill: Kill, assessed: WorkloadAssessment) -> WorkloadA
 def _failure_without_verdict(kill: Kill, workload: str) -> WorkloadAssessment | None:
     """Return a failure that stands although the recovery could not be judged.
 
-    It came before somebody's change, or it is a stall of the API, which hid the recovery.
+    It came before somebody's change, or it is a stall of the API, which hid the recovery. Or its
+    pods are on a dead node, where they can't recover.
     """
     has_evidence = workload in kill.shown.changes or _is_judged_by_api(kill, workload)
+    has_evidence |= kill.shown.without_drain and workload in kill.shown.checks
     if kill.verdict_of(workload) != Verdict.INCONCLUSIVE.word or not has_evidence:
         return None
     assessed = _assess_if_recovered(kill, workload, kill.shown)

@@ -28,13 +28,15 @@ from chaosd.history.kinds import nouns
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import NODE
 from chaosd.ledger.cascades import CascadePlacebos
-from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.dead_node import HungCallers
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.ledger.shown import Bystanders, Hurt, Shown, Weakness
 from chaosd.text import as_sentence, several
 
 TRAFFIC_SECONDS = 240.0
 """For how long after a kill real requests are counted."""
+CALM_TRAFFIC_SECONDS = 600.0
+"""For how long before a kill they are counted. No longer calm speaks against chance."""
 _MAX_KILLS = 10
 """How many of the newest kills of one victim and kind are evidence."""
 _CLEARING_KILLS = 5
@@ -42,6 +44,12 @@ _CLEARING_KILLS = 5
 _MAX_CHANCE = 0.001
 _MAX_CALM_SECONDS = 86_400
 """A longer calm counts no more. Otherwise one coincidence would be nearly enough."""
+_FIX_HUNG_CALLER = (
+    "It may wait on connections to dead pods: give its calls a timeout, and retry once on a new"
+    " connection."
+)
+_Nouns = tuple[str, str]
+"""The name of a kind of failure, in the singular and the plural."""
 _READINESS_TIMEOUT = 2.0
 """Seconds that an API server's readiness check waits for etcd (``--etcd-readycheck-timeout``)."""
 
@@ -88,6 +96,22 @@ def _without_explained(shown: Shown) -> Bystanders | None:
     return shown.bystanders and replace(shown.bystanders, hurt=list_unexplained(shown))
 
 
+def _with_hung_callers(
+    bystanders: Bystanders | None, callers: HungCallers | None
+) -> Bystanders | None:
+    """Count a caller that hung on a dead node as one whose requests failed."""
+    if callers is None or not callers.judged:
+        return bystanders
+    bystanders = bystanders or Bystanders()
+    hurt = {fall.workload: fall for fall in bystanders.hurt}
+    for caller in callers.hung:
+        calm = min(caller.calm, int(CALM_TRAFFIC_SECONDS))
+        fall = hurt.get(caller.workload) or Hurt(caller.workload, calm=calm)
+        hurt[caller.workload] = replace(fall, errors=caller.failed, has_hung=True)
+    watched = max(bystanders.watched, callers.judged)
+    return replace(bystanders, watched=watched, hurt=tuple(hurt.values()))
+
+
 class Falls(Struct, frozen=True):
     """How often one workload was hurt during ``kills`` kills of the same victim and kind."""
 
@@ -125,17 +149,18 @@ class Cascades:
     """Collects kills in any order, and says which workloads fell over at the same time."""
 
     def __init__(self) -> None:
-        self._kills: dict[tuple[FailureKind, str | None], list[tuple[datetime, Bystanders]]] = {}
+        self._kills: dict[tuple[_Nouns, str | None], list[tuple[datetime, Bystanders]]] = {}
 
     def note(self, kill: Kill) -> None:
         """Add a kill. All nodes count as one victim, since the same one is rarely drawn twice."""
-        bystanders = _without_explained(kill.shown)
+        bystanders = _with_hung_callers(_without_explained(kill.shown), kill.shown.hung_callers)
         if bystanders is None or not bystanders.watched or kill.unclear:
             return
         if kill.shown.changes:  # a bad release hurts its neighbors too
             return
         victim = None if kill.workload.startswith(f"{NODE}/") else kill.workload
-        newest = self._kills.setdefault((kill.kind, victim), [])
+        kind = nouns(kill.kind, without_drain=kill.shown.without_drain)
+        newest = self._kills.setdefault((kind, victim), [])
         insort(newest, (kill.at, bystanders), key=lambda entry: -entry[0].timestamp())
         del newest[_MAX_KILLS:]
 
@@ -156,6 +181,8 @@ class Cascades:
             if not falls.is_weakness:
                 is_once = len(falls.hurt) == 1
                 why = "once is a coincidence" if is_once else "its own flapping can explain that"
+                if _has_hung(falls.hurt):
+                    why = f"that is too seldom to be sure. {_FIX_HUNG_CALLER}"
                 coincidences.setdefault(falls.workload, []).append(f"{sentence}; {why}")
         return coincidences
 
@@ -166,7 +193,7 @@ class Cascades:
             for falls in find_falls([bystanders for _, bystanders in kills])
         ]
         for falls, kind, victim in sorted(all_falls, key=lambda entry: entry[0].chance):
-            kills = f"{len(falls.hurt)} of {several(falls.kills, *nouns(kind))}"
+            kills = f"{len(falls.hurt)} of {several(falls.kills, *kind)}"
             where = f" in {victim}" if victim else ""
             yield falls, f"it {_symptom(falls.hurt)} at the same time as {kills}{where}", victim
 
@@ -175,7 +202,13 @@ def _has_only_errors(hurt: Hurt) -> bool:
     return bool(hurt.errors) and not (hurt.unready or hurt.restarts)
 
 
+def _has_hung(hurt: Sequence[Hurt]) -> bool:
+    return all(fall.has_hung for fall in hurt)
+
+
 def _symptom(hurt: Sequence[Hurt]) -> str:
+    if _has_hung(hurt):
+        return "began to fail test requests, and didn't stop,"
     if all(map(_has_only_errors, hurt)):
         count = several(hurt[0].errors, "request") if len(hurt) == 1 else "requests"
         return f"failed {count} while it stayed Ready"
@@ -190,6 +223,8 @@ def _symptom(hurt: Sequence[Hurt]) -> str:
 
 def _advice(falls: Falls, victim: str | None) -> str:
     dependency = victim or "a service that ran on those nodes"
+    if _has_hung(falls.hurt):
+        return _FIX_HUNG_CALLER
     if all(map(_has_only_errors, falls.hurt)):
         return (
             f"Check whether it reconnects to {dependency}, and looks up its address again. For"

@@ -257,6 +257,20 @@ ALL_PODS_ON_NODE = _add(
         explains=Explains.FAILURES,
     )
 )
+HANGS_ON_DEAD_PODS = _add(
+    WeaknessFacts(
+        code="hangsOnDeadPods",
+        problem="Keeps failing after a node has died",
+        fix="Give calls a timeout and a retry",
+        has_short_remedy=True,
+        meaning="After a reboot or termination without a drain, test requests still failed 15"
+        " seconds after all workloads of that node were back.",
+        page="nodes.md#fix-what-it-finds",
+        retest=Retest.PASSES,
+        explains=Explains.FAILURES,
+        fix_place=FixPlace.RELEASE,
+    )
+)
 DROPS_WORK = _add(
     WeaknessFacts(
         code="dropsWork",

@@ -44,10 +44,14 @@ class Aim(Struct, frozen=True, gc=False):
     """Whether it moved one pod of a workload, where a full drain may take several."""
     is_etcd_leader: bool = False
     """Whether it hit the leader of the cluster's own etcd. Only that causes an election."""
+    is_without_drain: bool = False
+    """Whether its machine went down with the pods on it. A drain tests how they stop instead."""
 
     def retests(self, earlier: Aim) -> bool:
         """Whether this kill's pass says anything about what an ``earlier`` kill found."""
         if self.is_partial_drain and not earlier.is_partial_drain:
+            return False
+        if self.is_without_drain != earlier.is_without_drain:
             return False
         if earlier.is_etcd_leader and not self.is_etcd_leader:
             return False
@@ -66,6 +70,8 @@ def aim_of(main: Check) -> Aim:
     """Summarize what the kill with this main check has hit, to compare it with others."""
     if main.shown.partial_drain:
         return Aim(is_partial_drain=True)
+    if main.shown.without_drain:
+        return Aim(is_without_drain=True)
     if api := main.shown.kubernetes_api:
         return Aim(is_etcd_leader=api.role == "leader")
     hit = main.shown.container

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from chaosd.actions import ACTIONS, facts_of
+from chaosd.actions import ACTIONS
 from chaosd.k8s.owner_keys import SHUTDOWN_PROBE
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.sampling import Sampling
@@ -23,7 +23,7 @@ class MissingCheck(NamedTuple):
 
 
 _LEFT_OUT = MissingCheck(
-    f"a drain checks at most 20 workloads, and none that has turned off {SHUTDOWN_PROBE}",
+    f"a node's kill checks at most 20 workloads, and none that has turned off {SHUTDOWN_PROBE}",
     "test this workload with an eviction",
 )
 _BY_SAMPLING: dict[Sampling | None, MissingCheck] = {
@@ -55,8 +55,4 @@ def explain_missing_check(kind: FailureKind, shown: Shown) -> MissingCheck:
         return _LEFT_OUT
     if missing := _BY_SAMPLING.get(shown.sampling):
         return missing
-    if facts_of(kind.action).stops_machine:
-        return MissingCheck(
-            _NO_RECORD, "drain the node first (not pdb: bypass), with shutdownProbe on"
-        )
     return MissingCheck(_NO_RECORD, "repeat the test")

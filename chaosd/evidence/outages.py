@@ -1,4 +1,4 @@
-"""Names the cause when a drain takes a workload down because all its pods were on that node.
+"""Names the cause when a node's kill takes a workload down because all its pods were on that node.
 
 A dry run warns of it: "that would leave no Ready pod of shop/Deployment/mail". After a real drain
 it is a weakness with a fix: "its only pod was on this node".
@@ -8,7 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from msgspec.structs import replace
+
 from chaosd.evidence.codes import ALL_PODS_ON_NODE, ONLY_POD_ON_NODE
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.shown import SECOND_REPLICA, Weakness
 from chaosd.text import listed
 
@@ -20,6 +23,15 @@ _SPREAD = (
     "Add a topologySpreadConstraint with the topologyKey kubernetes.io/hostname, unless its pods"
     " share a volume of one node. Also add a PodDisruptionBudget, so that a drain evicts them"
     " one by one. `chaosd risks` prints the patches that it finds safe."
+)
+_SPREAD_FOR_DEATH = (
+    "Add a topologySpreadConstraint with the topologyKey kubernetes.io/hostname, unless its pods"
+    " share a volume of one node. A PodDisruptionBudget doesn't help when a node dies."
+)
+_REPLACE_SOONER = (
+    "If only one may run, shorten the outage instead: tolerate node.kubernetes.io/unreachable and"
+    " not-ready with tolerationSeconds: 10. Kubernetes then replaces the pod of a dead node after"
+    " about one minute instead of six, even if that node is only cut off and the old pod runs on."
 )
 
 
@@ -38,3 +50,14 @@ def explain_outage(pods: int, *, keeps_data: bool) -> Weakness:
         return Weakness(ALL_PODS_ON_NODE, seen, _SPREAD)
     remedy = _REPLICATE if keeps_data else SECOND_REPLICA
     return Weakness(ONLY_POD_ON_NODE, "its only pod was on this node", remedy)
+
+
+def explain_sudden_outage(workload: str, pods: int, *, keeps_data: bool) -> Weakness:
+    """Like :func:`explain_outage`, for a node that went down without a drain."""
+    weakness = explain_outage(pods, keeps_data=keeps_data)
+    if pods > 1:
+        return replace(weakness, remedy=_SPREAD_FOR_DEATH)
+    # A StatefulSet's pod isn't replaced until it is known to be gone, and a volume has to detach.
+    if keeps_data or WorkloadKey.parse(workload).kind != "Deployment":
+        return weakness
+    return replace(weakness, remedy=f"{weakness.remedy} {_REPLACE_SOONER}")

@@ -14,6 +14,7 @@ so the database has only recovered.
 from __future__ import annotations
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
+from chaosd.evidence.cluster_dns import may_have_lacked_dns
 from chaosd.evidence.hit import Tested, judge_hit
 from chaosd.evidence.interference import find_interference
 from chaosd.evidence.measurement import Measurement
@@ -27,7 +28,7 @@ def judge_survival(measurement: Measurement, *, has_callers: bool = True) -> Out
 
     ``has_callers`` is false if there was nothing to measure, as with a node.
     """
-    if find_other_cause(measurement):
+    if find_other_cause(measurement) or may_have_lacked_dns(measurement):
         return Outcome.INCONCLUSIVE
     if measurement.served is Served.NO:
         return Outcome.FAILED

@@ -35,10 +35,11 @@ from chaosd.evidence.fixes.patches import for_kind_of
 from chaosd.evidence.hit import Aim, aim_of
 from chaosd.evidence.interference import doubtful_weaknesses
 from chaosd.evidence.measurement import Measurement
-from chaosd.evidence.outages import explain_outage
+from chaosd.evidence.outages import explain_outage, explain_sudden_outage
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.survival import allows_harsher_kill
 from chaosd.evidence.witness import witness_weaknesses
+from chaosd.history.kinds import nouns
 from chaosd.history.revision import has_new_setup
 from chaosd.ledger.changes import Change
 from chaosd.ledger.failure_kind import FailureKind
@@ -122,7 +123,27 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
             self.last_pods_lost and self.failed and self.checks.main.result.served is Served.NO
         ):
             return None
+        if self.without_drain:
+            return explain_sudden_outage(
+                self.workload, self.last_pods_lost, keeps_data=self.keeps_data
+            )
         return explain_outage(self.last_pods_lost, keeps_data=self.keeps_data)
+
+    @property
+    def without_drain(self) -> bool:
+        """Whether its pods went down with their machine."""
+        return self.checks.main.shown.without_drain
+
+    @property
+    def is_cluster_dns(self) -> bool:
+        """Whether it is cluster DNS, and lost all its pods. That is worse than any other outage."""
+        dns = self.checks.main.shown.cluster_dns
+        return dns is not None and dns.workload == self.workload
+
+    @property
+    def nouns(self) -> tuple[str, str]:
+        """Name the failure that it met, in the singular and the plural."""
+        return nouns(self.kind, without_drain=self.without_drain)
 
     @property
     def subject(self) -> str | None:

@@ -12,6 +12,7 @@ from chaosd.text import several
 
 TAINT = Action("taint")
 """What was done to a node from which no pod was evicted."""
+WITHOUT_DRAIN = " without a drain"
 _OF_WHAT = {
     Extent.ONE: "",
     Extent.LEADER: " of the leader",
@@ -20,10 +21,11 @@ _OF_WHAT = {
 }
 
 
-def nouns(kind: FailureKind) -> tuple[str, str]:
+def nouns(kind: FailureKind, *, without_drain: bool = False) -> tuple[str, str]:
     """The singular and plural noun for a kind of failure. Plug-ins only supply a verb."""
     singular, plural = facts_of(kind.action).nouns
-    return singular + _OF_WHAT[kind.extent], plural + _OF_WHAT[kind.extent]
+    suffix = WITHOUT_DRAIN if without_drain else _OF_WHAT[kind.extent]
+    return singular + suffix, plural + suffix
 
 
 def kind_of_failure(intent: Intent) -> FailureKind:

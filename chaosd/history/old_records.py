@@ -51,6 +51,7 @@ _OLD_BLAME = "callers failed, but the policy"
 def upgrade_kill(kill: Kill) -> Kill:
     """Upgrade a record of the history."""
     kill = _with_failed_probes(_with_true_cause(_with_true_action(kill)))
+    kill = _with_missing_drain(kill)
     shown = upgrade_shown(kill.shown)
     return kill if shown is kill.shown else replace(kill, shown=shown)
 
@@ -133,6 +134,16 @@ def _with_failed_probes(kill: Kill) -> Kill:
         return kill
     names = _OLD_PROBE_TEXT.findall(kill.why)
     return replace(kill, failed_probes=tuple(names)) if names else kill
+
+
+def _with_missing_drain(kill: Kill) -> Kill:
+    """Mark a machine that went down without a drain: no taint was removed, and no pod evicted."""
+    if kill.action not in _MACHINE_ACTIONS or kill.shown.without_drain or kill.times is None:
+        return kill
+    was_drained = kill.times.undone is not None or any(kill.others.values()) or kill.left
+    if was_drained or not (kill.others and kill.planned):
+        return kill
+    return replace(kill, shown=replace(kill.shown, without_drain=True))
 
 
 def _with_true_action(kill: Kill) -> Kill:

@@ -83,6 +83,8 @@ class Toleration(Record, frozen=True):
     operator: str = "Equal"
     value: str = ""
     effect: str = ""
+    toleration_seconds: int | float | str | None = None
+    """An API server accepts only whole numbers, but ``chaosd risks`` also reads files."""
 
 
 class NodeRequirement(Record, frozen=True):
@@ -278,6 +280,11 @@ class Pod(Object, frozen=True):
     def of_daemon_set(self) -> bool:
         """Whether a DaemonSet controls it, told by the kind's name alone, as kubectl does."""
         return (owner := self.owner) is not None and owner.kind == "DaemonSet"
+
+    @property
+    def is_cluster_dns(self) -> bool:
+        """Whether it has the label by which the Service kube-dns selects CoreDNS or kube-dns."""
+        return self.namespace == "kube-system" and self.labels.get("k8s-app") == "kube-dns"
 
     @property
     def grace_seconds(self) -> int:

@@ -20,7 +20,7 @@ from datetime import datetime
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.actions import facts_of_policy
+from chaosd.actions import check_of_policy, facts_of_policy, skips_drain
 from chaosd.calls import CallFailed, Conflict, ServerFault, Unanswered
 from chaosd.config.model import BudgetMode, TargetKind
 from chaosd.evidence.placebo import as_placebo, placebo_every
@@ -38,6 +38,7 @@ from chaosd.kill.limits import Reservations, limit_reasons
 from chaosd.kill.log_events import IntentEvent, Operation
 from chaosd.kill.measurement_plan import (
     BASELINE,
+    MAX_MEASURED_PER_NODE,
     SHORTEST_BASELINE,
     MeasurementPlan,
     Subject,
@@ -49,6 +50,7 @@ from chaosd.kill.measurement_plan import (
     note_if_turned_off,
 )
 from chaosd.kill.partial_drain import PodScreen, with_pods_to_move
+from chaosd.kill.possible_callers import choose_possible_callers
 from chaosd.kill.pretest import Pretest, forget_failing_check
 from chaosd.kill.recent_surveys import refresh
 from chaosd.kill.sampling import describe_sampling
@@ -68,7 +70,7 @@ from chaosd.schedule.times import EVERY_WORKLOAD, Slot, intent_id
 from chaosd.schedule.windows import strikeable_until
 from chaosd.text import listed
 from chaosd.victims.draw import lowest
-from chaosd.victims.target import Candidate, Examined, Scope
+from chaosd.victims.target import Candidate, Examined, Impact, Scope
 from chaosd.victims.witness.lost_counts import note_counts
 
 SKIPPED = "skipped"
@@ -350,7 +352,7 @@ class Attempt:
         for pod in lowest(eligible, seed, self._action_id, _MAX_PODS_EXAMINED):
             examined = self._examine(workload, pod)
             examined = self._check_ledger_early(workload, examined)
-            if plan := self._plan_measurement(workload, pods, examined):
+            if plan := self._plan_measurement(workload, pods, examined, seed):
                 if reason := self._take_baseline(workload, plan):
                     rejections.append(reason)
                     return None
@@ -456,7 +458,7 @@ class Attempt:
         return replace(examined, reasons=reasons)
 
     def _plan_measurement(
-        self, workload: Candidate, pods: Sequence[Candidate], examined: Examined
+        self, workload: Candidate, pods: Sequence[Candidate], examined: Examined, seed: str
     ) -> MeasurementPlan | None:
         """Decide what is measured of a kill. None if nothing is, or if it won't happen."""
         context = self._context
@@ -464,8 +466,7 @@ class Attempt:
         if examined.reasons or victim is None or not self._has_meter:
             return None
         if victim.kind == NODE:
-            pod_target = context.targets[TargetKind.POD]
-            subjects = drained_subjects(pod_target, self._scope(), examined.impact)
+            subjects = self._choose_node_subjects(examined.impact, seed)
         elif allows_measuring(workload.annotations):
             subject = measured_subject(self._target, self._scope(), workload, pods, victim.name)
             subjects = (replace(subject, revision=examined.revision),)
@@ -484,11 +485,18 @@ class Attempt:
             subjects,
             shutdown=shutdown,
             late=late,
-            check=facts_of_policy(self._policy).check,
+            check=check_of_policy(self._policy),
             hold=self._policy.hold.total_seconds(),
             needs_good_baseline=self._pretest.applies_to(examined),
             front_door=door if shutdown else None,
         )
+
+    def _choose_node_subjects(self, impact: Impact, seed: str) -> tuple[Subject, ...]:
+        """Choose the workloads of a node and, if it dies without a drain, their likely callers."""
+        pods, scope = self._context.targets[TargetKind.POD], self._scope()
+        hit = drained_subjects(pods, scope, impact)
+        places = MAX_MEASURED_PER_NODE - len(hit) if hit and skips_drain(self._policy) else 0
+        return hit + choose_possible_callers(pods, scope, impact, places, seed, self._action_id)
 
     def _take_baseline(self, workload: Candidate, plan: MeasurementPlan) -> Reason | None:
         """Measure for up to 5 s how the workloads serve. Returns a reason to draw another.
@@ -619,7 +627,7 @@ class Attempt:
             with_data=examined.with_data,
             switchovers=examined.switchovers,
             chosen=dict(examined.chosen),
-            shown=Shown(partial_drain=examined.partial),
+            shown=Shown(partial_drain=examined.partial, without_drain=skips_drain(policy)),
             outages=dict(examined.outages),
             node_pods=examined.node_pods,
         )

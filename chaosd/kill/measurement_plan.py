@@ -10,9 +10,9 @@ from itertools import islice
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.actions import CheckName, facts_of, facts_of_policy
+from chaosd.actions import CheckName, facts_of, facts_of_policy, skips_drain
 from chaosd.config.front_door import FrontDoor
-from chaosd.config.model import Action, BudgetMode, Configuration, Policy, Select, TargetKind
+from chaosd.config.model import BudgetMode, Configuration, Policy, Select, TargetKind
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SHUTDOWN_PROBE, SLOW_PATH, read_keys
 from chaosd.k8s.owner_values import parse_switch
@@ -28,8 +28,8 @@ from chaosd.victims.target import Candidate, Impact, Scope, Target
 BASELINE = 5.0
 """Seconds of connections before a kill. Failures in that time are not caused by the kill."""
 SHORTEST_BASELINE = 0.5
-_MAX_MEASURED_PER_DRAIN = 20
-"""Workloads that are measured during one drain. Each costs a request a second."""
+MAX_MEASURED_PER_NODE = 20
+"""Workloads that are measured during one kill of a node. Each costs a request a second."""
 _MAX_READ_PER_DRAIN = 50
 _MAX_IGNORED = 3
 _NO_CONSENT = frozenset({Code.NOT_OPTED_IN, Code.VETOED, Code.UNREADABLE})
@@ -94,6 +94,13 @@ class Subject(Struct, frozen=True):
     """The workload and its pods when the victim was chosen. Later reads are compared with it."""
     is_only_victim: bool = False
     """Whether its other pods stay, even on the node that is drained."""
+    is_bystander: bool = False
+    """Whether it loses no pod, and is tried only because it may call the workloads that do."""
+
+    @property
+    def is_cluster_dns(self) -> bool:
+        """Whether its pods answer the name lookups of all others."""
+        return any(pod.is_cluster_dns for pod in self.as_drawn.pods)
 
 
 class DoorPlan(Struct, frozen=True):
@@ -153,17 +160,15 @@ class MeasurementPlan(Struct, frozen=True):
             f"on {subject.workload}, {text}" if self.victim.kind == NODE else text
             for subject in self.subjects
             for text in subject.ignored
+            if not subject.is_bystander
         )
         return tuple(islice(texts, _MAX_IGNORED))
 
 
 def is_measured(policy: Policy) -> bool:
-    """Whether kills of a policy are measured: those that evict, crash, freeze or cut pods."""
-    if policy.dry_run or not policy.shutdown_probe:
-        return False
-    if policy.target is TargetKind.NODE:
-        return policy.action is Action.DRAIN or policy.pdb is not BudgetMode.BYPASS
-    return policy.target is TargetKind.POD
+    """Whether kills of a policy are measured: those of pods and nodes."""
+    is_on = policy.shutdown_probe and not policy.dry_run
+    return is_on and policy.target in (TargetKind.POD, TargetKind.NODE)
 
 
 def follows_shutdown(policy: Policy) -> bool:
@@ -252,7 +257,7 @@ def is_consent(reasons: Reasons) -> bool:
 
 def _read_consent(pod_target: Target, scope: Scope, key: WorkloadKey) -> Consent:
     """Read a workload, its namespace and its pods again. Raises CallFailed."""
-    scope = _for_pods(scope)
+    scope = scope_for_pods(scope)
     for workload in pod_target.candidates(scope, key):
         if (drawn := workload.seen) is not None:  # a DrawnWorkload, unless it is gone
             refusing = {
@@ -264,12 +269,17 @@ def _read_consent(pod_target: Target, scope: Scope, key: WorkloadKey) -> Consent
 
 
 def drained_subjects(pod_target: Target, scope: Scope, impact: Impact) -> tuple[Subject, ...]:
-    """Return the workloads that a drain affects, those that opted in first. Raises CallFailed.
+    """Return the workloads that a node's kill hits, those that opted in first. Raises CallFailed.
 
     Namespaces take turns, so that one with many workloads doesn't get all places.
     """
     subjects = islice(_drained(pod_target, scope, impact), _MAX_READ_PER_DRAIN)
-    return tuple(sorted(subjects, key=lambda subject: subject.silent)[:_MAX_MEASURED_PER_DRAIN])
+
+    def rank(subject: Subject) -> tuple[bool, bool]:
+        decides_for_others = subject.is_cluster_dns and skips_drain(scope.policy)
+        return not decides_for_others, subject.silent
+
+    return tuple(sorted(subjects, key=rank)[:MAX_MEASURED_PER_NODE])
 
 
 def _drained(pod_target: Target, scope: Scope, impact: Impact) -> Iterator[Subject]:
@@ -277,7 +287,7 @@ def _drained(pod_target: Target, scope: Scope, impact: Impact) -> Iterator[Subje
         for workload in read_named_workload(pod_target, scope, name):
             if not allows_measuring(workload.annotations):
                 continue
-            pods = pod_target.victims(_for_pods(scope), workload)
+            pods = pod_target.victims(scope_for_pods(scope), workload)
             if taken := next((pod for pod in pods if pod.key in impact.pods), None):
                 pod = taken.key.partition("/")[2]
                 yield measured_subject(pod_target, scope, workload, pods, pod)
@@ -285,10 +295,10 @@ def _drained(pod_target: Target, scope: Scope, impact: Impact) -> Iterator[Subje
 
 def read_named_workload(pod_target: Target, scope: Scope, workload: str) -> list[Candidate]:
     """Read a workload by name, whatever the policy selects. Raises CallFailed."""
-    return list(pod_target.candidates(_for_pods(scope), WorkloadKey.parse(workload)))
+    return list(pod_target.candidates(scope_for_pods(scope), WorkloadKey.parse(workload)))
 
 
-def _for_pods(scope: Scope) -> Scope:
+def scope_for_pods(scope: Scope) -> Scope:
     """Return the scope without the policy's selectors and roles.
 
     With them, nodes and Leases would be listed for each read.

@@ -8,7 +8,7 @@ from chaosd.config.model import Policy, TargetKind
 from chaosd.evidence.selection.dead_ends import hash_check_settings
 from chaosd.history.records import Kill
 from chaosd.kill.context import Context
-from chaosd.kill.measurement_plan import allows_measuring, is_measured
+from chaosd.kill.measurement_plan import allows_measuring
 from chaosd.ledger.ledger import Intent, Ledger
 from chaosd.ledger.rules import note_shown
 from chaosd.ledger.sampling import Sampling
@@ -27,7 +27,7 @@ def describe_sampling(
     if not policy.shutdown_probe:
         return Shown(sampling=Sampling.OFF_IN_POLICY)
     if policy.target is TargetKind.NODE:
-        return Shown(sampling=Sampling.NO_SUBJECT if is_measured(policy) else None)
+        return Shown(sampling=Sampling.NO_SUBJECT)
     return Shown(sampling=None if allows_measuring(annotations) else Sampling.OFF_BY_OWNER)
 
 

@@ -21,6 +21,7 @@ from chaosd.ledger.action_state import Cut, CutAim
 from chaosd.ledger.api_reads import MAX_SERVERS
 from chaosd.ledger.callers import MAX_CALLERS, Caller, RealCallers
 from chaosd.ledger.changes import MAX_CHANGES
+from chaosd.ledger.dead_node import MAX_HUNG, HungCallers
 from chaosd.ledger.ledger import Intent, Ledger, Placebos, Step, Victim
 from chaosd.ledger.node_pods import MAX_NOTED, Fate, NodePods, Wait
 from chaosd.ledger.packing import to_json
@@ -220,6 +221,8 @@ def bound_shown(shown: Shown, own: str, most: int = MAX_TEXT_BYTES) -> Shown:
         },
         bystanders=None,
         callers=None,
+        cluster_dns=None,
+        hung_callers=None,
     )
     bystanders = shown.bystanders and _without_odd_keys(shown.bystanders)
     callers = shown.callers and _bound_callers(shown.callers, most)
@@ -228,8 +231,15 @@ def bound_shown(shown: Shown, own: str, most: int = MAX_TEXT_BYTES) -> Shown:
         _clip_all(valid, most),
         bystanders=_clip_all(bystanders),
         callers=callers,
+        cluster_dns=dns if (dns := shown.cluster_dns) and is_workload_key(dns.workload) else None,
+        hung_callers=shown.hung_callers and _bound_hung_callers(shown.hung_callers),
         partial_drain=shown.partial_drain and _bound_partial_drain(shown.partial_drain),
     )
+
+
+def _bound_hung_callers(callers: HungCallers) -> HungCallers:
+    hung = tuple(each for each in callers.hung[:MAX_HUNG] if is_workload_key(each.workload))
+    return replace(callers, hung=hung)
 
 
 def _bound_callers(callers: RealCallers, most: int) -> RealCallers:

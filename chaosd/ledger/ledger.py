@@ -429,6 +429,12 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
         return self.target is TargetKind.NODE and self.drill > 0
 
     @property
+    def is_without_drain(self) -> bool:
+        """Whether it takes a machine down with all its pods on it."""
+        stops_machine = self.action in (Action.REBOOT, Action.TERMINATE)
+        return self.target is TargetKind.NODE and stops_machine and not self.undo
+
+    @property
     def is_budget_drill(self) -> bool:
         """Whether it evicts as many pods of a workload as its budget allows."""
         return self.drill > 0 and not self.is_partial_drain

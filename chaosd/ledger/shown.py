@@ -10,6 +10,7 @@ from chaosd.ledger.api_reads import ApiReads
 from chaosd.ledger.callers import RealCallers
 from chaosd.ledger.changes import Change
 from chaosd.ledger.cut_shown import CutOff, CutPod
+from chaosd.ledger.dead_node import ClusterDns, DeadPods, HungCaller, HungCallers
 from chaosd.ledger.partial_drain import PartialDrain
 from chaosd.ledger.proxied import Alternative, HitContainer, Proxied
 from chaosd.ledger.sampling import Sampling
@@ -128,6 +129,10 @@ class CheckCause(OpenEnum):
     """The remaining pods timed out too, but chaosd can't tell that the kill was the cause."""
     NODE_LOCAL = "nodeLocal"
     """The check failed because a node-local Service had no pod on the victim's node."""
+    BEYOND_SHARE = "beyondShare"
+    """Until Kubernetes noticed a dead node, more tries failed than that node's pods explain."""
+    UNNOTICED = "unnoticed"
+    """The pods of a dead node were still serving in the EndpointSlices when the check ended."""
 
 
 class Routing(OpenEnum):
@@ -209,6 +214,8 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     is_mixed: bool = False
     """Whether only some ``tries`` were requests, and the others connected. An earlier release
     didn't store that."""
+    dead: DeadPods | None = None
+    """None unless a node went down without a drain."""
 
     @property
     def went_wrong(self) -> int:
@@ -292,6 +299,8 @@ class Hurt(Struct, frozen=True, omit_defaults=True):
     """For how many seconds before the kill none of its pods had changed."""
     errors: int = 0
     """How many real requests to it failed, if that was more than the kill explains."""
+    has_hung: bool = field(default=False, name="hasHung")
+    """Whether it is a :class:`HungCaller`, whose ``errors`` are test requests. Never stored."""
 
 
 class Bystanders(Struct, frozen=True, omit_defaults=True):
@@ -519,6 +528,17 @@ class Shown(Struct, frozen=True, omit_defaults=True):
 
     partial_drain: PartialDrain | None = field(default=None, name="partialDrain")
     """None unless the kill was a partial drain."""
+    without_drain: bool = field(default=False, name="withoutDrain")
+    """Whether a machine was rebooted or terminated with its pods on it."""
+    cluster_dns: ClusterDns | None = field(default=None, name="clusterDns")
+    """None unless all pods of cluster DNS were among those."""
+    hung_callers: HungCallers | None = field(default=None, name="hungCallers")
+    """None unless workloads without a pod on that machine got test requests too."""
+
+    @property
+    def hung(self) -> tuple[HungCaller, ...]:
+        """Those of them that kept failing."""
+        return self.hung_callers.hung if self.hung_callers else ()
 
     @property
     def has_service_check(self) -> bool:

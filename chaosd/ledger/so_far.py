@@ -20,6 +20,8 @@ def shown_so_far(intent: Intent) -> Shown:
         shown = replace(shown, cut=cut_off(intent, intent.cut))
     if intent.is_partial_drain and shown.partial_drain is None:  # an older chaosd has dropped it
         shown = replace(shown, partial_drain=PartialDrain())
+    if intent.is_without_drain:
+        shown = replace(shown, without_drain=True)
     if awaited := dict.fromkeys(sorted(awaited_workloads(intent)), Witnessed()):
         shown = replace(shown, witnesses=awaited | shown.witnesses)
     return shown

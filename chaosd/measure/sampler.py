@@ -26,6 +26,7 @@ from chaosd.ledger.shown import Moments, Shown
 from chaosd.measure.changes import ChangeWatch
 from chaosd.measure.client.dial import TIMEOUT, Start
 from chaosd.measure.cut.sampler import CutSampler
+from chaosd.measure.dead_node.sampler import DeadNodeSampler
 from chaosd.measure.freeze.sampler import FreezeSampler
 from chaosd.measure.front_door.sampler import NO_BASELINE, FrontDoorSampler, extra_baseline_seconds
 from chaosd.measure.own_pod import read_why_blind
@@ -98,6 +99,7 @@ SAMPLERS: Samplers = {
     CheckName.SERVICE: ServiceSampler,
     CheckName.FREEZE: FreezeSampler,
     CheckName.CUT: CutSampler,
+    CheckName.DEAD_NODE: DeadNodeSampler,
 }
 
 

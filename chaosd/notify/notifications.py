@@ -34,7 +34,7 @@ from chaosd.evidence.witness import witness_weaknesses
 from chaosd.evidence.wording.account import Account, tell, tell_intent, tell_loss
 from chaosd.evidence.wording.checks.table import wording_of
 from chaosd.evidence.workload_assessment import WorkloadAssessment
-from chaosd.history.kinds import describe_victims, kind_of_failure, nouns
+from chaosd.history.kinds import describe_victims, kind_of_failure
 from chaosd.history.links import kill_url, port_forward
 from chaosd.history.records import MAX_DOCUMENT_BYTES, Kill, pack, unpack, whole_record
 from chaosd.k8s.meta import WorkloadKey
@@ -461,7 +461,7 @@ def _find_pass_after_failure(
     if told_at is None or not (progress := situation.judge(intent, assessed.workload)):
         return None
     standing = progress.standing_of_failure(assessed.kind, assessed.subject)
-    test = nouns(assessed.kind)[0] + from_dependency(assessed.subject)
+    test = assessed.nouns[0] + from_dependency(assessed.subject)
     text = f"It had not survived an earlier {test}."
     if standing is Standing.INTERMITTENT:
         text += (

@@ -21,7 +21,7 @@ from chaosd.ledger.ledger import Intent, StepState, Victim
 from chaosd.victims.budgets import budgets_of
 from chaosd.victims.eligibility import ended_reason
 from chaosd.victims.target import Recovery
-from chaosd.victims.timing import changed_after_deadline, ready_since
+from chaosd.victims.timing import changed_after_deadline, may_predate_reboot, ready_since
 from chaosd.victims.workloads import BARE, read_workload
 
 PULL_ERRORS = frozenset(
@@ -50,6 +50,7 @@ def read_recovery(
     pods: Sequence[Pod] = workload_pods.pods if workload_pods else ()
     if gone_node:
         pods = [pod for pod in pods if pod.node != gone_node]
+    pods = [pod for pod in pods if not may_predate_reboot(intent, pod, now)]
     if intent.placebo:
         pods = as_if_killed(pods, intent, now)
     if workload_pods is None and key.kind not in {*reads.kinds, BARE}:

@@ -74,8 +74,7 @@ can't read the cluster, it assumes so."""
 _LASTING = ("live freeze", "wasLive freeze", "live cut", "wasLive cut")
 """The same for a freeze or a cut, which must still be ended."""
 _MEASURED = tuple(
-    f"{kills} shutdownProbe"
-    for kills in ("evict", "pod crash", "freeze", "cut", "live drain", "live node respect")
+    f"{kills} shutdownProbe" for kills in ("evict", "pod crash", "freeze", "cut", "live node")
 )
 """For pods, a dry run counts too: ``chaosd explain`` says what its kills would show."""
 _AT_DOOR = "live evict shutdownProbe frontDoor"

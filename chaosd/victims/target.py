@@ -99,6 +99,18 @@ class Impact(Struct, frozen=True, rename="camel"):
     """Whether the disks of those machines are lost for good."""
 
 
+class SuddenLoss(Struct, frozen=True):
+    """What a node would take down if it died without a drain."""
+
+    waits: Mapping[str, int | None] = {}
+    """For each workload without a Ready pod elsewhere, how many seconds its pods may stay on a node
+    that isn't Ready. None if Kubernetes would never replace them."""
+    weakened: tuple[str, ...] = ()
+    """The workloads that would lose only some of their Ready pods."""
+    cluster_dns: str | None = None
+    """The workload of cluster DNS, if it is among the ``waits``."""
+
+
 class Examined(Struct, frozen=True):
     """The result of checking a candidate in full, right before it would be reserved."""
 
@@ -150,6 +162,8 @@ class Examined(Struct, frozen=True):
     """Why a partial drain leaves each other pod, by ``namespace/name``, also if none moves."""
     node_pods: NodePods | None = None
     """The pods of a node that chaosd watches; None for other victims."""
+    sudden_loss: SuddenLoss | None = None
+    """None unless a machine would go down without a drain."""
 
     @property
     def pods_planned(self) -> int:

@@ -15,6 +15,7 @@ MAX_GAP = timedelta(seconds=20)
 GRACE = timedelta(seconds=30)
 """How long after ``strike_by`` a helper pod may still act, since its image may have to be pulled.
 There is no grace for etcd and the control plane: the check of the others must be fresh."""
+_STATUS_LAG = timedelta(seconds=60)
 CONTROL_PLANE_LOCK = "machines/control-plane"
 """Held by the reboot of a control plane node, which may run an etcd member that nobody declared."""
 
@@ -47,6 +48,19 @@ def seconds_until(intent: Intent, healthy_at: datetime, now: datetime) -> int:
 def latest(times: Sequence[datetime | None]) -> datetime | None:
     """The latest of these times; None if any of them is unknown."""
     return None if None in times else max(filter(None, times), default=None)
+
+
+def may_predate_reboot(intent: Intent, pod: Pod, now: datetime) -> bool:
+    """Whether a pod may look Ready only because its kubelet hasn't reported since a reboot.
+
+    A machine that is back quickly was never NotReady, and reports its boot ID before its pods. The
+    doubt ends after a while, because the node's clock may be behind.
+    """
+    if not (intent.is_without_drain and intent.settled_at and pod.node == intent.victim.name):
+        return False
+    changed = max(pod.started, pod.ready_since or pod.created)
+    is_unchanged = pod.ready and changed < intent.reserved_at.replace(microsecond=0)
+    return is_unchanged and now < min(intent.settled_at + _STATUS_LAG, intent.recover_by)
 
 
 def changed_after_deadline(intent: Intent, pods: Iterable[Pod]) -> list[Pod]:

@@ -22,6 +22,7 @@ from chaosd.ledger.shown import (
     Weakness,
 )
 from chaosd.ledger.witnessed import WitnessFault
+from tests.evidence.dead_nodes import DEATHS
 from tests.outputs.stories import CART, INTENTS, NODE, SERVED, START, killed, step
 from tests.outputs.witness_stories import LOST, SLOW, SOUND, witnessed
 from tests.support.intents import WEB
@@ -143,4 +144,5 @@ KILLS |= {
     "cut, broken": cut(ServiceCheck(Served.NO, why="the pod was not Ready")),
     "cut, no packets": cut(REQUESTS, packets=0),
 }
+KILLS |= DEATHS
 LOSSES = [name for name in KILLS if name.startswith("loss")]

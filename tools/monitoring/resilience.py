@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from grafana_foundation_sdk.builders.table import Panel
+
 from chaosd.outputs.metrics.rows import Table
 from tools.monitoring.build import BLUE, ORANGE, RED, TRANSPARENT, PanelInfo, Row, value_mappings
 from tools.monitoring.kills import FAILURE_NAMES
@@ -102,14 +104,39 @@ _KINDS = PanelInfo(
     " that failed once counts as failed. A kind that isn't listed is untested.",
     width=12,
 )
+_DEAD_NODES = PanelInfo(
+    "Workloads whose node died",
+    "The same counts for only the reboots and terminations without a drain (pdb: bypass). The time"
+    " until Kubernetes notices a dead node isn't held against a workload with a pod elsewhere.",
+    width=12,
+)
 _COMPLETENESS = PanelInfo(
     "Are the details complete?",
     "The tables Weaknesses and Slowest to recover have lower caps than the table Services, and "
     "keep the worst workloads. `chaosd report NAMESPACE --verbose` has no cap.",
-    width=12,
+    width=24,
 )
 _WEAKNESS_LABELS = f"{WORKLOAD}, owner, weakness, problem, fix"
 _KIND_OUTCOMES = ("failed", "survived", "unmeasured", "untested")
+
+
+def _list_kinds(info: PanelInfo, metric: str, empty: str) -> Panel:
+    """Build a table of workloads by their result, with a row for each kind of failure."""
+    return list_panel(
+        info,
+        [aggregate("max", "failure", metric, CLUSTER, f'outcome="{it}"') for it in _KIND_OUTCOMES],
+        (
+            _FAILURE,
+            Field(value_of("A"), "Failed", 110),
+            Field(value_of("B"), "Survived", 110),
+            Field(value_of("C"), "Recovered", 130),
+            Field(value_of("D"), "Untested", 110),
+        ),
+        order=(value_of("D"), "failure"),
+        empty=empty,
+    )
+
+
 DETAILS = Row(
     "Details",
     (
@@ -125,22 +152,8 @@ DETAILS = Row(
             order=("owner", "name", "weakness"),
             empty="None is listed. Check below whether this list has reached its cap.",
         ),
-        list_panel(
-            _KINDS,
-            [
-                aggregate("max", "failure", "failure_workloads", CLUSTER, f'outcome="{outcome}"')
-                for outcome in _KIND_OUTCOMES
-            ],
-            (
-                _FAILURE,
-                Field(value_of("A"), "Failed", 110),
-                Field(value_of("B"), "Survived", 110),
-                Field(value_of("C"), "Recovered", 130),
-                Field(value_of("D"), "Untested", 110),
-            ),
-            order=(value_of("D"), "failure"),
-            empty="No kind of failure has a result.",
-        ),
+        _list_kinds(_KINDS, "failure_workloads", "No kind of failure has a result."),
+        _list_kinds(_DEAD_NODES, "dead_node_workloads", "No such kill has a result."),
         completeness_panel(_COMPLETENESS, Table.WEAKNESSES, Table.TESTED),
     ),
     collapsed=True,

@@ -12,6 +12,7 @@ from chaosd.evidence.checks.all_pods import AllPodsCheck
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.callers import CallersCheck
 from chaosd.evidence.checks.cut import CutCheck
+from chaosd.evidence.checks.dead_node import DeadNodeCheck
 from chaosd.evidence.checks.failover import FailoverCheck
 from chaosd.evidence.checks.freeze import FreezeCheck
 from chaosd.evidence.checks.front_door import FrontDoorCheck
@@ -31,6 +32,7 @@ CHECKS: dict[CheckName, type[Check]] = {
     CheckName.SERVICE: ServingCheck,
     CheckName.FREEZE: FreezeCheck,
     CheckName.CUT: CutCheck,
+    CheckName.DEAD_NODE: DeadNodeCheck,
 }
 ADDITIONAL_CHECKS: list[type[AdditionalCheck]] = [
     FrontDoorCheck,
@@ -45,11 +47,13 @@ _BY_EXTENT: dict[Extent, type[Check]] = {Extent.LEADER: FailoverCheck, Extent.AL
 def check_types(kind: FailureKind, shown: Shown | None = None) -> tuple[type[Check], ...]:
     """Return the check classes for a kind: the main one, then those that are only reported.
 
-    Only what a kill has ``shown`` says whether it hit something that the Kubernetes API needs.
+    Only what a kill has ``shown`` says whether it hit something that the Kubernetes API needs,
+    or left out a drain.
     """
     if shown and shown.kubernetes_api:
         return (KubernetesApiCheck,)
-    own = CHECKS[facts_of(kind.action).check]
+    is_dead = shown is not None and shown.without_drain
+    own = CHECKS[CheckName.DEAD_NODE if is_dead else facts_of(kind.action).check]
     return (_BY_EXTENT[kind.extent], own) if kind.extent in _BY_EXTENT else (own,)
 
 
@@ -67,6 +71,8 @@ def build_checks(
             witnesses=shown.witnesses,
             real_errors=shown.real_errors,
             partial_drain=shown.partial_drain,
+            without_drain=shown.without_drain,
+            cluster_dns=shown.cluster_dns,
         )
     return tuple(check(workload, kind, shown, keeps_data) for check in check_types(kind, shown))
 

@@ -66,7 +66,12 @@ def fixes_after(assessment: Assessment) -> tuple[Fix, ...]:
     """The fixes for all workloads of a kill. Lost data comes first, then the worst failure."""
     assessments = sorted(
         assessment.workloads.values(),
-        key=lambda each: (not each.failed, not each.stayed_down, -each.failed_seconds),
+        key=lambda each: (
+            not each.failed,
+            not each.is_cluster_dns,
+            not each.stayed_down,
+            -each.failed_seconds,
+        ),
     )
     fixes = (fix for assessed in assessments for fix in fixes_of(assessed.workload, assessed))
     return tuple(sorted(fixes, key=lambda fix: fix.code != LOSES_DATA))

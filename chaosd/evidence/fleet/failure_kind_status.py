@@ -9,11 +9,30 @@ from __future__ import annotations
 
 from datetime import datetime
 from enum import StrEnum
+from typing import NamedTuple
 
 from msgspec import Struct
 
 from chaosd.history.kinds import nouns
 from chaosd.ledger.failure_kind import FailureKind
+
+
+class Column(NamedTuple):
+    """A kind of failure as the report counts it. Reboots with and without a drain are two."""
+
+    action: FailureKind
+    without_drain: bool = False
+
+    @property
+    def kind(self) -> str:
+        """Its name, such as "reboots without a drain"."""
+        return nouns(self.action, without_drain=self.without_drain)[1]
+
+    @property
+    def heading(self) -> str:
+        """Its name at the start of a line."""
+        kind = self.kind
+        return kind if self.action == FailureKind.KILL else kind[0].upper() + kind[1:]  # not "Etcd"
 
 
 class FailureKindStatus(StrEnum):
@@ -40,8 +59,14 @@ class Outdated(Struct, frozen=True, rename="camel"):
     action: FailureKind
     last: datetime
     last_kill: str
+    without_drain: bool = False
 
     @property
     def kind(self) -> str:
         """The kind of failure, such as "evictions"."""
-        return nouns(self.action)[1]
+        return self.column.kind
+
+    @property
+    def column(self) -> Column:
+        """Where the report shows it."""
+        return Column(self.action, self.without_drain)

@@ -112,8 +112,9 @@ class Finding(Struct, frozen=True):
     def sort(self) -> object:
         assessment = self.assessment
         # If a partial drain's failure replaced a full one's, a partial pass would clear both.
-        # The same goes for a follower of etcd and its leader.
-        extent = assessment.aim.is_etcd_leader, assessment.aim.is_partial_drain
+        # The same goes for a follower of etcd and its leader, and for a reboot with a drain.
+        aim = assessment.aim
+        extent = aim.is_etcd_leader, aim.is_partial_drain, aim.is_without_drain
         return assessment.kind, self.code, assessment.subject, extent
 
     @property

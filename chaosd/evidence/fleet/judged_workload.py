@@ -174,24 +174,25 @@ class Judgement(Struct, frozen=True, rename="camel"):
 
     def has_passed(self, kind: FailureKind) -> bool:
         """Whether it has survived this kind, and no failure of it awaits a fix or a retest."""
-        tally = self.tally(kind)
+        has_survived = any(tally.survived for tally in self.by_action if tally.action == kind)
         pending = (*self.to_fix, *(each for each in self.to_retest if each.is_withdrawn))
         has_failure = any(each.has_failed and each.action == kind for each in pending)
-        return bool(tally and tally.survived) and not has_failure
+        return has_survived and not has_failure
 
-    def tally(self, kind: FailureKind) -> Tally | None:
+    def tally(self, kind: FailureKind, without_drain: bool = False) -> Tally | None:
         """Its counts for a kind of failure, if any kill of that kind counts."""
-        return next((tally for tally in self.by_action if tally.action == kind), None)
+        return next((each for each in self.by_action if each.column == (kind, without_drain)), None)
 
-    def outdated(self, kind: FailureKind) -> Outdated | None:
+    def outdated(self, kind: FailureKind, without_drain: bool = False) -> Outdated | None:
         """Its last kill of a kind, if it has changed since."""
-        return next((outdated for outdated in self.changed if outdated.action == kind), None)
+        return next((each for each in self.changed if each.column == (kind, without_drain)), None)
 
-    def status_for(self, kind: FailureKind) -> FailureKindStatus:
+    def status_for(self, kind: FailureKind, without_drain: bool = False) -> FailureKindStatus:
         """Return its status for a kind of failure."""
-        if tally := self.tally(kind):
+        if tally := self.tally(kind, without_drain):
             return tally.status
-        return FailureKindStatus.CHANGED if self.outdated(kind) else FailureKindStatus.UNTESTED
+        has_changed = self.outdated(kind, without_drain) is not None
+        return FailureKindStatus.CHANGED if has_changed else FailureKindStatus.UNTESTED
 
     def released(self, releases: int | None) -> str:
         """Format a number of releases.
@@ -219,7 +220,7 @@ class Judgement(Struct, frozen=True, rename="camel"):
         ]
         probes = [
             "chaosd doesn't know why a probe failed during"
-            f" {several(tally.with_failed_probe, *nouns(tally.action))}"
+            f" {several(tally.with_failed_probe, *tally.nouns)}"
             for tally in self.by_action
             if tally.with_failed_probe
         ]

@@ -30,7 +30,7 @@ from chaosd.evidence.fleet.control_plane import (
     describe_failures,
     is_of_control_plane,
 )
-from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus
+from chaosd.evidence.fleet.failure_kind_status import Column, FailureKindStatus
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.overview import Overview, build_overview
 from chaosd.evidence.fleet.progress import Progress, ServiceStatus, StatusChange, ToFix
@@ -80,6 +80,12 @@ class KindSummary(Struct, frozen=True, rename="camel"):
     unmeasured: int
     untested: int
     only_recovered: int = 0
+    without_drain: bool = False
+
+    @property
+    def column(self) -> Column:
+        """Where the report shows it."""
+        return Column(self.action, self.without_drain)
 
     @property
     def in_short(self) -> str:
@@ -92,7 +98,7 @@ class KindSummary(Struct, frozen=True, rename="camel"):
             (self.untested, "untested"),
         )
         others = "".join(f", {count:,} {words}" for count, words in counts if count)
-        kind = nouns(self.action)[1].capitalize()
+        kind = self.column.kind.capitalize()
         return f"{kind}: {several(self.survived, 'service')} survived{others}."
 
 
@@ -194,7 +200,7 @@ class Evidence(Struct, frozen=True, rename="camel"):
         """Say what chaosd did to get these results; None if no kill counts."""
         if not self.by_action:
             return None
-        *others, last = (nouns(kind.action)[1] for kind in self.by_action)
+        *others, last = (kind.column.kind for kind in self.by_action)
         kinds = f"{', '.join(others)} and {last}" if others else last
         sentences = [f"These results are from {kinds} that chaosd caused on purpose."]
         counted = [tally for judgement in self.workloads for tally in judgement.by_action]
@@ -354,17 +360,18 @@ def _describe_control_plane(running: Running, past: _Kills) -> Iterator[ControlP
 
 def _summarize_kinds(judged: Sequence[Judgement]) -> Iterator[KindSummary]:
     """Sum up every kind that was tried, the one that most services met first."""
-    by_action: dict[FailureKind, list[Tally]] = {}
+    by_column: dict[Column, list[Tally]] = {}
     for judgement in judged:
         for tally in judgement.by_action:
-            by_action.setdefault(tally.action, []).append(tally)
-    for action in sorted(by_action, key=lambda action: (-len(by_action[action]), action)):
-        tested = by_action[action]
+            by_column.setdefault(tally.column, []).append(tally)
+    for column in sorted(by_column, key=lambda column: (-len(by_column[column]), column)):
+        tested = by_column[column]
         failed = sum(bool(tally.failed) for tally in tested)
         unmeasured = sum(not tally.measured for tally in tested)
         survived = len(tested) - failed - unmeasured
         yield KindSummary(
-            action=action,
+            action=column.action,
+            without_drain=column.without_drain,
             survived=survived,
             failed=failed,
             unmeasured=unmeasured,

@@ -87,6 +87,7 @@ def why_unjudged(assessment: WorkloadAssessment) -> Unjudged:
     result = assessment.checks.result
     causes = (None, CheckCause.OWNERS_PATH, CheckCause.TEMPORARY_ERROR)
     can_path_help = result.cause in causes and not result.lacks_http
-    if coverage.basis is Basis.ENDPOINTS and can_path_help:
+    has_only_connected = assessment.without_drain and coverage.basis is Basis.CONNECTIONS
+    if (coverage.basis is Basis.ENDPOINTS or has_only_connected) and can_path_help:
         return Unjudged.ONLY_ENDPOINTS
     return Unjudged.ONLY_PROXY if result.stops_at_proxy else Unjudged.ONLY_RECOVERY

@@ -22,7 +22,7 @@ from statistics import median_low
 from msgspec import Struct
 
 from chaosd.evidence.coverage import CHECKED_BY, Basis, BlindSpot, name_blind_spots
-from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus, Outdated
+from chaosd.evidence.fleet.failure_kind_status import Column, FailureKindStatus, Outdated
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.checks.table import what_counts
 from chaosd.evidence.wording.measurement import (
@@ -53,7 +53,8 @@ class Tally(Struct, frozen=True, rename="camel"):
 
     ``only_recovered`` counts those of the ``unmeasured`` kills that have the outcome ``recovered``.
     ``blind_spots`` are what the newest measurement could not see. ``witnessed`` counts the
-    kills that a witness judged, and ``lost_data`` those in which it lost writes.
+    kills that a witness judged, and ``lost_data`` those in which it lost writes. Reboots and
+    terminations ``without_drain`` have a tally of their own, beside those after a drain.
     """
 
     action: FailureKind
@@ -78,6 +79,7 @@ class Tally(Struct, frozen=True, rename="camel"):
     blind_spots: tuple[BlindSpot, ...] = ()
     witnessed: int = 0
     lost_data: int = 0
+    without_drain: bool = False
 
     @property
     def status(self) -> FailureKindStatus:
@@ -98,7 +100,17 @@ class Tally(Struct, frozen=True, rename="camel"):
     @property
     def kind(self) -> str:
         """The kind of failure, such as "evictions"."""
-        return nouns(self.action)[1]
+        return self.nouns[1]
+
+    @property
+    def nouns(self) -> tuple[str, str]:
+        """The kind of failure, in the singular and the plural."""
+        return nouns(self.action, without_drain=self.without_drain)
+
+    @property
+    def column(self) -> Column:
+        """Where the report shows it."""
+        return Column(self.action, self.without_drain)
 
     @property
     def what_counts(self) -> str:
@@ -131,14 +143,14 @@ class Tally(Struct, frozen=True, rename="camel"):
         return f"{self._recovered_from(self.missing)}, {self.what_counts} not measured"
 
     def _recovered_from(self, count: int) -> str:
-        singular, plural = nouns(self.action)
+        singular, plural = self.nouns
         more = "more " if count < self.kills else ""
         return f"recovered from {several(count, more + singular, more + plural)}"
 
     @property
     def summary(self) -> str:
         """The counts in words."""
-        survived = f"survived {self.survived:,} of {several(self.measured, *nouns(self.action))}"
+        survived = f"survived {self.survived:,} of {several(self.measured, *self.nouns)}"
         recovered = self._recovered_from(self.unmeasured) if self.unmeasured else ""
         if self.missing:
             recovered += f", {self.what_counts} not measured"
@@ -152,12 +164,16 @@ def tallies(assessments: Iterable[WorkloadAssessment], release: str) -> tuple[Ta
 
     ``release`` is the one that it has now.
     """
-    by_kind: dict[FailureKind, list[WorkloadAssessment]] = {}
+    by_kind: dict[Column, list[WorkloadAssessment]] = {}
     for assessment in assessments:
         if assessment.outcome.is_conclusive:
-            by_kind.setdefault(assessment.kind, []).append(assessment)
+            by_kind.setdefault(_column_of(assessment), []).append(assessment)
     counted = (_tally(same_kind, release) for same_kind in by_kind.values())
     return tuple(sorted(counted, key=lambda tally: (not tally.failed, tally.kind)))
+
+
+def _column_of(assessment: WorkloadAssessment) -> Column:
+    return Column(assessment.kind, assessment.without_drain)
 
 
 def _tally(assessments: Sequence[WorkloadAssessment], release: str) -> Tally:
@@ -207,6 +223,7 @@ def _tally(assessments: Sequence[WorkloadAssessment], release: str) -> Tally:
             bool(assessment.witnessed) and assessment.is_decided for assessment in assessments
         ),
         lost_data=sum(assessment.has_lost_data for assessment in assessments),
+        without_drain=newest.without_drain,
     )
 
 
@@ -229,13 +246,13 @@ def outdated_kinds(
     assessments: Iterable[WorkloadAssessment], counted: Iterable[Tally]
 ) -> tuple[Outdated, ...]:
     """The kinds of failure among a workload's assessments of which none counts any more."""
-    current = {tally.action for tally in counted}
+    current = {tally.column for tally in counted}
     newest = {
-        assessment.kind: Outdated(assessment.kind, assessment.at, assessment.kill_id)
+        column: Outdated(column.action, assessment.at, assessment.kill_id, column.without_drain)
         for assessment in sorted(assessments, key=lambda assessment: assessment.at)
         if assessment.outcome.is_conclusive
         and assessment.kill_id
-        and assessment.kind not in current
+        and (column := _column_of(assessment)) not in current
     }
     return tuple(newest[kind] for kind in sorted(newest))
 

@@ -14,6 +14,8 @@ from dataclasses import dataclass, field
 from datetime import date, datetime, timedelta
 from zoneinfo import ZoneInfo
 
+from msgspec.structs import replace
+
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.outcome import EVIDENCE_SPAN, Outcome
 from chaosd.history.kinds import TAINT
@@ -31,7 +33,15 @@ def request_checks(kill: Kill, workloads: Sequence[str]) -> list[ServiceCheck]:
     if kill.workload in workloads:
         checks.append(kill.shown.outage)
     measured = (Served.YES, Served.NO)
-    return [check for check in checks if check and check.tries and check.served in measured]
+    judged = (check for check in checks if check and check.tries and check.served in measured)
+    return [*map(_with_excused, judged)]
+
+
+def _with_excused(check: ServiceCheck) -> ServiceCheck:
+    """Also count what a dead node cost until Kubernetes noticed it."""
+    if (dead := check.dead) is None:
+        return check
+    return replace(check, tries=check.tries + dead.tries, failed=check.failed + dead.failed)
 
 
 @dataclass(slots=True)

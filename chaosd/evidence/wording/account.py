@@ -28,14 +28,15 @@ from chaosd.evidence.result import KillResult, result_of
 from chaosd.evidence.timeline.rows import Tone, whole_seconds
 from chaosd.evidence.witness import describe_writes
 from chaosd.evidence.wording.cost import describe_cost
+from chaosd.evidence.wording.dead_node import describe_tested_callers, warn_of_dead_node
 from chaosd.evidence.wording.interference import describe_late_change
 from chaosd.evidence.wording.intro import WAS_A_TEST, introduce
 from chaosd.evidence.wording.next_step import WAIT, describe_next_step, step_to_explain
 from chaosd.evidence.wording.node_pods import describe_fates, list_fates
 from chaosd.evidence.wording.overall import describe_serving
 from chaosd.evidence.wording.partial_drain import count_moved, describe_full_drain, describe_moves
-from chaosd.evidence.wording.worth import warn_of_streams
-from chaosd.history.kinds import TAINT, kind_of_failure, nouns
+from chaosd.evidence.wording.worth import warn_of_open_connections
+from chaosd.history.kinds import TAINT, WITHOUT_DRAIN, kind_of_failure, nouns
 from chaosd.history.records import Kill, whole_record
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import Extent, FailureKind
@@ -145,6 +146,8 @@ def tell(
         title += (
             f": {describe_moves(kill, drain)}" if name == kill.workload else f" of {kill.victim}"
         )
+    if kill.shown.without_drain:
+        title += WITHOUT_DRAIN
     if kill.shown.container and name == kill.workload:
         title += f" (container {kill.shown.container.name})"
     warnings, intro = tuple(_warnings(kill, assessment, name)), introduce(kill)
@@ -179,6 +182,8 @@ def tell_intent(
     title = _title(intent.workload, kind_of_failure(intent), intent.victim.path, subject)
     if intent.is_partial_drain:
         title = f"{intent.workload}, partial drain"
+    if intent.is_without_drain:
+        title += WITHOUT_DRAIN
     if intent.dry_run and intent.result not in (Result.REFUSED, Result.FAILED):
         would = f"It would have {verb(intent.performed).did} {describe_victim(intent)}."
         if drain := intent.shown.partial_drain:
@@ -243,13 +248,14 @@ def _warnings(kill: Kill, assessment: Assessment, workload: str) -> Iterator[str
     has_other_step = assessment.caveats or assessment.weaknesses
     if has_other_step and (data := unchecked_data(assessment.outcome, assessment.blind_spots)):
         yield data
-    if has_other_step and (streams := warn_of_streams(kill, assessment)):
+    if has_other_step and (streams := warn_of_open_connections(kill, assessment)):
         yield streams
     own = assessment.workloads.get(workload)
     has_timed_failure = own and own.failed and not (own.stayed_down or own.has_lost_data)
     if own and has_timed_failure and (late := describe_late_change(own.checks.main)):
         yield as_sentence(late)
     yield from describe_fates(kill, workload)
+    yield from warn_of_dead_node(kill, workload)
     if workload != kill.workload:
         return
     if kill.shown.partial_drain and not kill.left:  # else some of that forecast has come true
@@ -277,5 +283,5 @@ def details_of(kill: Kill) -> tuple[str, ...]:
             texts.append(f"Weakness{whose}: {weakness.said}")
             if kill.shown.kubernetes_api:  # other fixes are in the report, which lists no etcd
                 texts.append(weakness.remedy)
-        texts.append(describe_others(kill.shown))
+        texts += (describe_tested_callers(kill), describe_others(kill.shown))
     return tuple(as_sentence(text) for text in texts if text)

@@ -23,6 +23,7 @@ from chaosd.evidence.witness import cost_to_witness, is_too_long
 from chaosd.evidence.wording.checks.base import CheckWording
 from chaosd.evidence.wording.checks.combined import CombinedWording
 from chaosd.evidence.wording.checks.table import wording_of
+from chaosd.evidence.wording.dead_node import describe_lost_dns, list_without_dns
 from chaosd.evidence.wording.interference import describe_harm, describe_interference
 from chaosd.evidence.wording.measurement import describe_worker
 from chaosd.evidence.wording.node_pods import WHO_ELSE, describe_comeback
@@ -52,6 +53,7 @@ def describe_cost(kill: Kill, assessment: Assessment, workload: str) -> str:
         clauses = [("" if name == workload else f"{name}: ") + describe_interference(change)]
     else:
         clauses = [_why_no_result(kill, workload)]
+    clauses[:0] = describe_lost_dns(kill, assessment, workload)
     clauses += _unblamed_harm(kill, assessment, workload)
     return " ".join(map(as_sentence, (*clauses, *_caveats(kill, assessment))))
 
@@ -61,10 +63,11 @@ def _unblamed_harm(kill: Kill, assessment: Assessment, workload: str) -> list[st
 
     An assessment keeps no such measurements, so they come from the record.
     """
+    named = set(list_without_dns(kill, assessment)) - {workload}  # their own results have figures
     harms = [
         (name, harm)
         for name, assessed in assessment.workloads.items()
-        if assessed.outcome is Outcome.INCONCLUSIVE
+        if assessed.outcome is Outcome.INCONCLUSIVE and name not in named
         if (harm := describe_harm(weigh(checks_of(kill, name))))
     ]
     if not harms:

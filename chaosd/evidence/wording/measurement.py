@@ -15,7 +15,6 @@ from chaosd.evidence.wording.checks.combined import CombinedWording, list_figure
 from chaosd.evidence.wording.checks.table import wording_of
 from chaosd.evidence.workers import describe_reaction
 from chaosd.evidence.workload_assessment import WorkloadAssessment
-from chaosd.history.kinds import nouns
 from chaosd.ledger.shown import Served
 from chaosd.ledger.verbs import from_dependency
 
@@ -39,7 +38,7 @@ def describe_measurement(measurement: Measurement) -> str:
 def describe_failure(assessed: WorkloadAssessment, zone: str) -> str:
     """Describe a workload's failure in a phrase that follows "it", with the date in ``zone``."""
     day = assessed.at.astimezone(ZoneInfo(zone))
-    noun = f"{nouns(assessed.kind)[0]}{from_dependency(assessed.subject)}"
+    noun = f"{assessed.nouns[0]}{from_dependency(assessed.subject)}"
     kill = f"the {noun} on {day.day} {day:%B}"
     witnessed = assessed.witnessed
     if witnessed and assessed.has_lost_data:

@@ -11,7 +11,13 @@ from collections.abc import Iterable, Sequence
 from chaosd.actions import facts_of
 from chaosd.evidence.assessment import Assessment, Caveat, has_callers
 from chaosd.evidence.cascades import list_unexplained
-from chaosd.evidence.codes import IGNORES_SIGTERM, NO_CAPACITY, NOT_RECOVERED, facts_of_weakness
+from chaosd.evidence.codes import (
+    ALL_PODS_ON_NODE,
+    IGNORES_SIGTERM,
+    NO_CAPACITY,
+    NOT_RECOVERED,
+    facts_of_weakness,
+)
 from chaosd.evidence.coverage import OPEN_CONNECTIONS
 from chaosd.evidence.fixes.weaknesses import Fix, fixes_after
 from chaosd.evidence.outcome import Outcome
@@ -21,7 +27,7 @@ from chaosd.evidence.wording.checks.combined import CombinedWording
 from chaosd.evidence.wording.partial_drain import describe_full_drain
 from chaosd.evidence.wording.untested import describe_untested, find_worst_blind_spot
 from chaosd.evidence.wording.workload_names import name_worst_first
-from chaosd.evidence.wording.worth import describe_worth, warn_of_streams
+from chaosd.evidence.wording.worth import describe_worth, warn_of_open_connections
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import TAINT
 from chaosd.history.records import Kill
@@ -96,6 +102,8 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
         return _describe_fix(kill, assessment, fixes, workload)
     if outcome is Outcome.UNMEASURED and (assessed := assessment.deciding):
         return _step_to_measure(assessed)
+    if not outcome.has_passed and (dns := kill.shown.cluster_dns):
+        return f"Next: have the pods of {dns.workload} spread over nodes, and repeat the test."
     if not outcome.has_passed:
         return "Next: repeat the test."
     return _step_after_pass(kill, assessment, workload)
@@ -120,7 +128,7 @@ def _step_after_pass(kill: Kill, assessment: Assessment, workload: str) -> str:
         sentences += describe_untested(assessment, workload)
     elif facts_of(kill.kind.action).is_graceful:
         sentences.append(f"chaosd can't test {OPEN_CONNECTIONS}.")
-    sentences += filter(None, [warn_of_streams(kill, assessment)])
+    sentences += filter(None, [warn_of_open_connections(kill, assessment)])
     return " ".join(sentences) or "chaosd has no further test to suggest."
 
 
@@ -129,7 +137,7 @@ def _find_hurt_by_drain(kill: Kill, assessment: Assessment) -> WorkloadAssessmen
 
     A drain doesn't follow how each pod stops, so it can't name the weakness.
     """
-    drained = assessment.workloads.values() if kill.planned else ()
+    drained = assessment.workloads.values() if kill.planned and not kill.shown.without_drain else ()
     hurt = (each for each in drained if each.checks.result.failed and not each.witnessed)
     return max(hurt, key=lambda each: each.checks.result.failed, default=None)
 
@@ -141,7 +149,7 @@ def _introduce_untested(kill: Kill, assessment: Assessment) -> Iterable[str]:
         return ["Consider a liveness probe that fails when it hangs."]
     drain = kill.shown.partial_drain
     has_warning = (drain and any(describe_full_drain(drain))) or list_unexplained(kill.shown)
-    return describe_worth(kill, assessment, has_warning=bool(has_warning))
+    return describe_worth(kill, assessment, has_warning=bool(has_warning or kill.shown.hung))
 
 
 def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], workload: str) -> str:
@@ -167,7 +175,8 @@ def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], work
 def _advise(fix: Fix, assessed: WorkloadAssessment) -> str:
     """Spell out a fix for a reader who has only this result."""
     facts = facts_of_weakness(fix.code)
-    if facts.has_short_remedy and fix.remedy:
+    is_sudden = assessed.without_drain and fix.code == ALL_PODS_ON_NODE  # no budget helps then
+    if (facts.has_short_remedy or is_sudden) and fix.remedy:
         return fix.remedy
     worker = assessed.checks.main.result.worker
     was_worker_killed = worker and worker.exit_code == SIGKILLED  # and not only a sidecar

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from itertools import accumulate
 
 from chaosd.evidence.workload_assessment import WorkloadAssessment
+from chaosd.ledger.dead_node import DeadPods
 from chaosd.text import several
 
 _MAX_NAMES_LENGTH = 120
@@ -14,7 +15,9 @@ _MAX_NAMES_LENGTH = 120
 def measure_harm(assessed: WorkloadAssessment) -> tuple[float, int]:
     """Return for how many seconds a workload's requests failed, and how many of them."""
     result = assessed.checks.result
-    return assessed.witnessed.outage if assessed.witnessed else result.seconds, result.failed
+    dead = result.dead or DeadPods()
+    seconds = assessed.witnessed.outage if assessed.witnessed else result.seconds + dead.seconds
+    return seconds, result.failed + dead.failed
 
 
 def name_worst_first(workloads: Iterable[WorkloadAssessment]) -> str:

@@ -6,12 +6,13 @@ the result says "It passed, but real clients may have seen failures too", or nam
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from chaosd.actions import facts_of
 from chaosd.evidence.assessment import Assessment, has_callers
 from chaosd.evidence.coverage import HUNG_STREAMS, Basis
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.wording.dead_node import has_stayed_down
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import Kill
 
@@ -34,6 +35,7 @@ def describe_worth(kill: Kill, assessment: Assessment, *, has_warning: bool) -> 
         yield _WITH_FAILURES
         if any(map(_has_waited_for_probe, hit)):
             yield _NOTICE_SOONER
+        yield from _describe_unavoidable([each for each in hit if has_failures(each)])
     elif all(map(_is_tested_by_owner, hit)) and not has_warning:
         yield NOTHING_TO_FIX
     # For HTTP, a blind spot says this. chaosd has no step that would send a real gRPC call.
@@ -41,8 +43,19 @@ def describe_worth(kill: Kill, assessment: Assessment, *, has_warning: bool) -> 
         yield _ONLY_GRPC_HEALTH
 
 
-def warn_of_streams(kill: Kill, assessment: Assessment) -> str | None:
-    """Say after a freeze's pass that streams weren't tested: each test request is a new one."""
+def _describe_unavoidable(hurt: Sequence[WorkloadAssessment]) -> Iterator[str]:
+    """Say so if workloads lost only what any workload loses when a node dies."""
+    results = (each.checks.main.result for each in hurt)
+    if all(it.dead and it.dead.is_even and it.dead.failed and not it.went_wrong for it in results):
+        whose, which = ("Its", "this workload") if len(hurt) == 1 else ("Their", "these workloads")
+        yield f"{whose} pods were evenly spread, so no setting of {which} prevents that."
+
+
+def warn_of_open_connections(kill: Kill, assessment: Assessment) -> str | None:
+    """Say after a pass what may hang unseen, since each test request has a new connection."""
+    if kill.shown.without_drain and assessment.outcome.has_passed:
+        staying_down = "" if has_stayed_down(kill) else ", or a node that stays down"
+        return f"chaosd didn't test clients' open connections{staying_down}."
     has_passed = assessment.outcome is Outcome.SURVIVED and facts_of(kill.kind.action).hangs
     return f"chaosd can't test {HUNG_STREAMS}." if has_passed else None
 
@@ -53,7 +66,7 @@ def has_failures(assessed: WorkloadAssessment) -> bool:
     if witnessed and witnessed.has_failures:
         return True
     results = (check.result for check in (measurement.checks.main, *measurement.reported))
-    if any(result.went_wrong for result in results):
+    if any(result.went_wrong or (result.dead and result.dead.failed) for result in results):
         return True
     return any(check.result.failed for check in measurement.checks.additional)
 

@@ -173,6 +173,7 @@ class Dialer:
         *,
         send: Callable[[float], Sample | None] | None = None,
         sockets: Sockets = SYSTEM_SOCKETS,
+        controls_only_connect: bool = False,
     ) -> None:
         self.controls: Mapping[str, str] = {}
         """The addresses of untouched pods, by UID. Replace the mapping; never mutate it."""
@@ -192,6 +193,7 @@ class Dialer:
         self._start = start
         self._is_permitted = is_permitted
         self._send = send
+        self._controls_only_connect = controls_only_connect
         self._dial = partial(dial, timeout=TIMEOUT, sockets=sockets)
         self._stopped = Event()
         self._changed = Condition()
@@ -252,7 +254,8 @@ class Dialer:
             pods = {_CONTROL_STEP: self.controls, _SIBLING_STEP: self.siblings}.get(step, {})
             if controls := sorted(pods.items()):
                 uid, address = controls[turn % len(controls)]
-                self._begin(uid, address, self._pod_port, route.request)
+                request = None if self._controls_only_connect else route.request
+                self._begin(uid, address, self._pod_port, request)
             # A crash can be over within a second.
             if self.victim and (step == 0 or not route.only_requests):
                 self._submit(self._ask_victim)

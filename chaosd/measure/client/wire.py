@@ -47,6 +47,11 @@ class Sockets:
 
         An IP address skips the resolver, which would add a third to the CPU of each try.
         """
+        return self._open(address, port, timeout)
+
+    def _open(
+        self, address: str, port: int, timeout: float, source_port: int | None = None
+    ) -> socket.socket:
         if not 0 < port <= 65535:
             raise OSError(f"port {port} is out of range")
         family = socket.AF_INET6 if ":" in address else socket.AF_INET
@@ -57,6 +62,9 @@ class Sockets:
         connection = socket.socket(family)
         try:
             connection.settimeout(timeout)
+            if source_port is not None:  # connections to other addresses may have it too
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                connection.bind(("", source_port))
             connection.connect((address, port))
         except BaseException:
             connection.close()

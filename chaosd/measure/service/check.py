@@ -37,7 +37,7 @@ from chaosd.text import several
 MAX_CHECK_SECONDS = 60.0
 """For how many seconds after a kill the Service is tried, at most."""
 _MIN_BASELINE_TRIES = 3  # tries
-_IN_FLIGHT = 0.25  # seconds: a try that began so shortly before the kill may have met it
+IN_FLIGHT = 0.25  # seconds: a try that began so shortly before the kill may have met it
 MIN_FAILURES = 3
 """Fewer are single lost requests, however far apart."""
 _MAX_GAP_IN_RUN = 3.0
@@ -107,11 +107,11 @@ class Observed(Struct, frozen=True):
     def baseline(self) -> list[Sample]:
         if self.has_given_up:
             return list(self.tries)
-        return [tried for tried in self.tries if tried.at < self.sent - _IN_FLIGHT]
+        return [tried for tried in self.tries if tried.at < self.sent - IN_FLIGHT]
 
     @property
     def during(self) -> list[Sample]:
-        return [tried for tried in self.tries if tried.at >= self.sent - _IN_FLIGHT]
+        return [tried for tried in self.tries if tried.at >= self.sent - IN_FLIGHT]
 
     @property
     def went_wrong(self) -> list[Sample]:
@@ -140,7 +140,7 @@ class Observed(Struct, frozen=True):
         ``ends`` has each eviction, and when its pod had ended. It is empty unless the tries were of
         a readiness path.
         """
-        stops = [(kill.sent - _IN_FLIGHT, ended) for kill, ended in ends]
+        stops = [(kill.sent - IN_FLIGHT, ended) for kill, ended in ends]
         tries = senders.attribute(self.tries, stops)
         excused = [tried.at for tried in tries if tried.is_excused]
         if excused and any(
@@ -313,7 +313,7 @@ def count_other_answers(check: ServiceCheck, observed: Observed) -> ServiceCheck
 
 
 def _is_while_leaving(at: float, observed: Observed) -> bool:
-    return any(kill.sent - _IN_FLIGHT <= at <= kill.known + SPREAD for kill in observed.kills)
+    return any(kill.sent - IN_FLIGHT <= at <= kill.known + SPREAD for kill in observed.kills)
 
 
 def without_redirects(tries: Sequence[Sample], serving: Serving) -> list[Sample]:
@@ -428,7 +428,7 @@ def _unanswered_controls(observed: Observed) -> list[float]:
     An error from the pod itself proves the network. Controls that never worked before the kill
     prove nothing: under strict mTLS, a pod takes requests only through its Service.
     """
-    before = [tried for tried in observed.controls if tried.at < observed.sent - _IN_FLIGHT]
+    before = [tried for tried in observed.controls if tried.at < observed.sent - IN_FLIGHT]
     if len(before) >= _MIN_BASELINE_TRIES and all(tried.error for tried in before):
         return []
     return sorted(tried.at for tried in observed.controls if tried.error and not tried.turned_away)

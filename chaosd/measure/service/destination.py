@@ -84,7 +84,7 @@ class Destination:
         """When the endpoints came."""
         self._known: dict[str, Pod] = {}  # `pods`, the siblings', and those only just gone
         self._behind: dict[str, Pod] = {}  # `pods` and the siblings'
-        self._gone: dict[str, tuple[float, Pod]] = {}  # those that left `_known`, and when
+        self._gone: dict[str, tuple[float, Pod]] = {}  # when a pod or its address was last known
         self._refusing: frozenset[str] = frozenset()
         self._service: Service | None = None
         self._recheck_took = 0.0
@@ -203,7 +203,11 @@ class Destination:
         now = self._clock.boot()
         self._gone = {
             uid: (at, pod) for uid, (at, pod) in self._gone.items() if now - at < _SLICE_LAG_SECONDS
-        } | {uid: (now, pod) for uid, pod in self._known.items() if uid not in known}
+        } | {
+            uid: (now, pod)
+            for uid, pod in self._known.items()
+            if uid not in known or known[uid].ips != pod.ips  # as after a reboot of its node
+        }
         self._known = known
         self._refusing = consent.refusing
         if consent.annotations is None:

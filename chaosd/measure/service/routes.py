@@ -244,7 +244,9 @@ def why_not_dialed(
     if not service.selector:
         return "has no selector"
     # A pod's address is what its kubelet says: others may write EndpointSlices.
-    addresses = {pod.uid: set(pod.ips) for pod in workload_pods}
+    addresses: dict[str, set[str]] = {}
+    for pod in workload_pods:
+        addresses.setdefault(pod.uid, set()).update(pod.ips)
     for endpoint in endpoints:
         known = addresses.get(endpoint.uid)
         if known is None or not known.issuperset(endpoint.addresses or ()):

@@ -46,13 +46,13 @@ from chaosd.measure.timing import pause_after, to_boot
 from chaosd.measure.why import Why
 
 SNAPSHOT_INTERVAL = 0.5
-_DRAIN_SNAPSHOT_INTERVAL = 1.0  # in a drain, which has many Services to read
+DRAIN_SNAPSHOT_INTERVAL = 1.0  # in a drain, which has many Services to read
 _SNAPSHOTS_PER_RECHECK = 2
-_MAX_DRAIN_WAIT = 600.0
-"""Seconds for which a Service is tried while a drain waits for its disruption budget."""
+MAX_NODE_SECONDS = 600.0
+"""Seconds for which a Service is tried while a drain waits for a budget, or a node is dead."""
 _ENDPOINTS_LAG = 2.0
 """Seconds after the end of a drain by which the endpoints should show which pods have left."""
-_CALM_SECONDS = 4.0
+CALM_SECONDS = 4.0
 """Seconds without a failure after the workload is back: a pod that is Ready too early fails only
 from then on."""
 
@@ -63,6 +63,9 @@ class ServiceSamples:
     ``node`` is the node being drained, if any. With ``connects``, the shutdown probe connects to
     its pods. The constructor can raise CallFailed.
     """
+
+    controls_only_connect = False
+    """Whether controls test only the network, so that a pod that hangs isn't excused by them."""
 
     def __init__(
         self,
@@ -123,6 +126,7 @@ class ServiceSamples:
             start,
             lambda: destination.is_permitted,
             sockets=self.sockets,
+            controls_only_connect=self.controls_only_connect,
         )
         if dialer.route.method is Method.ENDPOINTS or destination.diverted:
             dialer.stop()
@@ -267,7 +271,7 @@ class ServiceSamples:
 
     @property
     def _snapshot_interval(self) -> float:
-        interval = _DRAIN_SNAPSHOT_INTERVAL if self._node else SNAPSHOT_INTERVAL
+        interval = DRAIN_SNAPSHOT_INTERVAL if self._node else SNAPSHOT_INTERVAL
         if self.is_dialing:
             return interval
         return max(interval, 5 * pause_after(self._clock, self.last_kill))
@@ -356,7 +360,12 @@ class ServiceSamples:
             endpoint.uid: pods[endpoint.uid].status.pod_ip
             for endpoint in endpoints
             if endpoint.ready and endpoint.uid in pods and pods[endpoint.uid].ips
+            if self._is_control(endpoint)
         }
+
+    def _is_control(self, endpoint: Endpoint) -> bool:  # noqa: ARG002
+        """Whether a sibling's pod is tried as a control."""
+        return True
 
     def _victim_address(self, now: float) -> str | None:
         """Where to ask whether the victim's proxy answers without its application, if at all."""
@@ -385,9 +394,7 @@ class ServiceSamples:
 
     def follow(self, intent: Intent) -> None:
         """Record what the intent has done to the workload, and set ``done`` when it is over."""
-        if diverted := self.destination.diverted:
-            self._diverted = diverted
-            self.stop()
+        self._stop_if_diverted()
         self._costs_an_outage = kind_of_failure(intent).costs_an_outage
         for step in intent.steps:
             if step.victim.kind == "Pod" and (step.workload or intent.workload) == self._name:
@@ -398,19 +405,24 @@ class ServiceSamples:
             self._touched_at = self._kills.setdefault("", KillTimes(began, began)).known
         self._finish_if_over(intent, self._clock.boot())
 
+    def _stop_if_diverted(self) -> None:
+        if diverted := self.destination.diverted:
+            self._diverted = diverted
+            self.stop()
+
     def _finish_if_over(self, intent: Intent, now: float) -> None:
         """Stop the traffic when its time is up, and set ``done`` when the workload is back."""
         waits = intent.result is None and (self._node is None or self._has_pods_to_lose())
-        held = waits and self._node and now < self._began + _MAX_DRAIN_WAIT
+        held = waits and self._node and now < self._began + MAX_NODE_SECONDS
         if (
-            now > min(self._touched_at, self._began + _MAX_DRAIN_WAIT) + MAX_CHECK_SECONDS
+            now > min(self._touched_at, self._began + MAX_NODE_SECONDS) + MAX_CHECK_SECONDS
             and not held
         ):
             self.stop()
         if waits or intent.placebo or self._may_have_missed_departure(intent):
             return
         if self._recovered_at is None and self._kills and self._has_recovered(intent, now):
-            self._recovered_at = now + _CALM_SECONDS
+            self._recovered_at = now + CALM_SECONDS
         ended = intent.closed_at is not None and intent.verdict is not Verdict.RECOVERED
         is_pointless = self._diverted or not self._kills or not self.serving.service
         if ended or is_pointless or self._is_calm(now):
@@ -453,6 +465,14 @@ class ServiceSamples:
         staying = [endpoint for endpoint in self._own_endpoints if endpoint.uid not in self._kills]
         return recovered or _count_ready(staying) >= self._ready_before
 
+    @property
+    def _has_all_pods(self) -> bool:
+        """Whether as many of its pods are Ready in its Service as before the kill."""
+        return _count_ready(self._own_endpoints) >= self._ready_before
+
+    def _has_recent_failure(self, now: float) -> bool:
+        return any(tried.error for tried in self._dialer.tries() if tried.at > now - CALM_SECONDS)
+
     def _is_calm(self, now: float) -> bool:
         if self._recovered_at is None or now < self._recovered_at:
             return False
@@ -461,9 +481,9 @@ class ServiceSamples:
             return False  # its pods are back, but none has the role yet
         if not self.is_dialing:
             return True
-        recent = [tried for tried in self._dialer.tries() if tried.at > now - _CALM_SECONDS]
-        tried_since = any(tried.at >= self._recovered_at for tried in recent)
-        return tried_since and not any(tried.error for tried in recent)
+        since = max(self._recovered_at, now - CALM_SECONDS)
+        tried_since = any(tried.at >= since for tried in self._dialer.tries())
+        return tried_since and not self._has_recent_failure(now)
 
     def observed(self) -> Observed | None:
         """Return all samples so far; None if the workload has lost no pod."""

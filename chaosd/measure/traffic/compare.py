@@ -35,7 +35,7 @@ from msgspec.structs import replace
 
 from chaosd.calls import CallFailed
 from chaosd.config.model import Prometheus
-from chaosd.evidence.cascades import TRAFFIC_SECONDS
+from chaosd.evidence.cascades import CALM_TRAFFIC_SECONDS, TRAFFIC_SECONDS
 from chaosd.evidence.codes import FAILS, KEEPS_FAILING
 from chaosd.http import Client, Deadline
 from chaosd.ledger.shown import RealErrors, Shown, Weakness
@@ -57,7 +57,7 @@ __all__ = [
 
 AFTER = TRAFFIC_SECONDS
 """Seconds after a kill at which Prometheus is asked: by then it has scraped what came of it."""
-BEFORE = 600.0
+BEFORE = CALM_TRAFFIC_SECONDS
 _JUST_BEFORE = 60.0
 """Seconds before a kill in which errors show that a workload was failing anyway."""
 _TAIL = 60.0

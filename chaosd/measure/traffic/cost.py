@@ -32,7 +32,7 @@ def unavoidable_seconds(intent: Intent) -> float:
         outages.append(intent.hold + intent.fault.tolerance)
     if kind.extent is Extent.LEADER and (role := intent.role):
         outages.append(failover_limit(Failover(lease=role.lease_seconds, tolerance=role.tolerance)))
-    if kind.extent is Extent.ALL:
+    if kind.extent is Extent.ALL or intent.is_without_drain:
         outages.append(_seconds_down(intent))
     return max(outages) + _SUDDEN_LOSS if outages else 0.0
 

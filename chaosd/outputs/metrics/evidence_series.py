@@ -13,9 +13,11 @@ from itertools import islice
 from statistics import median_low
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.judgement import Evidence
+from chaosd.evidence.fleet.tally import Tally
 from chaosd.evidence.fleet.weeks import Week
 from chaosd.evidence.outcome import Outcome
 from chaosd.ledger.shown import Weakness
@@ -51,6 +53,11 @@ _BY_FAILURE = Declared(
     "chaosd_failure_workloads{failure,outcome}",
     "All workloads by their result for a kind of failure. One that failed once counts as"
     " failed. No series for a kind that was never tried.",
+)
+_BY_DEAD_NODE = Declared(
+    "chaosd_dead_node_workloads{failure,outcome}",
+    "Like `chaosd_failure_workloads`, for only the reboots and terminations without a drain. The"
+    " other gauges count those together with the ones after a drain.",
 )
 _OWNED = f"{WORKLOAD},owner"
 _KILLS = Declared(
@@ -102,6 +109,7 @@ DECLARED = (
     *service_series.DECLARED,
     _WORKLOADS,
     _BY_FAILURE,
+    _BY_DEAD_NODE,
     _KILLS,
     _RECOVERY,
     _TESTED_AT,
@@ -154,19 +162,45 @@ def _add_totals(series: Series, evidence: Evidence) -> None:
     }
     for status, count in statuses.items():
         series.set(_WORKLOADS, count, {"status": status})
-    for kind in evidence.by_action:
-        outcomes = {
-            "survived": kind.survived,
-            "failed": kind.failed,
-            "unmeasured": kind.unmeasured,
-            "untested": kind.untested,
-        }
-        for outcome, count in outcomes.items():
-            series.set(_BY_FAILURE, count, {"failure": kind.action, "outcome": outcome})
+    of_all = [tally for judged in evidence.workloads for tally in _by_action(judged)]
+    _add_outcomes(series, _BY_FAILURE, of_all, evidence.services)
+    tallies = (tally for judged in evidence.workloads for tally in judged.by_action)
+    sudden = (tally for tally in tallies if tally.without_drain)
+    _add_outcomes(series, _BY_DEAD_NODE, sudden, evidence.services)
+
+
+def _add_outcomes(series: Series, gauge: Declared, tallies: Iterable[Tally], total: int) -> None:
+    """Count the workloads by their result for each kind of failure, the most tested first."""
+    by_action: dict[str, Counter[str]] = {}
+    for tally in tallies:
+        outcome = "failed" if tally.failed else "survived" if tally.measured else "unmeasured"
+        by_action.setdefault(tally.action, Counter())[outcome] += 1
+    for action, counts in sorted(by_action.items(), key=lambda item: (-item[1].total(), item[0])):
+        counts["untested"] = total - counts.total()
+        for outcome in ("survived", "failed", "unmeasured", "untested"):
+            series.set(gauge, counts[outcome], {"failure": action, "outcome": outcome})
+
+
+def _by_action(judged: Judgement) -> Iterable[Tally]:
+    """Add up a workload's kills with and without a drain, since they share the label ``failure``.
+
+    Other figures are those of the newer tally.
+    """
+    merged: dict[str, Tally] = {}
+    for tally in judged.by_action:
+        other = merged.setdefault(tally.action, tally)
+        if other is not tally:
+            merged[tally.action] = replace(
+                max(tally, other, key=lambda each: each.last),
+                survived=tally.survived + other.survived,
+                failed=tally.failed + other.failed,
+                unmeasured=tally.unmeasured + other.unmeasured,
+            )
+    return merged.values()
 
 
 def _add_tested(series: Series, evidence: Evidence) -> None:
-    rows = [(judged, tally) for judged in evidence.workloads for tally in judged.by_action]
+    rows = [(judged, tally) for judged in evidence.workloads for tally in _by_action(judged)]
     # What a weak workload survived must not push out what another one failed.
     rows.sort(key=lambda row: not row[1].failed)
     series.count_rows(Table.TESTED, len(rows))

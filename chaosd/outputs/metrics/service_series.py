@@ -11,12 +11,11 @@ from collections.abc import Iterator, Sequence
 
 from chaosd.evidence.fixes.weaknesses import name_problem
 from chaosd.evidence.fleet.causes import Cause, group_by_cause
+from chaosd.evidence.fleet.failure_kind_status import Column
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.judgement import COMMON_FAILURES, Evidence
 from chaosd.evidence.fleet.obstacles import PHRASES
 from chaosd.evidence.fleet.progress import ServiceStatus
-from chaosd.history.kinds import nouns
-from chaosd.ledger.failure_kind import FailureKind
 from chaosd.outputs.metrics.declared import Declared
 from chaosd.outputs.metrics.rows import MAX_ROWS, WORKLOAD, Series, Table, as_label, owned_labels
 
@@ -70,7 +69,7 @@ def _worst_first(service: Judgement) -> tuple[bool, int]:
 
 def _service_labels(service: Judgement, causes: Sequence[Cause]) -> dict[str, str]:
     others = (
-        f"{nouns(tally.action)[0]}: {_describe_result(service, tally.action)}"
+        f"{tally.nouns[0]}: {_describe_result(service, tally.column)}"
         for tally in sorted(service.by_action, key=lambda tally: not tally.failed)
         if tally.action not in COMMON_FAILURES
     )
@@ -79,7 +78,7 @@ def _service_labels(service: Judgement, causes: Sequence[Cause]) -> dict[str, st
         "chart": as_label(service.chart or ""),
         "status": service.status,
         "why": as_label("; ".join(_list_reasons(service, causes))),
-        **{kind: _describe_result(service, kind) for kind in COMMON_FAILURES},
+        **{kind: _describe_result(service, Column(kind)) for kind in COMMON_FAILURES},
         "other_failures": as_label("; ".join(others)),
     }
 
@@ -97,13 +96,13 @@ def _list_reasons(service: Judgement, causes: Sequence[Cause]) -> Iterator[str]:
         yield f"A service {PHRASES[service.spared]}"
 
 
-def _describe_result(service: Judgement, kind: FailureKind) -> str:
+def _describe_result(service: Judgement, column: Column) -> str:
     """Describe a service's result for one kind of failure, as in the Workloads page's matrix."""
-    tally = service.tally(kind)
+    tally = service.tally(*column)
     if tally is None:
-        return "changed since" if service.outdated(kind) else "untested"
+        return "changed since" if service.outdated(*column) else "untested"
     if tally.failed:
-        since = f", {note}" if (note := service.note_on_failures(kind)) else ""
+        since = f", {note}" if (note := service.note_on_failures(column.action)) else ""
         return f"failed {tally.failed:,} of {tally.kills - tally.missing:,}{since}"
     if tally.measured:
         return f"survived {tally.survived:,} of {tally.measured:,}"

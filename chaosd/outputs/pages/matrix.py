@@ -11,10 +11,9 @@ from urllib.parse import urlencode
 from msgspec import Struct
 from msgspec.structs import replace
 
+from chaosd.evidence.fleet.failure_kind_status import Column
 from chaosd.evidence.fleet.judged_workload import NO_OWNER, Judgement
 from chaosd.evidence.fleet.judgement import COMMON_FAILURES, Evidence
-from chaosd.history.kinds import nouns
-from chaosd.ledger.failure_kind import FailureKind
 from chaosd.outputs.pages.trend import Trend, plot_weeks
 
 ROWS_PER_PAGE = 50
@@ -61,13 +60,6 @@ class Selection(Struct, frozen=True):
         }
         query = urlencode({name: value for name, value in parameters.items() if value}, safe="/")
         return f"workloads?{query}" if query else "workloads"
-
-
-class Column(Struct, frozen=True):
-    """A kind of failure and its heading."""
-
-    kind: FailureKind
-    heading: str
 
 
 class OwnerChoice(Struct, frozen=True):
@@ -214,14 +206,9 @@ def _columns(judgements: Iterable[Judgement]) -> tuple[Column, ...]:
 
     The order doesn't depend on the results, so that a reader finds a column in the same place.
     """
-    tried = set[FailureKind]()
+    tried = set[Column]()
     for judgement in judgements:
-        tried.update(tally.action for tally in judgement.by_action)
-        tried.update(outdated.action for outdated in judgement.changed)
-    kinds = (*COMMON_FAILURES, *sorted(tried.difference(COMMON_FAILURES)))
-    return tuple(Column(kind, _heading(kind)) for kind in kinds)
-
-
-def _heading(kind: FailureKind) -> str:
-    plural = nouns(kind)[1]
-    return plural if kind == FailureKind.KILL else plural[0].upper() + plural[1:]  # not "Etcd"
+        tried.update(tally.column for tally in judgement.by_action)
+        tried.update(outdated.column for outdated in judgement.changed)
+    common = tuple(map(Column, COMMON_FAILURES))
+    return *common, *sorted(tried.difference(common))

@@ -19,9 +19,9 @@ from chaosd.text import one_line, several, table_lines, wrap
 if TYPE_CHECKING:
     from jinja2 import Environment
 
+    from chaosd.evidence.fleet.failure_kind_status import Column
     from chaosd.evidence.fleet.judged_workload import Judgement
     from chaosd.evidence.fleet.tally import Tally
-    from chaosd.ledger.failure_kind import FailureKind
     from chaosd.outputs.status import Obstacle, Status
 
 _CAMEL_CASE_BOUNDARY = re.compile(r"(?<=[a-z0-9])(?=[A-Z])")
@@ -154,13 +154,13 @@ def few(items: Sequence[Any], most: int = 10) -> dict[str, Any]:
     return {"shown": items[:most], "more": max(0, len(items) - most)}
 
 
-def tested_by(judgements: Sequence[Judgement], kind: FailureKind) -> list[tuple[Judgement, Tally]]:
+def tested_by(judgements: Sequence[Judgement], column: Column) -> list[tuple[Judgement, Tally]]:
     """List the workloads that met a kind of failure, each with its counts, worst first."""
     tested = [
         (judgement, tally)
         for judgement in judgements
         for tally in judgement.by_action
-        if tally.action == kind
+        if tally.column == column
     ]
     return sorted(tested, key=lambda row: not row[1].failed)
 

@@ -58,7 +58,7 @@ class Killed(Struct, frozen=True):
     @property
     def failure(self) -> str:
         """The kind of its last kill, as a noun."""
-        noun = nouns(self.last.kind)[0]
+        noun = nouns(self.last.kind, without_drain=self.last.shown.without_drain)[0]
         return f"unconfirmed {noun}" if self.last.unclear else noun
 
 

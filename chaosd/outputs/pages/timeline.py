@@ -15,7 +15,7 @@ from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.cascades import TRAFFIC_SECONDS, describe_counted, explain_hurt
 from chaosd.evidence.checks.table import additional_checks, checks_of
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.figures import describe_failed, in_seconds
 from chaosd.evidence.interference import first_cause
 from chaosd.evidence.timeline.context import NOT_RECORDED, TimelineContext
 from chaosd.evidence.timeline.rows import (
@@ -123,6 +123,7 @@ class _Timeline:
         yield from self._witnesses()
         yield from self._etcd()
         yield from self._recovery()
+        yield from self._hung_callers()
         yield from self._others()
 
     def _signal(self) -> Entry:
@@ -236,6 +237,13 @@ class _Timeline:
             marks = (Mark(Shape.LIMIT, times.deadline, times.deadline),)
             yield Row("deadline", "Deadline", f"at {whole_seconds(times.deadline)}", marks)
 
+    def _hung_callers(self) -> Iterator[Row]:
+        for caller in self._shown.hung:
+            failed = describe_failed(caller.failed, several(caller.tries, "late test request"))
+            note = f"It had no pod on this node, but {failed}."
+            title = f"{caller.workload} kept failing"
+            yield Row("hung", title, "after the others were back", (), Tone.OPEN, note)
+
     def _others(self) -> Iterator[Entry]:
         others = self._shown.bystanders
         what = "other workloads"
@@ -247,7 +255,7 @@ class _Timeline:
             return
         if others.why:
             yield Unmeasured(f"some {what}", others.why)
-        if not others.hurt:
+        if not (others.hurt or self._shown.hung):
             note = f"chaosd watched {several(others.watched, 'stable workload')}."
             note += f" {describe_counted(others)}"
             yield Row("others", "Harm to other workloads", "none seen", (), Tone.GOOD, note)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from functools import cached_property, partial
 
-from chaosd.actions import facts_of
+from chaosd.actions import facts_of, skips_drain
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.config.model import Action, BudgetMode
 from chaosd.k8s.budgets import Budget
@@ -33,7 +33,7 @@ from chaosd.victims.node.cloud import Ec2
 from chaosd.victims.node.eligibility import Fleet, NodeFilter, is_in_service, opt_out_reasons
 from chaosd.victims.node.fates import note_pods
 from chaosd.victims.node.machine import final_step
-from chaosd.victims.node.outages import foresee_outages
+from chaosd.victims.node.outages import foresee_outages, foresee_sudden_loss
 from chaosd.victims.node.quorum import control_plane_reasons
 from chaosd.victims.node.recovery import pool_lock
 from chaosd.victims.node.switchover import standby_reasons, unplanned_reasons
@@ -83,7 +83,7 @@ class DrawnNode:
         self._workloads: Mapping[WorkloadKey, Workload | None] = {}
         self._respects_budgets = scope.policy.pdb is not BudgetMode.BYPASS
         # Whether the pods are moved away first.
-        self._drains = scope.policy.action is Action.DRAIN or self._respects_budgets
+        self._drains = not skips_drain(scope.policy)
 
     @cached_property
     def fleet(self) -> Fleet:
@@ -118,6 +118,7 @@ class DrawnNode:
         first = StepAction.TAINT
         if not self._drains:
             victim, first = final_step(node, policy.action)
+        outages = foresee_outages(owned, self._workloads, budgets)
         return Examined(
             victim=victim,
             impact=self._impact(node, owned, pool_lock(policy.node.pool, pool)),
@@ -130,7 +131,8 @@ class DrawnNode:
                 dict.fromkeys(str(key) for pod, key in owned if key and keeps_data(key, [pod]))
             ),
             switchovers=self._switchovers(pods),
-            outages=foresee_outages(owned, self._workloads, budgets),
+            outages=outages,
+            sudden_loss=None if self._drains else foresee_sudden_loss(owned, outages),
             node_pods=note_pods(node, pods, owned),
         )
 

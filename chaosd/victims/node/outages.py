@@ -6,14 +6,20 @@ budget keeps a pod Ready.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.k8s.pods import Pod
+from chaosd.k8s.pods import Pod, Taint
+from chaosd.k8s.scheduling import is_tolerated
 from chaosd.k8s.workloads import Workload
 from chaosd.victims.budgets import budgets_of
 from chaosd.victims.node.blockers import Owned, is_left_by_drain
+from chaosd.victims.target import SuddenLoss
+from chaosd.victims.workloads import BARE
+
+_UNREACHABLE = Taint("node.kubernetes.io/unreachable", effect="NoExecute")
+_NEVER_SECONDS = 365 * 86_400
 
 
 def foresee_outages(
@@ -25,17 +31,49 @@ def foresee_outages(
 
     ``owned`` are the node's pods, and ``budgets`` those that its drain respects.
     """
-    ready_here: dict[WorkloadKey, list[Pod]] = {}
-    for pod, key in owned:
-        is_job = pod.owner is not None and pod.owner.kind == "Job"
-        if key and pod.ready and not (pod.deleting or is_job or is_left_by_drain(pod)):
-            ready_here.setdefault(key, []).append(pod)
     outages = {
         str(key): len(pods)
-        for key, pods in ready_here.items()
+        for key, pods in _ready_pods(owned).items()
         if _are_all_ready_pods(pods, workloads.get(key)) and _may_go_at_once(pods, budgets)
     }
     return dict(sorted(outages.items()))
+
+
+def foresee_sudden_loss(owned: Iterable[Owned], outages: Container[str]) -> SuddenLoss:
+    """Say for how long the workloads of :func:`foresee_outages` would wait for a dead node."""
+    by_workload = sorted(_ready_pods(owned).items(), key=lambda item: str(item[0]))
+    down = {key: pods for key, pods in by_workload if str(key) in outages}
+    dns = (str(key) for key, pods in down.items() if any(pod.is_cluster_dns for pod in pods))
+    return SuddenLoss(
+        waits={str(key): _shortest_wait(pods) for key, pods in down.items()},
+        weakened=tuple(str(key) for key, _ in by_workload if key not in down and key.kind != BARE),
+        cluster_dns=next(dns, None),
+    )
+
+
+def _shortest_wait(pods: Sequence[Pod]) -> int | None:
+    """Only a ReplicaSet is known to replace a pod that can't finish terminating."""
+    replaced = (pod for pod in pods if pod.owner and pod.owner.kind == "ReplicaSet")
+    waits = [wait for pod in replaced if (wait := _tolerated_seconds(pod)) is not None]
+    return min(waits, default=None)
+
+
+def _tolerated_seconds(pod: Pod) -> int | None:
+    """For how long a pod may stay on a node that is unreachable; None for ever."""
+    matching = (each for each in pod.spec.tolerations or () if is_tolerated(_UNREACHABLE, [each]))
+    if (toleration := next(matching, None)) is None:  # the controller takes the first that matches
+        return 0
+    seconds = toleration.toleration_seconds
+    return max(0, seconds) if isinstance(seconds, int) and seconds < _NEVER_SECONDS else None
+
+
+def _ready_pods(owned: Iterable[Owned]) -> dict[WorkloadKey, list[Pod]]:
+    ready: dict[WorkloadKey, list[Pod]] = {}
+    for pod, key in owned:
+        is_job = pod.owner is not None and pod.owner.kind == "Job"
+        if key and pod.ready and not (pod.deleting or is_job or is_left_by_drain(pod)):
+            ready.setdefault(key, []).append(pod)
+    return ready
 
 
 def _are_all_ready_pods(pods: Sequence[Pod], workload: Workload | None) -> bool:

@@ -85,7 +85,7 @@ spec:
     {{- $witnessed := false }}
     {{- range $needs.policies }}
     {{- $witnessed = or $witnessed (not (has "controlPlane" .facts)) }}
-    {{- $takesPods := or (has "pod" .facts) (has "drain" .facts) (and (has "node" .facts) (has "respect" .facts)) }}
+    {{- $takesPods := or (has "pod" .facts) (has "node" .facts) }}
     {{- $probed = or $probed (and (has "live" .facts) $takesPods (has "shutdownProbe" .facts)) }}
     {{- end }}
     {{- if or $probed $witnessed }}

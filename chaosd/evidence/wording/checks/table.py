@@ -11,6 +11,7 @@ from chaosd.evidence.checks.all_pods import AllPodsCheck
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.callers import CallersCheck
 from chaosd.evidence.checks.cut import CutCheck
+from chaosd.evidence.checks.dead_node import DeadNodeCheck
 from chaosd.evidence.checks.failover import FailoverCheck
 from chaosd.evidence.checks.freeze import FreezeCheck
 from chaosd.evidence.checks.front_door import FrontDoorCheck
@@ -23,6 +24,7 @@ from chaosd.evidence.wording.checks.all_pods import AllPodsWording
 from chaosd.evidence.wording.checks.base import AdditionalWording, CheckWording
 from chaosd.evidence.wording.checks.callers import CallersWording
 from chaosd.evidence.wording.checks.cut import CutWording
+from chaosd.evidence.wording.checks.dead_node import DeadNodeWording
 from chaosd.evidence.wording.checks.failover import FailoverWording
 from chaosd.evidence.wording.checks.freeze import FreezeWording
 from chaosd.evidence.wording.checks.front_door import FrontDoorWording
@@ -36,6 +38,7 @@ WORDINGS: dict[type[Check], type[CheckWording[Check]]] = {
     ServingCheck: ServingWording,
     FreezeCheck: FreezeWording,
     CutCheck: CutWording,
+    DeadNodeCheck: DeadNodeWording,
     FailoverCheck: FailoverWording,
     AllPodsCheck: AllPodsWording,
     KubernetesApiCheck: KubernetesApiWording,

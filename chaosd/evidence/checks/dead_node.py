@@ -1,0 +1,36 @@
+"""Decides how much a Service check proves after a reboot or termination without a drain.
+
+For example, a frontend has no timeout for its calls to a backend. When the backend's node dies, the
+frontend goes on accepting connections, but never answers half of their requests. So only requests
+are proof here, as in a freeze.
+"""
+
+from __future__ import annotations
+
+from chaosd.evidence.checks.service import ServingCheck
+from chaosd.evidence.codes import HANGS_ON_DEAD_PODS
+from chaosd.evidence.coverage import Basis
+from chaosd.evidence.limits import SETTLE_SECONDS
+from chaosd.ledger.shown import Weakness
+
+_ADD_TIMEOUT = (
+    "Give its calls to other services a timeout, and retry once on a new connection. It may be"
+    " waiting on connections to dead pods. If it still fails, restart its pods."
+)
+
+
+class DeadNodeCheck(ServingCheck):
+    """Judges by the Service check, whose sampler has left out the time that blames nobody."""
+
+    @property
+    def is_proof(self) -> bool:
+        return super().is_proof and self.basis is not Basis.CONNECTIONS
+
+    @property
+    def failure(self) -> Weakness | None:
+        dead = self.result.dead
+        # A pod that refuses connections isn't waiting for another one.
+        if dead and dead.is_stuck and self.basis is not Basis.CONNECTIONS:
+            seen = f"it still failed {SETTLE_SECONDS:g} s after all the node's workloads were back"
+            return Weakness(HANGS_ON_DEAD_PODS, seen, _ADD_TIMEOUT)
+        return super().failure

@@ -1,0 +1,88 @@
+"""Tells an owner what a dead node cost, both before Kubernetes noticed it and afterwards.
+
+For example: "157 of 480 test requests to /orders failed for 48 s, until Kubernetes noticed the dead
+node. After that, none of 150 test requests to /orders failed." Only the second part is judged, but
+a pass that hid the first would mislead.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from chaosd.evidence.coverage import Basis
+from chaosd.evidence.figures import describe_tries, in_seconds
+from chaosd.evidence.timeline.context import TimelineContext
+from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, by_time, point, time_span
+from chaosd.evidence.wording.checks.service import ServingWording
+from chaosd.ledger.dead_node import DeadPods
+from chaosd.ledger.shown import CheckCause, Served
+from chaosd.ledger.witnessed import Witnessed
+from chaosd.text import as_sentence
+
+_STEPS: dict[CheckCause | None, str] = {
+    CheckCause.BEYOND_SHARE: (
+        "check whether it needs another workload of this node, or its other pods were overloaded"
+    ),
+    CheckCause.UNNOTICED: "give the policy a longer deadline, and repeat the test",
+}
+
+
+class DeadNodeWording(ServingWording):
+    """The words for the excused time, before those of the Service check."""
+
+    @property
+    def _dead(self) -> DeadPods:
+        return self.check.result.dead or DeadPods()
+
+    def outcome(self, *, is_proof: bool) -> str:
+        if is_proof and self._dead.failed and self.check.result.served is Served.YES:
+            return "served again in time"
+        return super().outcome(is_proof=is_proof)
+
+    def cost(self, *, in_full: bool = False) -> str:
+        judged, dead = super().cost(in_full=in_full), self._dead
+        if self.check.basis is Basis.ENDPOINTS and dead.noticed and not dead.failed:
+            late = f"Kubernetes took up to {in_seconds(dead.noticed)} to notice the dead node"
+            return f"{judged}; {late}, and sent requests to dead pods meanwhile"
+        if not dead.failed:
+            return judged
+        return f"{self._describe_excused()}{'; after' if in_full else '. After'} that, {judged}"
+
+    def _describe_excused(self) -> str:
+        dead = self._dead
+        tries = describe_tries(replace(self.check.result, tries=dead.tries))
+        lasting = f" for {in_seconds(dead.seconds)}" if dead.seconds else ""
+        until = "" if dead.noticed is None else ", until Kubernetes noticed the dead node"
+        return f"{dead.failed:,} of {tries} failed{lasting}{until}"
+
+    def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
+        # A witness keeps its connection, and may never have used a dead pod.
+        return self.cost() if self._dead.failed else super().cost_beside_witness(witnessed)
+
+    @property
+    def has_figures(self) -> bool:
+        return bool(self._dead.failed)
+
+    @property
+    def why_unmeasured(self) -> str:
+        why = super().why_unmeasured
+        is_told = self.check.result.cause is CheckCause.BEYOND_SHARE or not self._dead.failed
+        return why if is_told else f"{why} ({self._describe_excused()})"
+
+    @property
+    def step_to_measure(self) -> str | None:
+        return _STEPS.get(self.check.result.cause) or super().step_to_measure
+
+    def timeline(self, context: TimelineContext) -> Iterator[Entry]:
+        dead, name = self._dead, self.check.workload
+        if dead.failing:
+            marks = (Mark(Shape.FAILING, *dead.failing),)
+            note = f"{as_sentence(self._describe_excused())} That time isn't judged."
+            label = f"Requests to dead pods of {name}"
+            yield Row("unnoticed", label, time_span(*dead.failing), marks, note=note)
+        if dead.noticed is not None:
+            label = f"Dead pods left the Service of {name}"
+            yield Row("noticed", label, by_time(dead.noticed), point(dead.noticed))
+        yield from super().timeline(context)

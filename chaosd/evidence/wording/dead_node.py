@@ -1,0 +1,119 @@
+"""The lines that a result adds after a reboot or termination without a drain.
+
+Its worst harm can lie outside the node, and its test has limits. For example:
+"shop/Deployment/front had no pod on this node, but 24 of 50 test requests to it still failed 15 s
+after the others were back."
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from chaosd.evidence.assessment import Assessment
+from chaosd.evidence.checks.table import checks_of
+from chaosd.evidence.cluster_dns import may_have_lacked_dns
+from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.limits import SETTLE_SECONDS
+from chaosd.evidence.measurement import weigh
+from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.wording.workload_names import name_workloads
+from chaosd.history.records import Kill
+from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.owner_keys import CHECK_PATH
+from chaosd.ledger.dead_node import HungCaller
+from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.ledger import Verdict
+from chaosd.text import several
+
+_ORDERLY = "EC2 shuts a terminated machine down in order, which is milder than a power cut."
+_NO_CALLERS = (
+    "chaosd tested no workload without a pod on this node. To see whether a caller hangs, opt it in"
+    f" and set {CHECK_PATH} on it"
+)
+_FIX_CALLER = (
+    "It may be waiting on connections to dead pods: check it now, and restart its pods if it still"
+    " fails. Then give its calls a timeout and a retry."
+)
+
+
+def list_without_dns(kill: Kill, assessment: Assessment) -> list[str]:
+    """List the workloads that have no result because cluster DNS was down."""
+    return [
+        name
+        for name, assessed in assessment.workloads.items()
+        if kill.shown.cluster_dns and assessed.outcome is Outcome.INCONCLUSIVE
+        if may_have_lacked_dns(weigh(checks_of(kill, name)))
+    ]
+
+
+def describe_lost_dns(kill: Kill, assessment: Assessment, workload: str) -> Iterator[str]:
+    """Say in clauses that cluster DNS was down, and whom that leaves without a result."""
+    if (dns := kill.shown.cluster_dns) is None:
+        return
+    excused = list_without_dns(kill, assessment)
+    if workload not in (kill.workload, dns.workload, *excused):
+        return
+    lasting = "" if dns.back is None else f", and served again after {in_seconds(dns.back)}"
+    yield f"cluster DNS ({dns.workload}) lost all its pods with this node{lasting}"
+    if excused:
+        whom = "this workload" if excused == [workload] else name_workloads(excused)
+        yield f"that may explain the failures of {whom}, so chaosd doesn't judge them"
+
+
+def has_stayed_down(kill: Kill) -> bool:
+    """Whether a rebooted node was neither back nor removed by the deadline."""
+    is_back = kill.node_pods is not None and (kill.node_pods.has_rebooted or kill.is_node_gone)
+    is_late = kill.verdict_of(kill.workload) == Verdict.NOT_RECOVERED
+    return kill.kind is FailureKind.REBOOT and is_late and not is_back
+
+
+def warn_of_dead_node(kill: Kill, workload: str) -> Iterator[str]:
+    """Yield sentences on hung callers, and on what a worse death of the node would do."""
+    if not (kill.shown.without_drain and kill.verdict):
+        return
+    if workload == kill.workload:
+        yield from _describe_hung(kill.shown.hung)
+    yield from _describe_stateful_sets(kill, workload)
+    if kill.kind is FailureKind.TERMINATE:
+        yield _ORDERLY
+
+
+def _describe_hung(hung: Sequence[HungCaller]) -> Iterator[str]:
+    if not hung:
+        return
+    first, *others = hung
+    yield (
+        f"{first.workload} had no pod on this node, but {first.failed:,} of"
+        f" {several(first.tries, 'test request')} to it still failed {SETTLE_SECONDS:g} s after the"
+        f" others were back. {_FIX_CALLER}"
+    )
+    if others:
+        yield f"The same goes for {name_workloads([caller.workload for caller in others])}."
+
+
+def _describe_stateful_sets(kill: Kill, workload: str) -> Iterator[str]:
+    names = kill.workloads if workload == kill.workload else (workload,)
+    if not (stateful := [name for name in names if WorkloadKey.parse(name).kind == "StatefulSet"]):
+        return
+    pods = f"the pods of {name_workloads(stateful)}"
+    if has_stayed_down(kill):
+        yield (
+            f"While the node is down, Kubernetes doesn't replace {pods}. If the machine is off for"
+            " good, delete the Node."
+        )
+    else:
+        yield f"If a node stays down and isn't deleted, Kubernetes never replaces {pods} on it."
+
+
+def describe_tested_callers(kill: Kill) -> str | None:
+    """Count the workloads without a pod on the node that got test requests, for the details."""
+    if (callers := kill.shown.hung_callers) is None:
+        return _NO_CALLERS if kill.shown.without_drain and kill.shown.checks else None
+    chosen = several(callers.judged + callers.unjudged, "workload")
+    counts = (
+        (callers.judged - len(callers.hung), "served afterwards"),
+        (len(callers.hung), "kept failing"),
+        (callers.unjudged, "had no result"),
+    )
+    results = ", ".join(f"{count:,} {words}" for count, words in counts if count)
+    return f"chaosd also tested {chosen} without a pod on this node: {results}"

@@ -1,0 +1,102 @@
+"""The rules for a Service whose node has died. Nothing here waits.
+
+Kubernetes needs about 50 s to notice a dead node. Until then, the Service sends the dead pods their
+share of all new connections, and no setting of a workload prevents that. So if the Service has a
+Ready pod elsewhere, failures blame nobody until 5 s after its dead pods have stopped serving in its
+EndpointSlices. At least 15 s are then judged, by the limit of an eviction. If it has no such pod,
+every failure counts.
+
+The node's own condition is no guide: a machine that is back within 50 s is never NotReady.
+"""
+
+from __future__ import annotations
+
+import math
+
+from msgspec.structs import replace
+
+from chaosd.evidence.limits import EVICTION_LIMIT, SETTLE_SECONDS
+from chaosd.ledger.dead_node import DeadPods
+from chaosd.ledger.shown import CheckCause, Served, ServiceCheck
+from chaosd.measure.service.check import (
+    IN_FLIGHT,
+    MIN_FAILURES,
+    KillTimes,
+    Observed,
+    controlled_failures,
+    longest_outage,
+)
+
+ROUTING_SECONDS = 5.0
+"""How long kube-proxy gets to follow the EndpointSlices."""
+JUDGED_SECONDS = 15.0
+STUCK_SECONDS = 5.0
+"""For how long a workload is tried after ``SETTLE_SECONDS``, to see whether it is stuck."""
+_SHARE_MARGIN = 0.05
+_STANDARD_DEVIATIONS = 3  # kube-proxy chooses each pod by chance
+
+
+def without_excused(observed: Observed, noticed: float) -> Observed:
+    """Drop the samples of the excused time, as if the kill had been sent at its end."""
+    began, end = observed.sent - IN_FLIGHT, noticed + ROUTING_SECONDS
+    return replace(
+        observed,
+        kills=[KillTimes(end, noticed)],
+        tries=[tried for tried in observed.tries if not began <= tried.at < end],
+        controls=[tried for tried in observed.controls if not began <= tried.at < end],
+        snapshots=[each for each in observed.snapshots if not began <= each.at < end],
+    )
+
+
+def with_costs(dead: DeadPods, observed: Observed, noticed: float | None) -> DeadPods:
+    """Add when Kubernetes ``noticed``, and what all samples show of the time until then."""
+
+    def since(at: float) -> float:
+        return max(0.0, round(at - observed.sent, 1))
+
+    wrong = [tried.at for tried in observed.went_wrong]
+    dead = replace(
+        dead,
+        noticed=None if noticed is None else since(noticed),
+        last_failure=since(wrong[-1]) if wrong else None,
+    )
+    end = math.inf if noticed is None else noticed + ROUTING_SECONDS
+    if not (dead.others and (early := [at for at in wrong if at < end])):
+        return dead
+    # A helper pod takes its time, and so does a cloud: the first failure dates the death best.
+    tries = sum(early[0] <= tried.at <= early[-1] for tried in observed.tries)
+    return replace(
+        dead, tries=tries, failed=len(early), failing=(since(early[0]), since(early[-1]))
+    )
+
+
+def limit_excuse(check: ServiceCheck, dead: DeadPods, observed: Observed) -> ServiceCheck:
+    """Withhold a pass if the excused time cost more than the dead pods explain.
+
+    That blames nobody, because the workload may depend on another one of the same node.
+    """
+    if check.served is not Served.YES or not dead.others:
+        return check
+    if longest_outage(observed):
+        harm = "its Service had no serving pod for a while"
+    elif _is_beyond_share(dead):
+        harm = f"{dead.failed:,} of {dead.tries:,} tries failed until Kubernetes noticed"
+    else:
+        return check
+    why = f"{harm}, although the node had only {dead.pods:,} of its {dead.before:,} pods"
+    return replace(check.with_why(why, CheckCause.BEYOND_SHARE), served=Served.NOT_MEASURED)
+
+
+def _is_beyond_share(dead: DeadPods) -> bool:
+    if dead.seconds < EVICTION_LIMIT:
+        return False
+    share = dead.pods / dead.before
+    by_chance = _STANDARD_DEVIATIONS * math.sqrt(share * (1 - share) / dead.tries)
+    return dead.failed / dead.tries > share + _SHARE_MARGIN + by_chance
+
+
+def count_stuck_tries(observed: Observed, back: float) -> int:
+    """Count the tries that still failed long after all was ``back``; 0 within the limit."""
+    late = [at for at in controlled_failures(observed) if at >= back + SETTLE_SECONDS]
+    is_stuck = len(late) >= MIN_FAILURES and late[-1] - late[0] >= EVICTION_LIMIT
+    return len(late) if is_stuck else 0

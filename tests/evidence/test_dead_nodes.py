@@ -1,0 +1,178 @@
+"""What a reboot or termination without a drain proves, and how the report counts it."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import pytest
+from msgspec.structs import replace
+
+from chaosd.config.model import Action
+from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.fleet.judgement import Running, judge_workloads
+from chaosd.evidence.wording.account import tell_intent
+from chaosd.history.records import Kill, Piece
+from chaosd.ledger.ledger import UNKNOWN, StepAction
+from chaosd.ledger.node_pods import NodePods
+from chaosd.ledger.shown import Shown
+from chaosd.outputs.metrics.evidence_series import list_evidence
+from chaosd.outputs.pages.matrix import Selection, lay_out
+from tests.evidence.dead_nodes import (
+    ALL_DOWN,
+    BEYOND_SHARE,
+    CONNECTED,
+    DEATHS,
+    DNS,
+    FRONT,
+    LATE,
+    NOTICED,
+    STUCK,
+    died,
+    without_dns,
+)
+from tests.evidence.sparing import open_failures
+from tests.outputs.stories import START
+from tests.outputs.witness_stories import LOST, SLOW, SOUND, witnessed
+from tests.support.intents import WEB
+from tests.support.tables import named_rows
+
+DB = "shop/StatefulSet/db"
+
+
+@named_rows(
+    ("intent", "outcome", "code"),
+    {
+        "requests": (died({WEB: NOTICED}), "survived", None),
+        "connections": (died({WEB: CONNECTED}), "recovered", None),
+        "more than its share": (died({WEB: BEYOND_SHARE}), "unmeasured", None),
+        "late failures": (died({WEB: LATE}), "failed", "notServed"),
+        "failures for good": (died({WEB: STUCK}), "failed", "hangsOnDeadPods"),
+        "all pods": (died({WEB: ALL_DOWN}), "failed", "allPodsOnNode"),
+        "all pods, on a node that stays down": (
+            died({WEB: ALL_DOWN}, "inconclusive"),
+            "failed",
+            "allPodsOnNode",
+        ),
+        "a pass without a recovery": (died({WEB: NOTICED}, "inconclusive"), "inconclusive", None),
+        "no DNS": (without_dns(LATE), "inconclusive", None),
+        "no DNS to the end": (without_dns(STUCK, back=None), "inconclusive", None),
+        "no DNS, and a pass": (without_dns(NOTICED), "survived", None),
+        "no DNS, and failures long after": (without_dns(STUCK), "failed", "hangsOnDeadPods"),
+        "no DNS, and no pod": (without_dns(ALL_DOWN), "failed", "allPodsOnNode"),
+        "no DNS, and lost data": (witnessed(without_dns(LATE), LOST, WEB), "failed", "losesData"),
+    },
+)
+def test_the_result_of_a_workload(intent, outcome, code):
+    assessed = assess_intent(intent).workloads[WEB]
+    assert (assessed.outcome, assessed.failure_code if assessed.failed else None) == (outcome, code)
+
+
+@pytest.mark.parametrize(("seen", "outcome"), [(SOUND, "survived"), (SLOW, "failed")])
+def test_a_witness_decides_for_a_store(seen, outcome):
+    intent = witnessed(died({DB: LATE}), seen, DB)
+    assert assess_intent(intent).workloads[DB].outcome == outcome
+
+
+def test_a_pass_says_what_the_excused_time_cost_and_what_was_not_tested():
+    account = tell_intent(died({WEB: NOTICED, DB: CONNECTED}), WEB)
+    assert account.title.endswith(" without a drain")
+    assert "157 of 480 test requests to /orders failed for 48 s, until Kubernetes" in account.cost
+    assert "no setting of this workload prevents that" in account.next_step
+    assert "open connections, or a node that stays down" in account.next_step
+    assert "nothing to fix" not in account.next_step
+    assert DB not in " ".join(account.body)
+    assert f"never replaces the pods of {DB}" in tell_intent(died({DB: CONNECTED})).body[-1]
+
+
+def test_pods_that_were_not_evenly_spread_get_no_such_comfort():
+    uneven = replace(NOTICED, dead=replace(NOTICED.dead, is_even=False))
+    assert "no setting" not in tell_intent(died({WEB: uneven})).next_step
+
+
+def test_a_termination_says_that_it_was_milder_than_a_power_cut():
+    intent = DEATHS["dead node"]
+    steps = (replace(intent.steps[0], action=StepAction.TERMINATE),)
+    terminated = replace(intent, action=Action.TERMINATE, steps=steps, node_pods=NodePods())
+    assert "milder than a power cut" in tell_intent(terminated).body[-1]
+
+
+def test_cluster_dns_is_the_first_finding_although_another_outage_was_longer():
+    account = tell_intent(without_dns(ALL_DOWN))
+    assert account.cost.startswith(f"Cluster DNS ({DNS}) lost all its pods")
+    assert account.next_step.endswith(f"chaosd report {DNS}")
+
+
+def on_days(*intents):
+    """The records of these intents, a day apart."""
+    kills = enumerate(intent if isinstance(intent, Kill) else Kill.of(intent) for intent in intents)
+    return [replace(kill, id=str(n), at=START + timedelta(days=n)) for n, kill in kills]
+
+
+def drained(check):
+    kill = Kill.of(died({WEB: check}))
+    shown = Shown(checks={WEB: replace(check, dead=None)})
+    return replace(kill, others={WEB: ("web-1",)}, shown=shown)
+
+
+def report(*intents):
+    running = Running(dict.fromkeys((WEB, FRONT), UNKNOWN))
+    return judge_workloads(running, on_days(*intents), START + timedelta(days=20))
+
+
+def entry(evidence, workload):
+    return next(each for each in evidence.workloads if each.workload == workload)
+
+
+def test_it_has_a_column_of_its_own_and_keeps_its_action():
+    evidence = report(died({WEB: LATE}), drained(NOTICED))
+    headings = [column.heading for column in lay_out(evidence, Selection()).columns]
+    assert headings[-2:] == ["Reboots", "Reboots without a drain"]
+    tallies = [(it.action, it.without_drain, it.status) for it in entry(evidence, WEB).by_action]
+    assert tallies == [("reboot", True, "failed"), ("reboot", False, "survived")]
+
+
+def test_released_gauges_count_both_reboots_together():
+    evidence = report(died({WEB: LATE}), drained(NOTICED))
+    gauges = {
+        (family.name, *list(sample.labels.values())[-2:]): sample.value
+        for family in list_evidence(evidence, {}, lambda _: True).series.families()
+        for sample in family.samples
+    }
+    for outcome, counts in {"failed": [1, 1, 1], "survived": [1, 0, 0]}.items():
+        names = ("workload_kills", "failure_workloads", "dead_node_workloads")
+        assert [gauges[f"chaosd_{name}", "reboot", outcome] for name in names] == counts
+
+
+@named_rows(
+    ("failure", "retest", "is_fixed"),
+    {
+        "the same test": (died({WEB: STUCK}), died({WEB: replace(NOTICED, setup="b")}), True),
+        "a drain first": (died({WEB: STUCK}), drained(replace(NOTICED, setup="b")), False),
+        "no drain": (drained(LATE), died({WEB: replace(NOTICED, setup="b")}), False),
+        "no path": (died({WEB: STUCK}), died({WEB: replace(CONNECTED, setup="b")}), False),
+    },
+)
+def test_only_the_same_test_confirms_a_fix(failure, retest, is_fixed):
+    assert bool(entry(report(failure, retest), WEB).fixed) == is_fixed
+
+
+def test_a_reboot_after_a_drain_does_not_end_the_sparing():
+    assert [*open_failures(on_days(died({WEB: STUCK}), drained(NOTICED)))] == [(WEB, "reboot")]
+
+
+@pytest.mark.parametrize(("sightings", "codes"), [(1, []), (5, []), (6, ["fallsWithOthers"])])
+def test_a_hung_caller_is_a_note_until_chance_is_ruled_out(sightings, codes):
+    intent = DEATHS["dead node, hung caller"]
+    front = entry(report(*[intent] * sightings), FRONT)
+    assert [weakness.code for weakness in front.weaknesses] == codes
+    assert "a timeout" in (front.weaknesses[0].remedy if codes else front.coincidences[0])
+    assert any(line.startswith(f"{FRONT} had no pod") for line in tell_intent(intent).warnings)
+
+
+def test_a_record_that_an_older_release_wrote_gets_its_mark_back():
+    """Without it, connections alone would pass after a rollback and an upgrade."""
+    kill = Kill.of(died({WEB: CONNECTED}))
+    unmarked = replace(kill, shown=replace(kill.shown, without_drain=False))
+    others = replace(drained(CONNECTED), id="drained")
+    read = Piece(0).plus([unmarked, others]).kills()
+    assert [each.shown.without_drain for each in read] == [True, False]

@@ -1,0 +1,88 @@
+"""The rules for a Service whose node has died, on made-up samples."""
+
+from __future__ import annotations
+
+import socket
+
+import pytest
+from msgspec.structs import replace
+
+from chaosd.ledger.dead_node import DeadPods
+from chaosd.ledger.shown import CheckCause, Method, Served
+from chaosd.measure.dead_node.check import (
+    count_stuck_tries,
+    limit_excuse,
+    with_costs,
+    without_excused,
+)
+from chaosd.measure.dead_node.ports import FreshPorts
+from chaosd.measure.service.check import KillTimes, Observed, check_service
+from chaosd.measure.service.routes import Route
+from chaosd.measure.service.serving import Serving
+from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+
+NOTICED = 48
+ONE_OF_THREE = DeadPods(pods=1, others=2)
+
+
+def observe(*failing, empty=(0, 0)):
+    """Each of ``failing`` has a first and a last second, and one in how many tries fail then."""
+
+    def fails(step):
+        return any(first <= step / 10 < last and step % n == 0 for first, last, n in failing)
+
+    tries = [
+        Sample(n / 10, "no answer") if fails(n) else Sample(n / 10, status=200)
+        for n in range(-50, 1100)
+    ]
+    snapshots = [
+        EndpointSnapshot(at, serving=not empty[0] <= at < empty[1]) for at in range(-5, 110)
+    ]
+    return Observed([KillTimes(0, NOTICED)], tries, snapshots=snapshots, recovered_at=100)
+
+
+def judge(observed):
+    dead = with_costs(ONE_OF_THREE, observed, NOTICED)
+    judged = without_excused(observed, NOTICED)
+    check = check_service(Serving("web", 8080, "main"), Route(Method.PATH), judged, 3)
+    return replace(limit_excuse(check, dead, observed), dead=dead)
+
+
+def test_the_share_of_the_dead_pods_is_excused_but_counted():
+    check = judge(observe((6, 52.9, 3)))
+    assert (check.served, check.failed) == (Served.YES, 0)
+    assert (check.dead.failed, check.dead.tries, check.dead.seconds) == (157, 469, 46.8)
+
+
+@pytest.mark.parametrize("late", [(50, 55, 3), (90, 92, 1)], ids=["routing", "a new pod"])
+def test_what_fails_later_is_judged_by_the_limit_of_an_eviction(late):
+    assert judge(observe((6, 50, 3), late)).served is Served.NO
+
+
+@pytest.mark.parametrize(
+    "observed", [observe((6, 50, 2)), observe((6, 50, 3), empty=(20, 25))], ids=["half", "empty"]
+)
+def test_more_than_their_share_is_no_pass_and_blames_nobody(observed):
+    check = judge(observed)
+    assert (check.served, check.cause) == (Served.NOT_MEASURED, CheckCause.BEYOND_SHARE)
+
+
+def test_a_control_that_failed_while_the_node_was_dying_excuses_nothing_later():
+    observed = replace(observe((6, 56, 3)), controls=[Sample(52, "no answer")])
+    assert judge(observed).served is Served.NO
+
+
+@pytest.mark.parametrize(("until", "count"), [(75, 0), (75.5, 0), (80, 25)])
+def test_it_is_stuck_only_if_it_fails_15_s_after_all_is_back(until, count):
+    assert count_stuck_tries(observe((6, until, 2)), back=60) == count
+
+
+def test_no_connection_reuses_a_source_port():
+    sockets = FreshPorts()
+    with socket.create_server(("127.0.0.1", 0), backlog=200) as server:
+
+        def connect():
+            with sockets.connect(*server.getsockname(), timeout=10) as connection:
+                return connection.getsockname()[1]
+
+        assert len({connect() for _ in range(150)}) == 150
