@@ -21,7 +21,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help find-python venv test lint types contracts tests test-slow test-real test-browser test-deploy \
-	test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts e2e-doors e2e-proxies e2e-callers e2e-apps e2e-churn e2e-kubeadm e2e-node e2e-neighbours truth-table \
+	test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts e2e-doors e2e-proxies e2e-callers e2e-apps e2e-churn e2e-deaths e2e-kubeadm e2e-node e2e-neighbours truth-table \
 	tools tools-go tools-deploy walks planted fmt demo bench bench-endurance bench-fleet bench-page bench-largest bench-real soak-etcd docs site pictures monitoring manifests audit lock clean
 
 help: ## List the targets
@@ -79,14 +79,14 @@ test-e2e: $(READY) ## Install the built image on real kubelets, and test it ther
 	tools/cluster/run.sh $(E2E) -m "not full"
 
 # Each group has a cluster of its own, and takes less than an hour.
-GROUP ?= scenarios truth stores cuts doors proxies callers apps churn kubeadm node neighbours
+GROUP ?= scenarios truth stores cuts doors proxies callers apps churn deaths kubeadm node neighbours
 
-test-e2e-full: ## The same, and all that is slow (GROUP=scenarios, truth, stores, cuts, doors, proxies, callers, apps, churn, kubeadm, node or neighbours runs one part)
+test-e2e-full: ## The same, and all that is slow (GROUP=scenarios, truth, stores, cuts, doors, proxies, callers, apps, churn, deaths, kubeadm, node or neighbours runs one part)
 	$(MAKE) -j1 $(addprefix e2e-,$(GROUP))
 
 e2e-scenarios: $(READY)
 	E2E_RELEASES="8e440519 0b362c58 657edd85 61055ed7 311aa7c9 c37f83af d919e2ac" tools/cluster/run.sh sh -c \
-		'$(E2E) $(addprefix --ignore tests/e2e/,truth stores cuts doors proxies callers apps churn kubeadm node test_try.py) && \
+		'$(E2E) $(addprefix --ignore tests/e2e/,truth stores cuts doors proxies callers apps churn deaths kubeadm node test_try.py) && \
 		$(BIN)/pytest -q --e2e tests/e2e/test_advice.py tests/e2e/test_zones.py'
 
 e2e-truth e2e-stores e2e-proxies e2e-apps: e2e-%: $(READY)
@@ -114,6 +114,11 @@ e2e-doors: $(READY)
 
 e2e-churn: $(READY)
 	E2E_RELEASES= tools/cluster/run.sh $(BIN)/pytest -q --e2e --durations 5 tests/e2e/churn
+
+# RUNS=3 repeats each scene.
+e2e-deaths: $(READY)
+	E2E_RELEASES= E2E_AWS=1 E2E_CLUSTER=namespaces E2E_EXTRA_IMAGES=deaths E2E_RUNS=$(RUNS) \
+		tools/cluster/run.sh $(BIN)/pytest -v --e2e --durations 5 tests/e2e/deaths
 
 e2e-kubeadm: $(READY)
 	E2E_RELEASES= E2E_KUBEADM=1 tools/cluster/run.sh $(BIN)/pytest -v --e2e --durations 5 tests/e2e/kubeadm

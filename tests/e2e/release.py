@@ -35,7 +35,7 @@ class Release:
 
     def policy(self, action: str, **keys: object) -> Json:
         """A policy, named after its action, that can't touch the victims of other tests."""
-        if action in ("drain", "reboot"):
+        if action in ("drain", "reboot", "terminate"):
             target = "node"
             select = {"names": f"^{self.cluster.spare_node}$", "minAge": "0s"}
         else:

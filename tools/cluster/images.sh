@@ -2,12 +2,12 @@
 # Builds a Dockerfile without Docker or a registry. In the place of python:3.13-slim it uses a base
 # image that it makes from Debian's packages and the Python of .venv. Needs root and Debian.
 #
-#   images.sh FOLDER NAME:TAG ARCHIVE    builds FOLDER/Dockerfile into an OCI archive
+#   images.sh FOLDER NAME:TAG ARCHIVE [OPTION...]    builds FOLDER/Dockerfile into an OCI archive
 #
 # That Python must be Debian's, or compiled on this Debian as by pyenv. conda-forge's lacks
 # os.pidfd_open, which the helper pod needs. Layers are kept in .tools/cluster/images.
 set -euo pipefail
-(($# == 3)) || { echo "usage: images.sh FOLDER NAME:TAG ARCHIVE" >&2; exit 2; }
+(($# >= 3)) || { echo "usage: images.sh FOLDER NAME:TAG ARCHIVE [OPTION...]" >&2; exit 2; }
 # In a mount namespace of its own, so that its mounts end with it.
 [[ ${IN_MOUNT_NAMESPACE:-} ]] || IN_MOUNT_NAMESPACE=1 exec unshare --mount bash "$0" "$@"
 
@@ -74,5 +74,5 @@ authorities=$(sed -n 's/^cert = //p' "$settings")
 [[ -z $authorities ]] || mounts+=(--volume "$authorities:$authorities:ro")
 
 buildah build --layers="${BUILDAH_LAYERS:-true}" --isolation chroot --pull-never "${mounts[@]}" \
-  --build-arg "BASE=$BASE" --tag "$2" "$1"
+  --build-arg "BASE=$BASE" "${@:4}" --tag "$2" "$1"
 buildah push -q --disable-compression "$2" "oci-archive:$3:$2"

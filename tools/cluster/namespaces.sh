@@ -8,6 +8,9 @@
 #   namespaces.sh DIR load IMAGE.tar    import an OCI or Docker archive on each node
 #   namespaces.sh DIR exec COMMAND...   run kubectl, helm or anything else in the cluster's network
 #   namespaces.sh DIR node N COMMAND... run a command on node N
+#   namespaces.sh DIR power-off N       let node N die silently (see power.sh)
+#   namespaces.sh DIR power-on N        boot it again, without a network
+#   namespaces.sh DIR plug-in N         give it its network back
 #   namespaces.sh DIR down              end it all, and remove DIR/run
 #
 # With E2E_VM=1, node3 is the virtual machine of vm.sh, and Go builds the newer Kubernetes of tools/go.mod.
@@ -49,6 +52,8 @@ source "$(dirname "$SELF")/debian.sh"
 source "$(dirname "$SELF")/vm.sh"
 # shellcheck source=tools/cluster/kubeadm.sh
 source "$(dirname "$SELF")/kubeadm.sh"
+# shellcheck source=tools/cluster/power.sh
+source "$(dirname "$SELF")/power.sh"
 [[ -z ${E2E_KUBEADM:-} ]] || NODES+=("${CONTROL_NODES[@]}")
 
 # ---- machines
@@ -271,23 +276,30 @@ END
 }
 
 wire() {  # a switch in the hub, and on each node a route to the pods of the others
-  local n m
-  in_net hub ip -batch - <<<"link add lan type bridge
+  local n
+  in_net hub ip -batch - <<<"link add lan address $(mac_of 0) type bridge
     addr add $HUB/24 dev lan
     link set lan up"
   for n in "${NODES[@]}"; do
-    in_net hub ip -batch - <<<"link add node$n type veth peer eth0 netns $(pid_of "node$n")
-      link set node$n master lan up
-      route add $PODS.$n.0/24 via $NET.1$n"
-    # A packet to a Service needs some route before kube-proxy's rules see it.
-    in_net "node$n" ip -batch - <<<"addr add $NET.1$n/24 dev eth0
-      link set eth0 up
-      route add $SERVICES.0/24 dev eth0"
-    for m in "${NODES[@]}"; do
-      ((m == n)) || in_net "node$n" ip route add "$PODS.$m.0/24" via "$NET.1$m"
-    done
+    plug_in "$n"
+    in_net hub ip route add "$PODS.$n.0/24" via "$NET.1$n"
   done
   touch "$RUN/wired"
+}
+
+mac_of() { echo "02:00:00:00:00:1$1"; }  # N, or 0 for the hub. A node keeps it when it boots again.
+
+plug_in() {  # N
+  local n=$1 m
+  in_net hub ip -batch - <<<"link add node$n type veth peer eth0 address $(mac_of "$n") netns $(pid_of "node$n")
+    link set node$n master lan up"
+  # A packet to a Service needs some route before kube-proxy's rules see it.
+  in_net "node$n" ip -batch - <<<"addr add $NET.1$n/24 dev eth0
+    link set eth0 up
+    route add $SERVICES.0/24 dev eth0"
+  for m in "${NODES[@]}"; do
+    ((m == n)) || in_net "node$n" ip route add "$PODS.$m.0/24" via "$NET.1$m"
+  done
 }
 
 # ---- commands
@@ -369,6 +381,7 @@ case $2 in
   load) load "${3:?which archive?}" ;;
   exec) HELM_CACHE_HOME=$RUN/helm KUBECACHEDIR=$RUN/kubectl in_net hub "${@:3}" ;;
   node) on "node${3:?which node?}" "${@:4}" ;;
+  power-off | power-on | plug-in) "${2/-/_}" "${3:?which node?}" ;;
   start-vm) vm_start ;;
   _init) init "$3" ;;
   *) die "unknown command: $2" ;;

@@ -8,6 +8,7 @@
 #
 # E2E_EXTRA_IMAGES="truth stores" adds the images of tests/e2e/truth/image and so on.
 # With E2E_ARCHIVES=FOLDER it loads those archives, and builds nothing.
+# E2E_AWS=1 builds chaosd's image with what `action: terminate` needs.
 # E2E_VM=1 makes the third node a virtual machine, which only namespaces.sh can do.
 # E2E_KUBEADM=1 gives that script's cluster three control plane nodes, as kubeadm sets them up.
 # The cluster is kind's where Docker runs, else that of namespaces.sh; E2E_CLUSTER=kind or
@@ -46,9 +47,9 @@ archives=${E2E_ARCHIVES:-$work}
 cluster=(tools/cluster/"$E2E_CLUSTER".sh "$work")
 export E2E_KUBECONFIG=$work/run/pki/admin.conf
 
-build() {  # FOLDER NAME:TAG ARCHIVE
+build() {  # FOLDER NAME:TAG ARCHIVE [OPTION...]
   if [[ $E2E_CLUSTER == kind ]]; then
-    docker build --tag "$2" "$1" && docker save --output "$3" "$2"
+    docker build "${@:4}" --tag "$2" "$1" && docker save --output "$3" "$2"
   else
     tools/cluster/images.sh "$@"
   fi
@@ -76,7 +77,8 @@ step() {  # WHAT COMMAND...: prints the command's output only if it fails
 
 build_images() {
   local release name
-  step "build $E2E_IMAGE" build . "$E2E_IMAGE" "$archives/chaosd.tar" &&
+  step "build $E2E_IMAGE" build . "$E2E_IMAGE" "$archives/chaosd.tar" \
+    ${E2E_AWS:+--build-arg REQUIREMENTS=requirements-aws.txt} &&
     step "build $E2E_WORKLOAD_IMAGE" build tests/e2e/workloads "$E2E_WORKLOAD_IMAGE" "$archives/workloads.tar" ||
     return 1
   for release in $E2E_RELEASES; do

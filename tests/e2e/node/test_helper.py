@@ -169,3 +169,19 @@ def test_a_reboot_happens_once_and_the_node_returns(
     assert (victim["metadata"]["uid"] in cluster.pod_uids(chaosd.shop, WEB)) == (pdb == "bypass")
     until(lambda: not cluster.pods(chaosd.helpers, ""), "the helper to go", PATIENCE)
     assert guest.boot_id() == second_boot
+
+
+def test_a_reboot_without_a_drain_gets_a_result(guest: Guest, chaosd: Release) -> None:
+    install(chaosd, guest, "reboot", pdb="bypass", shutdownProbe=True)
+    web = replace(WEB, check_path="/")
+    deploy(chaosd, guest, web)
+    guest.run("sync")
+
+    print(chaosd.run("attempt", "reboot", "--verdict", check=False).stdout)
+
+    (kill,) = chaosd.kills()
+    check = kill["shown"]["checks"][web.key(chaosd.shop)]
+    print(check)
+    # The emulated node is slow even before its death, and chaosd must then say so.
+    assert check.get("served") == "yes" or (check["why"] and "served" not in check)
+    assert (kill["shown"]["withoutDrain"], check["dead"]["pods"]) == (True, 1)

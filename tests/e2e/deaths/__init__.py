@@ -1,0 +1,1 @@
+"""Nodes that die silently, on real kubelets. See docs/maintainers/testing.md."""
