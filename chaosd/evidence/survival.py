@@ -14,9 +14,9 @@ so the database has only recovered.
 from __future__ import annotations
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
-from chaosd.evidence.cluster_dns import may_have_lacked_dns
 from chaosd.evidence.hit import Tested, judge_hit
 from chaosd.evidence.interference import find_interference
+from chaosd.evidence.lost_dependency import find_lost_dependency
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outcome import Outcome
 from chaosd.ledger.changes import Change
@@ -28,7 +28,7 @@ def judge_survival(measurement: Measurement, *, has_callers: bool = True) -> Out
 
     ``has_callers`` is false if there was nothing to measure, as with a node.
     """
-    if find_other_cause(measurement) or may_have_lacked_dns(measurement):
+    if find_other_cause(measurement) or find_lost_dependency(measurement):
         return Outcome.INCONCLUSIVE
     if measurement.served is Served.NO:
         return Outcome.FAILED

@@ -137,8 +137,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
     @property
     def is_cluster_dns(self) -> bool:
         """Whether it is cluster DNS, and lost all its pods. That is worse than any other outage."""
-        dns = self.checks.main.shown.cluster_dns
-        return dns is not None and dns.workload == self.workload
+        return self.checks.main.shown.cluster_dns == self.workload
 
     @property
     def nouns(self) -> tuple[str, str]:

@@ -231,7 +231,7 @@ def bound_shown(shown: Shown, own: str, most: int = MAX_TEXT_BYTES) -> Shown:
         _clip_all(valid, most),
         bystanders=_clip_all(bystanders),
         callers=callers,
-        cluster_dns=dns if (dns := shown.cluster_dns) and is_workload_key(dns.workload) else None,
+        cluster_dns=dns if (dns := shown.cluster_dns) and is_workload_key(dns) else None,
         hung_callers=shown.hung_callers and _bound_hung_callers(shown.hung_callers),
         partial_drain=shown.partial_drain and _bound_partial_drain(shown.partial_drain),
     )

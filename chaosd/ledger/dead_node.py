@@ -30,6 +30,8 @@ class DeadPods(Struct, frozen=True, rename="camel", omit_defaults=True):
     """When the first and the last of those failed."""
     last_failure: float | None = None
     """When the last try failed, excused or not."""
+    back: float | None = None
+    """By when it had a serving pod again, and no dead one; None if that wasn't seen."""
     is_stuck: bool = False
     """Whether tries still failed long after it had its pods again, and all others served."""
 
@@ -42,14 +44,6 @@ class DeadPods(Struct, frozen=True, rename="camel", omit_defaults=True):
     def seconds(self) -> float:
         """For how long tries failed in the excused time."""
         return round(self.failing[1] - self.failing[0], 1) if self.failing else 0.0
-
-
-class ClusterDns(Struct, frozen=True, rename="camel", omit_defaults=True):
-    """The ``workload`` of cluster DNS, which lost all its pods with the node."""
-
-    workload: str
-    back: float | None = None
-    """By when it served again; None if that wasn't seen."""
 
 
 class HungCaller(Struct, frozen=True, rename="camel", omit_defaults=True):

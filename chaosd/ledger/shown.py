@@ -10,7 +10,7 @@ from chaosd.ledger.api_reads import ApiReads
 from chaosd.ledger.callers import RealCallers
 from chaosd.ledger.changes import Change
 from chaosd.ledger.cut_shown import CutOff, CutPod
-from chaosd.ledger.dead_node import ClusterDns, DeadPods, HungCaller, HungCallers
+from chaosd.ledger.dead_node import DeadPods, HungCaller, HungCallers
 from chaosd.ledger.partial_drain import PartialDrain
 from chaosd.ledger.proxied import Alternative, HitContainer, Proxied
 from chaosd.ledger.sampling import Sampling
@@ -132,7 +132,7 @@ class CheckCause(OpenEnum):
     BEYOND_SHARE = "beyondShare"
     """Until Kubernetes noticed a dead node, more tries failed than that node's pods explain."""
     UNNOTICED = "unnoticed"
-    """The pods of a dead node were still serving in the EndpointSlices when the check ended."""
+    """The check ended before Kubernetes had noticed a dead node, or too soon afterwards."""
 
 
 class Routing(OpenEnum):
@@ -530,8 +530,8 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     """None unless the kill was a partial drain."""
     without_drain: bool = field(default=False, name="withoutDrain")
     """Whether a machine was rebooted or terminated with its pods on it."""
-    cluster_dns: ClusterDns | None = field(default=None, name="clusterDns")
-    """None unless all pods of cluster DNS were among those."""
+    cluster_dns: str | None = field(default=None, name="clusterDns")
+    """The workload of cluster DNS, if all its pods were among those."""
     hung_callers: HungCallers | None = field(default=None, name="hungCallers")
     """None unless workloads without a pod on that machine got test requests too."""
 

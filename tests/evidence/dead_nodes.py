@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from chaosd.ledger.dead_node import ClusterDns, DeadPods, HungCaller, HungCallers
+from chaosd.ledger.dead_node import DeadPods, HungCaller, HungCallers
 from chaosd.ledger.node_pods import Fate, NodePods
 from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck, Shown
 from tests.outputs.stories import INTENTS
@@ -18,7 +18,7 @@ LATE = replace(
     NOTICED, served=Served.NO, failed=70, seconds=14, dead=replace(THIRD, last_failure=68)
 )
 STUCK = replace(LATE, seconds=60, dead=replace(THIRD, last_failure=114, is_stuck=True))
-ALL_DOWN = replace(LATE, seconds=90, dead=DeadPods(2, noticed=49, last_failure=93))
+ALL_DOWN = replace(LATE, seconds=90, dead=DeadPods(2, noticed=49, last_failure=93, back=93))
 BEYOND_SHARE = replace(
     NOTICED.with_why("most failed", CheckCause.BEYOND_SHARE), served=Served.NOT_MEASURED
 )
@@ -41,7 +41,9 @@ def died(checks, verdict="recovered", **shown):
 
 
 def without_dns(check, back=89.0):
-    return died({WEB: check, DNS: NO_DNS}, cluster_dns=ClusterDns(DNS, back))
+    return died(
+        {WEB: check, DNS: replace(NO_DNS, dead=replace(NO_DNS.dead, back=back))}, cluster_dns=DNS
+    )
 
 
 DEATHS = {

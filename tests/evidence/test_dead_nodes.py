@@ -36,7 +36,7 @@ from tests.outputs.witness_stories import LOST, SLOW, SOUND, witnessed
 from tests.support.intents import WEB
 from tests.support.tables import named_rows
 
-DB = "shop/StatefulSet/db"
+DB, OTHER = "shop/StatefulSet/db", "media/Deployment/images"
 
 
 @named_rows(
@@ -54,6 +54,16 @@ DB = "shop/StatefulSet/db"
             "allPodsOnNode",
         ),
         "a pass without a recovery": (died({WEB: NOTICED}, "inconclusive"), "inconclusive", None),
+        "a neighbor was down": (died({WEB: LATE, FRONT: ALL_DOWN}), "inconclusive", None),
+        "a neighbor was back": (died({WEB: STUCK, FRONT: ALL_DOWN}), "failed", "hangsOnDeadPods"),
+        "another tenant was down": (died({WEB: LATE, OTHER: ALL_DOWN}), "failed", "notServed"),
+        "half of a witness's requests": (
+            replace(
+                witnessed(died({WEB: CONNECTED}), replace(SOUND, failed=400), WEB), with_data=()
+            ),
+            "recovered",
+            None,
+        ),
         "no DNS": (without_dns(LATE), "inconclusive", None),
         "no DNS to the end": (without_dns(STUCK, back=None), "inconclusive", None),
         "no DNS, and a pass": (without_dns(NOTICED), "survived", None),
@@ -71,6 +81,18 @@ def test_the_result_of_a_workload(intent, outcome, code):
 def test_a_witness_decides_for_a_store(seen, outcome):
     intent = witnessed(died({DB: LATE}), seen, DB)
     assert assess_intent(intent).workloads[DB].outcome == outcome
+
+
+def test_no_witness_passes_a_store_that_still_failed_when_the_test_ended():
+    intent = witnessed(died({DB: replace(STUCK, seconds=20)}), SOUND, DB)
+    assert assess_intent(intent).workloads[DB].failed
+
+
+def test_a_workload_without_a_result_learns_what_it_may_have_needed():
+    account = tell_intent(died({WEB: LATE, FRONT: ALL_DOWN}), WEB)
+    assert account.cost.startswith(f"It failed only while {FRONT} had no pod")
+    assert "70 of 150 test requests" in account.cost
+    assert FRONT in account.next_step
 
 
 def test_a_pass_says_what_the_excused_time_cost_and_what_was_not_tested():

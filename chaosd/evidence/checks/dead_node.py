@@ -12,6 +12,7 @@ from chaosd.evidence.codes import HANGS_ON_DEAD_PODS
 from chaosd.evidence.coverage import Basis
 from chaosd.evidence.limits import SETTLE_SECONDS
 from chaosd.ledger.shown import Weakness
+from chaosd.ledger.witnessed import Witnessed
 
 _ADD_TIMEOUT = (
     "Give its calls to other services a timeout, and retry once on a new connection. It may be"
@@ -25,6 +26,15 @@ class DeadNodeCheck(ServingCheck):
     @property
     def is_proof(self) -> bool:
         return super().is_proof and self.basis is not Basis.CONNECTIONS
+
+    def is_replaced_by(self, witnessed: Witnessed) -> bool:
+        """Its tries ended while they still failed, so no tolerance can cover them."""
+        dead = self.result.dead
+        return super().is_replaced_by(witnessed) and not (dead and dead.is_stuck)
+
+    def is_proven_by(self, witnessed: Witnessed) -> bool:
+        """A witness times only full outages, so half of its requests can hang without one."""
+        return self.keeps_data or not witnessed.has_failures
 
     @property
     def failure(self) -> Weakness | None:

@@ -15,7 +15,7 @@ from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.coverage import Blind, BlindSpot
 from chaosd.evidence.steps import Step
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import Method
+from chaosd.ledger.shown import Method, Routing
 from chaosd.ledger.witnessed import Witnessed
 
 _THAW_MARGIN = 5.0
@@ -51,12 +51,29 @@ class FreezeCheck(ServingCheck):
             return None
         if pod.is_too_short:
             return pod.tolerance
-        has_waited_for_thaw = not pod.restarted and witnessed.outage >= pod.held - _THAW_MARGIN
-        is_open = has_waited_for_thaw and not witnessed.is_beyond_tolerance
-        return witnessed.tolerance if is_open else None
+        return witnessed.tolerance if self._was_saved_by_thaw else None
+
+    @property
+    def _was_saved_by_thaw(self) -> bool:
+        """Whether its witness stayed within its limit only because the freeze ended."""
+        pod, witnessed = self.shown.freeze, self.shown.witnesses.get(self.workload)
+        if pod is None or witnessed is None or pod.restarted or witnessed.is_beyond_tolerance:
+            return False
+        return bool(witnessed.outage) and witnessed.outage >= pod.held - _THAW_MARGIN
+
+    @property
+    def is_proof(self) -> bool:
+        return super().is_proof and not self._was_saved_by_thaw
 
     def is_proven_by(self, witnessed: Witnessed) -> bool:
-        return not self._may_hide_failures
+        return not (self._may_hide_failures or self._was_saved_by_thaw or self._may_be_elsewhere)
+
+    @property
+    def _may_be_elsewhere(self) -> bool:
+        """Whether a witness decides, and may have used the pod of another node all the time."""
+        witnessed = self.shown.witnesses.get(self.workload)
+        is_local = self.leaves_it_to_witness and Routing.NODE_LOCAL in self.result.routing
+        return is_local and witnessed is not None and not witnessed.outage
 
     @property
     def _may_hide_failures(self) -> bool:
@@ -87,6 +104,12 @@ class FreezeCheck(ServingCheck):
             yield BlindSpot(
                 self.workload, Blind.CALLERS, "all its callers", Step.NOTICE_HANG.text()
             )
+        elif self._may_be_elsewhere:
+            why = "its Service is node-local, and its witness may run on another node"
+            yield BlindSpot(self.workload, Blind.CALLERS, "the callers on its node", why=why)
+        if self._was_saved_by_thaw:
+            step = Step.HOLD_LONGER.text(limit=witnessed.tolerance)
+            yield BlindSpot(self.workload, Blind.STAYS_DOWN, "a hang that doesn't end", step)
         for spot in super().blind_spots_beside(witnessed):
             if spot.code is not Blind.OPEN_CHANNELS:
                 yield spot

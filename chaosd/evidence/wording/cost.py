@@ -6,7 +6,7 @@ hits many workloads, so this chooses the one that did worst, and names or counts
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 
 from chaosd.actions import facts_of
 from chaosd.config.model import ETCD
@@ -23,7 +23,7 @@ from chaosd.evidence.witness import cost_to_witness, is_too_long
 from chaosd.evidence.wording.checks.base import CheckWording
 from chaosd.evidence.wording.checks.combined import CombinedWording
 from chaosd.evidence.wording.checks.table import wording_of
-from chaosd.evidence.wording.dead_node import describe_lost_dns, list_without_dns
+from chaosd.evidence.wording.dead_node import describe_excused, describe_lost_dns, find_excused
 from chaosd.evidence.wording.interference import describe_harm, describe_interference
 from chaosd.evidence.wording.measurement import describe_worker
 from chaosd.evidence.wording.node_pods import WHO_ELSE, describe_comeback
@@ -46,28 +46,32 @@ def describe_cost(kill: Kill, assessment: Assessment, workload: str) -> str:
     """
     if workload in kill.left and workload not in kill.workloads:
         return f"It lost a pod during this drain, but chaosd didn't evict or test it. {WHO_ELSE}."
+    excused = find_excused(kill, assessment)
     if assessed := _costliest(kill, assessment):
         clauses = [*_of_result(kill, assessment, assessed, workload)]
     elif assessment.interferences:
         name, change = next(iter(assessment.interferences.items()))
         clauses = [("" if name == workload else f"{name}: ") + describe_interference(change)]
     else:
-        clauses = [_why_no_result(kill, workload)]
-    clauses[:0] = describe_lost_dns(kill, assessment, workload)
-    clauses += _unblamed_harm(kill, assessment, workload)
+        clauses = [] if workload in excused else [_why_no_result(kill, workload)]
+    clauses[:0] = describe_lost_dns(kill, workload)
+    clauses += describe_excused(kill, excused, workload)
+    # Their own results have the figures.
+    clauses += _unblamed_harm(kill, assessment, workload, skipped=excused.keys() - {workload})
     return " ".join(map(as_sentence, (*clauses, *_caveats(kill, assessment))))
 
 
-def _unblamed_harm(kill: Kill, assessment: Assessment, workload: str) -> list[str]:
+def _unblamed_harm(
+    kill: Kill, assessment: Assessment, workload: str, *, skipped: Container[str]
+) -> list[str]:
     """Report the first outage that was measured of a workload without a result, and count others.
 
     An assessment keeps no such measurements, so they come from the record.
     """
-    named = set(list_without_dns(kill, assessment)) - {workload}  # their own results have figures
     harms = [
         (name, harm)
         for name, assessed in assessment.workloads.items()
-        if assessed.outcome is Outcome.INCONCLUSIVE and name not in named
+        if assessed.outcome is Outcome.INCONCLUSIVE and name not in skipped
         if (harm := describe_harm(weigh(checks_of(kill, name))))
     ]
     if not harms:

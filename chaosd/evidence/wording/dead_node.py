@@ -7,13 +7,13 @@ after the others were back."
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from chaosd.evidence.assessment import Assessment
 from chaosd.evidence.checks.table import checks_of
-from chaosd.evidence.cluster_dns import may_have_lacked_dns
 from chaosd.evidence.figures import in_seconds
 from chaosd.evidence.limits import SETTLE_SECONDS
+from chaosd.evidence.lost_dependency import find_lost_dependency
 from chaosd.evidence.measurement import weigh
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.workload_names import name_workloads
@@ -23,6 +23,7 @@ from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.ledger.dead_node import HungCaller
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Verdict
+from chaosd.ledger.shown import ServiceCheck
 from chaosd.text import several
 
 _ORDERLY = "EC2 shuts a terminated machine down in order, which is milder than a power cut."
@@ -36,28 +37,34 @@ _FIX_CALLER = (
 )
 
 
-def list_without_dns(kill: Kill, assessment: Assessment) -> list[str]:
-    """List the workloads that have no result because cluster DNS was down."""
-    return [
-        name
+def find_excused(kill: Kill, assessment: Assessment) -> dict[str, str]:
+    """Map each workload that has no result because another one was down to that other one."""
+    return {
+        name: dependency
         for name, assessed in assessment.workloads.items()
-        if kill.shown.cluster_dns and assessed.outcome is Outcome.INCONCLUSIVE
-        if may_have_lacked_dns(weigh(checks_of(kill, name)))
-    ]
+        if kill.shown.without_drain and assessed.outcome is Outcome.INCONCLUSIVE
+        if (dependency := find_lost_dependency(weigh(checks_of(kill, name))))
+    }
 
 
-def describe_lost_dns(kill: Kill, assessment: Assessment, workload: str) -> Iterator[str]:
-    """Say in clauses that cluster DNS was down, and whom that leaves without a result."""
-    if (dns := kill.shown.cluster_dns) is None:
+def describe_lost_dns(kill: Kill, workload: str) -> Iterator[str]:
+    """Say in a clause that cluster DNS was down, in its own result and in the node's."""
+    if (dns := kill.shown.cluster_dns) and workload in (kill.workload, dns):
+        dead = kill.shown.checks.get(dns, ServiceCheck()).dead
+        lasting = f", and served again after {in_seconds(dead.back)}" if dead and dead.back else ""
+        yield f"cluster DNS ({dns}) lost all its pods with this node{lasting}"
+
+
+def describe_excused(kill: Kill, excused: Mapping[str, str], workload: str) -> Iterator[str]:
+    """Say in a clause who has no result, because something that it may need was down."""
+    if not excused:
         return
-    excused = list_without_dns(kill, assessment)
-    if workload not in (kill.workload, dns.workload, *excused):
-        return
-    lasting = "" if dns.back is None else f", and served again after {in_seconds(dns.back)}"
-    yield f"cluster DNS ({dns.workload}) lost all its pods with this node{lasting}"
-    if excused:
-        whom = "this workload" if excused == [workload] else name_workloads(excused)
-        yield f"that may explain the failures of {whom}, so chaosd doesn't judge them"
+    names = {it: "cluster DNS" if it == kill.shown.cluster_dns else it for it in excused.values()}
+    down = f"while {name_workloads([*names.values()])} had no pod"
+    if workload in excused:
+        yield f"it failed only {down}, and may need that, so chaosd doesn't judge it"
+    else:
+        yield f"chaosd doesn't judge {name_workloads([*excused])}, which failed only {down}"
 
 
 def has_stayed_down(kill: Kill) -> bool:

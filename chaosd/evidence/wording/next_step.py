@@ -24,6 +24,7 @@ from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.witness import why_incomplete
 from chaosd.evidence.wording.checks.base import REPEAT
 from chaosd.evidence.wording.checks.combined import CombinedWording
+from chaosd.evidence.wording.dead_node import find_excused
 from chaosd.evidence.wording.partial_drain import describe_full_drain
 from chaosd.evidence.wording.untested import describe_untested, find_worst_blind_spot
 from chaosd.evidence.wording.workload_names import name_worst_first
@@ -102,8 +103,8 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
         return _describe_fix(kill, assessment, fixes, workload)
     if outcome is Outcome.UNMEASURED and (assessed := assessment.deciding):
         return _step_to_measure(assessed)
-    if not outcome.has_passed and (dns := kill.shown.cluster_dns):
-        return f"Next: have the pods of {dns.workload} spread over nodes, and repeat the test."
+    if dependency := find_excused(kill, assessment).get(workload):
+        return f"Next: see that {dependency} has a pod on another node, and repeat the test."
     if not outcome.has_passed:
         return "Next: repeat the test."
     return _step_after_pass(kill, assessment, workload)

@@ -298,6 +298,7 @@ class Dialer:
                 if request and control is not None:
                     request = request.to_pod(address)
                 tried = self._dial(self._clock.boot(), address, port, request, linger=_RESET_WITHIN)
+                tried = tried and replace(tried, is_request=request is not None)
         finally:
             self._end(control, tried)
 

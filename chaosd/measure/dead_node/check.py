@@ -48,8 +48,10 @@ def without_excused(observed: Observed, noticed: float) -> Observed:
     )
 
 
-def with_costs(dead: DeadPods, observed: Observed, noticed: float | None) -> DeadPods:
-    """Add when Kubernetes ``noticed``, and what all samples show of the time until then."""
+def with_costs(
+    dead: DeadPods, observed: Observed, noticed: float | None, back: float | None = None
+) -> DeadPods:
+    """Add when Kubernetes ``noticed`` and the Service was ``back``, and what failed until then."""
 
     def since(at: float) -> float:
         return max(0.0, round(at - observed.sent, 1))
@@ -58,6 +60,7 @@ def with_costs(dead: DeadPods, observed: Observed, noticed: float | None) -> Dea
     dead = replace(
         dead,
         noticed=None if noticed is None else since(noticed),
+        back=None if back is None else since(back),
         last_failure=since(wrong[-1]) if wrong else None,
     )
     end = math.inf if noticed is None else noticed + ROUTING_SECONDS
@@ -79,20 +82,32 @@ def limit_excuse(check: ServiceCheck, dead: DeadPods, observed: Observed) -> Ser
         return check
     if longest_outage(observed):
         harm = "its Service had no serving pod for a while"
-    elif _is_beyond_share(dead):
-        harm = f"{dead.failed:,} of {dead.tries:,} tries failed until Kubernetes noticed"
+    elif excess := _find_excess(dead, observed):
+        harm = f"{excess} failed until Kubernetes noticed"
     else:
         return check
     why = f"{harm}, although the node had only {dead.pods:,} of its {dead.before:,} pods"
     return replace(check.with_why(why, CheckCause.BEYOND_SHARE), served=Served.NOT_MEASURED)
 
 
-def _is_beyond_share(dead: DeadPods) -> bool:
-    if dead.seconds < EVICTION_LIMIT:
-        return False
-    share = dead.pods / dead.before
-    by_chance = _STANDARD_DEVIATIONS * math.sqrt(share * (1 - share) / dead.tries)
-    return dead.failed / dead.tries > share + _SHARE_MARGIN + by_chance
+def _find_excess(dead: DeadPods, observed: Observed) -> str | None:
+    """Count the failures of the excused time, if there were too many.
+
+    Requests count apart, because four tries in five may only connect.
+    """
+    if dead.failing is None or dead.seconds < EVICTION_LIMIT:
+        return None
+    first, last = (observed.sent + at for at in dead.failing)
+    share, wrong = dead.pods / dead.before, {tried.at for tried in observed.went_wrong}
+    for is_request, noun in ((True, "requests"), (False, "connections")):
+        tries = [
+            it for it in observed.tries if first <= it.at <= last and it.is_request == is_request
+        ]
+        failed = sum(tried.at in wrong for tried in tries)
+        by_chance = _STANDARD_DEVIATIONS * math.sqrt(share * (1 - share) * len(tries))
+        if failed > (share + _SHARE_MARGIN) * len(tries) + by_chance:
+            return f"{failed:,} of {len(tries):,} test {noun}"
+    return None
 
 
 def count_stuck_tries(observed: Observed, back: float) -> int:

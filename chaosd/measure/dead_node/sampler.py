@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from chaosd.api_client.api import Api
 from chaosd.kill.measurement_plan import MeasurementPlan, Subject
-from chaosd.ledger.dead_node import ClusterDns, HungCallers
+from chaosd.ledger.dead_node import HungCallers
 from chaosd.ledger.ledger import Intent, Verdict
 from chaosd.ledger.shown import Shown
 from chaosd.measure.client.dial import Start
@@ -56,19 +56,18 @@ class DeadNodeSampler(ServiceSampler):
         """Since when all workloads of the node have served again; None while one may be down."""
         if not intent.machine_struck:
             return None
-        recovered_at = None
-        if intent.verdict is Verdict.RECOVERED and intent.verdict_at:
-            recovered_at = to_boot(self._api.clock, intent.verdict_at)
-        times = [to_boot(self._api.clock, intent.reserved_at)]
-        for name in intent.workloads or intent.took:
-            samples = self._hit.get(name)
-            if samples and not samples.dead.pods:  # it served nobody from there
-                continue
-            is_watched = samples is not None and not samples.destination.diverted
-            if (since := samples.serves_since if samples and is_watched else recovered_at) is None:
-                return None
-            times.append(since)
-        return max(times) + ROUTING_SECONDS
+        times = [self._find_serving_since(intent, name) for name in intent.workloads or intent.took]
+        return None if None in times else max(filter(None, times), default=0.0) + ROUTING_SECONDS
+
+    def _find_serving_since(self, intent: Intent, workload: str) -> float | None:
+        """Go by its endpoints. If they don't show that it is back, wait for the verdict."""
+        samples = self._hit.get(workload)
+        if samples and samples.dead.pods and samples.serves_since is not None:
+            return samples.serves_since
+        own = intent.node_pods.fate_of(workload).verdict if intent.node_pods else None
+        has_recovered = Verdict.RECOVERED in (intent.verdict, own)
+        judged_at = intent.verdict_at if has_recovered else None
+        return None if judged_at is None else to_boot(self._api.clock, judged_at)
 
     def _add_checks(self, shown: Shown, intent: Intent) -> Shown:
         for name, samples in self._hit.items():
@@ -77,15 +76,12 @@ class DeadNodeSampler(ServiceSampler):
                 check = samples.check(observed)
                 check = replace(check, setup=revision.setup, stable_setup=revision.stable_setup)
                 shown = with_check(shown, name, check)
-        dns, callers = self._find_lost_dns(intent), self._judge_callers(intent)
+        dns, callers = self._find_lost_dns(), self._judge_callers(intent)
         return replace(shown, cluster_dns=dns, hung_callers=callers) if shown.checks else shown
 
-    def _find_lost_dns(self, intent: Intent) -> ClusterDns | None:
-        for name, samples in self._hit.items():
-            if samples.subject.is_cluster_dns and samples.dead.pods and not samples.dead.others:
-                began, since = to_boot(self._api.clock, intent.reserved_at), samples.serves_since
-                return ClusterDns(name, None if since is None else round(since - began, 1))
-        return None
+    def _find_lost_dns(self) -> str | None:
+        lost = (name for name, it in self._hit.items() if it.dead.pods and not it.dead.others)
+        return next((name for name in lost if self._hit[name].subject.is_cluster_dns), None)
 
     def _judge_callers(self, intent: Intent) -> HungCallers | None:
         chosen = sum(subject.is_bystander for subject in self._plan.subjects)

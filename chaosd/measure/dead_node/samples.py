@@ -164,9 +164,12 @@ class DeadNodeSamples(ServiceSamples):
             why = "none of its pods on this node was serving"
             return ServiceCheck(service=check.service, why=why)
         whole = super().observed() or observed
-        dead = with_costs(self.dead, whole, self._noticed_at)
+        dead = with_costs(self.dead, whole, self._noticed_at, self.serves_since)
         if self._noticed_at is None and dead.others:
             check = self._without_notice(check)
+        elif self._healthy_at and self._recovered_at is None and not (check.cause or check.failed):
+            why = "the test ended too soon after Kubernetes had noticed the dead node"
+            check = _if_unmeasured(check, why)
         back = self._back_at
         is_stuck = back is not None and count_stuck_tries(observed, back) > 0
         dead = replace(dead, is_stuck=is_stuck and check.served is Served.NO)
@@ -184,6 +187,11 @@ class DeadNodeSamples(ServiceSamples):
     def moments(self, observed: Observed, check: ServiceCheck, began: float) -> Moments:
         """Leave out when its pods were hit: chaosd can't see the moment of a node's death."""
         return replace(super().moments(observed, check, began), hit=None)
+
+
+def _if_unmeasured(check: ServiceCheck, why: str) -> ServiceCheck:
+    is_open = check.served is Served.NOT_MEASURED and check.tries
+    return check.with_why(why, CheckCause.UNNOTICED) if is_open else check
 
 
 def _identify(endpoint: Endpoint) -> _Identity:

@@ -57,6 +57,8 @@ class Sample(Struct, frozen=True):
     """Whether it timed out although it had connected at once. That is not the network's doing."""
     is_overloaded: bool = False
     """Whether it is a control that hung at a remaining pod because of the kill."""
+    is_request: bool = False
+    """Whether a :class:`Dialer` meant to send a request, even if it got no connection."""
 
     def describe(self) -> str:
         """Say what a try got that was not served."""

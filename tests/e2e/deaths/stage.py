@@ -56,6 +56,7 @@ class Stage:
         variables = f"--set-json=extraEnv={json.dumps(self._ec2.environment)}"
         chaosd.install(chaosd.live(*policies, helper=helper), variables)
         assert _NO_SUCH_IMAGE in chaosd.kubectl("get", "configmaps", "--output=yaml")
+        assert "CHAOSD_HELPER__IMAGE" not in chaosd.kubectl("get", "deployments", "--output=yaml")
         spec = json.dumps({"spec": {"providerID": _PROVIDER_ID}})
         chaosd.cluster.kubectl("patch", "node", self.machine.name, "--patch", spec)
 

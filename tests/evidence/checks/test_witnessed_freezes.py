@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from chaosd.config.model import Action
 from chaosd.evidence.steps import Step
 from chaosd.evidence.wording.account import tell
-from chaosd.ledger.shown import CheckCause, FrozenPod, Method, ServiceCheck, Shown
+from chaosd.ledger.shown import CheckCause, FrozenPod, Method, Routing, ServiceCheck, Shown
 from chaosd.ledger.witnessed import Witnessed, WitnessFault
 from tests.evidence.kills import WEB, kill
 from tests.support.tables import named_rows
@@ -47,3 +47,24 @@ def test_the_witness_decides(pod, witnessed, word, step):
     assert account.word == word
     assert step in account.next_step
     assert "run a witness" not in account.next_step
+
+
+@named_rows(
+    ("witnessed", "word"),
+    {
+        "it failed over": (replace(FELT, tolerance=45), "survived"),
+        "only the thaw ended its outage": (replace(FELT, outage=44, tolerance=45), "recovered"),
+    },
+)
+def test_a_store_passes_only_if_it_served_again_by_itself(witnessed, word):
+    shown = Shown(checks={WEB: NO_PORT}, freeze=STAYED, witnesses={WEB: witnessed})
+    account = tell(kill(1, action=Action.FREEZE, shown=shown, with_data=(WEB,)))
+    assert account.word == word
+    assert ("a hang that doesn't end" in account.next_step) == (word == "recovered")
+
+
+@named_rows(("witnessed", "word"), {"calm": (CALM, "recovered"), "felt it": (FELT, "survived")})
+def test_a_witness_speaks_for_a_node_local_service_only_if_it_was_on_that_node(witnessed, word):
+    local = replace(NO_PORT, routing=(Routing.NODE_LOCAL,))
+    shown = Shown(checks={WEB: local}, freeze=LEFT, witnesses={WEB: witnessed})
+    assert tell(kill(1, action=Action.FREEZE, shown=shown)).word == word

@@ -67,6 +67,13 @@ def test_more_than_their_share_is_no_pass_and_blames_nobody(observed):
     assert (check.served, check.cause) == (Served.NOT_MEASURED, CheckCause.BEYOND_SHARE)
 
 
+def test_connections_do_not_hide_that_every_request_failed():
+    observed = observe((6, 50, 5), (6, 50, 7))
+    tries = [replace(tried, is_request=round(tried.at * 10) % 5 == 0) for tried in observed.tries]
+    assert judge(observed).served is Served.YES
+    assert judge(replace(observed, tries=tries)).cause is CheckCause.BEYOND_SHARE
+
+
 def test_a_control_that_failed_while_the_node_was_dying_excuses_nothing_later():
     observed = replace(observe((6, 56, 3)), controls=[Sample(52, "no answer")])
     assert judge(observed).served is Served.NO
