@@ -13,6 +13,7 @@ from datetime import datetime, timedelta
 from chaosd.actions import facts_of
 from chaosd.config.model import MAX_FREEZE
 from chaosd.evidence.checks.base import Check
+from chaosd.evidence.checks.freeze import untested_hang, was_saved_by_thaw
 from chaosd.evidence.codes import SLOW_FAILOVER
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, unchecked_callers
 from chaosd.evidence.figures import in_seconds
@@ -74,7 +75,8 @@ class FailoverCheck(Check):
 
         A store elects a leader even after it has lost all its data.
         """
-        return self._basis is Basis.FAILOVER and not self.keeps_data
+        is_timed = self._basis is Basis.FAILOVER and not self.keeps_data
+        return is_timed and not was_saved_by_thaw(self.shown, self.workload)
 
     def is_replaced_by(self, witnessed: Witnessed) -> bool:
         failover = self.shown.failover
@@ -89,7 +91,8 @@ class FailoverCheck(Check):
         return hit + failover.kept + max(failover_limit(failover), tolerated)
 
     def is_proven_by(self, witnessed: Witnessed) -> bool:
-        return True
+        """A new leader is no proof if clients waited for the old one until it thawed."""
+        return not was_saved_by_thaw(self.shown, self.workload)
 
     @classmethod
     def is_stored(cls, shown: Shown) -> bool:
@@ -116,6 +119,8 @@ class FailoverCheck(Check):
 
         A witness can't tell which pod answered it.
         """
+        if was_saved_by_thaw(self.shown, self.workload):
+            yield untested_hang(self.workload, witnessed.tolerance)
         if self.has_same_leader:
             yield self._no_failover()
         elif step := self.step_after_short_freeze:

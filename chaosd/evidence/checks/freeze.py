@@ -15,7 +15,7 @@ from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.coverage import Blind, BlindSpot
 from chaosd.evidence.steps import Step
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import Method, Routing
+from chaosd.ledger.shown import Method, Routing, Shown
 from chaosd.ledger.witnessed import Witnessed
 
 _THAW_MARGIN = 5.0
@@ -50,23 +50,19 @@ class FreezeCheck(ServingCheck):
         if pod is None or witnessed is None:
             return None
         if pod.is_too_short:
-            return pod.tolerance
+            return max(pod.tolerance, witnessed.tolerance)
         return witnessed.tolerance if self._was_saved_by_thaw else None
 
     @property
     def _was_saved_by_thaw(self) -> bool:
-        """Whether its witness stayed within its limit only because the freeze ended."""
-        pod, witnessed = self.shown.freeze, self.shown.witnesses.get(self.workload)
-        if pod is None or witnessed is None or pod.restarted or witnessed.is_beyond_tolerance:
-            return False
-        return bool(witnessed.outage) and witnessed.outage >= pod.held - _THAW_MARGIN
+        return was_saved_by_thaw(self.shown, self.workload)
 
     @property
     def is_proof(self) -> bool:
         return super().is_proof and not self._was_saved_by_thaw
 
     def is_proven_by(self, witnessed: Witnessed) -> bool:
-        return not (self._may_hide_failures or self._was_saved_by_thaw or self._may_be_elsewhere)
+        return not (self._may_hide_failures or self.unreached_limit or self._may_be_elsewhere)
 
     @property
     def _may_be_elsewhere(self) -> bool:
@@ -107,11 +103,24 @@ class FreezeCheck(ServingCheck):
         elif self._may_be_elsewhere:
             why = "its Service is node-local, and its witness may run on another node"
             yield BlindSpot(self.workload, Blind.CALLERS, "the callers on its node", why=why)
-        if self._was_saved_by_thaw:
-            step = Step.HOLD_LONGER.text(limit=witnessed.tolerance)
-            yield BlindSpot(self.workload, Blind.STAYS_DOWN, "a hang that doesn't end", step)
+        if limit := self.unreached_limit:
+            yield untested_hang(self.workload, limit)
         for spot in super().blind_spots_beside(witnessed):
             if spot.code is not Blind.OPEN_CHANNELS:
                 yield spot
             elif not witnessed.outage:
                 yield replace(spot, step=Step.REPEAT_FOR_WITNESS.text())
+
+
+def was_saved_by_thaw(shown: Shown, workload: str) -> bool:
+    """Whether a workload's witness stayed within its limit only because the freeze ended."""
+    pod, witnessed = shown.freeze, shown.witnesses.get(workload)
+    if pod is None or witnessed is None or pod.restarted or witnessed.is_beyond_tolerance:
+        return False
+    return bool(witnessed.outage) and witnessed.outage >= pod.held - _THAW_MARGIN
+
+
+def untested_hang(workload: str, limit: float) -> BlindSpot:
+    """Return the blind spot of a freeze that ended before anything could fail by this limit."""
+    step = Step.HOLD_LONGER.text(limit=limit)
+    return BlindSpot(workload, Blind.STAYS_DOWN, "a hang that doesn't end", step)

@@ -2,12 +2,22 @@
 
 from __future__ import annotations
 
+import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.steps import Step
 from chaosd.evidence.wording.account import tell
-from chaosd.ledger.shown import CheckCause, FrozenPod, Method, Routing, ServiceCheck, Shown
+from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.shown import (
+    CheckCause,
+    Failover,
+    FrozenPod,
+    Method,
+    Routing,
+    ServiceCheck,
+    Shown,
+)
 from chaosd.ledger.witnessed import Witnessed, WitnessFault
 from tests.evidence.kills import WEB, kill
 from tests.support.tables import named_rows
@@ -61,6 +71,23 @@ def test_a_store_passes_only_if_it_served_again_by_itself(witnessed, word):
     account = tell(kill(1, action=Action.FREEZE, shown=shown, with_data=(WEB,)))
     assert account.word == word
     assert ("a hang that doesn't end" in account.next_step) == (word == "recovered")
+
+
+def test_no_store_passes_a_freeze_that_was_too_short_to_fail():
+    shown = Shown(checks={WEB: NO_PORT}, freeze=FrozenPod(10, 30), witnesses={WEB: CALM})
+    account = tell(kill(1, action=Action.FREEZE, shown=shown, with_data=(WEB,)))
+    assert account.word == "recovered"
+    assert "a hang that doesn't end" in account.next_step
+
+
+@pytest.mark.parametrize("with_data", [(), (WEB,)])
+@pytest.mark.parametrize(("outage", "word"), [(20, "survived"), (44, "recovered")])
+def test_a_new_leader_is_no_pass_if_clients_waited_for_the_thaw(outage, word, with_data):
+    witnesses = {WEB: replace(FELT, outage=outage, tolerance=60)}
+    shown = Shown(freeze=LEFT, failover=Failover(17, lease=15), witnesses=witnesses)
+    frozen = kill(1, action=FailureKind.FREEZE_LEADER, shown=shown, with_data=with_data)
+    assert tell(frozen).word == word
+    assert ("a hang that doesn't end" in tell(frozen).next_step) == (word == "recovered")
 
 
 @named_rows(("witnessed", "word"), {"calm": (CALM, "recovered"), "felt it": (FELT, "survived")})
