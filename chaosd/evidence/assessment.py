@@ -17,7 +17,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.actions import facts_of
-from chaosd.evidence.checks.table import build_checks
+from chaosd.evidence.checks.table import checks_of
 from chaosd.evidence.codes import LOSES_DATA
 from chaosd.evidence.coverage import BlindSpot
 from chaosd.evidence.measurement import weigh
@@ -209,9 +209,7 @@ def _worst_outcome(
 def _assess_if_recovered(kill: Kill, workload: str, shown: Shown) -> WorkloadAssessment:
     """Judge a workload by what was measured of it, as if it had recovered."""
     is_own = workload == kill.workload
-    keeps_data = kill.keeps_data(workload)
-    checks = build_checks(workload, kill.kind, shown, is_own=is_own, keeps_data=keeps_data)
-    measurement = weigh(checks)
+    measurement = weigh(checks_of(kill, workload, shown))
     check = measurement.checks.result
     fate = kill.fate_of(workload)
     verdict = kill.verdict_of(workload)
@@ -232,7 +230,7 @@ def _assess_if_recovered(kill: Kill, workload: str, shown: Shown) -> WorkloadAss
         policy=kill.policy,
         kill_id=kill.id,
         has_failed_probe=bool(kill.failed_probes),
-        keeps_data=keeps_data,
+        keeps_data=measurement.checks.main.keeps_data,
         is_forgiven=own_verdict == Verdict.FORGIVEN,
         has_found_no_node=(
             fate.has_found_no_node if fate.verdict else is_own and kill.has_found_no_node

@@ -24,7 +24,9 @@ def find_lost_dependency(measurement: Measurement) -> str | None:
     """Return a workload whose outage can explain all the harm that this one came to, if any."""
     main, witnessed = measurement.checks.main, measurement.witnessed
     dead = main.result.dead
-    if not main.shown.without_drain or (witnessed and witnessed.lost) or (dead and not dead.others):
+    if not main.shown.without_drain or (witnessed and witnessed.lost):
+        return None
+    if main.workload in main.outages or (dead and (dead.is_stuck or not dead.others)):
         return None
     if measurement.served is not Served.NO and main.result.cause is not CheckCause.BEYOND_SHARE:
         return None
@@ -38,11 +40,13 @@ def find_lost_dependency(measurement: Measurement) -> str | None:
 def _list_outages(main: Check) -> Iterator[tuple[str, float]]:
     """Yield each workload that this one may need and that was down, and when it served again."""
     dns, namespace = main.shown.cluster_dns, WorkloadKey.parse(main.workload).namespace
-    for name in sorted(main.shown.checks, key=lambda name: name != dns):
-        check = main.shown.checks[name]
-        if name == main.workload or check.dead is None or check.dead.others:
-            continue
+    checks = main.shown.checks
+    down: dict[str, float | None] = dict(main.outages)
+    down |= {name: it.dead.back for name, it in checks.items() if it.dead and not it.dead.others}
+    for name in sorted(down.keys() - {main.workload}, key=lambda name: (name != dns, name)):
         # A store is what others need, and not the other way round.
         is_neighbor = WorkloadKey.parse(name).namespace == namespace and not main.keeps_data
-        if name == dns or (is_neighbor and check.served is Served.NO):
-            yield name, math.inf if check.dead.back is None else check.dead.back
+        served = checks[name].served if name in checks else Served.NOT_MEASURED
+        if name == dns or (is_neighbor and served in (Served.NO, Served.NOT_MEASURED)):
+            back = down[name]
+            yield name, math.inf if back is None else back

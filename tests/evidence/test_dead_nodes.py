@@ -14,7 +14,7 @@ from chaosd.evidence.wording.account import tell_intent
 from chaosd.history.records import Kill, Piece
 from chaosd.ledger.ledger import UNKNOWN, StepAction
 from chaosd.ledger.node_pods import NodePods
-from chaosd.ledger.shown import Shown
+from chaosd.ledger.shown import Moments, Served, ServiceCheck, Shown
 from chaosd.outputs.metrics.evidence_series import list_evidence
 from chaosd.outputs.pages.matrix import Selection, lay_out
 from tests.evidence.dead_nodes import (
@@ -25,6 +25,7 @@ from tests.evidence.dead_nodes import (
     DNS,
     FRONT,
     LATE,
+    NO_DNS,
     NOTICED,
     STUCK,
     died,
@@ -37,6 +38,13 @@ from tests.support.intents import WEB
 from tests.support.tables import named_rows
 
 DB, OTHER = "shop/StatefulSet/db", "media/Deployment/images"
+ENDLESS = replace(STUCK, dead=replace(STUCK.dead, is_stuck=False))
+
+
+def with_outage(check, workload):
+    """This other workload lost all its pods, and has no Service check."""
+    intent = died({WEB: check, workload: ALL_DOWN})
+    return replace(intent, shown=replace(intent.shown, checks={WEB: check}))
 
 
 @named_rows(
@@ -64,8 +72,16 @@ DB, OTHER = "shop/StatefulSet/db", "media/Deployment/images"
             "recovered",
             None,
         ),
+        "a neighbor without a result was down": (
+            died({WEB: LATE, FRONT: replace(ALL_DOWN, served=Served.NOT_MEASURED)}),
+            "inconclusive",
+            None,
+        ),
+        "an untested neighbor was down": (with_outage(LATE, FRONT), "inconclusive", None),
+        "an untested tenant was down": (with_outage(LATE, OTHER), "failed", "notServed"),
         "no DNS": (without_dns(LATE), "inconclusive", None),
-        "no DNS to the end": (without_dns(STUCK, back=None), "inconclusive", None),
+        "no DNS to the end": (without_dns(ENDLESS, back=None), "inconclusive", None),
+        "a hang, and no sign of DNS": (without_dns(STUCK, back=None), "failed", "hangsOnDeadPods"),
         "no DNS, and a pass": (without_dns(NOTICED), "survived", None),
         "no DNS, and failures long after": (without_dns(STUCK), "failed", "hangsOnDeadPods"),
         "no DNS, and no pod": (without_dns(ALL_DOWN), "failed", "allPodsOnNode"),
@@ -88,9 +104,27 @@ def test_no_witness_passes_a_store_that_still_failed_when_the_test_ended():
     assert assess_intent(intent).workloads[DB].failed
 
 
+@pytest.mark.parametrize(("tried", "has_failed"), [(114.5, True), (130, False)])
+def test_that_holds_while_another_tenant_is_still_down(tried, has_failed):
+    intent = died({DB: replace(ENDLESS, seconds=20)}, moments={DB: Moments(tried=tried)})
+    assert assess_intent(witnessed(intent, SOUND, DB)).workloads[DB].failed == has_failed
+
+
+def test_no_neighbor_excuses_a_worker_that_lost_all_its_pods():
+    intent = died({WEB: ALL_DOWN, FRONT: ALL_DOWN})
+    checks = {WEB: ServiceCheck(Served.NO_SERVICE), FRONT: ALL_DOWN}
+    intent = replace(intent, shown=replace(intent.shown, checks=checks))
+    assert assess_intent(replace(witnessed(intent, SLOW, WEB), with_data=())).workloads[WEB].failed
+
+
+def test_a_node_without_a_result_names_the_outage_to_prevent():
+    unmeasured = replace(NO_DNS, served=Served.YES)
+    assert DNS in tell_intent(died({WEB: LATE, DNS: unmeasured}, cluster_dns=DNS)).next_step
+
+
 def test_a_workload_without_a_result_learns_what_it_may_have_needed():
     account = tell_intent(died({WEB: LATE, FRONT: ALL_DOWN}), WEB)
-    assert account.cost.startswith(f"It failed only while {FRONT} had no pod")
+    assert account.cost.startswith(f"It failed only during or just after an outage of {FRONT}")
     assert "70 of 150 test requests" in account.cost
     assert FRONT in account.next_step
 

@@ -9,8 +9,8 @@ are in ``chaosd.evidence.wording.checks``.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from functools import cached_property
 from typing import ClassVar
@@ -39,6 +39,9 @@ class Check(ABC):
     kind: FailureKind
     shown: Shown
     keeps_data: bool
+    outages: Mapping[str, int | None] = field(default_factory=dict)
+    """The workloads that lost all their pods with a dead node, and after how many seconds each had
+    recovered, if it did."""
 
     failure_code: ClassVar[str] = NOT_SERVED
     """The code of a failure for which :attr:`failure` has no fix."""

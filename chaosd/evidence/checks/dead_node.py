@@ -11,9 +11,11 @@ from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.codes import HANGS_ON_DEAD_PODS
 from chaosd.evidence.coverage import Basis
 from chaosd.evidence.limits import SETTLE_SECONDS
-from chaosd.ledger.shown import Weakness
+from chaosd.ledger.shown import Served, Weakness
 from chaosd.ledger.witnessed import Witnessed
 
+_LAST_SECONDS = 3.0
+"""A try that failed this close to the last one shows that the failures hadn't ended."""
 _ADD_TIMEOUT = (
     "Give its calls to other services a timeout, and retry once on a new connection. It may be"
     " waiting on connections to dead pods. If it still fails, restart its pods."
@@ -28,9 +30,17 @@ class DeadNodeCheck(ServingCheck):
         return super().is_proof and self.basis is not Basis.CONNECTIONS
 
     def is_replaced_by(self, witnessed: Witnessed) -> bool:
-        """Its tries ended while they still failed, so no tolerance can cover them."""
-        dead = self.result.dead
-        return super().is_replaced_by(witnessed) and not (dead and dead.is_stuck)
+        return super().is_replaced_by(witnessed) and not self._has_failed_to_the_end
+
+    @property
+    def _has_failed_to_the_end(self) -> bool:
+        """Whether its tries ended while they still failed, so that no tolerance can cover them."""
+        dead, tried = self.result.dead, self.moments.tried
+        if dead is None or self.result.served is not Served.NO:
+            return False
+        if dead.last_failure is None or tried is None:
+            return dead.is_stuck
+        return dead.is_stuck or tried - dead.last_failure <= _LAST_SECONDS
 
     def is_proven_by(self, witnessed: Witnessed) -> bool:
         """A witness times only full outages, so half of its requests can hang without one."""

@@ -6,6 +6,8 @@ outage, so the failover judges it, and the Service check is only reported.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from chaosd.actions import CheckName, facts_of
 from chaosd.evidence.checks.additional import AdditionalCheck
 from chaosd.evidence.checks.all_pods import AllPodsCheck
@@ -58,7 +60,13 @@ def check_types(kind: FailureKind, shown: Shown | None = None) -> tuple[type[Che
 
 
 def build_checks(
-    workload: str, kind: FailureKind, shown: Shown, *, is_own: bool, keeps_data: bool
+    workload: str,
+    kind: FailureKind,
+    shown: Shown,
+    *,
+    is_own: bool,
+    keeps_data: bool,
+    outages: Mapping[str, int | None] | None = None,
 ) -> tuple[Check, ...]:
     """Build the checks of one workload. ``is_own``: the kill was aimed at it."""
     if not is_own:
@@ -74,7 +82,8 @@ def build_checks(
             without_drain=shown.without_drain,
             cluster_dns=shown.cluster_dns,
         )
-    return tuple(check(workload, kind, shown, keeps_data) for check in check_types(kind, shown))
+    types = check_types(kind, shown)
+    return tuple(check(workload, kind, shown, keeps_data, outages or {}) for check in types)
 
 
 def additional_checks(main: Check) -> tuple[AdditionalCheck, ...]:
@@ -82,12 +91,22 @@ def additional_checks(main: Check) -> tuple[AdditionalCheck, ...]:
     return tuple(check(main) for check in ADDITIONAL_CHECKS if check.applies_to(main))
 
 
-def checks_of(kill: Kill, workload: str | None = None) -> tuple[Check, ...]:
-    """The checks of a workload that a kill hit; by default, of the one that it was aimed at."""
+def checks_of(
+    kill: Kill, workload: str | None = None, shown: Shown | None = None
+) -> tuple[Check, ...]:
+    """The checks of a workload that a kill hit; by default, of the one that it was aimed at.
+
+    ``shown`` takes the place of all that the kill showed.
+    """
     name = workload or kill.workload
-    is_own = name == kill.workload
+    down = kill.outages if kill.shown.without_drain else ()
     return build_checks(
-        name, kill.kind, kill.shown, is_own=is_own, keeps_data=kill.keeps_data(name)
+        name,
+        kill.kind,
+        kill.shown if shown is None else shown,
+        is_own=name == kill.workload,
+        keeps_data=kill.keeps_data(name),
+        outages={each: kill.fate_of(each).seconds for each in down},
     )
 
 

@@ -60,7 +60,7 @@ def describe_excused(kill: Kill, excused: Mapping[str, str], workload: str) -> I
     if not excused:
         return
     names = {it: "cluster DNS" if it == kill.shown.cluster_dns else it for it in excused.values()}
-    down = f"while {name_workloads([*names.values()])} had no pod"
+    down = f"during or just after an outage of {name_workloads([*names.values()])}"
     if workload in excused:
         yield f"it failed only {down}, and may need that, so chaosd doesn't judge it"
     else:

@@ -103,8 +103,12 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
         return _describe_fix(kill, assessment, fixes, workload)
     if outcome is Outcome.UNMEASURED and (assessed := assessment.deciding):
         return _step_to_measure(assessed)
-    if dependency := find_excused(kill, assessment).get(workload):
-        return f"Next: see that {dependency} has a pod on another node, and repeat the test."
+    excused = find_excused(kill, assessment)
+    dependency = excused.get(workload)
+    if workload == kill.workload and outcome is Outcome.INCONCLUSIVE:
+        dependency = next(iter(excused.values()), None)
+    if dependency:
+        return f"Next: see that {dependency} has a Ready pod on another node, and repeat the test."
     if not outcome.has_passed:
         return "Next: repeat the test."
     return _step_after_pass(kill, assessment, workload)
