@@ -46,7 +46,7 @@ def _list_outages(main: Check) -> Iterator[tuple[str, float]]:
     for name in sorted(down.keys() - {main.workload}, key=lambda name: (name != dns, name)):
         # A store is what others need, and not the other way round.
         is_neighbor = WorkloadKey.parse(name).namespace == namespace and not main.keeps_data
-        served = checks[name].served if name in checks else Served.NOT_MEASURED
-        if name == dns or (is_neighbor and served in (Served.NO, Served.NOT_MEASURED)):
+        has_served = name in checks and checks[name].served is Served.YES
+        if name == dns or (is_neighbor and not has_served):
             back = down[name]
             yield name, math.inf if back is None else back

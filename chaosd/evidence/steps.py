@@ -86,6 +86,7 @@ class Step(Enum):
     EVICT_LEADER = "evict the leader instead, because no freeze can outlast its {limit:g} s limit"
     OUTLAST_ELECTION = "make the freeze (the policy's hold) longer than an election takes"
     HOLD_LONGER = "repeat the test with a longer freeze: give the policy a hold of over {limit:g} s"
+    TOLERATE_LESS = "lower the witness's tolerance, because a freeze lasts at most {longest:g} s"
 
     ADD_DOOR = (
         "list the load balancer under frontDoor in chaosd's configuration, and evict one pod"

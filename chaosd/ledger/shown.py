@@ -534,6 +534,13 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     """The workload of cluster DNS, if all its pods were among those."""
     hung_callers: HungCallers | None = field(default=None, name="hungCallers")
     """None unless workloads without a pod on that machine got test requests too."""
+    worker_freeze: FrozenPod | None = field(default=None, name="workerFreeze")
+    """How long the freeze of a pod without callers lasted. An earlier release didn't store that."""
+
+    @property
+    def frozen_pod(self) -> FrozenPod | None:
+        """The pod that was frozen, with or without a Service."""
+        return self.freeze or self.worker_freeze
 
     @property
     def hung(self) -> tuple[HungCaller, ...]:

@@ -11,6 +11,7 @@ from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.fleet.judgement import Running, judge_workloads
 from chaosd.evidence.wording.account import tell_intent
+from chaosd.evidence.wording.overall import serving_of
 from chaosd.history.records import Kill, Piece
 from chaosd.ledger.ledger import UNKNOWN, StepAction
 from chaosd.ledger.node_pods import NodePods
@@ -108,6 +109,15 @@ def test_no_witness_passes_a_store_that_still_failed_when_the_test_ended():
 def test_that_holds_while_another_tenant_is_still_down(tried, has_failed):
     intent = died({DB: replace(ENDLESS, seconds=20)}, moments={DB: Moments(tried=tried)})
     assert assess_intent(witnessed(intent, SOUND, DB)).workloads[DB].failed == has_failed
+    cost = tell_intent(witnessed(intent, SOUND, DB), DB).cost
+    assert ("still failed when the test ended" in cost) == has_failed
+
+
+def test_the_status_blames_no_workload_that_the_result_excuses():
+    served, text = serving_of(with_outage(LATE, FRONT))
+    assert served is Served.NOT_MEASURED
+    assert "did not keep serving" not in text
+    assert serving_of(without_dns(LATE))[1].startswith(DNS)
 
 
 def test_no_neighbor_excuses_a_worker_that_lost_all_its_pods():

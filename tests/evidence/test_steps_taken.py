@@ -115,6 +115,9 @@ CASES = {
         Step.ADD_WITNESS, frozen(replace(UNSENT, routing=(Routing.NODE_LOCAL,))), *BY_WITNESS
     ),
     "a short freeze": Case(Step.HOLD_LONGER, frozen(UNSENT, FELT, FrozenPod(10, 30)), *BY_WITNESS),
+    "a patient witness": Case(
+        Step.TOLERATE_LESS, frozen(UNSENT, replace(FELT, outage=59, tolerance=600)), *BY_WITNESS
+    ),
     "no caller": Case(Step.REPEAT_WITH_CALLERS, called(), *BY_CALLERS),
     "a stuck stranger": Case(
         Step.FIX_CALLER, called(replace(STUCK, has_opted_in=False)), *BY_CALLERS

@@ -30,10 +30,10 @@ class DeadNodeCheck(ServingCheck):
         return super().is_proof and self.basis is not Basis.CONNECTIONS
 
     def is_replaced_by(self, witnessed: Witnessed) -> bool:
-        return super().is_replaced_by(witnessed) and not self._has_failed_to_the_end
+        return super().is_replaced_by(witnessed) and not self.has_failed_to_the_end
 
     @property
-    def _has_failed_to_the_end(self) -> bool:
+    def has_failed_to_the_end(self) -> bool:
         """Whether its tries ended while they still failed, so that no tolerance can cover them."""
         dead, tried = self.result.dead, self.moments.tried
         if dead is None or self.result.served is not Served.NO:

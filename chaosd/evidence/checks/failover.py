@@ -13,7 +13,12 @@ from datetime import datetime, timedelta
 from chaosd.actions import facts_of
 from chaosd.config.model import MAX_FREEZE
 from chaosd.evidence.checks.base import Check
-from chaosd.evidence.checks.freeze import untested_hang, was_saved_by_thaw
+from chaosd.evidence.checks.thaw import (
+    find_unreached_limit,
+    step_to_outlast,
+    untested_hang,
+    was_saved_by_thaw,
+)
 from chaosd.evidence.codes import SLOW_FAILOVER
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, unchecked_callers
 from chaosd.evidence.figures import in_seconds
@@ -62,7 +67,7 @@ class FailoverCheck(Check):
         limit = failover_limit(failover)
         if limit >= MAX_FREEZE.total_seconds():
             return Step.EVICT_LEADER.text(limit=limit)
-        return Step.HOLD_LONGER.text(limit=limit)
+        return step_to_outlast(max(limit, find_unreached_limit(self.shown, self.workload) or 0))
 
     @property
     def _basis(self) -> Basis:
@@ -91,8 +96,20 @@ class FailoverCheck(Check):
         return hit + failover.kept + max(failover_limit(failover), tolerated)
 
     def is_proven_by(self, witnessed: Witnessed) -> bool:
-        """A new leader is no proof if clients waited for the old one until it thawed."""
-        return not was_saved_by_thaw(self.shown, self.workload)
+        return self._unreached_limit is None
+
+    @property
+    def _unreached_limit(self) -> float | None:
+        """The time that a longer freeze must outlast, if a witness proves nothing of this one.
+
+        A short freeze is enough if another pod took over, and clients didn't wait for the thaw.
+        """
+        failover = self.shown.failover
+        limit = find_unreached_limit(self.shown, self.workload)
+        has_failed_over = self._basis is Basis.FAILOVER and not self.has_same_leader
+        if limit is None or (has_failed_over and not was_saved_by_thaw(self.shown, self.workload)):
+            return None
+        return limit if has_failed_over or not failover else max(limit, failover_limit(failover))
 
     @classmethod
     def is_stored(cls, shown: Shown) -> bool:
@@ -119,8 +136,9 @@ class FailoverCheck(Check):
 
         A witness can't tell which pod answered it.
         """
-        if was_saved_by_thaw(self.shown, self.workload):
-            yield untested_hang(self.workload, witnessed.tolerance)
+        # A freeze that was too short for a failover has a step of its own.
+        if (limit := self._unreached_limit) and not self.step_after_short_freeze:
+            yield untested_hang(self.workload, limit)
         if self.has_same_leader:
             yield self._no_failover()
         elif step := self.step_after_short_freeze:

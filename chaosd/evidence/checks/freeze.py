@@ -12,14 +12,12 @@ from datetime import datetime
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.service import ServingCheck
+from chaosd.evidence.checks.thaw import find_unreached_limit, untested_hang, was_saved_by_thaw
 from chaosd.evidence.coverage import Blind, BlindSpot
 from chaosd.evidence.steps import Step
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import Method, Routing, Shown
+from chaosd.ledger.shown import Method, Routing
 from chaosd.ledger.witnessed import Witnessed
-
-_THAW_MARGIN = 5.0
-"""Seconds by which an outage that only the thaw has ended can seem shorter than the freeze."""
 
 
 class FreezeCheck(ServingCheck):
@@ -46,20 +44,11 @@ class FreezeCheck(ServingCheck):
     @property
     def unreached_limit(self) -> float | None:
         """The limit that a longer freeze must outlast, before a witness can fail or pass it."""
-        pod, witnessed = self.shown.freeze, self.shown.witnesses.get(self.workload)
-        if pod is None or witnessed is None:
-            return None
-        if pod.is_too_short:
-            return max(pod.tolerance, witnessed.tolerance)
-        return witnessed.tolerance if self._was_saved_by_thaw else None
-
-    @property
-    def _was_saved_by_thaw(self) -> bool:
-        return was_saved_by_thaw(self.shown, self.workload)
+        return find_unreached_limit(self.shown, self.workload)
 
     @property
     def is_proof(self) -> bool:
-        return super().is_proof and not self._was_saved_by_thaw
+        return super().is_proof and not was_saved_by_thaw(self.shown, self.workload)
 
     def is_proven_by(self, witnessed: Witnessed) -> bool:
         return not (self._may_hide_failures or self.unreached_limit or self._may_be_elsewhere)
@@ -110,17 +99,3 @@ class FreezeCheck(ServingCheck):
                 yield spot
             elif not witnessed.outage:
                 yield replace(spot, step=Step.REPEAT_FOR_WITNESS.text())
-
-
-def was_saved_by_thaw(shown: Shown, workload: str) -> bool:
-    """Whether a workload's witness stayed within its limit only because the freeze ended."""
-    pod, witnessed = shown.freeze, shown.witnesses.get(workload)
-    if pod is None or witnessed is None or pod.restarted or witnessed.is_beyond_tolerance:
-        return False
-    return bool(witnessed.outage) and witnessed.outage >= pod.held - _THAW_MARGIN
-
-
-def untested_hang(workload: str, limit: float) -> BlindSpot:
-    """Return the blind spot of a freeze that ended before anything could fail by this limit."""
-    step = Step.HOLD_LONGER.text(limit=limit)
-    return BlindSpot(workload, Blind.STAYS_DOWN, "a hang that doesn't end", step)

@@ -99,14 +99,13 @@ def checks_of(
     ``shown`` takes the place of all that the kill showed.
     """
     name = workload or kill.workload
-    down = kill.outages if kill.shown.without_drain else ()
     return build_checks(
         name,
         kill.kind,
         kill.shown if shown is None else shown,
         is_own=name == kill.workload,
         keeps_data=kill.keeps_data(name),
-        outages={each: kill.fate_of(each).seconds for each in down},
+        outages=_time_outages(kill),
     )
 
 
@@ -118,4 +117,13 @@ def checks_of_intent(intent: Intent, workload: str) -> tuple[Check, ...]:
         upgrade_shown(shown_so_far(intent)),
         is_own=workload == intent.workload,
         keeps_data=intent.keeps_data(workload),
+        outages=_time_outages(intent),
     )
+
+
+def _time_outages(kill: Kill | Intent) -> dict[str, int | None]:
+    if not (kill.shown.without_drain and kill.node_pods):
+        return {}
+    # A record has already left out the workloads that lacked a pod before.
+    names = kill.outages.keys() - (kill.incomplete if isinstance(kill, Intent) else ())
+    return {name: kill.node_pods.fate_of(name).seconds for name in names}

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.table import checks_of, checks_of_intent
+from chaosd.evidence.lost_dependency import find_lost_dependency
 from chaosd.evidence.measurement import WORST_SERVED_FIRST, Measurement, weigh
 from chaosd.evidence.survival import find_other_cause, has_survived
 from chaosd.evidence.wording.interference import describe_harm, describe_interference
@@ -52,9 +53,9 @@ def _overall(kind: FailureKind, checks: dict[str, tuple[Check, ...]]) -> tuple[S
         return Served.NOT_MEASURED, "has no Service to check"
     name = min(measured, key=lambda workload: _rank(measured[workload]))
     worst = measured[name]
-    if change := find_other_cause(worst):
+    if cause := _describe_other_cause(worst):
         whose = "" if len(measured) == 1 else f"{name}: "
-        clauses = filter(None, (describe_interference(change), describe_harm(worst)))
+        clauses = filter(None, (cause, describe_harm(worst)))
         return Served.NOT_MEASURED, f"{whose}not judged: {'; '.join(clauses)}"
     served = worst.served
     figures = describe_measurement(worst)
@@ -72,8 +73,16 @@ def _overall(kind: FailureKind, checks: dict[str, tuple[Check, ...]]) -> tuple[S
     return served, f"{name}{more}: {figures}"
 
 
+def _describe_other_cause(measurement: Measurement) -> str | None:
+    if change := find_other_cause(measurement):
+        return describe_interference(change)
+    dependency = find_lost_dependency(measurement)
+    return dependency and f"{dependency} had lost all its pods"
+
+
 def _counted_result(measurement: Measurement) -> Served:
-    return Served.NOT_MEASURED if find_other_cause(measurement) else measurement.served
+    is_excused = find_other_cause(measurement) or find_lost_dependency(measurement)
+    return Served.NOT_MEASURED if is_excused else measurement.served
 
 
 def _rank(measurement: Measurement) -> tuple[int, bool, bool]:

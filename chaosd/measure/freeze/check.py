@@ -113,9 +113,10 @@ def evaluate_freeze(frozen: Frozen, hold: Hold, observed: Observed) -> tuple[Ser
         if serving.worker is None or check.served is Served.NO or frozen.route.request:
             return check, shown
     # No request and no readiness probe would show more of a worker.
+    pod = FrozenPod(round(hold.thawed - hold.began, 1), hold.tolerance, restarted=hold.restarted)
     if why := _why_unproven(hold, hold.began, has_spared_callers=True):
-        return ServiceCheck(why=why), Shown()
-    return ServiceCheck(Served.NO_SERVICE, serving.service), Shown()
+        return ServiceCheck(why=why), Shown(worker_freeze=pod)
+    return ServiceCheck(Served.NO_SERVICE, serving.service), Shown(worker_freeze=pod)
 
 
 def judge_hang(container: Container, hold: Hold) -> Hang:

@@ -10,11 +10,13 @@ from chaosd.evidence.steps import Step
 from chaosd.evidence.wording.account import tell
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import (
+    KEPT_ROLE,
     CheckCause,
     Failover,
     FrozenPod,
     Method,
     Routing,
+    Served,
     ServiceCheck,
     Shown,
 )
@@ -46,7 +48,7 @@ FELT = replace(CALM, failed=20, outage=8)
             STAYED,
             replace(FELT, outage=44, tolerance=60),
             "not measured",
-            Step.HOLD_LONGER.text(limit=60),
+            Step.HOLD_LONGER.text(limit=65),
         ),
         "too short a freeze": (FrozenPod(10, 30), FELT, "not measured", "a longer freeze"),
     },
@@ -88,6 +90,31 @@ def test_a_new_leader_is_no_pass_if_clients_waited_for_the_thaw(outage, word, wi
     frozen = kill(1, action=FailureKind.FREEZE_LEADER, shown=shown, with_data=with_data)
     assert tell(frozen).word == word
     assert ("a hang that doesn't end" in tell(frozen).next_step) == (word == "recovered")
+
+
+@pytest.mark.parametrize("with_data", [(), (WEB,)])
+@pytest.mark.parametrize(("outage", "word"), [(20, "survived"), (44, "recovered")])
+def test_nor_does_the_thaw_pass_a_workload_without_a_service(outage, word, with_data):
+    shown = Shown(
+        checks={WEB: ServiceCheck(Served.NO_SERVICE)},
+        worker_freeze=FrozenPod(45, 30),
+        witnesses={WEB: replace(FELT, outage=outage, tolerance=60)},
+    )
+    assert tell(kill(1, action=Action.FREEZE, shown=shown, with_data=with_data)).word == word
+
+
+@named_rows(
+    ("failover", "word"),
+    {
+        "it kept its role": (Failover(why=KEPT_ROLE, lease=60), "recovered"),
+        "it led again": (Failover(11, lease=60, is_victim=True), "recovered"),
+        "another pod took over": (Failover(4, lease=2, successor="web-1"), "survived"),
+    },
+)
+def test_a_short_freeze_of_a_leader_passes_only_with_a_failover(failover, word):
+    shown = Shown(freeze=FrozenPod(10, 30), failover=failover, witnesses={WEB: CALM})
+    frozen = kill(1, action=FailureKind.FREEZE_LEADER, shown=shown, with_data=(WEB,))
+    assert tell(frozen).word == word
 
 
 @named_rows(("witnessed", "word"), {"calm": (CALM, "recovered"), "felt it": (FELT, "survived")})

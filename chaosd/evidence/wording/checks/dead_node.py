@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
+from chaosd.evidence.checks.dead_node import DeadNodeCheck
 from chaosd.evidence.coverage import Basis
 from chaosd.evidence.figures import describe_tries, in_seconds
 from chaosd.evidence.timeline.context import TimelineContext
@@ -43,6 +44,8 @@ class DeadNodeWording(ServingWording):
 
     def cost(self, *, in_full: bool = False) -> str:
         judged, dead = super().cost(in_full=in_full), self._dead
+        if isinstance(self.check, DeadNodeCheck) and self.check.has_failed_to_the_end:
+            judged += ", and they still failed when the test ended"
         if self.check.basis is Basis.ENDPOINTS and dead.noticed and not dead.failed:
             late = f"Kubernetes took up to {in_seconds(dead.noticed)} to notice the dead node"
             return f"{judged}; {late}, and sent requests to dead pods meanwhile"

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from chaosd.evidence.checks.freeze import FreezeCheck
+from chaosd.evidence.checks.thaw import step_to_outlast
 from chaosd.evidence.figures import (
     NOT_TESTED,
     describe_failed,
@@ -15,7 +16,6 @@ from chaosd.evidence.figures import (
     describe_tries,
     in_seconds,
 )
-from chaosd.evidence.steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.freeze import FreezeRows
 from chaosd.evidence.timeline.rows import Entry
@@ -72,7 +72,7 @@ class FreezeWording(ServingWording):
     @property
     def step_to_measure(self) -> str | None:
         if isinstance(self.check, FreezeCheck) and (limit := self.check.unreached_limit):
-            return Step.HOLD_LONGER.text(limit=limit)
+            return step_to_outlast(limit)
         return super().step_to_measure
 
     def cost_after_others(self, *, is_covered: bool) -> str | None:
