@@ -58,9 +58,9 @@ def _survey(pod_target: Target, scope: Scope, impact: Impact) -> Iterator[Candid
                 yield workload
 
 
-def _asks(workload: Candidate) -> bool:
-    has_path = CHECK_PATH in workload.annotations and allows_measuring(workload.annotations)
-    return has_path and is_consent(workload.reasons)
+def _asks(candidate: Candidate) -> bool:
+    has_path = CHECK_PATH in candidate.annotations and allows_measuring(candidate.annotations)
+    return has_path and is_consent(candidate.reasons)
 
 
 def _read_subject(

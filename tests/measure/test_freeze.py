@@ -260,8 +260,8 @@ def test_an_exec_probe_that_missed_the_freeze_is_not_replaced() -> None:
 def test_a_short_freeze_proves_nothing_without_a_service_either(
     held: float, served: Served
 ) -> None:
-    check, _ = judge(Observed([KillTimes(-3, 1)], ()), held, serving=Serving())
-    assert check.served is served
+    check, shown = judge(Observed([KillTimes(-3, 1)], ()), held, serving=Serving())
+    assert (check.served, shown.freeze, shown.frozen_pod.held) == (served, None, held)
 
 
 def test_an_injected_container_gets_no_patch() -> None:

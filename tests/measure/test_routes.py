@@ -148,7 +148,7 @@ NODE = {"target": TargetKind.NODE}
         "budget drill": ({"pdb": BudgetMode.EXERCISE}, True),
         "drain with bypass": ({**NODE, "action": Action.DRAIN, "pdb": BudgetMode.BYPASS}, True),
         "reboot": ({**NODE, "action": Action.REBOOT}, True),
-        "reboot with bypass": ({**NODE, "action": Action.REBOOT, "pdb": BudgetMode.BYPASS}, False),
+        "reboot with bypass": ({**NODE, "action": Action.REBOOT, "pdb": BudgetMode.BYPASS}, True),
         "etcd kill": ({"target": TargetKind.ETCD, "action": Action.KILL}, False),
         "probe turned off": ({"shutdown_probe": False}, False),
         "dry run": ({"dry_run": True}, False),

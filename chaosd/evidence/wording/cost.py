@@ -48,7 +48,9 @@ def describe_cost(kill: Kill, assessment: Assessment, workload: str) -> str:
         return f"It lost a pod during this drain, but chaosd didn't evict or test it. {WHO_ELSE}."
     excused = find_excused(kill, assessment)
     if assessed := _costliest(kill, assessment):
-        clauses = [*_of_result(kill, assessment, assessed, workload)]
+        # The clause on cluster DNS says enough for a node, and its own result has the rest.
+        is_told = assessed.is_cluster_dns and assessed.failed and workload == kill.workload
+        clauses = [] if is_told else [*_of_result(kill, assessment, assessed, workload)]
     elif assessment.interferences:
         name, change = next(iter(assessment.interferences.items()))
         clauses = [("" if name == workload else f"{name}: ") + describe_interference(change)]

@@ -19,6 +19,7 @@ from chaosd.evidence.fleet.weeks import count_weeks
 from chaosd.evidence.outcome import Outcome
 from chaosd.findings import Risks
 from chaosd.history.answer import newest_kills
+from chaosd.history.records import Kill
 from chaosd.interfaces import Loaded
 from chaosd.kill.log_events import Operation
 from chaosd.kill.state import StrayTaint
@@ -29,6 +30,7 @@ from chaosd.ledger.witness_rules import note_witnessed
 from chaosd.outputs.metrics import evidence_series, kill_series
 from chaosd.outputs.metrics.evidence_series import list_evidence
 from chaosd.outputs.metrics.metrics import DECLARED, Metrics
+from tests.evidence.dead_nodes import NOTICED, died
 from tests.history.kills import frozen_leader
 from tests.measure.kubernetes_api.stacked import with_api_stall
 from tests.outputs.etcd_scene import backed_up, drilled, saw, standing, with_sizes
@@ -70,6 +72,7 @@ def busy(**changes: Any) -> Scene:
     scene.metrics.concluded(with_api_stall(START), Outcome.SURVIVED)
     scene.metrics.record_freezes([frozen_leader(START)])
     kills = list(newest_kills(scene.context.store.newest().ledger).values())
+    kills.append(replace(Kill.of(died({str(WEB): NOTICED})), at=START))
     running = Running({str(WEB): UNKNOWN, str(CART): UNKNOWN}, failing_checks={str(CART): "503"})
     rounds = (Round("web", FailureKind.EVICT, services=2, kills_per_week=7, days=2),)
     evidence = replace(judge_workloads(running, kills, START), rounds=rounds)
