@@ -62,6 +62,7 @@ def read_evidence(
         profiles=services.profiles,
         statuses=night.statuses,
         withdrawals=ledger.withdrawals,
+        system=services.system,
     )
     del night  # it names most workloads once for each rule
     evidence = judge_workloads(

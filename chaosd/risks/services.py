@@ -51,6 +51,7 @@ class Services:
         self._on_service = on_service
         self.revisions: dict[str, Revision] = {}
         self.profiles: dict[str, Profile] = {}
+        self.system: dict[str, Revision] = {}
         self.witnesses: set[str] = set()
         self.unread: list[str] = []
         self.complete_kinds: list[str] = []
@@ -63,11 +64,18 @@ class Services:
             for page in reader.pages(resources.WORKLOADS[kind], FULL_WORKLOAD_TYPES[kind]):
                 for workload in page:
                     is_running = workload.desired != 0 and not workload.suspended
-                    if is_running and workload.topmost and self._belongs(workload):
-                        self._add(workload, revision_of(workload))
+                    if is_running and workload.topmost:
+                        self._note_built_in(workload)
             if len(reader.cluster.unread) == unread_before:
                 self.complete_kinds.append(kind)
         self.unread += reader.cluster.unread
+
+    def _note_built_in(self, workload: Workload) -> None:
+        if self._belongs(workload):
+            self._add(workload, revision_of(workload))
+        elif workload.namespace == SYSTEM_NAMESPACE and self._place.has(str(workload.key)):
+            self.system[str(workload.key)] = revision_of(workload)
+            self.owners.note(workload.key, workload)
 
     def read_custom(self, client: ClusterClient, namespaces: Sequence[str] | None) -> None:
         """Read the custom kinds that policies select.

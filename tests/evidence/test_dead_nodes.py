@@ -197,6 +197,21 @@ def test_it_has_a_column_of_its_own_and_keeps_its_action():
     assert tallies == [("reboot", True, "failed"), ("reboot", False, "survived")]
 
 
+@pytest.mark.parametrize(
+    ("intent", "listed"), [(without_dns(ALL_DOWN), [DNS, WEB]), (died({DNS: NOTICED}), [WEB])]
+)
+def test_cluster_dns_is_in_the_report_once_it_has_gone_down(intent, listed):
+    running = Running({WEB: UNKNOWN}, kinds=["Deployment"], system={DNS: UNKNOWN})
+    evidence = judge_workloads(running, on_days(intent), START + timedelta(days=1))
+    assert sorted(each.workload for each in evidence.workloads) == listed
+
+
+def test_no_step_leads_to_a_report_that_lacks_the_workload():
+    system = "kube-system/Deployment/metrics-server"
+    step = tell_intent(died({system: ALL_DOWN}), system).next_step
+    assert step.endswith(f"chaosd history {system} --verbose")
+
+
 def test_released_gauges_count_both_reboots_together():
     evidence = report(died({WEB: LATE}), drained(NOTICED))
     gauges = {

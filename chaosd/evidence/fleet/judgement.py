@@ -255,6 +255,8 @@ class Running(Struct, frozen=True):
     ``nightly`` the weaknesses from the nightly scan. ``witnesses`` are among ``workloads``.
     ``failing_checks`` has the error of each workload whose check fails without a kill.
     ``profiles`` also has the custom objects that count only once they were killed.
+    ``system`` has the workloads of kube-system, which are no services. Only cluster DNS is listed,
+    once it has gone down with a node.
     """
 
     workloads: Mapping[str, Revision]
@@ -268,6 +270,7 @@ class Running(Struct, frozen=True):
     profiles: Mapping[str, Profile] = {}
     statuses: StatusLog = StatusLog()
     withdrawals: Callable[[str], Sequence[int]] = Ledger().withdrawals
+    system: Mapping[str, Revision] = {}
 
     def may_have(self, workload: str) -> bool:
         """Whether a killed workload that isn't in ``workloads`` may still be running here."""
@@ -308,6 +311,10 @@ class _Kills:
             it.revision.setup for it in self.assessments[workload]
         )
 
+    def has_lost_dns(self, workload: str) -> bool:
+        """Whether this is cluster DNS, and a node has died with all its pods."""
+        return any(assessed.is_cluster_dns for assessed in self.of(workload))
+
     def _note_side_effects(self, cascades: Cascades, kills: Iterable[Kill]) -> Iterator[Kill]:
         """Pass on the kills, which can be read only once, and note whom the recent ones hurt."""
         for kill in kills:
@@ -337,6 +344,8 @@ def judge_workloads(
     have a setup, if ``running`` has none to compare it with.
     """
     past = _Kills(kills, now)
+    if dns := {name: it for name, it in running.system.items() if past.has_lost_dns(name)}:
+        running = replace(running, workloads={**running.workloads, **dns})
     affected = (*past.fallen, *past.coincidences, *past.stuck.callers)
     known = (*past.assessments, *affected, *running.failing_checks)
     names = sorted({*running.workloads, *filter(running.may_have, known)})

@@ -32,7 +32,7 @@ from chaosd.evidence.wording.worth import describe_worth, warn_of_open_connectio
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import TAINT
 from chaosd.history.records import Kill
-from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.meta import SYSTEM_NAMESPACE, WorkloadKey
 from chaosd.ledger.witnessed import WitnessFault
 from chaosd.ledger.worker import SIGKILLED, Hang
 from chaosd.text import as_sentence, several
@@ -171,7 +171,9 @@ def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], work
         step += f" chaosd also found problems in {name_worst_first(hit)}."
     if fix.code in (NOT_RECOVERED, NO_CAPACITY) and kill.ended is None:
         return f"{step} Details: chaosd status"
-    if not WorkloadKey.parse(fix.workload).namespace:
+    namespace = WorkloadKey.parse(fix.workload).namespace
+    is_system = namespace == SYSTEM_NAMESPACE and fix.workload != kill.shown.cluster_dns
+    if not namespace or is_system:  # the report doesn't list it
         return f"{step} Details: chaosd history {workload} --verbose"
     label = "Get the patch" if fix.is_yaml else "Details"
     return f"{step} {label}: chaosd report {fix.workload}"

@@ -153,4 +153,4 @@ def connect_to_node(cluster: Cluster, shop: str, front: Member, node: str) -> No
 def remove_dns(cluster: Cluster) -> None:
     kinds = ("deployment/coredns", "service/coredns", "configmap/scripts")
     cluster.kubectl("-n", "kube-system", "delete", *kinds, "--ignore-not-found")
-    cluster.ready_pods("kube-system", "app=coredns", 0)
+    until(lambda: not cluster.pods("kube-system", "app=coredns"), "the end of DNS", PATIENCE)

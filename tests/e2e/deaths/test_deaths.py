@@ -63,7 +63,8 @@ def test_no_healthy_workload_is_blamed_and_no_broken_one_passes(cluster, stage, 
 
     result = stage.say("history", node, "--verbose")
     results = {each.name: stage.result_of(each) for each in (SPREAD, BOTH, QUICK, RESOLVER, STORE)}
-    stage.say("report", "--verbose")
+    assert DNS.key(shop) in stage.say("report", "--verbose")
+    assert "topologySpreadConstraint" in stage.say("report", DNS.key(shop))
     assert f"would take down {BOTH.key(shop)}" in forecast
     assert f"{DNS.key(shop)} is cluster DNS" in forecast
     assert f"Cluster DNS ({DNS.key(shop)}) lost all its pods" in result
