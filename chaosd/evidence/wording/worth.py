@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 
 from chaosd.actions import facts_of
 from chaosd.evidence.assessment import Assessment, has_callers
+from chaosd.evidence.checks.additional import Effect
 from chaosd.evidence.coverage import HUNG_STREAMS, Basis
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.dead_node import has_stayed_down
@@ -20,6 +21,7 @@ NOTHING_TO_FIX = "Found nothing to fix."
 _WITH_FAILURES = "It passed, but real clients may have seen failures too."
 _NOTICE_SOONER = "To shorten them, make its readiness probe notice a hang sooner."
 _ONLY_GRPC_HEALTH = "Real calls can fail while a health check answers."
+_ONLY_CONNECTIONS = "Passed for connections only."
 _OWNERS_BASES = (Basis.PATH, Basis.URL)
 
 
@@ -38,6 +40,8 @@ def describe_worth(kill: Kill, assessment: Assessment, *, has_warning: bool) -> 
         yield from _describe_unavoidable([each for each in hit if has_failures(each)])
     elif all(map(_is_tested_by_owner, hit)) and not has_warning:
         yield NOTHING_TO_FIX
+    elif hit and all(map(_has_only_connected, hit)):
+        yield _ONLY_CONNECTIONS
     # For HTTP, a blind spot says this. chaosd has no step that would send a real gRPC call.
     if any(_has_only_grpc_health(each) for each in hit):
         yield _ONLY_GRPC_HEALTH
@@ -79,6 +83,11 @@ def _has_waited_for_probe(assessed: WorkloadAssessment) -> bool:
     """Whether test requests failed while a frozen pod was still in its Service."""
     pod = assessed.shown.freeze
     return bool(pod and pod.callers_failed and pod.left_service is not None)
+
+
+def _has_only_connected(assessed: WorkloadAssessment) -> bool:
+    is_alone = not (assessed.witnessed or assessed.checks.with_effect(Effect.PASSES))
+    return assessed.coverage.basis is Basis.CONNECTIONS and is_alone
 
 
 def _has_only_grpc_health(assessed: WorkloadAssessment) -> bool:

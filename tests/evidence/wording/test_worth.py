@@ -80,6 +80,12 @@ def test_only_a_real_test_without_failures_is_an_all_clear(intent, cost, is_all_
     assert ("nothing to fix" in outputs) is is_all_clear
 
 
+def test_a_pass_by_connections_says_so_before_what_was_not_tested():
+    assert tell_intent(checked(SERVED)).next_step.startswith("Passed for connections only. Not")
+    for intent in (checked(ORDERS), witnessed(checked(SERVED), UNFELT)):
+        assert "connections only" not in tell_intent(intent).next_step
+
+
 def test_after_a_health_check_the_next_step_is_a_real_page():
     step = tell_intent(checked(HEALTH)).next_step
     assert step.startswith("Not tested: real pages, which can fail while a health check answers.")
