@@ -42,7 +42,9 @@ def _list_outages(main: Check) -> Iterator[tuple[str, float]]:
     dns, namespace = main.shown.cluster_dns, WorkloadKey.parse(main.workload).namespace
     checks = main.shown.checks
     down: dict[str, float | None] = dict(main.outages)
-    down |= {name: it.dead.back for name, it in checks.items() if it.dead and not it.dead.others}
+    for name, check in checks.items():
+        if check.dead and not check.dead.others:  # its endpoints may not have been read to the end
+            down[name] = check.dead.back or down.get(name)
     for name in sorted(down.keys() - {main.workload}, key=lambda name: (name != dns, name)):
         # A store is what others need, and not the other way round.
         is_neighbor = WorkloadKey.parse(name).namespace == namespace and not main.keeps_data

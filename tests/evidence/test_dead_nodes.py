@@ -81,7 +81,12 @@ def with_outage(check, workload):
         "an untested neighbor was down": (with_outage(LATE, FRONT), "inconclusive", None),
         "an untested tenant was down": (with_outage(LATE, OTHER), "failed", "notServed"),
         "no DNS": (without_dns(LATE), "inconclusive", None),
-        "no DNS to the end": (without_dns(ENDLESS, back=None), "inconclusive", None),
+        "no DNS to the end": (
+            replace(without_dns(ENDLESS, back=None), node_pods=NodePods(has_rebooted=True)),
+            "inconclusive",
+            None,
+        ),
+        "DNS had recovered": (without_dns(ENDLESS, back=None), "failed", "notServed"),
         "a hang, and no sign of DNS": (without_dns(STUCK, back=None), "failed", "hangsOnDeadPods"),
         "no DNS, and a pass": (without_dns(NOTICED), "survived", None),
         "no DNS, and failures long after": (without_dns(STUCK), "failed", "hangsOnDeadPods"),

@@ -51,7 +51,8 @@ def describe_lost_dns(kill: Kill, workload: str) -> Iterator[str]:
     """Say in a clause that cluster DNS was down, in its own result and in the node's."""
     if (dns := kill.shown.cluster_dns) and workload in (kill.workload, dns):
         dead = kill.shown.checks.get(dns, ServiceCheck()).dead
-        lasting = f", and served again after {in_seconds(dead.back)}" if dead and dead.back else ""
+        back = (dead and dead.back) or kill.fate_of(dns).seconds
+        lasting = f", and served again after {in_seconds(back)}" if back else ""
         yield f"cluster DNS ({dns}) lost all its pods with this node{lasting}"
 
 
