@@ -208,7 +208,8 @@ def _explain_failure(
 ) -> Recovery:
     """Add why a workload isn't healthy, and whether something else is to blame."""
     unready = [pod for pod in pods if not (pod.ready or pod.deleting or pod.finished)]
-    node_names = {pod.node for pod in unready if pod.node and intent.verdict is None}
+    missing = (*unready, *_list_unreplaced(workload, pods))
+    node_names = {pod.node for pod in missing if pod.node and intent.verdict is None}
     nodes_away = set()
     with suppress(Forbidden):  # in namespaced mode
         nodes_away = {
@@ -228,6 +229,20 @@ def _explain_failure(
         disturbed = disturbed or f"{failed_later[0].name} failed only after the deadline"
     has_no_node = lacks_only_nodes(unready)
     return replace(progress, detail=detail, disturbed=disturbed, has_found_no_node=has_no_node)
+
+
+def _list_unreplaced(workload: Workload, pods: Sequence[Pod]) -> list[Pod]:
+    """List a StatefulSet's terminating pods. It replaces none of them until that pod is gone."""
+    return [pod for pod in pods if pod.deleting] if workload.kind == "StatefulSet" else []
+
+
+def _is_rolling_out(workload: Workload, pods: Sequence[Pod]) -> bool:
+    """A StatefulSet counts a terminating pod among its replicas, but never as updated."""
+    counts = workload.counts
+    if counts.updated is None:
+        return False
+    updated = counts.updated + len(_list_unreplaced(workload, pods))
+    return replace(counts, updated=updated).rolling_out
 
 
 def lacks_only_nodes(unready: Sequence[Pod]) -> bool:
@@ -272,7 +287,7 @@ def find_disturbance(
     freeze = intent.freeze
     if freeze and freeze.thawed_at and freeze.thawed_at > freeze.due_at:
         return "its thaw was late, which left it less time to recover"
-    if workload.counts.rolling_out:
+    if _is_rolling_out(workload, pods):
         return "a rollout is under way"
     if (min_ready_seconds := workload.spec.min_ready_seconds) >= intent.deadline:
         return (

@@ -99,6 +99,20 @@ def test_a_kill_alone_is_to_blame(changes: dict[str, Any], pods: tuple[Pod, ...]
     assert find_disturbance(KILLED, of, pods, {"n2"}, find_pod_rejection(of, (), NOW)) is None
 
 
+@pytest.mark.parametrize(
+    ("updated", "nodes_away", "why"),
+    [
+        (2, (), None),
+        (2, {"n1"}, "web-1 is on node n1, which is not Ready"),
+        (1, (), "a rollout is under way"),
+    ],
+)
+def test_a_stateful_sets_terminating_pod_is_no_rollout(updated, nodes_away, why):
+    pods = (pod(1, deleting=True, ready=False, node="n1"), *TWO)
+    stateful = workload("StatefulSet", updated=updated, ready=2)
+    assert find_disturbance(KILLED, stateful, pods, nodes_away) == why
+
+
 def test_a_value_unknown_at_the_kill_is_not_a_change() -> None:
     """An intent of an older chaosd has no generation."""
     older = msgspec.structs.replace(KILLED, generation=0, uids={})

@@ -82,6 +82,7 @@ def test_no_healthy_workload_is_blamed_and_no_broken_one_passes(cluster, stage, 
     if scene == "stays down":
         assert death.last_failure(QUICK) < 90
         assert death.last_failure(BOTH) > 300
+        assert "which is not Ready" in results["store"]
         assert f"doesn't replace the pods of {STORE.key(shop)}" in result
     else:
         assert " SURVIVED" in results["store"]
