@@ -17,6 +17,7 @@ from chaosd.evidence.checks.base import Check
 from chaosd.evidence.limits import SETTLE_SECONDS
 from chaosd.evidence.measurement import Measurement
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.ledger.dead_node import DeadPods
 from chaosd.ledger.shown import CheckCause, Served
 
 
@@ -37,14 +38,22 @@ def find_lost_dependency(measurement: Measurement) -> str | None:
     return next(lasting, None)
 
 
+def find_return(dead: DeadPods | None, recovered: float | None) -> float | None:
+    """Return by when a workload served again: by its endpoints, or by when it had ``recovered``.
+
+    Endpoints are read ever more rarely, and not to the end.
+    """
+    return min(filter(None, (dead.back if dead else None, recovered)), default=None)
+
+
 def _list_outages(main: Check) -> Iterator[tuple[str, float]]:
     """Yield each workload that this one may need and that was down, and when it served again."""
     dns, namespace = main.shown.cluster_dns, WorkloadKey.parse(main.workload).namespace
     checks = main.shown.checks
     down: dict[str, float | None] = dict(main.outages)
     for name, check in checks.items():
-        if check.dead and not check.dead.others:  # its endpoints may not have been read to the end
-            down[name] = check.dead.back or down.get(name)
+        if check.dead and not check.dead.others:
+            down[name] = find_return(check.dead, down.get(name))
     for name in sorted(down.keys() - {main.workload}, key=lambda name: (name != dns, name)):
         # A store is what others need, and not the other way round.
         is_neighbor = WorkloadKey.parse(name).namespace == namespace and not main.keeps_data
