@@ -236,13 +236,14 @@ def _list_unreplaced(workload: Workload, pods: Sequence[Pod]) -> list[Pod]:
     return [pod for pod in pods if pod.deleting] if workload.kind == "StatefulSet" else []
 
 
-def _is_rolling_out(workload: Workload, pods: Sequence[Pod]) -> bool:
-    """A StatefulSet counts a terminating pod among its replicas, but never as updated."""
-    counts = workload.counts
-    if counts.updated is None:
-        return False
-    updated = counts.updated + len(_list_unreplaced(workload, pods))
-    return replace(counts, updated=updated).rolling_out
+def _explain_old_pods(workload: Workload, pods: Sequence[Pod], nodes_away: Container[str]) -> str:
+    """Say why not all pods count as updated. A StatefulSet never counts a terminating one."""
+    counts, unreplaced = workload.counts, _list_unreplaced(workload, pods)
+    if replace(counts, updated=(counts.updated or 0) + len(unreplaced)).rolling_out:
+        return "a rollout is under way"
+    pod = unreplaced[0]
+    where = f" on node {pod.node}, which is not Ready" if pod.node in nodes_away else ""
+    return f"{pod.name} is still terminating{where}"
 
 
 def lacks_only_nodes(unready: Sequence[Pod]) -> bool:
@@ -287,8 +288,8 @@ def find_disturbance(
     freeze = intent.freeze
     if freeze and freeze.thawed_at and freeze.thawed_at > freeze.due_at:
         return "its thaw was late, which left it less time to recover"
-    if _is_rolling_out(workload, pods):
-        return "a rollout is under way"
+    if workload.counts.rolling_out:
+        return _explain_old_pods(workload, pods, nodes_away)
     if (min_ready_seconds := workload.spec.min_ready_seconds) >= intent.deadline:
         return (
             f"its minReadySeconds, {min_ready_seconds}, are no shorter than the policy's deadline"
