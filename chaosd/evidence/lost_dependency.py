@@ -17,8 +17,7 @@ from chaosd.evidence.checks.base import Check
 from chaosd.evidence.limits import SETTLE_SECONDS
 from chaosd.evidence.measurement import Measurement
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.ledger.dead_node import DeadPods
-from chaosd.ledger.shown import CheckCause, Served
+from chaosd.ledger.shown import CheckCause, Moments, Served, Shown
 
 
 def find_lost_dependency(measurement: Measurement) -> str | None:
@@ -38,26 +37,27 @@ def find_lost_dependency(measurement: Measurement) -> str | None:
     return next(lasting, None)
 
 
-def find_return(dead: DeadPods | None, recovered: float | None) -> float | None:
-    """Return by when a workload served again: by its endpoints, or by when it had ``recovered``.
+def find_return(shown: Shown, workload: str, recovered: float | None) -> float | None:
+    """Return by when a workload served again; None if that wasn't seen.
 
-    Endpoints are read ever more rarely, and not to the end.
+    Its endpoints may not have been read to the end. Then the time by which it had ``recovered``
+    counts. That is by its node's clock, so it can't overrule what chaosd saw.
     """
-    return min(filter(None, (dead.back if dead else None, recovered)), default=None)
+    check, outage = shown.checks.get(workload), shown.moments.get(workload, Moments()).outage
+    if check and check.dead and check.dead.back:
+        return check.dead.back
+    return None if recovered is None else max(recovered, outage[1] if outage else 0.0)
 
 
 def _list_outages(main: Check) -> Iterator[tuple[str, float]]:
     """Yield each workload that this one may need and that was down, and when it served again."""
     dns, namespace = main.shown.cluster_dns, WorkloadKey.parse(main.workload).namespace
     checks = main.shown.checks
-    down: dict[str, float | None] = dict(main.outages)
-    for name, check in checks.items():
-        if check.dead and not check.dead.others:
-            down[name] = find_return(check.dead, down.get(name))
-    for name in sorted(down.keys() - {main.workload}, key=lambda name: (name != dns, name)):
+    down = {*main.outages, *(name for name, it in checks.items() if it.dead and not it.dead.others)}
+    for name in sorted(down - {main.workload}, key=lambda name: (name != dns, name)):
         # A store is what others need, and not the other way round.
         is_neighbor = WorkloadKey.parse(name).namespace == namespace and not main.keeps_data
         has_served = name in checks and checks[name].served is Served.YES
         if name == dns or (is_neighbor and not has_served):
-            back = down[name]
+            back = find_return(main.shown, name, main.outages.get(name))
             yield name, math.inf if back is None else back

@@ -14,7 +14,7 @@ from chaosd.evidence.wording.account import tell_intent
 from chaosd.evidence.wording.overall import serving_of
 from chaosd.history.records import Kill, Piece
 from chaosd.ledger.ledger import UNKNOWN, StepAction
-from chaosd.ledger.node_pods import NodePods
+from chaosd.ledger.node_pods import Fate, NodePods
 from chaosd.ledger.shown import Moments, Served, ServiceCheck, Shown
 from chaosd.outputs.metrics.evidence_series import list_evidence
 from chaosd.outputs.pages.matrix import Selection, lay_out
@@ -116,6 +116,15 @@ def test_that_holds_while_another_tenant_is_still_down(tried, has_failed):
     assert assess_intent(witnessed(intent, SOUND, DB)).workloads[DB].failed == has_failed
     cost = tell_intent(witnessed(intent, SOUND, DB), DB).cost
     assert ("still failed when the test ended" in cost) == has_failed
+
+
+@pytest.mark.parametrize("back", [89.0, None])
+def test_a_nodes_slow_clock_does_not_shorten_an_outage(back):
+    intent = without_dns(LATE, back)
+    pods = intent.node_pods.with_fates({DNS: Fate(verdict="recovered", seconds=40)})
+    shown = replace(intent.shown, moments={DNS: Moments(outage=(49, 88))})
+    assessment = assess_intent(replace(intent, node_pods=pods, shown=shown))
+    assert assessment.workloads[WEB].outcome == "inconclusive"
 
 
 def test_the_status_blames_no_workload_that_the_result_excuses():

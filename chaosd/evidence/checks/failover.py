@@ -64,6 +64,9 @@ class FailoverCheck(Check):
         failover = self.shown.failover
         if failover is None or not failover.was_freeze_too_short:
             return None
+        return self._step_to_outlast_failover(failover)
+
+    def _step_to_outlast_failover(self, failover: Failover) -> StepText:
         limit = failover_limit(failover)
         if limit >= MAX_FREEZE.total_seconds():
             return Step.EVICT_LEADER.text(limit=limit)
@@ -81,7 +84,9 @@ class FailoverCheck(Check):
         A store elects a leader even after it has lost all its data.
         """
         is_timed = self._basis is Basis.FAILOVER and not self.keeps_data
-        return is_timed and not was_saved_by_thaw(self.shown, self.workload)
+        pod = self.shown.frozen_pod
+        was_too_short = pod is not None and pod.is_too_short and self.has_same_leader
+        return is_timed and not (was_too_short or was_saved_by_thaw(self.shown, self.workload))
 
     def is_replaced_by(self, witnessed: Witnessed) -> bool:
         failover = self.shown.failover
@@ -96,11 +101,11 @@ class FailoverCheck(Check):
         return hit + failover.kept + max(failover_limit(failover), tolerated)
 
     def is_proven_by(self, witnessed: Witnessed) -> bool:
-        return self._unreached_limit is None
+        return self._step_to_prove is None
 
     @property
-    def _unreached_limit(self) -> float | None:
-        """The time that a longer freeze must outlast, if a witness proves nothing of this one.
+    def _step_to_prove(self) -> StepText | None:
+        """The step to a better test, if a witness proves nothing of this freeze.
 
         A short freeze is enough if another pod took over, and clients didn't wait for the thaw.
         """
@@ -109,7 +114,9 @@ class FailoverCheck(Check):
         has_failed_over = self._basis is Basis.FAILOVER and not self.has_same_leader
         if limit is None or (has_failed_over and not was_saved_by_thaw(self.shown, self.workload)):
             return None
-        return limit if has_failed_over or not failover else max(limit, failover_limit(failover))
+        if has_failed_over or failover is None:
+            return step_to_outlast(limit)
+        return self._step_to_outlast_failover(failover)
 
     @classmethod
     def is_stored(cls, shown: Shown) -> bool:
@@ -137,8 +144,8 @@ class FailoverCheck(Check):
         A witness can't tell which pod answered it.
         """
         # A freeze that was too short for a failover has a step of its own.
-        if (limit := self._unreached_limit) and not self.step_after_short_freeze:
-            yield untested_hang(self.workload, limit)
+        if (step := self._step_to_prove) and not self.step_after_short_freeze:
+            yield untested_hang(self.workload, step)
         if self.has_same_leader:
             yield self._no_failover()
         elif step := self.step_after_short_freeze:

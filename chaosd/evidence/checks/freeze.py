@@ -12,7 +12,12 @@ from datetime import datetime
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.service import ServingCheck
-from chaosd.evidence.checks.thaw import find_unreached_limit, untested_hang, was_saved_by_thaw
+from chaosd.evidence.checks.thaw import (
+    find_unreached_limit,
+    step_to_outlast,
+    untested_hang,
+    was_saved_by_thaw,
+)
 from chaosd.evidence.coverage import Blind, BlindSpot
 from chaosd.evidence.steps import Step
 from chaosd.ledger.ledger import Intent
@@ -93,7 +98,7 @@ class FreezeCheck(ServingCheck):
             why = "its Service is node-local, and its witness may run on another node"
             yield BlindSpot(self.workload, Blind.CALLERS, "the callers on its node", why=why)
         if limit := self.unreached_limit:
-            yield untested_hang(self.workload, limit)
+            yield untested_hang(self.workload, step_to_outlast(limit))
         for spot in super().blind_spots_beside(witnessed):
             if spot.code is not Blind.OPEN_CHANNELS:
                 yield spot

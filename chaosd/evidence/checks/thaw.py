@@ -28,9 +28,12 @@ def find_unreached_limit(shown: Shown, workload: str) -> float | None:
     pod, witnessed = shown.frozen_pod, shown.witnesses.get(workload)
     if pod is None or witnessed is None:
         return None
+    limit = max(pod.tolerance, witnessed.tolerance + _THAW_MARGIN)
     if was_saved_by_thaw(shown, workload):
-        return max(pod.tolerance, witnessed.tolerance + _THAW_MARGIN)
-    return pod.tolerance if pod.is_too_short else None
+        return limit
+    if not pod.is_too_short:
+        return None
+    return limit if limit < MAX_FREEZE.total_seconds() else pod.tolerance
 
 
 def step_to_outlast(limit: float) -> StepText:
@@ -41,6 +44,6 @@ def step_to_outlast(limit: float) -> StepText:
     return Step.HOLD_LONGER.text(limit=limit)
 
 
-def untested_hang(workload: str, limit: float) -> BlindSpot:
-    """Return the blind spot of a freeze that ended before anything could fail by this limit."""
-    return BlindSpot(workload, Blind.STAYS_DOWN, "a hang that doesn't end", step_to_outlast(limit))
+def untested_hang(workload: str, step: StepText) -> BlindSpot:
+    """Return the blind spot of a freeze that ended before anything could fail."""
+    return BlindSpot(workload, Blind.STAYS_DOWN, "a hang that doesn't end", step)

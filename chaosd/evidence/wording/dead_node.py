@@ -23,7 +23,6 @@ from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.ledger.dead_node import HungCaller
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Verdict
-from chaosd.ledger.shown import ServiceCheck
 from chaosd.text import several
 
 _ORDERLY = "EC2 shuts a terminated machine down in order, which is milder than a power cut."
@@ -50,9 +49,8 @@ def find_excused(kill: Kill, assessment: Assessment) -> dict[str, str]:
 def describe_lost_dns(kill: Kill, workload: str) -> Iterator[str]:
     """Say in a clause that cluster DNS was down, in its own result and in the node's."""
     if (dns := kill.shown.cluster_dns) and workload in (kill.workload, dns):
-        dead = kill.shown.checks.get(dns, ServiceCheck()).dead
-        back = find_return(dead, kill.fate_of(dns).seconds)
-        lasting = f", and served again after {in_seconds(back)}" if back else ""
+        back = find_return(kill.shown, dns, kill.fate_of(dns).seconds)
+        lasting = f", and served again within {in_seconds(back)}" if back else ""
         yield f"cluster DNS ({dns}) lost all its pods with this node{lasting}"
 
 

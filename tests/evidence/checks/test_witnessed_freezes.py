@@ -115,6 +115,14 @@ def test_a_short_freeze_of_a_leader_passes_only_with_a_failover(failover, word):
     shown = Shown(freeze=FrozenPod(10, 30), failover=failover, witnesses={WEB: CALM})
     frozen = kill(1, action=FailureKind.FREEZE_LEADER, shown=shown, with_data=(WEB,))
     assert tell(frozen).word == word
+    assert (tell(replace(frozen, with_data=())).word == "survived") == (word == "survived")
+
+
+def test_a_long_lease_is_not_blamed_on_the_witnesses_tolerance():
+    failover = Failover(11, lease=180, is_victim=True)
+    shown = Shown(freeze=FrozenPod(10, 30), failover=failover, witnesses={WEB: CALM})
+    frozen = kill(1, action=FailureKind.FREEZE_LEADER, shown=shown)
+    assert "evict the leader instead" in tell(frozen).next_step
 
 
 @named_rows(("witnessed", "word"), {"calm": (CALM, "recovered"), "felt it": (FELT, "survived")})
