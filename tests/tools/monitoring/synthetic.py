@@ -13,6 +13,7 @@ from chaosd.evidence.codes import DROPS_CONNECTIONS
 from chaosd.evidence.fixes.patches import write_container_patch
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
+from tests.evidence.dead_nodes import THIRD, died
 from tests.history.kills import over
 
 WEB = "shop/Deployment/web"
@@ -48,7 +49,7 @@ def measured(intent: Intent) -> Shown:
 
 
 def past_kills(until: datetime) -> Iterator[Intent]:
-    """Twelve weeks in which recoveries get quicker, and fewer requests fail."""
+    """Twelve weeks in which recoveries get quicker, and fewer requests fail. Then a node dies."""
     dice = random.Random(3)
     tests = ((WEB, Action.EVICT), (WEB, Action.CRASH), (API, Action.EVICT), (SEARCH, Action.EVICT))
     for weeks_ago in range(_WEEKS, 0, -1):
@@ -60,3 +61,7 @@ def past_kills(until: datetime) -> Iterator[Intent]:
             yield replace(
                 over(at, workload), action=action, verdict_at=end, closed_at=end, shown=shown
             )
+    at = until - timedelta(days=3)
+    end = at + timedelta(seconds=95)
+    death = died({API: replace(check(API), dead=THIRD)})
+    yield replace(death, reserved_at=at, verdict_at=end, closed_at=end)
