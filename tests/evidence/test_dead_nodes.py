@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.fleet.causes import group_by_cause
 from chaosd.evidence.fleet.judgement import Running, judge_workloads
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.evidence.wording.overall import serving_of
@@ -218,6 +219,17 @@ def test_cluster_dns_is_in_the_report_once_it_has_gone_down(intent, listed):
     running = Running({WEB: UNKNOWN}, kinds=["Deployment"], system={DNS: UNKNOWN})
     evidence = judge_workloads(running, on_days(intent), START + timedelta(days=1))
     assert sorted(each.workload for each in evidence.workloads) == listed
+
+
+def test_the_report_puts_cluster_dns_before_causes_with_more_services():
+    tenants = ["a/Deployment/web", "b/Deployment/web", "c/Deployment/web"]
+    running = Running(dict.fromkeys((WEB, *tenants), UNKNOWN), system={DNS: UNKNOWN})
+    kills = on_days(without_dns(ALL_DOWN), died(dict.fromkeys(tenants, STUCK)))
+
+    evidence = judge_workloads(running, kills, START + timedelta(days=3))
+
+    causes = [(cause.code, *cause.workloads) for cause in group_by_cause(evidence.workloads)]
+    assert causes == [("allPodsOnNode", DNS, WEB), ("hangsOnDeadPods", *tenants)]
 
 
 def test_no_step_leads_to_a_report_that_lacks_the_workload():

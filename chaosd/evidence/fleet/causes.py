@@ -169,7 +169,8 @@ class Cause(Struct, frozen=True, rename="camel"):
 def group_by_cause(services: Iterable[Judgement]) -> tuple[Cause, ...]:
     """Group the services by what they need fixed, worst first.
 
-    Lost data comes first, then what wasn't survived, then the most services.
+    Lost data comes first, then an outage of cluster DNS, which hides other failures, then what
+    wasn't survived, then the most services.
     """
     groups: dict[tuple[str, FailureKind | None], list[_Member]] = {}
     by_caller: dict[str, list[_Member]] = {}
@@ -179,14 +180,22 @@ def group_by_cause(services: Iterable[Judgement]) -> tuple[Cause, ...]:
                 by_caller.setdefault(service.workload, []).append((service, to_fix))
                 continue
             groups.setdefault(to_fix.cause, []).append((service, to_fix))
-    causes = (_build_cause(code, action, members) for (code, action), members in groups.items())
-    of_callers = map(_build_callers_cause, by_caller.values())
-    return tuple(sorted((*causes, *of_callers), key=_worst_first))
+    causes = [
+        *((_build_cause(*key, members), members) for key, members in groups.items()),
+        *((_build_callers_cause(members), members) for members in by_caller.values()),
+    ]
+    return tuple(cause for cause, _ in sorted(causes, key=lambda each: _worst_first(*each)))
 
 
-def _worst_first(cause: Cause) -> tuple[bool, bool, int, str]:
+def _worst_first(cause: Cause, members: Sequence[_Member]) -> tuple[bool, bool, bool, int, str]:
     affected = len(cause.backends) or cause.services
-    return cause.code != LOSES_DATA, not cause.failed, -affected, cause.id
+    return cause.code != LOSES_DATA, not _find_dns(members), not cause.failed, -affected, cause.id
+
+
+def _find_dns(members: Sequence[_Member]) -> set[str]:
+    return {
+        service.workload for service, each in members if each.is_cluster_dns and each.has_failed
+    }
 
 
 def _build_callers_cause(members: Sequence[_Member]) -> Cause:
@@ -249,12 +258,18 @@ def _find_usual_patch(members: Sequence[_Member], among: Sequence[_Member]) -> U
 def _typical_first(members: Sequence[_Member], chart: str | None) -> tuple[str, ...]:
     """List the members' workloads, the most typical first.
 
-    The first is shown as an example, so it has the largest chart and the most common fix.
+    The first is shown as an example, so it has the largest chart and the most common fix. Cluster
+    DNS comes before them all, since it has to be fixed first.
     """
     remedies = {service.workload: for_any_container(each.remedy) for service, each in members}
     counts = Counter(remedies.values())
     of_chart = {service.workload for service, _ in members if chart and service.chart == chart}
-    return tuple(sorted(remedies, key=lambda name: (name not in of_chart, -counts[remedies[name]])))
+    dns = _find_dns(members)
+
+    def rank(name: str) -> tuple[bool, bool, int]:
+        return name not in dns, name not in of_chart, -counts[remedies[name]]
+
+    return tuple(sorted(remedies, key=rank))
 
 
 def _largest_shares(names: Iterable[str | None]) -> tuple[Share, ...]:

@@ -91,7 +91,8 @@ class ToFix(Struct, frozen=True, rename="camel"):
     ``action`` is the kind of failure that last showed it; None if another workload was killed.
     ``backend`` is the workload on whose frozen pod it stayed. ``has_failed``: the workload, or that
     backend, did not survive a kill that showed it. ``fails_sometimes``: it has also passed that
-    test since, without a fix. ``is_withdrawn``: a person has forgiven it.
+    test since, without a fix. ``is_withdrawn``: a person has forgiven it. ``is_cluster_dns``: the
+    workload is cluster DNS, and a node died with all its pods.
     """
 
     code: str
@@ -101,6 +102,7 @@ class ToFix(Struct, frozen=True, rename="camel"):
     backend: str | None = None
     fails_sometimes: bool = False
     is_withdrawn: bool = False
+    is_cluster_dns: bool = False
 
     @property
     def cause(self) -> tuple[str, FailureKind | None]:
@@ -410,6 +412,7 @@ def _list_causes(findings: Mapping[object, Finding]) -> tuple[ToFix, ...]:
             has_failed=finding.weakness is None or key in with_failure,
             remedy=finding.remedy or None,
             fails_sometimes=key in intermittent,
+            is_cluster_dns=finding.assessment.is_cluster_dns,
         )
         for key, finding in findings.items()
         if findings.keys().isdisjoint(finding.explained_by)
