@@ -84,9 +84,15 @@ class FailoverCheck(Check):
         A store elects a leader even after it has lost all its data.
         """
         is_timed = self._basis is Basis.FAILOVER and not self.keeps_data
+        was_saved = self._has_led_after_thaw or was_saved_by_thaw(self.shown, self.workload)
+        return is_timed and not was_saved
+
+    @property
+    def _has_led_after_thaw(self) -> bool:
+        """Whether there was a leader again only because the freeze ended, not after a restart."""
         pod = self.shown.frozen_pod
-        was_too_short = pod is not None and pod.is_too_short and self.has_same_leader
-        return is_timed and not (was_too_short or was_saved_by_thaw(self.shown, self.workload))
+        has_restarted = pod is not None and pod.restarted
+        return facts_of(self.kind.action).lasts and self.has_same_leader and not has_restarted
 
     def is_replaced_by(self, witnessed: Witnessed) -> bool:
         failover = self.shown.failover
@@ -157,8 +163,12 @@ class FailoverCheck(Check):
             yield BlindSpot(self.workload, Blind.FAILOVER, "the failover", step)
 
     def _no_failover(self) -> BlindSpot:
-        step = Step.FREEZE_LEADER.text()
-        if facts_of(self.kind.action).lasts:
+        failover = self.shown.failover
+        if not facts_of(self.kind.action).lasts:
+            step = Step.FREEZE_LEADER.text()
+        elif failover and failover_limit(failover) >= MAX_FREEZE.total_seconds():
+            step = self._step_to_outlast_failover(failover)
+        else:
             step = Step.OUTLAST_ELECTION.text()
         return BlindSpot(self.workload, Blind.FAILOVER, "the failover", step)
 

@@ -118,9 +118,23 @@ def test_a_short_freeze_of_a_leader_passes_only_with_a_failover(failover, word):
     assert (tell(replace(frozen, with_data=())).word == "survived") == (word == "survived")
 
 
-def test_a_long_lease_is_not_blamed_on_the_witnesses_tolerance():
+@named_rows(
+    ("pod", "word"),
+    {
+        "thawed": (FrozenPod(45, 30), "recovered"),
+        "not stored": (None, "recovered"),
+        "restarted": (FrozenPod(45, 30, restarted=True), "survived"),
+    },
+)
+def test_a_leader_does_not_pass_by_leading_again_after_its_thaw(pod, word):
+    shown = Shown(freeze=pod, failover=Failover(48, lease=60, is_victim=True))
+    assert tell(kill(1, action=FailureKind.FREEZE_LEADER, shown=shown)).word == word
+
+
+@pytest.mark.parametrize("witnesses", [{WEB: CALM}, {}])
+def test_a_lease_that_outlasts_any_freeze_needs_an_eviction(witnesses):
     failover = Failover(11, lease=180, is_victim=True)
-    shown = Shown(freeze=FrozenPod(10, 30), failover=failover, witnesses={WEB: CALM})
+    shown = Shown(freeze=FrozenPod(10, 30), failover=failover, witnesses=witnesses)
     frozen = kill(1, action=FailureKind.FREEZE_LEADER, shown=shown)
     assert "evict the leader instead" in tell(frozen).next_step
 
