@@ -19,6 +19,9 @@ from chaosd.evidence.measurement import Measurement
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.shown import CheckCause, Moments, Served, Shown
 
+_ENDPOINTS_LAG = 5.0
+"""Seconds for which chaosd may still see a workload down, although a pod is Ready."""
+
 
 def find_lost_dependency(measurement: Measurement) -> str | None:
     """Return a workload whose outage can explain all the harm that this one came to, if any."""
@@ -32,7 +35,8 @@ def find_lost_dependency(measurement: Measurement) -> str | None:
         return None
     spans = (*(witnessed.outages if witnessed else ()), main.moments.outage)
     ends = (*(span[1] for span in spans if span), dead.last_failure if dead else None)
-    last = max(filter(None, ends), default=0.0)
+    # A witness may report how long an outage was, but not when. It can't have ended before that.
+    last = max(filter(None, (*ends, witnessed.outage if witnessed else None)), default=0.0)
     lasting = (name for name, back in _list_outages(main) if last <= back + SETTLE_SECONDS)
     return next(lasting, None)
 
@@ -41,12 +45,15 @@ def find_return(shown: Shown, workload: str, recovered: float | None) -> float |
     """Return by when a workload served again; None if that wasn't seen.
 
     Its endpoints may not have been read to the end. Then the time by which it had ``recovered``
-    counts. That is by its node's clock, so it can't overrule what chaosd saw.
+    counts. That is by its node's clock, which is wrong if chaosd saw the workload down much later.
     """
     check, outage = shown.checks.get(workload), shown.moments.get(workload, Moments()).outage
     if check and check.dead and check.dead.back:
         return check.dead.back
-    return None if recovered is None else max(recovered, outage[1] if outage else 0.0)
+    seen_down = outage[1] if outage else 0.0
+    if not recovered or recovered + _ENDPOINTS_LAG < seen_down:
+        return None
+    return max(recovered, seen_down)
 
 
 def _list_outages(main: Check) -> Iterator[tuple[str, float]]:

@@ -92,13 +92,18 @@ def _drop_timeline(record: _Record) -> None:
     """Drop a record's times, except the moments that its result depends on.
 
     A workload that somebody changed is judged by what came first. And release 0.2.0 stored a
-    proxy's errors only as the moment ``stranded``.
+    proxy's errors only as the moment ``stranded``. After a node's death, one workload's outage can
+    excuse another's.
     """
     record.pop("times", None)
     shown = record.get("shown", {})
     moments = shown.pop("moments", {})
     changed = shown.get("changes", ())
-    needed = {name: seen for name, seen in moments.items() if name in changed or "stranded" in seen}
+    needed = {
+        name: seen
+        for name, seen in moments.items()
+        if name in changed or "stranded" in seen or (shown.get("withoutDrain") and "outage" in seen)
+    }
     if needed:
         shown["moments"] = needed
 

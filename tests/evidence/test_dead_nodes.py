@@ -8,12 +8,13 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.fleet.causes import group_by_cause
 from chaosd.evidence.fleet.judgement import Running, judge_workloads
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.evidence.wording.overall import serving_of
 from chaosd.history.records import Kill, Piece
+from chaosd.history.shorten import ever_shorter
 from chaosd.ledger.ledger import UNKNOWN, StepAction
 from chaosd.ledger.node_pods import Fate, NodePods
 from chaosd.ledger.shown import Moments, Served, ServiceCheck, Shown
@@ -124,8 +125,20 @@ def test_a_nodes_slow_clock_does_not_shorten_an_outage(back):
     intent = without_dns(LATE, back)
     pods = intent.node_pods.with_fates({DNS: Fate(verdict="recovered", seconds=40)})
     shown = replace(intent.shown, moments={DNS: Moments(outage=(49, 88))})
-    assessment = assess_intent(replace(intent, node_pods=pods, shown=shown))
-    assert assessment.workloads[WEB].outcome == "inconclusive"
+    intent = replace(intent, node_pods=pods, shown=shown)
+
+    lines = Piece(0).plus([Kill.of(intent)]).lines
+    kills = (kill for short in ever_shorter(lines) for kill in Piece(0, tuple(short)).kills())
+    assert assess_intent(intent).workloads[WEB].outcome == "inconclusive"
+    assert {assess(kill).workloads[WEB].outcome for kill in kills} == {"inconclusive"}
+    assert ("served again" in tell_intent(intent, DNS).cost) == bool(back)
+
+
+def test_a_witnesses_outage_that_outlasted_dns_stands_although_its_time_is_unknown():
+    intent = without_dns(NOTICED)
+    witnesses = {WEB: replace(SOUND, failed=900, outage=280, outages=())}
+    assessment = assess_intent(replace(intent, shown=replace(intent.shown, witnesses=witnesses)))
+    assert assessment.workloads[WEB].outcome == "failed"
 
 
 def test_the_status_blames_no_workload_that_the_result_excuses():
