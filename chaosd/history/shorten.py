@@ -93,17 +93,19 @@ def _drop_timeline(record: _Record) -> None:
 
     A workload that somebody changed is judged by what came first. And release 0.2.0 stored a
     proxy's errors only as the moment ``stranded``. After a node's death, one workload's outage can
-    excuse another's.
+    excuse another's, and the last try shows whether a workload failed to the end.
     """
     record.pop("times", None)
     shown = record.get("shown", {})
     moments = shown.pop("moments", {})
     changed = shown.get("changes", ())
-    needed = {
-        name: seen
-        for name, seen in moments.items()
-        if name in changed or "stranded" in seen or (shown.get("withoutDrain") and "outage" in seen)
-    }
+    deciding = ("tried", "outage") if shown.get("withoutDrain") else ()
+    needed = {}
+    for name, seen in moments.items():
+        if name in changed or "stranded" in seen:
+            needed[name] = seen
+        elif kept := {key: seen[key] for key in deciding if key in seen}:
+            needed[name] = kept
     if needed:
         shown["moments"] = needed
 

@@ -44,6 +44,13 @@ DB, OTHER = "shop/StatefulSet/db", "media/Deployment/images"
 ENDLESS = replace(STUCK, dead=replace(STUCK.dead, is_stuck=False))
 
 
+def outcomes_however_short(intent, workload):
+    """A workload's outcomes in the ledger, and in a history that has to shorten its records."""
+    lines = Piece(0).plus([Kill.of(intent)]).lines
+    kills = (kill for short in ever_shorter(lines) for kill in Piece(0, tuple(short)).kills())
+    return {it.workloads[workload].outcome for it in (assess_intent(intent), *map(assess, kills))}
+
+
 def with_outage(check, workload):
     """This other workload lost all its pods, and has no Service check."""
     intent = died({WEB: check, workload: ALL_DOWN})
@@ -99,6 +106,7 @@ def with_outage(check, workload):
 def test_the_result_of_a_workload(intent, outcome, code):
     assessed = assess_intent(intent).workloads[WEB]
     assert (assessed.outcome, assessed.failure_code if assessed.failed else None) == (outcome, code)
+    assert outcomes_however_short(intent, WEB) == {outcome}
 
 
 @pytest.mark.parametrize(("seen", "outcome"), [(SOUND, "survived"), (SLOW, "failed")])
@@ -115,7 +123,8 @@ def test_no_witness_passes_a_store_that_still_failed_when_the_test_ended():
 @pytest.mark.parametrize(("tried", "has_failed"), [(114.5, True), (130, False)])
 def test_that_holds_while_another_tenant_is_still_down(tried, has_failed):
     intent = died({DB: replace(ENDLESS, seconds=20)}, moments={DB: Moments(tried=tried)})
-    assert assess_intent(witnessed(intent, SOUND, DB)).workloads[DB].failed == has_failed
+    outcome = "failed" if has_failed else "survived"
+    assert outcomes_however_short(witnessed(intent, SOUND, DB), DB) == {outcome}
     cost = tell_intent(witnessed(intent, SOUND, DB), DB).cost
     assert ("still failed when the test ended" in cost) == has_failed
 
@@ -127,10 +136,7 @@ def test_a_nodes_slow_clock_does_not_shorten_an_outage(back):
     shown = replace(intent.shown, moments={DNS: Moments(outage=(49, 88))})
     intent = replace(intent, node_pods=pods, shown=shown)
 
-    lines = Piece(0).plus([Kill.of(intent)]).lines
-    kills = (kill for short in ever_shorter(lines) for kill in Piece(0, tuple(short)).kills())
-    assert assess_intent(intent).workloads[WEB].outcome == "inconclusive"
-    assert {assess(kill).workloads[WEB].outcome for kill in kills} == {"inconclusive"}
+    assert outcomes_however_short(intent, WEB) == {"inconclusive"}
     assert ("served again" in tell_intent(intent, DNS).cost) == bool(back)
 
 
