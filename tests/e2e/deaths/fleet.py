@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from tests.e2e.cluster import PATIENCE, Cluster
@@ -72,12 +72,6 @@ class Member:
         return [workload, service]
 
 
-def spread_over_nodes(name: str) -> Json:
-    """The fix that chaosd suggests for a workload with all its pods on one node."""
-    rule = {"maxSkew": 1, "topologyKey": HOSTNAME, "whenUnsatisfiable": "ScheduleAnyway"}
-    return {"topologySpreadConstraints": [rule | {"labelSelector": {"matchLabels": {"app": name}}}]}
-
-
 SPREAD = Member("spread", (3, 2, 1))
 BOTH = Member("both", (3, 3))
 QUICK = Member("quick", (3,), pod={"tolerations": SHORT_TOLERATIONS})
@@ -141,6 +135,25 @@ def _bind(cluster: Cluster, shop: str, member: Member) -> list[Json]:
             until(read_waiting, member.name, PATIENCE), member.nodes, strict=True
         )
     ]
+
+
+def spread_over_nodes(cluster: Cluster, shop: str, member: Member) -> None:
+    """Apply the fix that chaosd suggests for pods on one node, and let the scheduler place them.
+
+    It may use only nodes 2 and 3, or else the next death might miss the workload.
+    """
+    pods = f"app={member.name}"
+    rule = {"maxSkew": 1, "topologyKey": HOSTNAME, "whenUnsatisfiable": "ScheduleAnyway"}
+    rule |= {"labelSelector": {"matchLabels": {"app": member.name}}}
+    fixed = replace(member, pod={"topologySpreadConstraints": [rule]})
+    until(lambda: not cluster.pods(shop, pods), "the old pods to go", PATIENCE)
+    cluster.kubectl("cordon", cluster.workers[0])
+    try:
+        cluster.apply(shop, fixed.manifests(cluster.extra_image("deaths")))
+        placed = cluster.ready_pods(shop, pods, len(member.nodes))
+    finally:
+        cluster.kubectl("uncordon", cluster.workers[0])
+    assert {pod["spec"]["nodeName"] for pod in placed} == {*cluster.workers[1:]}
 
 
 def connect_to_node(cluster: Cluster, shop: str, front: Member, node: str) -> None:

@@ -101,11 +101,11 @@ def test_the_suggested_fixes_change_the_result(cluster, stage):
     assert "topologySpreadConstraint" in stage.result_of(BOTH)
     assert "a timeout" in stage.say("report", FRONT.key(shop))
 
-    spread = replace(BOTH, nodes=(3, 2), pod=fleet.spread_over_nodes(BOTH.name))
-    fixed = (spread, replace(FRONT, command=FIXED_FRONT.command))
+    front = replace(FRONT, command=FIXED_FRONT.command)
     cluster.kubectl("-n", shop, "scale", "deployment/both", "deployment/front", "--replicas=0")
-    fleet.place(cluster, shop, fixed)
-    death = stage.kill("reboot", (SPREAD, *fixed), then)
+    fleet.place(cluster, shop, [front])
+    fleet.spread_over_nodes(cluster, shop, BOTH)
+    death = stage.kill("reboot", (SPREAD, BOTH, front), then)
 
     assert (death.hung, death.still_fails(FRONT)) == ([], False)
     assert death.kill["shown"]["hungCallers"] == {"judged": 1}
