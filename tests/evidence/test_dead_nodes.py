@@ -20,6 +20,7 @@ from chaosd.ledger.node_pods import Fate, NodePods
 from chaosd.ledger.shown import Moments, Served, ServiceCheck, Shown
 from chaosd.outputs.metrics.evidence_series import list_evidence
 from chaosd.outputs.pages.matrix import Selection, lay_out
+from chaosd.outputs.pages.story import story_of_kill
 from tests.evidence.dead_nodes import (
     ALL_DOWN,
     BEYOND_SHARE,
@@ -182,6 +183,25 @@ def test_a_pass_says_what_the_excused_time_cost_and_what_was_not_tested():
     assert "nothing to fix" not in account.next_step
     assert DB not in " ".join(account.body)
     assert f"never replaces the pods of {DB}" in tell_intent(died({DB: CONNECTED})).body[-1]
+
+
+def test_a_pass_tells_of_the_workload_that_lost_the_most_requests():
+    half = replace(NOTICED, dead=replace(NOTICED.dead, failed=240, failing=(3, 50)))
+    cost = tell_intent(died({WEB: NOTICED, FRONT: half})).cost
+    assert f"{FRONT}: 240 of 480" in cost
+    assert f"also tested {WEB}, which did no worse" in cost
+
+
+def test_a_workload_that_lost_more_requests_is_not_said_to_have_done_no_worse():
+    half = replace(NOTICED, dead=replace(NOTICED.dead, failed=240))
+    cost = tell_intent(died({WEB: replace(NOTICED, failed=2, seconds=0.4), FRONT: half})).cost
+    assert f"also tested {FRONT}." in cost
+
+
+def test_the_timeline_does_not_deny_the_failures_that_it_excuses():
+    story = story_of_kill(Kill.of(died({WEB: NOTICED})), START)
+    (row,) = (row for row in story.timeline if row.when == "none seen")
+    assert row.label == f"Other failed test requests to {WEB}"
 
 
 def test_pods_that_were_not_evenly_spread_get_no_such_comfort():

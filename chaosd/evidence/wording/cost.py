@@ -265,7 +265,10 @@ def _of_other_workloads(
         checked = [assessed for assessed in with_callers if _were_callers_seen(assessed)]
         unchecked = [assessed for assessed in with_callers if not _were_callers_seen(assessed)]
         if checked and _were_callers_seen(told):
-            yield f"chaosd also tested {name_worst_first(checked)}, which did no worse"
+            # One with a shorter outage can still have failed more requests.
+            is_worst = all(measure_harm(each)[1] <= measure_harm(told)[1] for each in checked)
+            comparison = ", which did no worse" if is_worst else ""
+            yield f"chaosd also tested {name_worst_first(checked)}{comparison}"
         if unchecked:
             yield f"chaosd didn't test whether {name_worst_first(unchecked)} kept working"
     if changed := list(assessment.interferences):

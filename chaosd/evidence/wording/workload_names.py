@@ -13,10 +13,13 @@ _MAX_NAMES_LENGTH = 120
 
 
 def measure_harm(assessed: WorkloadAssessment) -> tuple[float, int]:
-    """Return for how many seconds a workload's requests failed, and how many of them."""
+    """Return for how many seconds a workload's requests failed, and how many of them.
+
+    The time until Kubernetes noticed a dead node is about the same for all, so it is left out.
+    """
     result = assessed.checks.result
     dead = result.dead or DeadPods()
-    seconds = assessed.witnessed.outage if assessed.witnessed else result.seconds + dead.seconds
+    seconds = assessed.witnessed.outage if assessed.witnessed else result.seconds
     return seconds, result.failed + dead.failed
 
 

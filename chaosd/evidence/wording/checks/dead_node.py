@@ -88,4 +88,9 @@ class DeadNodeWording(ServingWording):
         if dead.noticed is not None:
             label = f"Dead pods left the Service of {name}"
             yield Row("noticed", label, by_time(dead.noticed), point(dead.noticed))
-        yield from super().timeline(context)
+        has_two_rows = dead.failing and self.check.basis is not Basis.ENDPOINTS
+        for entry in super().timeline(context):
+            if has_two_rows and isinstance(entry, Row) and entry.code == "requests":
+                yield replace(entry, label=f"Other failed test requests to {name}")
+            else:
+                yield entry
