@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.limits import EVICTION_LIMIT, SETTLE_SECONDS
 from chaosd.ledger.dead_node import DeadPods
-from chaosd.ledger.shown import CheckCause, Served, ServiceCheck
+from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck
 from chaosd.measure.service.check import (
     IN_FLIGHT,
     MIN_FAILURES,
@@ -88,6 +88,21 @@ def limit_excuse(check: ServiceCheck, dead: DeadPods, observed: Observed) -> Ser
         return check
     why = f"{harm}, although the node had only {dead.pods:,} of its {dead.before:,} pods"
     return replace(check.with_why(why, CheckCause.BEYOND_SHARE), served=Served.NOT_MEASURED)
+
+
+def count_hidden_outage(check: ServiceCheck, dead: DeadPods, observed: Observed) -> ServiceCheck:
+    """Fail a Service that lost all its pods, however briefly its endpoints showed that.
+
+    Dead pods count as serving until Kubernetes notices. After a quick reboot, that can be a moment
+    before they serve again. A check that has another cause for its lack of a result keeps it.
+    """
+    is_open = check.served is Served.NOT_MEASURED and check.cause is None
+    if dead.others or check.method is not Method.ENDPOINTS or not is_open:
+        return check
+    empty = [snapshot.at for snapshot in observed.snapshots if not snapshot.serving]
+    if not empty or empty[0] < observed.sent:
+        return check
+    return replace(check, served=Served.NO, why="")
 
 
 def _find_excess(dead: DeadPods, observed: Observed) -> str | None:

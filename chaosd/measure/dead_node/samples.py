@@ -18,6 +18,7 @@ from chaosd.measure.dead_node.check import (
     JUDGED_SECONDS,
     ROUTING_SECONDS,
     STUCK_SECONDS,
+    count_hidden_outage,
     count_stuck_tries,
     limit_excuse,
     with_costs,
@@ -170,6 +171,9 @@ class DeadNodeSamples(ServiceSamples):
         elif self._healthy_at and self._recovered_at is None and not (check.cause or check.failed):
             why = "the test ended too soon after Kubernetes had noticed the dead node"
             check = _if_unmeasured(check, why)
+        # A Service that selects one pod by its role may be empty during a failover.
+        if self._is_confirmed and not (self._diverted or self.serving.by_role):
+            check = count_hidden_outage(check, dead, whole)
         back = self._back_at
         is_stuck = back is not None and count_stuck_tries(observed, back) > 0
         dead = replace(dead, is_stuck=is_stuck and check.served is Served.NO)

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from chaosd.ledger.dead_node import DeadPods
 from chaosd.ledger.shown import CheckCause, Method, Served
 from chaosd.measure.dead_node.check import (
+    count_hidden_outage,
     count_stuck_tries,
     limit_excuse,
     with_costs,
@@ -20,6 +21,7 @@ from chaosd.measure.service.check import KillTimes, Observed, check_service
 from chaosd.measure.service.routes import Route
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+from chaosd.measure.why import blame_service
 
 NOTICED = 48
 ONE_OF_THREE = DeadPods(pods=1, others=2)
@@ -65,6 +67,25 @@ def test_what_fails_later_is_judged_by_the_limit_of_an_eviction(late):
 def test_more_than_their_share_is_no_pass_and_blames_nobody(observed):
     check = judge(observed)
     assert (check.served, check.cause) == (Served.NOT_MEASURED, CheckCause.BEYOND_SHARE)
+
+
+@pytest.mark.parametrize(
+    ("dead", "empty", "has_failed"),
+    [
+        (DeadPods(pods=2), (29, 30), True),
+        (DeadPods(pods=2), (0, 0), False),
+        (DeadPods(pods=2), (-3, 30), False),
+        (ONE_OF_THREE, (29, 30), False),
+    ],
+    ids=["for a moment", "never seen", "before the kill", "pods elsewhere"],
+)
+def test_a_quick_reboot_does_not_hide_that_all_pods_died(dead, empty, has_failed):
+    observed = replace(observe(empty=empty), tries=[])
+    check = check_service(Serving("web", 8080, "main"), Route(Method.ENDPOINTS), observed, 2)
+    assert check.served is not Served.NO
+    assert (count_hidden_outage(check, dead, observed).served is Served.NO) == has_failed
+    excused = check.with_why(*blame_service("web-0", "is for this pod alone"))
+    assert count_hidden_outage(excused, dead, observed) == excused
 
 
 def test_connections_do_not_hide_that_every_request_failed():
