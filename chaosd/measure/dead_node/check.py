@@ -90,19 +90,17 @@ def limit_excuse(check: ServiceCheck, dead: DeadPods, observed: Observed) -> Ser
     return replace(check.with_why(why, CheckCause.BEYOND_SHARE), served=Served.NOT_MEASURED)
 
 
-def count_hidden_outage(check: ServiceCheck, dead: DeadPods, observed: Observed) -> ServiceCheck:
-    """Fail a Service that lost all its pods, however briefly its endpoints showed that.
+def count_hidden_outage(check: ServiceCheck) -> ServiceCheck:
+    """Fail a Service that had only dead pods, even if no read of its endpoints showed an outage.
 
     Dead pods count as serving until Kubernetes notices. After a quick reboot, that can be a moment
     before they serve again. A check that has another cause for its lack of a result keeps it.
     """
-    is_open = check.served is Served.NOT_MEASURED and check.cause is None
-    if dead.others or check.method is not Method.ENDPOINTS or not is_open:
+    if check.method is not Method.ENDPOINTS:
         return check
-    empty = [snapshot.at for snapshot in observed.snapshots if not snapshot.serving]
-    if not empty or empty[0] < observed.sent:
-        return check
-    return replace(check, served=Served.NO, why="")
+    if check.served is Served.NOT_MEASURED and check.cause is None:
+        return replace(check, served=Served.NO, why="", was_slow=False)
+    return replace(check, served=Served.NO) if check.served is Served.YES else check
 
 
 def _find_excess(dead: DeadPods, observed: Observed) -> str | None:

@@ -532,7 +532,7 @@ def _pass_if_observed(check: ServiceCheck, serving: Serving, observed: Observed)
         observed.recovered_at,
     ]
     for earlier, later in pairwise(times):  # later, reads come less often on purpose
-        if later - earlier > MAX_SNAPSHOT_GAP + (later - observed.kills[0].known) / 10:
+        if later - earlier > MAX_SNAPSHOT_GAP + max(0.0, later - observed.kills[0].known) / 10:
             return _too_slow(check, "its endpoints could not always be read")
     # Behind a proxy every try is a request, and a new pod that isn't up yet fails it.
     is_gated = serving.has_http_readiness and check.proxied is not None and check.proxied.is_proof

@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.ledger.dead_node import DeadPods
-from chaosd.ledger.shown import CheckCause, Method, Served
+from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck
 from chaosd.measure.dead_node.check import (
     count_hidden_outage,
     count_stuck_tries,
@@ -70,22 +70,21 @@ def test_more_than_their_share_is_no_pass_and_blames_nobody(observed):
 
 
 @pytest.mark.parametrize(
-    ("dead", "empty", "has_failed"),
-    [
-        (DeadPods(pods=2), (29, 30), True),
-        (DeadPods(pods=2), (0, 0), False),
-        (DeadPods(pods=2), (-3, 30), False),
-        (ONE_OF_THREE, (29, 30), False),
-    ],
-    ids=["for a moment", "never seen", "before the kill", "pods elsewhere"],
+    ("empty", "seen"),
+    [((29, 30), Served.NOT_MEASURED), ((0, 0), Served.YES)],
+    ids=["once", "never"],
 )
-def test_a_quick_reboot_does_not_hide_that_all_pods_died(dead, empty, has_failed):
+def test_a_quick_reboot_does_not_hide_that_all_pods_died(empty, seen):
     observed = replace(observe(empty=empty), tries=[])
     check = check_service(Serving("web", 8080, "main"), Route(Method.ENDPOINTS), observed, 2)
-    assert check.served is not Served.NO
-    assert (count_hidden_outage(check, dead, observed).served is Served.NO) == has_failed
-    excused = check.with_why(*blame_service("web-0", "is for this pod alone"))
-    assert count_hidden_outage(excused, dead, observed) == excused
+    assert (check.served, check.was_slow) == (seen, False)
+    assert count_hidden_outage(check).served is Served.NO
+
+
+def test_a_service_of_one_pod_is_not_blamed_for_its_death():
+    check = ServiceCheck(service="web-0", method=Method.ENDPOINTS)
+    check = check.with_why(*blame_service("web-0", "is for this pod alone"))
+    assert count_hidden_outage(check) == check
 
 
 def test_connections_do_not_hide_that_every_request_failed():

@@ -32,6 +32,17 @@ def test_only_what_outlasts_the_notice_is_blamed(tmp_path, away):
     assert "topologySpreadConstraint" in tell_intent(intent, "shop/Deployment/both").next_step
 
 
+def test_a_quick_reboot_fails_a_workload_whose_endpoints_hardly_show_it(tmp_path):
+    def fill(cluster):
+        add(cluster, "both", (0, 0), opt_in=False)
+        add(cluster, "spread", (0, 1), opt_in=False)
+
+    intent = kill_node(tmp_path, fill, away=8)
+
+    assert outcomes(intent) == {"both": "failed", "spread": "recovered"}
+    assert intent.shown.moments["shop/Deployment/both"].over_limit is not None
+
+
 def test_a_caller_is_named_only_if_it_still_fails_when_the_others_are_back(tmp_path):
     def fill(cluster):
         add(cluster, "backend", (0, 0))
