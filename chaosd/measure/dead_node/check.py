@@ -90,17 +90,22 @@ def limit_excuse(check: ServiceCheck, dead: DeadPods, observed: Observed) -> Ser
     return replace(check.with_why(why, CheckCause.BEYOND_SHARE), served=Served.NOT_MEASURED)
 
 
-def count_hidden_outage(check: ServiceCheck) -> ServiceCheck:
-    """Fail a Service that had only dead pods, even if no read of its endpoints showed an outage.
+def count_hidden_outage(check: ServiceCheck, *, was_relieved: bool) -> ServiceCheck:
+    """Fail a Service that had all its pods on the node, even if its endpoints showed no outage.
 
     Dead pods count as serving until Kubernetes notices. After a quick reboot, that can be a moment
-    before they serve again. A check that has another cause for its lack of a result keeps it.
+    before they serve again. If it ``was_relieved`` by a new pod elsewhere, that may have come
+    before the death or long after it. A check without a result for another cause keeps that.
     """
     if check.method is not Method.ENDPOINTS:
         return check
-    if check.served is Served.NOT_MEASURED and check.cause is None:
-        return replace(check, served=Served.NO, why="", was_slow=False)
-    return replace(check, served=Served.NO) if check.served is Served.YES else check
+    if check.served is Served.YES and was_relieved:
+        why = "all its pods were on the node, and may have died before a new one served"
+        return replace(check.with_why(why, None), served=Served.NOT_MEASURED)
+    if check.served is Served.YES:
+        return replace(check, served=Served.NO)
+    is_open = check.served is Served.NOT_MEASURED and not (check.cause or check.was_slow)
+    return replace(check, served=Served.NO, why="") if is_open and not was_relieved else check
 
 
 def _find_excess(dead: DeadPods, observed: Observed) -> str | None:

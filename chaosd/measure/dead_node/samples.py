@@ -56,7 +56,7 @@ class DeadNodeSamples(ServiceSamples):
         self._unnoticed: set[_Identity] = set()
         self._unchanged_since = self._began
         self._noticed_at: float | None = None
-        self._was_relieved = False  # whether a pod elsewhere served by then
+        self._was_relieved = False  # whether a pod elsewhere served before the death was known
         self._healthy_at: float | None = None
         self._note_layout()
 
@@ -92,16 +92,15 @@ class DeadNodeSamples(ServiceSamples):
             self._unchanged_since = at
         elif at > self._unchanged_since + _CONFIRM_SECONDS:  # they had flapped before the death
             self._unnoticed = set(self._doomed)
-        if self._noticed_at is None:
+        if self._noticed_at is None or not self._is_confirmed:
             elsewhere = filter(self._is_control, self.endpoints)
-            self._was_relieved = any(each.serves for each in elsewhere)
+            self._was_relieved |= any(each.serves for each in elsewhere)
         self._noticed_at = None if self._unnoticed else self._noticed_at or at
 
     @property
-    def _had_only_dead_pods(self) -> bool:
-        """Whether no pod elsewhere served, neither at the death nor when Kubernetes noticed it."""
-        is_known = self._is_confirmed and self._noticed_at is not None
-        return is_known and not (self.dead.others or self._was_relieved)
+    def _has_lost_all_pods(self) -> bool:
+        """Whether all the pods that served before the kill were seen to die with the node."""
+        return self._is_confirmed and self._noticed_at is not None and not self.dead.others
 
     def _is_control(self, endpoint: Endpoint) -> bool:
         return not self._is_drained(endpoint)
@@ -182,8 +181,9 @@ class DeadNodeSamples(ServiceSamples):
             why = "the test ended too soon after Kubernetes had noticed the dead node"
             check = _if_unmeasured(check, why)
         # A Service that selects one pod by its role may be empty during a failover.
-        if self._had_only_dead_pods and not (self._diverted or self.serving.by_role):
-            check = count_hidden_outage(check)
+        is_unclear = self._diverted or self.destination.unread or self.serving.by_role
+        if self._has_lost_all_pods and not is_unclear:
+            check = count_hidden_outage(check, was_relieved=self._was_relieved)
         back = self._back_at
         is_stuck = back is not None and count_stuck_tries(observed, back) > 0
         dead = replace(dead, is_stuck=is_stuck and check.served is Served.NO)
@@ -201,7 +201,7 @@ class DeadNodeSamples(ServiceSamples):
     def moments(self, observed: Observed, check: ServiceCheck, began: float) -> Moments:
         """Leave out when its pods were hit: chaosd can't see the moment of a node's death."""
         moments = replace(super().moments(observed, check, began), hit=None)
-        if check.served is Served.NO and moments.over_limit is None and self._had_only_dead_pods:
+        if check.served is Served.NO and moments.over_limit is None and self._has_lost_all_pods:
             return replace(moments, over_limit=check.dead.noticed if check.dead else None)
         return moments
 
