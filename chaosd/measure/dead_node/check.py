@@ -90,22 +90,22 @@ def limit_excuse(check: ServiceCheck, dead: DeadPods, observed: Observed) -> Ser
     return replace(check.with_why(why, CheckCause.BEYOND_SHARE), served=Served.NOT_MEASURED)
 
 
-def count_hidden_outage(check: ServiceCheck, *, was_relieved: bool) -> ServiceCheck:
-    """Fail a Service that had all its pods on the node, even if its endpoints showed no outage.
+def count_hidden_outage(check: ServiceCheck, *, is_certain: bool) -> ServiceCheck:
+    """Keep a Service that had all its pods on the node from passing by its endpoints alone.
 
     Dead pods count as serving until Kubernetes notices. After a quick reboot, that can be a moment
-    before they serve again. If it ``was_relieved`` by a new pod elsewhere, that may have come
-    before the death or long after it. A check without a result for another cause keeps that.
+    before they serve again. So it fails if it ``is_certain`` that no other pod stood in for them,
+    and else has no result. A check without a result for another cause keeps that.
     """
     if check.method is not Method.ENDPOINTS:
         return check
-    if check.served is Served.YES and was_relieved:
-        why = "all its pods were on the node, and may have died before a new one served"
+    if check.served is Served.YES and not is_certain:
+        why = "all its pods were on the node, and its endpoints don't show how long it was down"
         return replace(check.with_why(why, None), served=Served.NOT_MEASURED)
     if check.served is Served.YES:
         return replace(check, served=Served.NO)
     is_open = check.served is Served.NOT_MEASURED and not (check.cause or check.was_slow)
-    return replace(check, served=Served.NO, why="") if is_open and not was_relieved else check
+    return replace(check, served=Served.NO, why="") if is_open and is_certain else check
 
 
 def _find_excess(dead: DeadPods, observed: Observed) -> str | None:

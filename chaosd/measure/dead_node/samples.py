@@ -180,10 +180,11 @@ class DeadNodeSamples(ServiceSamples):
         elif self._healthy_at and self._recovered_at is None and not (check.cause or check.failed):
             why = "the test ended too soon after Kubernetes had noticed the dead node"
             check = _if_unmeasured(check, why)
-        # A Service that selects one pod by its role may be empty during a failover.
-        is_unclear = self._diverted or self.destination.unread or self.serving.by_role
-        if self._has_lost_all_pods and not is_unclear:
-            check = count_hidden_outage(check, was_relieved=self._was_relieved)
+        if self._has_lost_all_pods:
+            # A Service that selects one pod by its role may be empty during a failover.
+            has_stand_in = self._was_relieved or self.serving.by_role
+            is_certain = not (has_stand_in or self._diverted or self.destination.unread)
+            check = count_hidden_outage(check, is_certain=is_certain)
         back = self._back_at
         is_stuck = back is not None and count_stuck_tries(observed, back) > 0
         dead = replace(dead, is_stuck=is_stuck and check.served is Served.NO)

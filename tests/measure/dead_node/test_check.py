@@ -78,21 +78,21 @@ def test_a_quick_reboot_does_not_hide_that_all_pods_died(empty, seen):
     observed = replace(observe(empty=empty), tries=[])
     check = check_service(Serving("web", 8080, "main"), Route(Method.ENDPOINTS), observed, 2)
     assert (check.served, check.was_slow) == (seen, False)
-    assert count_hidden_outage(check, was_relieved=False).served is Served.NO
-    assert count_hidden_outage(check, was_relieved=True).served is Served.NOT_MEASURED
+    assert count_hidden_outage(check, is_certain=True).served is Served.NO
+    assert count_hidden_outage(check, is_certain=False).served is Served.NOT_MEASURED
 
 
 def test_a_gap_in_the_reads_may_hide_a_pod_that_served_elsewhere():
     observed = replace(observe(), tries=[])
     observed = replace(observed, snapshots=[it for it in observed.snapshots if not 1 < it.at < 70])
     check = check_service(Serving("web", 8080, "main"), Route(Method.ENDPOINTS), observed, 2)
-    assert count_hidden_outage(check, was_relieved=False).served is Served.NOT_MEASURED
+    assert count_hidden_outage(check, is_certain=True).served is Served.NOT_MEASURED
 
 
 def test_a_service_of_one_pod_is_not_blamed_for_its_death():
     check = ServiceCheck(service="web-0", method=Method.ENDPOINTS)
     check = check.with_why(*blame_service("web-0", "is for this pod alone"))
-    assert count_hidden_outage(check, was_relieved=False) == check
+    assert count_hidden_outage(check, is_certain=True) == check
 
 
 def test_connections_do_not_hide_that_every_request_failed():
