@@ -52,6 +52,11 @@ class Caught(StrEnum):
     BY_SLOW = "slow"
 
 
+def read_defects() -> list[Defect]:
+    """Read defects.toml."""
+    return msgspec.convert(tomllib.loads(TABLE.read_text())["defect"], list[Defect])
+
+
 def run(copy: Path, *tests: str) -> subprocess.CompletedProcess[str]:
     """Run tests in a copy of the code, with only the timeout plugin."""
     plugins = ("-p", "pytest_timeout", "-p", "no:cacheprovider", "-p", "no:unraisableexception")
@@ -111,7 +116,7 @@ def check_quick_tests(quick: list[Defect], total: int) -> bool:
 
 def main(words: list[str]) -> int:
     """Return 0 if every defect was caught, else 1."""
-    table = msgspec.convert(tomllib.loads(TABLE.read_text())["defect"], list[Defect])
+    table = read_defects()
     chosen = [defect for defect in table if not words or any(word in str(defect) for word in words)]
     for package in ("chaosd", "tests", "tools"):
         compile_dir(ROOT / package, quiet=1)
