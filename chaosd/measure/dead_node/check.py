@@ -12,6 +12,8 @@ The node's own condition is no guide: a machine that is back within 50 s is neve
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -24,6 +26,7 @@ from chaosd.measure.service.check import (
     KillTimes,
     Observed,
     controlled_failures,
+    has_gap_in_reads,
     longest_outage,
 )
 
@@ -34,6 +37,13 @@ STUCK_SECONDS = 5.0
 """For how long a workload is tried after ``SETTLE_SECONDS``, to see whether it is stuck."""
 _SHARE_MARGIN = 0.05
 _STANDARD_DEVIATIONS = 3  # kube-proxy chooses each pod by chance
+
+
+class Elsewhere(NamedTuple):
+    """Whether a read showed a serving endpoint that isn't on the node."""
+
+    at: float
+    serves: bool
 
 
 def without_excused(observed: Observed, noticed: float) -> Observed:
@@ -90,6 +100,12 @@ def limit_excuse(check: ServiceCheck, dead: DeadPods, observed: Observed) -> Ser
     return replace(check.with_why(why, CheckCause.BEYOND_SHARE), served=Served.NOT_MEASURED)
 
 
+def may_have_had_stand_in(reads: Sequence[Elsewhere], sent: float) -> bool:
+    """Whether an endpoint elsewhere served, or may have served unseen, since the kill was sent."""
+    times = [sent, *(read.at for read in reads)]
+    return any(read.serves for read in reads) or has_gap_in_reads(times, sent)
+
+
 def count_hidden_outage(check: ServiceCheck, *, is_certain: bool) -> ServiceCheck:
     """Keep a Service that had all its pods on the node from passing by its endpoints alone.
 
@@ -97,15 +113,33 @@ def count_hidden_outage(check: ServiceCheck, *, is_certain: bool) -> ServiceChec
     before they serve again. So it fails if it ``is_certain`` that no other pod stood in for them,
     and else has no result. A check without a result for another cause keeps that.
     """
-    if check.method is not Method.ENDPOINTS:
+    if not _rests_on_endpoints(check):
         return check
-    if check.served is Served.YES and not is_certain:
-        why = "all its pods were on the node, and its endpoints don't show how long it was down"
-        return replace(check.with_why(why, None), served=Served.NOT_MEASURED)
-    if check.served is Served.YES:
-        return replace(check, served=Served.NO)
-    is_open = check.served is Served.NOT_MEASURED and not (check.cause or check.was_slow)
-    return replace(check, served=Served.NO, why="") if is_open and is_certain else check
+    if is_certain:
+        is_open = check.served is Served.NOT_MEASURED
+        return replace(check.with_why("") if is_open else check, served=Served.NO)
+    why = "all its pods were on the node, and its endpoints don't show how long it was down"
+    return _withhold(check, why)
+
+
+def doubt_lapse(check: ServiceCheck, reads: Sequence[Elsewhere]) -> ServiceCheck:
+    """Withhold a pass by endpoints if for a while only pods that may have been dead served."""
+    if all(read.serves for read in reads) or not _rests_on_endpoints(check):
+        return check
+    why = "for a while, its only serving pods were on the node, and may already have been dead"
+    return _withhold(check, why)
+
+
+def _rests_on_endpoints(check: ServiceCheck) -> bool:
+    """Whether a check found no outage only because it took dead pods for serving."""
+    if check.method is not Method.ENDPOINTS or check.served is Served.NO or check.was_slow:
+        return False
+    return check.served is Served.YES or check.cause in (None, CheckCause.UNPROBED)
+
+
+def _withhold(check: ServiceCheck, why: str) -> ServiceCheck:
+    """The endpoints understate a failover too: they list the old primary after its death."""
+    return replace(check.with_why(why), served=Served.NOT_MEASURED, is_failover=False)
 
 
 def _find_excess(dead: DeadPods, observed: Observed) -> str | None:

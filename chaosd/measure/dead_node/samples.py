@@ -18,9 +18,12 @@ from chaosd.measure.dead_node.check import (
     JUDGED_SECONDS,
     ROUTING_SECONDS,
     STUCK_SECONDS,
+    Elsewhere,
     count_hidden_outage,
     count_stuck_tries,
+    doubt_lapse,
     limit_excuse,
+    may_have_had_stand_in,
     with_costs,
     without_excused,
 )
@@ -56,20 +59,28 @@ class DeadNodeSamples(ServiceSamples):
         self._unnoticed: set[_Identity] = set()
         self._unchanged_since = self._began
         self._noticed_at: float | None = None
-        self._was_relieved = False  # whether a pod elsewhere served before the death was known
+        self._elsewhere: list[Elsewhere] = []  # from the reservation until the death was known
         self._healthy_at: float | None = None
         self._note_layout()
 
     def _note_layout(self) -> None:
         """Note which serving pods are on the node, and where the others are."""
         here = [each for each in self.endpoints if each.serves and self._is_drained(each)]
-        nodes = {each.uid: each.node_name for each in self.endpoints if each.ready}
-        elsewhere = Counter(node for node in nodes.values() if node != self._node)
+        nodes = {each.uid: each.node_name for each in self._list_elsewhere() if each.ready}
+        elsewhere = Counter(node for uid, node in nodes.items() if uid)
         pods = len({each.uid for each in here})
         is_even = pods <= min(elsewhere.values(), default=0)
         self.dead = DeadPods(pods=pods, others=elsewhere.total(), is_even=is_even)
         self._doomed = frozenset(map(_identify, here))
         self._unnoticed = set(self._doomed)
+
+    def _list_elsewhere(self) -> list[Endpoint]:
+        """List the endpoints that aren't on the node, also those that are no pods.
+
+        An owner's own EndpointSlice may list a pod of the node again, without its node.
+        """
+        here = {each.uid for each in self.endpoints if self._is_drained(each)}
+        return [each for each in self.destination.endpoints if each.uid not in here]
 
     def take_snapshot(self) -> EndpointSnapshot | None:
         """Also note when Kubernetes has noticed, and when the Service serves again."""
@@ -93,8 +104,8 @@ class DeadNodeSamples(ServiceSamples):
         elif at > self._unchanged_since + _CONFIRM_SECONDS:  # they had flapped before the death
             self._unnoticed = set(self._doomed)
         if self._noticed_at is None or not self._is_confirmed:
-            elsewhere = filter(self._is_control, self.endpoints)
-            self._was_relieved |= any(each.serves for each in elsewhere)
+            serves = any(each.serves for each in self._list_elsewhere())
+            self._elsewhere.append(Elsewhere(at, serves))
         self._noticed_at = None if self._unnoticed else self._noticed_at or at
 
     @property
@@ -182,9 +193,13 @@ class DeadNodeSamples(ServiceSamples):
             check = _if_unmeasured(check, why)
         if self._has_lost_all_pods:
             # A Service that selects one pod by its role may be empty during a failover.
-            has_stand_in = self._was_relieved or self.serving.by_role
+            has_stand_in = self.serving.by_role or may_have_had_stand_in(
+                self._elsewhere, whole.sent
+            )
             is_certain = not (has_stand_in or self._diverted or self.destination.unread)
-            check = count_hidden_outage(check, is_certain=is_certain)
+            check = self._with_interruption(count_hidden_outage(check, is_certain=is_certain))
+        elif dead.others:
+            check = self._with_interruption(doubt_lapse(check, self._elsewhere))
         back = self._back_at
         is_stuck = back is not None and count_stuck_tries(observed, back) > 0
         dead = replace(dead, is_stuck=is_stuck and check.served is Served.NO)

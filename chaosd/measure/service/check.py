@@ -521,6 +521,14 @@ def longest_outage(observed: Observed) -> tuple[float, float] | None:
     return (longest_start, longest) if longest >= observed.limit.seconds else None
 
 
+def has_gap_in_reads(times: Sequence[float], killed: float) -> bool:
+    """Whether a pod could have come and gone unseen. After a kill, reads slow down on purpose."""
+    return any(
+        later - earlier > MAX_SNAPSHOT_GAP + max(0.0, later - killed) / 10
+        for earlier, later in pairwise(times)
+    )
+
+
 def _pass_if_observed(check: ServiceCheck, serving: Serving, observed: Observed) -> ServiceCheck:
     """Pass a check that saw no failure, but only if chaosd would have seen one."""
     if observed.recovered_at is None:
@@ -531,9 +539,8 @@ def _pass_if_observed(check: ServiceCheck, serving: Serving, observed: Observed)
         *(snapshot.at for snapshot in observed.snapshots if snapshot.at > tried_until),
         observed.recovered_at,
     ]
-    for earlier, later in pairwise(times):  # later, reads come less often on purpose
-        if later - earlier > MAX_SNAPSHOT_GAP + max(0.0, later - observed.kills[0].known) / 10:
-            return _too_slow(check, "its endpoints could not always be read")
+    if has_gap_in_reads(times, observed.kills[0].known):
+        return _too_slow(check, "its endpoints could not always be read")
     # Behind a proxy every try is a request, and a new pod that isn't up yet fails it.
     is_gated = serving.has_http_readiness and check.proxied is not None and check.proxied.is_proof
     answers_seen = (

@@ -22,7 +22,8 @@ POLICY = "target: node, action: reboot, pdb: bypass, select: {minAge: 0s}"
 class DyingPods(HttpPods):
     """After the death, a pod labeled ``fails`` answers 502 to every second request.
 
-    With ``for-good`` it never stops. With ``while-down`` it does when the node is back.
+    With ``for-good`` it never stops. With ``while-down`` it does when the node is back. With
+    ``its-probe``, a pod on node-1 answers, but isn't Ready for the first three seconds.
     """
 
     died_at = None
@@ -32,6 +33,10 @@ class DyingPods(HttpPods):
         self.died_at, self.is_down = now, True
         for pod in self._cluster.pods_on(NODE):
             self._end_processes(pod, now)
+        for pod in self._cluster.pods_on("node-1"):
+            if labels_of(pod).get("fails") == "its-probe":
+                self._due[pod["metadata"]["uid"]]["ready"] = now + timedelta(seconds=3)
+                self._set_ready(pod, False, now)
         self._due_time(node, REBOOT, now, self._timings.reboot)
         with self._cluster.edit("nodes", "", NODE) as item:  # so that it is reconciled
             item["metadata"]["annotations"]["died"] = "true"

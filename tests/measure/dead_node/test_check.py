@@ -10,14 +10,17 @@ from msgspec.structs import replace
 from chaosd.ledger.dead_node import DeadPods
 from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck
 from chaosd.measure.dead_node.check import (
+    Elsewhere,
     count_hidden_outage,
     count_stuck_tries,
+    doubt_lapse,
     limit_excuse,
+    may_have_had_stand_in,
     with_costs,
     without_excused,
 )
 from chaosd.measure.dead_node.ports import FreshPorts
-from chaosd.measure.service.check import KillTimes, Observed, check_service
+from chaosd.measure.service.check import KillTimes, Observed, allow_for_failover, check_service
 from chaosd.measure.service.routes import Route
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
@@ -87,6 +90,44 @@ def test_a_gap_in_the_reads_may_hide_a_pod_that_served_elsewhere():
     observed = replace(observed, snapshots=[it for it in observed.snapshots if not 1 < it.at < 70])
     check = check_service(Serving("web", 8080, "main"), Route(Method.ENDPOINTS), observed, 2)
     assert count_hidden_outage(check, is_certain=True).served is Served.NOT_MEASURED
+
+
+def by_endpoints(serving, empty=(0, 0)):
+    observed = replace(observe(empty=empty), tries=[])
+    check = check_service(serving, Route(Method.ENDPOINTS), observed, 2)
+    return allow_for_failover(check, serving, observed)
+
+
+def test_the_gap_of_a_failover_hides_how_long_the_dead_primary_was_listed():
+    check = by_endpoints(Serving("web", 8080, "main", by_role=True), empty=(50, 56))
+    assert check.is_failover
+    check = count_hidden_outage(check, is_certain=False)
+    assert (check.served, check.is_failover) == (Served.NOT_MEASURED, False)
+
+
+def test_a_readiness_probe_is_no_advice_for_a_service_whose_pods_all_died():
+    check = by_endpoints(Serving("web", 8080, "main", unprobed="it has no readiness probe"))
+    assert check.cause is CheckCause.UNPROBED
+    check = count_hidden_outage(check, is_certain=True)
+    assert (check.served, check.cause) == (Served.NO, None)
+
+
+@pytest.mark.parametrize(
+    ("times", "served_at", "expected"),
+    [(range(30), None, False), (range(30), 9, True), ((1, 28), None, True), ((28,), None, True)],
+    ids=["none", "seen", "unread", "first read late"],
+)
+def test_a_stand_in_is_ruled_out_only_by_unbroken_reads(times, served_at, expected):
+    reads = [Elsewhere(at, at == served_at) for at in times]
+    assert may_have_had_stand_in(reads, 0) is expected
+
+
+@pytest.mark.parametrize(("lapse", "expected"), [(None, Served.YES), (9, Served.NOT_MEASURED)])
+def test_dead_pods_do_not_cover_for_a_pod_elsewhere_that_stopped_serving(lapse, expected):
+    reads = [Elsewhere(at, at != lapse) for at in range(NOTICED)]
+    assert doubt_lapse(by_endpoints(Serving("web", 8080, "main")), reads).served is expected
+    requested = judge(observe((6, 50, 3)))
+    assert doubt_lapse(requested, reads) == requested
 
 
 def test_a_service_of_one_pod_is_not_blamed_for_its_death():

@@ -43,6 +43,16 @@ def test_a_quick_reboot_fails_a_workload_whose_endpoints_hardly_show_it(tmp_path
     assert intent.shown.moments["shop/Deployment/both"].over_limit is not None
 
 
+def test_endpoints_pass_no_workload_whose_other_pod_stopped_serving_meanwhile(tmp_path):
+    def fill(cluster):
+        add(cluster, "follower", (0, 1), opt_in=False, labels={"fails": "its-probe"})
+
+    intent = kill_node(tmp_path, fill, away=8)
+
+    assert outcomes(intent) == {"follower": "unmeasured"}
+    assert "may already have been dead" in tell_intent(intent, "shop/Deployment/follower").cost
+
+
 def test_a_caller_is_named_only_if_it_still_fails_when_the_others_are_back(tmp_path):
     def fill(cluster):
         add(cluster, "backend", (0, 0))
