@@ -21,6 +21,7 @@ from chaosd.evidence.limits import EVICTION_LIMIT, SETTLE_SECONDS
 from chaosd.ledger.dead_node import DeadPods
 from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck
 from chaosd.measure.service.check import (
+    ENDPOINTS_UNREAD,
     IN_FLIGHT,
     MIN_FAILURES,
     KillTimes,
@@ -29,6 +30,7 @@ from chaosd.measure.service.check import (
     has_gap_in_reads,
     longest_outage,
 )
+from chaosd.measure.service.routes import Route
 
 ROUTING_SECONDS = 5.0
 """How long kube-proxy gets to follow the EndpointSlices."""
@@ -100,13 +102,15 @@ def limit_excuse(check: ServiceCheck, dead: DeadPods, observed: Observed) -> Ser
     return replace(check.with_why(why, CheckCause.BEYOND_SHARE), served=Served.NOT_MEASURED)
 
 
-def may_have_had_stand_in(reads: Sequence[Elsewhere], sent: float) -> bool:
-    """Whether an endpoint elsewhere served, or may have served unseen, since the kill was sent."""
+def doubt_gap(check: ServiceCheck, reads: Sequence[Elsewhere], sent: float) -> ServiceCheck:
+    """Give no result by endpoints if a pod elsewhere may have served between two reads."""
     times = [sent, *(read.at for read in reads)]
-    return any(read.serves for read in reads) or has_gap_in_reads(times, sent)
+    if not (_rests_on_endpoints(check) and has_gap_in_reads(times, sent)):
+        return check
+    return replace(_withhold(check, ENDPOINTS_UNREAD, None), was_slow=True)
 
 
-def count_hidden_outage(check: ServiceCheck, *, is_certain: bool) -> ServiceCheck:
+def count_hidden_outage(check: ServiceCheck, route: Route, *, is_certain: bool) -> ServiceCheck:
     """Keep a Service that had all its pods on the node from passing by its endpoints alone.
 
     Dead pods count as serving until Kubernetes notices. After a quick reboot, that can be a moment
@@ -116,18 +120,17 @@ def count_hidden_outage(check: ServiceCheck, *, is_certain: bool) -> ServiceChec
     if not _rests_on_endpoints(check):
         return check
     if is_certain:
-        is_open = check.served is Served.NOT_MEASURED
-        return replace(check.with_why("") if is_open else check, served=Served.NO)
+        return replace(check.with_why(route.why, route.cause), served=Served.NO)
     why = "all its pods were on the node, and its endpoints don't show how long it was down"
-    return _withhold(check, why)
+    return _withhold(check, why, route.cause)
 
 
-def doubt_lapse(check: ServiceCheck, reads: Sequence[Elsewhere]) -> ServiceCheck:
+def doubt_lapse(check: ServiceCheck, route: Route, reads: Sequence[Elsewhere]) -> ServiceCheck:
     """Withhold a pass by endpoints if for a while only pods that may have been dead served."""
     if all(read.serves for read in reads) or not _rests_on_endpoints(check):
         return check
-    why = "for a while, its only serving pods were on the node, and may already have been dead"
-    return _withhold(check, why)
+    why = "for a while, none of its pods on other nodes served"
+    return _withhold(check, f"{why}, and those on this node may have been dead", route.cause)
 
 
 def _rests_on_endpoints(check: ServiceCheck) -> bool:
@@ -137,9 +140,12 @@ def _rests_on_endpoints(check: ServiceCheck) -> bool:
     return check.served is Served.YES or check.cause in (None, CheckCause.UNPROBED)
 
 
-def _withhold(check: ServiceCheck, why: str) -> ServiceCheck:
-    """The endpoints understate a failover too: they list the old primary after its death."""
-    return replace(check.with_why(why), served=Served.NOT_MEASURED, is_failover=False)
+def _withhold(check: ServiceCheck, why: str, cause: CheckCause | None) -> ServiceCheck:
+    """Give no result. The ``cause`` for sending no test requests leads to the step that gets one.
+
+    The endpoints understate a failover too: they list the old primary after its death.
+    """
+    return replace(check.with_why(why, cause), served=Served.NOT_MEASURED, is_failover=False)
 
 
 def _find_excess(dead: DeadPods, observed: Observed) -> str | None:

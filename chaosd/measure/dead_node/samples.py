@@ -21,9 +21,9 @@ from chaosd.measure.dead_node.check import (
     Elsewhere,
     count_hidden_outage,
     count_stuck_tries,
+    doubt_gap,
     doubt_lapse,
     limit_excuse,
-    may_have_had_stand_in,
     with_costs,
     without_excused,
 )
@@ -59,7 +59,7 @@ class DeadNodeSamples(ServiceSamples):
         self._unnoticed: set[_Identity] = set()
         self._unchanged_since = self._began
         self._noticed_at: float | None = None
-        self._elsewhere: list[Elsewhere] = []  # from the reservation until the death was known
+        self._elsewhere: list[Elsewhere] = []  # each read until the death was known
         self._healthy_at: float | None = None
         self._note_layout()
 
@@ -86,6 +86,9 @@ class DeadNodeSamples(ServiceSamples):
         """Also note when Kubernetes has noticed, and when the Service serves again."""
         if (snapshot := super().take_snapshot()) is None:
             return None
+        if self._noticed_at is None or not self._is_confirmed:
+            serves = any(each.serves for each in self._list_elsewhere())
+            self._elsewhere.append(Elsewhere(snapshot.at, serves))
         if self._sent is None:
             self._note_layout()
             return snapshot
@@ -103,9 +106,6 @@ class DeadNodeSamples(ServiceSamples):
             self._unchanged_since = at
         elif at > self._unchanged_since + _CONFIRM_SECONDS:  # they had flapped before the death
             self._unnoticed = set(self._doomed)
-        if self._noticed_at is None or not self._is_confirmed:
-            serves = any(each.serves for each in self._list_elsewhere())
-            self._elsewhere.append(Elsewhere(at, serves))
         self._noticed_at = None if self._unnoticed else self._noticed_at or at
 
     @property
@@ -191,19 +191,26 @@ class DeadNodeSamples(ServiceSamples):
         elif self._healthy_at and self._recovered_at is None and not (check.cause or check.failed):
             why = "the test ended too soon after Kubernetes had noticed the dead node"
             check = _if_unmeasured(check, why)
-        if self._has_lost_all_pods:
-            # A Service that selects one pod by its role may be empty during a failover.
-            has_stand_in = self.serving.by_role or may_have_had_stand_in(
-                self._elsewhere, whole.sent
-            )
-            is_certain = not (has_stand_in or self._diverted or self.destination.unread)
-            check = self._with_interruption(count_hidden_outage(check, is_certain=is_certain))
-        elif dead.others:
-            check = self._with_interruption(doubt_lapse(check, self._elsewhere))
+        check = self._with_hidden_outages(limit_excuse(check, dead, whole), whole.sent)
         back = self._back_at
         is_stuck = back is not None and count_stuck_tries(observed, back) > 0
         dead = replace(dead, is_stuck=is_stuck and check.served is Served.NO)
-        return replace(limit_excuse(check, dead, whole), dead=dead)
+        return replace(check, dead=dead)
+
+    def _with_hidden_outages(self, check: ServiceCheck, sent: float) -> ServiceCheck:
+        """Allow for the time in which the endpoints listed dead pods as serving."""
+        reads = [read for read in self._elsewhere if read.at >= sent]
+        if self._has_lost_all_pods:
+            # A Service that selects one pod by its role may be empty during a failover.
+            has_stand_in = self.serving.by_role or any(read.serves for read in reads)
+            is_certain = not (has_stand_in or self._diverted or self.destination.unread)
+            check = doubt_gap(check, reads, sent)
+            check = count_hidden_outage(check, self.route, is_certain=is_certain)
+        elif self.dead.others and (noticed := self._noticed_at) is not None:
+            check = doubt_lapse(check, self.route, [it for it in reads if it.at <= noticed])
+        else:
+            return check
+        return self._with_interruption(check)
 
     def _without_notice(self, check: ServiceCheck) -> ServiceCheck:
         """All tries lie in the excused time, so none is judged."""

@@ -44,6 +44,7 @@ _MAX_GAP_IN_RUN = 3.0
 """Failures up to so many seconds apart belong together: few tries may reach the pod that fails."""
 MAX_TRY_GAP = 1.0  # seconds between two tries: a longer one could hide an outage
 MAX_SNAPSHOT_GAP = 3.0  # the same between two reads of the endpoints: no pod starts faster
+ENDPOINTS_UNREAD = "its endpoints could not always be read"
 _MAX_CONTROL_READ = 1.0  # seconds for a read that shows that chaosd's own network worked
 _CONTROL_WINDOW = 2.5  # seconds around a failure in which the control counts
 FAILOVER_SECONDS = 30.0  # a policy's default tolerance
@@ -540,7 +541,7 @@ def _pass_if_observed(check: ServiceCheck, serving: Serving, observed: Observed)
         observed.recovered_at,
     ]
     if has_gap_in_reads(times, observed.kills[0].known):
-        return _too_slow(check, "its endpoints could not always be read")
+        return _too_slow(check, ENDPOINTS_UNREAD)
     # Behind a proxy every try is a request, and a new pod that isn't up yet fails it.
     is_gated = serving.has_http_readiness and check.proxied is not None and check.proxied.is_proof
     answers_seen = (

@@ -13,9 +13,9 @@ from chaosd.measure.dead_node.check import (
     Elsewhere,
     count_hidden_outage,
     count_stuck_tries,
+    doubt_gap,
     doubt_lapse,
     limit_excuse,
-    may_have_had_stand_in,
     with_costs,
     without_excused,
 )
@@ -27,6 +27,7 @@ from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
 from chaosd.measure.why import blame_service
 
 NOTICED = 48
+ENDPOINTS = Route(Method.ENDPOINTS, why="not opted in", cause=CheckCause.NOT_OPTED_IN)
 ONE_OF_THREE = DeadPods(pods=1, others=2)
 
 
@@ -79,61 +80,65 @@ def test_more_than_their_share_is_no_pass_and_blames_nobody(observed):
 )
 def test_a_quick_reboot_does_not_hide_that_all_pods_died(empty, seen):
     observed = replace(observe(empty=empty), tries=[])
-    check = check_service(Serving("web", 8080, "main"), Route(Method.ENDPOINTS), observed, 2)
+    check = check_service(Serving("web", 8080, "main"), ENDPOINTS, observed, 2)
     assert (check.served, check.was_slow) == (seen, False)
-    assert count_hidden_outage(check, is_certain=True).served is Served.NO
-    assert count_hidden_outage(check, is_certain=False).served is Served.NOT_MEASURED
+    assert count_hidden_outage(check, ENDPOINTS, is_certain=True).served is Served.NO
+    assert count_hidden_outage(check, ENDPOINTS, is_certain=False).served is Served.NOT_MEASURED
 
 
 def test_a_gap_in_the_reads_may_hide_a_pod_that_served_elsewhere():
     observed = replace(observe(), tries=[])
     observed = replace(observed, snapshots=[it for it in observed.snapshots if not 1 < it.at < 70])
-    check = check_service(Serving("web", 8080, "main"), Route(Method.ENDPOINTS), observed, 2)
-    assert count_hidden_outage(check, is_certain=True).served is Served.NOT_MEASURED
+    check = check_service(Serving("web", 8080, "main"), ENDPOINTS, observed, 2)
+    assert count_hidden_outage(check, ENDPOINTS, is_certain=True).served is Served.NOT_MEASURED
 
 
 def by_endpoints(serving, empty=(0, 0)):
     observed = replace(observe(empty=empty), tries=[])
-    check = check_service(serving, Route(Method.ENDPOINTS), observed, 2)
+    check = check_service(serving, ENDPOINTS, observed, 2)
     return allow_for_failover(check, serving, observed)
 
 
 def test_the_gap_of_a_failover_hides_how_long_the_dead_primary_was_listed():
     check = by_endpoints(Serving("web", 8080, "main", by_role=True), empty=(50, 56))
     assert check.is_failover
-    check = count_hidden_outage(check, is_certain=False)
+    check = count_hidden_outage(check, ENDPOINTS, is_certain=False)
     assert (check.served, check.is_failover) == (Served.NOT_MEASURED, False)
 
 
 def test_a_readiness_probe_is_no_advice_for_a_service_whose_pods_all_died():
     check = by_endpoints(Serving("web", 8080, "main", unprobed="it has no readiness probe"))
     assert check.cause is CheckCause.UNPROBED
-    check = count_hidden_outage(check, is_certain=True)
-    assert (check.served, check.cause) == (Served.NO, None)
+    check = count_hidden_outage(check, ENDPOINTS, is_certain=True)
+    assert (check.served, check.cause) == (Served.NO, CheckCause.NOT_OPTED_IN)
 
 
 @pytest.mark.parametrize(
-    ("times", "served_at", "expected"),
-    [(range(30), None, False), (range(30), 9, True), ((1, 28), None, True), ((28,), None, True)],
-    ids=["none", "seen", "unread", "first read late"],
+    ("times", "expected"),
+    [(range(30), Served.NO), ((1, 28), Served.NOT_MEASURED), ((28,), Served.NOT_MEASURED)],
+    ids=["unbroken", "unread", "first read late"],
 )
-def test_a_stand_in_is_ruled_out_only_by_unbroken_reads(times, served_at, expected):
-    reads = [Elsewhere(at, at == served_at) for at in times]
-    assert may_have_had_stand_in(reads, 0) is expected
+def test_a_stand_in_is_ruled_out_only_by_unbroken_reads(times, expected):
+    check = by_endpoints(Serving("web", 8080, "main"), empty=(29, 30))
+    check = doubt_gap(check, [Elsewhere(at, serves=False) for at in times], 0)
+    check = count_hidden_outage(check, ENDPOINTS, is_certain=True)
+    assert (check.served, check.was_slow) == (expected, expected is Served.NOT_MEASURED)
 
 
 @pytest.mark.parametrize(("lapse", "expected"), [(None, Served.YES), (9, Served.NOT_MEASURED)])
 def test_dead_pods_do_not_cover_for_a_pod_elsewhere_that_stopped_serving(lapse, expected):
     reads = [Elsewhere(at, at != lapse) for at in range(NOTICED)]
-    assert doubt_lapse(by_endpoints(Serving("web", 8080, "main")), reads).served is expected
+    assert (
+        doubt_lapse(by_endpoints(Serving("web", 8080, "main")), ENDPOINTS, reads).served is expected
+    )
     requested = judge(observe((6, 50, 3)))
-    assert doubt_lapse(requested, reads) == requested
+    assert doubt_lapse(requested, Route(Method.PATH), reads) == requested
 
 
 def test_a_service_of_one_pod_is_not_blamed_for_its_death():
     check = ServiceCheck(service="web-0", method=Method.ENDPOINTS)
     check = check.with_why(*blame_service("web-0", "is for this pod alone"))
-    assert count_hidden_outage(check, is_certain=True) == check
+    assert count_hidden_outage(check, ENDPOINTS, is_certain=True) == check
 
 
 def test_connections_do_not_hide_that_every_request_failed():

@@ -50,7 +50,9 @@ def test_endpoints_pass_no_workload_whose_other_pod_stopped_serving_meanwhile(tm
     intent = kill_node(tmp_path, fill, away=8)
 
     assert outcomes(intent) == {"follower": "unmeasured"}
-    assert "may already have been dead" in tell_intent(intent, "shop/Deployment/follower").cost
+    account = tell_intent(intent, "shop/Deployment/follower")
+    assert "none of its pods on other nodes served" in account.cost
+    assert "opt in" in account.next_step
 
 
 def test_a_caller_is_named_only_if_it_still_fails_when_the_others_are_back(tmp_path):

@@ -12,13 +12,14 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.dead_node import DeadNodeCheck
+from chaosd.evidence.checks.service import BEYOND_ENDPOINTS
 from chaosd.evidence.coverage import Basis
 from chaosd.evidence.figures import describe_tries, in_seconds
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, by_time, point, time_span
 from chaosd.evidence.wording.checks.service import ServingWording
 from chaosd.ledger.dead_node import DeadPods
-from chaosd.ledger.shown import CheckCause, Served
+from chaosd.ledger.shown import CheckCause, Method, Served
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import as_sentence
 
@@ -76,7 +77,10 @@ class DeadNodeWording(ServingWording):
 
     @property
     def step_to_measure(self) -> str | None:
-        return _STEPS.get(self.check.result.cause) or super().step_to_measure
+        result = self.check.result
+        if result.method is Method.ENDPOINTS and result.cause in BEYOND_ENDPOINTS:
+            return BEYOND_ENDPOINTS[result.cause].text()
+        return _STEPS.get(result.cause) or super().step_to_measure
 
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         dead, name = self._dead, self.check.workload
