@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta, timezone
 
-from chaosd.schedule.week import CLOCK_PATTERN, DASH, parse_clock
+from chaosd.schedule.week import CLOCK_PATTERN, DASH, check_half_of_day, parse_clock
 
 EACH_YEAR = 4
 """The year of dates that are written without one; it has a 29 February."""
@@ -18,11 +18,11 @@ _OFFSET = "[Zz]|[-+](0[0-9]|1[0-4]):?[0-5][0-9]"
 BOUNDARY_PATTERN = f"^({_DATE})([Tt ]({CLOCK_PATTERN}|24:00(:00)?)( ?({_OFFSET}))?)?$"
 """A day with or without a time, for the JSON schema."""
 _BOUNDARY = re.compile(
-    rf"(?P<day>{_DATE})(?:[Tt ](?P<clock>[0-9:]+(?: ?[AaPp][Mm])?) ?(?P<offset>.*))?"
+    f"(?P<day>{_DATE})(?:(?P<separator>[Tt ])(?P<clock>[0-9:]+(?: ?[AaPp][Mm])?) ?(?P<offset>.*))?"
 )
 _DAY = timedelta(days=1)
-_REWRITTEN_DAY = "T00:00:00Z"
-"""What some YAML tools add to an unquoted day. As an end, it would leave out that whole day."""
+_REWRITTEN_DAY = "00:00:00"
+"""What YAML tools add to an unquoted day, in UTC. As an end, it would leave out that whole day."""
 
 
 def parse_boundary(text: str, *, end: bool = False) -> date:
@@ -38,13 +38,20 @@ def parse_boundary(text: str, *, end: bool = False) -> date:
     if not match["clock"]:
         return day
     since_midnight = timedelta(seconds=parse_clock(match["clock"], end=end))
+    check_half_of_day(match["clock"])
     zone = _read_offset(match["offset"]) if match["offset"] else None
+    if zone and _may_be_range(match, since_midnight, zone):
+        raise ValueError(
+            "this may be a range of hours, but first and last each take one time."
+            " If it is an offset from UTC, write T between the day and the time"
+        )
     if zone and day.year == EACH_YEAR:
         raise ValueError("a time of each year is local: remove the offset, or add the year")
-    if end and text.endswith(_REWRITTEN_DAY):
+    if end and match["clock"] == _REWRITTEN_DAY and zone in (None, UTC):
+        whole, midnight = map(render_boundary, (day, datetime.combine(day, time(), zone)))
         raise ValueError(
-            f'this may be a day that a YAML tool has rewritten. To include the day, write "{day}",'
-            f' in quotes. To end when it begins, write "{day} 00:00Z"'
+            "this may be a day that a YAML tool has rewritten. To include the day, write"
+            f' "{whole}", in quotes. To end when it begins, write "{midnight}"'
         )
     if since_midnight == _DAY and not zone:
         return day
@@ -69,6 +76,12 @@ def _read_offset(text: str) -> timezone:
     return timezone(-offset if text[0] == "-" else offset)
 
 
+def _may_be_range(match: re.Match[str], since_midnight: timedelta, zone: timezone) -> bool:
+    """Whether a time and its offset read like ``09:00-12:00``."""
+    is_typed = match["separator"] == " " and ":" in match["offset"]
+    return is_typed and since_midnight < -zone.utcoffset(None)
+
+
 def has_offset(boundary: date) -> bool:
     """Whether a boundary is an instant, and so doesn't depend on the configured time zone."""
     return isinstance(boundary, datetime) and boundary.tzinfo is not None
@@ -78,7 +91,8 @@ def render_boundary(boundary: date) -> str:
     """Write a boundary in a form that `parse_boundary` reads back."""
     text = boundary.isoformat()
     if isinstance(boundary, datetime):
-        text = boundary.isoformat(" ", "minutes").replace("+00:00", "Z")
+        is_west = (boundary.utcoffset() or timedelta()) < timedelta()  # else it looks like a range
+        text = boundary.isoformat("T" if is_west else " ", "minutes").replace("+00:00", "Z")
     return text.removeprefix(f"{EACH_YEAR:04}-")
 
 

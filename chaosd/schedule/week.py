@@ -101,10 +101,18 @@ def check_hours(start: str, end: str) -> None:
     last = parse_clock(end, end=True)
     is_cut_short = last <= first < last + _HALF_A_DAY
     is_stretched = end[-1].isalpha() and first + _HALF_A_DAY < last
-    for text, seconds, is_suspect in ((end, last, is_cut_short), (start, first, is_stretched)):
-        if is_suspect and re.fullmatch("[1-9]:[0-9:]+", text):
-            choices = f"{render_clock(seconds + _HALF_A_DAY)} or {render_clock(seconds)}"
-            raise ValueError(f"{text} may be in the afternoon or in the morning: write {choices}")
+    if is_cut_short:
+        check_half_of_day(end)
+    if is_stretched:
+        check_half_of_day(start)
+
+
+def check_half_of_day(text: str) -> None:
+    """Raise ValueError if a valid time has an hour of one digit, and neither am nor pm."""
+    if re.fullmatch("[1-9]:[0-9:]+", text):
+        seconds = parse_clock(text)
+        choices = f"{render_clock(seconds + _HALF_A_DAY)} or {render_clock(seconds)}"
+        raise ValueError(f"{text} may be in the afternoon or in the morning: write {choices}")
 
 
 def render_clock(seconds: int) -> str:
