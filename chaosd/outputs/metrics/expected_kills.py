@@ -14,14 +14,15 @@ from chaosd.config.model import Policy, TargetKind
 MAX_COUNTED = 500
 """Pairs of a policy and a namespace. Each has four series of ``chaosd_kills_total``."""
 MAX_TIMED = 50
-"""Those of them that also get the 18 series of ``chaosd_recovery_seconds``."""
+"""Those of them, dry runs aside, that also get the 18 series of ``chaosd_recovery_seconds``."""
 
 
 class ExpectedKills:
     """The policies and namespaces that have got their series. Thread-safe."""
 
     def __init__(self) -> None:
-        self._pairs: dict[tuple[str, str], int] = {}  # with the number of earlier ones
+        self._counted: set[tuple[str, str]] = set()
+        self._timed: set[tuple[str, str]] = set()
         self._lock = Lock()
 
     def admit(self, policy: Policy, namespaces: Iterable[str]) -> dict[str, bool]:
@@ -32,9 +33,11 @@ class ExpectedKills:
         if policy.target is not TargetKind.POD:
             return {}
         selected = sorted(name for name in namespaces if name and policy.select.in_namespace(name))
+        pairs = [(policy.name, name) for name in selected]
         with self._lock:
-            for name in selected:
-                if len(self._pairs) < MAX_COUNTED:
-                    self._pairs.setdefault((policy.name, name), len(self._pairs))
-            ranks = {name: self._pairs.get((policy.name, name)) for name in selected}
-        return {name: rank < MAX_TIMED for name, rank in ranks.items() if rank is not None}
+            for pair in pairs:
+                if len(self._counted) < MAX_COUNTED:
+                    self._counted.add(pair)
+                if pair in self._counted and not policy.dry_run and len(self._timed) < MAX_TIMED:
+                    self._timed.add(pair)
+            return {pair[1]: pair in self._timed for pair in pairs if pair in self._counted}
