@@ -11,13 +11,15 @@ from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.fleet.causes import group_by_cause
 from chaosd.evidence.fleet.judgement import Running, judge_workloads
+from chaosd.evidence.steps import Step
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.evidence.wording.overall import serving_of
 from chaosd.history.records import Kill, Piece
 from chaosd.history.shorten import ever_shorter
 from chaosd.ledger.ledger import UNKNOWN, StepAction
 from chaosd.ledger.node_pods import Fate, NodePods
-from chaosd.ledger.shown import Moments, Served, ServiceCheck, Shown
+from chaosd.ledger.proxied import Proxied, Reach
+from chaosd.ledger.shown import Method, Moments, Served, ServiceCheck, Shown
 from chaosd.outputs.metrics.evidence_series import list_evidence
 from chaosd.outputs.pages.matrix import Selection, lay_out
 from chaosd.outputs.pages.story import story_of_kill
@@ -172,6 +174,18 @@ def test_a_workload_without_a_result_learns_what_it_may_have_needed():
     assert account.cost.startswith(f"It failed only during or just after an outage of {FRONT}")
     assert "70 of 150 test requests" in account.cost
     assert FRONT in account.next_step
+
+
+def test_a_workload_in_a_mesh_learns_how_to_get_test_requests():
+    check = ServiceCheck(
+        Served.NOT_MEASURED,
+        service="web",
+        method=Method.ENDPOINTS,
+        why="for a while, none of its pods on other nodes served",
+        proxied=Proxied(Reach.NOT_ASKED),
+        dead=NOTICED.dead,
+    )
+    assert Step.ADD_CALLS.text() in tell_intent(died({WEB: check}), WEB).next_step
 
 
 def test_a_pass_says_what_the_excused_time_cost_and_what_was_not_tested():

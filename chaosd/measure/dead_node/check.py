@@ -92,7 +92,9 @@ def limit_excuse(check: ServiceCheck, dead: DeadPods, observed: Observed) -> Ser
     """
     if check.served is not Served.YES or not dead.others:
         return check
-    if longest_outage(observed):
+    # Without tries, nothing shows that a lapse between two reads was within the limit.
+    was_empty = any(not each.serving for each in observed.snapshots if each.at >= observed.sent)
+    if longest_outage(observed) or (was_empty and check.method is Method.ENDPOINTS):
         harm = "its Service had no serving pod for a while"
     elif excess := _find_excess(dead, observed):
         harm = f"{excess} failed until Kubernetes noticed"

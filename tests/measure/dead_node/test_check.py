@@ -74,6 +74,18 @@ def test_more_than_their_share_is_no_pass_and_blames_nobody(observed):
 
 
 @pytest.mark.parametrize(
+    ("empty", "served"),
+    [((NOTICED + 2, NOTICED + 3), Served.NOT_MEASURED), ((0, 0), Served.YES)],
+    ids=["once", "never"],
+)
+def test_endpoints_pass_no_service_that_was_empty_just_after_the_notice(empty, served):
+    observed = replace(observe(empty=empty), tries=[])
+    judged = without_excused(observed, NOTICED)
+    check = check_service(Serving("web", 8080, "main"), ENDPOINTS, judged, 3)
+    assert limit_excuse(check, ONE_OF_THREE, observed).served is served
+
+
+@pytest.mark.parametrize(
     ("empty", "seen"),
     [((29, 30), Served.NOT_MEASURED), ((0, 0), Served.YES)],
     ids=["once", "never"],

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.dead_node import DeadNodeCheck
-from chaosd.evidence.checks.service import BEYOND_ENDPOINTS
+from chaosd.evidence.checks.service import BEYOND_ENDPOINTS, step_past_proxy
 from chaosd.evidence.coverage import Basis
 from chaosd.evidence.figures import describe_tries, in_seconds
 from chaosd.evidence.timeline.context import TimelineContext
@@ -78,8 +78,11 @@ class DeadNodeWording(ServingWording):
     @property
     def step_to_measure(self) -> str | None:
         result = self.check.result
-        if result.method is Method.ENDPOINTS and result.cause in BEYOND_ENDPOINTS:
-            return BEYOND_ENDPOINTS[result.cause].text()
+        if result.method is Method.ENDPOINTS:
+            if result.cause in BEYOND_ENDPOINTS:
+                return BEYOND_ENDPOINTS[result.cause].text()
+            if result.stops_at_proxy and not (result.cause or result.was_slow):
+                return step_past_proxy(result).text()
         return _STEPS.get(result.cause) or super().step_to_measure
 
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
