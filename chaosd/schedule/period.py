@@ -39,19 +39,20 @@ def parse_boundary(text: str, *, end: bool = False) -> date:
         return day
     since_midnight = timedelta(seconds=parse_clock(match["clock"], end=end))
     check_half_of_day(match["clock"])
+    if _may_be_range(match):
+        advice = "this may be a range of hours: put its start in first, and its end in last"
+        if day.year != EACH_YEAR and re.fullmatch(_OFFSET, match["offset"]):
+            advice += ". If it is an offset from UTC, write T between the day and the time"
+        raise ValueError(advice)
     zone = _read_offset(match["offset"]) if match["offset"] else None
-    if zone and _may_be_range(match, since_midnight, zone):
-        raise ValueError(
-            "this may be a range of hours, but first and last each take one time."
-            " If it is an offset from UTC, write T between the day and the time"
-        )
     if zone and day.year == EACH_YEAR:
         raise ValueError("a time of each year is local: remove the offset, or add the year")
     if end and match["clock"] == _REWRITTEN_DAY and zone in (None, UTC):
         whole, midnight = map(render_boundary, (day, datetime.combine(day, time(), zone)))
         raise ValueError(
             "this may be a day that a YAML tool has rewritten. To include the day, write"
-            f' "{whole}", in quotes. To end when it begins, write "{midnight}"'
+            f' "{whole}", in quotes. To end when it begins, write "{midnight}".'
+            " Write first in the same form"
         )
     if since_midnight == _DAY and not zone:
         return day
@@ -76,10 +77,12 @@ def _read_offset(text: str) -> timezone:
     return timezone(-offset if text[0] == "-" else offset)
 
 
-def _may_be_range(match: re.Match[str], since_midnight: timedelta, zone: timezone) -> bool:
-    """Whether a time and its offset read like ``09:00-12:00``."""
-    is_typed = match["separator"] == " " and ":" in match["offset"]
-    return is_typed and since_midnight < -zone.utcoffset(None)
+def _may_be_range(match: re.Match[str]) -> bool:
+    """Whether a time and what follows it read like ``09:00-12:00``."""
+    until = re.fullmatch(f"- ?({CLOCK_PATTERN})", match["offset"])
+    if not until or match["separator"] != " ":
+        return False
+    return parse_clock(match["clock"], end=True) < parse_clock(until[1])
 
 
 def has_offset(boundary: date) -> bool:

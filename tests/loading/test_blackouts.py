@@ -102,6 +102,8 @@ def test_a_rule_names_the_zone_of_its_times(first: str, last: str, words: str) -
         ("2027-06-11 3:00", "2027-06-14", "write 15:00 or 03:00"),
         ("2027-06-11 09:00-12:00", "2027-06-14T18:00Z", "may be a range of hours"),
         ("2027-06-11 09:00 \u201313:00", "2027-06-14T18:00Z", "may be a range of hours"),
+        ("2027-06-11 09:00 - 17:00", "2027-06-11", "and its end in last"),
+        ("12-24 9am-5pm", "12-24", "and its end in last"),
         ("Fri 15:00", "2027-06-14", "2026-12-24 15:00"),
     ],
 )
