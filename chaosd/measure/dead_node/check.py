@@ -92,12 +92,13 @@ def limit_excuse(check: ServiceCheck, dead: DeadPods, observed: Observed) -> Ser
     """
     if check.served is not Served.YES or not dead.others:
         return check
-    # Without tries, nothing shows that a lapse between two reads was within the limit.
     was_empty = any(not each.serving for each in observed.snapshots if each.at >= observed.sent)
-    if longest_outage(observed) or (was_empty and check.method is Method.ENDPOINTS):
+    if longest_outage(observed):
         harm = "its Service had no serving pod for a while"
     elif excess := _find_excess(dead, observed):
         harm = f"{excess} failed until Kubernetes noticed"
+    elif was_empty and check.method is Method.ENDPOINTS:  # only tries show how long that lasted
+        return _withhold(check, "it had no serving endpoint for a moment", check.cause)
     else:
         return check
     why = f"{harm}, although the node had only {dead.pods:,} of its {dead.before:,} pods"

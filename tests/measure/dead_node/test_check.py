@@ -82,7 +82,8 @@ def test_endpoints_pass_no_service_that_was_empty_just_after_the_notice(empty, s
     observed = replace(observe(empty=empty), tries=[])
     judged = without_excused(observed, NOTICED)
     check = check_service(Serving("web", 8080, "main"), ENDPOINTS, judged, 3)
-    assert limit_excuse(check, ONE_OF_THREE, observed).served is served
+    check = limit_excuse(check, ONE_OF_THREE, observed)
+    assert (check.served, check.cause) == (served, CheckCause.NOT_OPTED_IN)
 
 
 @pytest.mark.parametrize(

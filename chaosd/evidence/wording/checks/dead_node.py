@@ -17,6 +17,7 @@ from chaosd.evidence.coverage import Basis
 from chaosd.evidence.figures import describe_tries, in_seconds
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, by_time, point, time_span
+from chaosd.evidence.wording.checks.base import REPEAT
 from chaosd.evidence.wording.checks.service import ServingWording
 from chaosd.ledger.dead_node import DeadPods
 from chaosd.ledger.shown import CheckCause, Method, Served
@@ -82,7 +83,7 @@ class DeadNodeWording(ServingWording):
             if result.cause in BEYOND_ENDPOINTS:
                 return BEYOND_ENDPOINTS[result.cause].text()
             if result.stops_at_proxy and not (result.cause or result.was_slow):
-                return step_past_proxy(result).text()
+                return f"{REPEAT}. For test requests, {step_past_proxy(result).text()}"
         return _STEPS.get(result.cause) or super().step_to_measure
 
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
