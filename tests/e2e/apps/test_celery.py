@@ -13,7 +13,8 @@ from tests.support.waiting import until
 
 pytestmark = pytest.mark.full
 
-CELERY = "celery -A receipts worker --concurrency 2"
+# After it has looked for other workers, Celery can hang in a read from Redis, and take no job.
+CELERY = "celery -A receipts worker --concurrency 2 --without-mingle"
 QUEUE = Workload(
     "queue", ("redis-server", "--port", "8080", "--protected-mode", "no"), 1, "tcp", cpu="50m"
 )
