@@ -21,6 +21,7 @@ from chaosd.evidence.limits import EVICTION_LIMIT, SETTLE_SECONDS
 from chaosd.ledger.dead_node import DeadPods
 from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck
 from chaosd.measure.service.check import (
+    BRIEFLY_EMPTY,
     ENDPOINTS_UNREAD,
     IN_FLIGHT,
     MIN_FAILURES,
@@ -29,6 +30,7 @@ from chaosd.measure.service.check import (
     controlled_failures,
     has_gap_in_reads,
     longest_outage,
+    was_ever_empty,
 )
 from chaosd.measure.service.routes import Route
 
@@ -92,13 +94,12 @@ def limit_excuse(check: ServiceCheck, dead: DeadPods, observed: Observed) -> Ser
     """
     if check.served is not Served.YES or not dead.others:
         return check
-    was_empty = any(not each.serving for each in observed.snapshots if each.at >= observed.sent)
     if longest_outage(observed):
         harm = "its Service had no serving pod for a while"
     elif excess := _find_excess(dead, observed):
         harm = f"{excess} failed until Kubernetes noticed"
-    elif was_empty and check.method is Method.ENDPOINTS:  # only tries show how long that lasted
-        return _withhold(check, "it had no serving endpoint for a moment", check.cause)
+    elif check.method is Method.ENDPOINTS and was_ever_empty(observed):
+        return _withhold(check, BRIEFLY_EMPTY, check.cause)  # only tries show how long it lasted
     else:
         return check
     why = f"{harm}, although the node had only {dead.pods:,} of its {dead.before:,} pods"

@@ -45,6 +45,7 @@ _MAX_GAP_IN_RUN = 3.0
 MAX_TRY_GAP = 1.0  # seconds between two tries: a longer one could hide an outage
 MAX_SNAPSHOT_GAP = 3.0  # the same between two reads of the endpoints: no pod starts faster
 ENDPOINTS_UNREAD = "its endpoints could not always be read"
+BRIEFLY_EMPTY = "it had no serving endpoint for a moment"
 _MAX_CONTROL_READ = 1.0  # seconds for a read that shows that chaosd's own network worked
 _CONTROL_WINDOW = 2.5  # seconds around a failure in which the control counts
 FAILOVER_SECONDS = 30.0  # a policy's default tolerance
@@ -494,9 +495,14 @@ def count_lost_at_stop(observed: Observed) -> int:
 def _check_by_endpoints(check: ServiceCheck, serving: Serving, observed: Observed) -> ServiceCheck:
     if outage := longest_outage(observed):
         return replace(check, served=Served.NO, seconds=round(outage[1], 1))
-    if any(not snapshot.serving for snapshot in observed.snapshots if snapshot.at >= observed.sent):
-        return _not_measured(check, "it had no serving endpoint for a moment")
+    if was_ever_empty(observed):
+        return _not_measured(check, BRIEFLY_EMPTY)
     return _pass_if_observed(check, serving, observed)
+
+
+def was_ever_empty(observed: Observed) -> bool:
+    """Whether any read since the kill showed no serving endpoint."""
+    return any(not each.serving for each in observed.snapshots if each.at >= observed.sent)
 
 
 def longest_outage(observed: Observed) -> tuple[float, float] | None:
