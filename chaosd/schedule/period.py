@@ -78,11 +78,14 @@ def _read_offset(text: str) -> timezone:
 
 
 def _may_be_range(match: re.Match[str]) -> bool:
-    """Whether a time and what follows it read like ``09:00-12:00``."""
-    until = re.fullmatch(f"- ?({CLOCK_PATTERN})", match["offset"])
+    """Whether a time and what follows it read like ``09:00-12:00`` or ``22:00-06:00``."""
+    until = re.fullmatch(f"- ?({CLOCK_PATTERN}|24:00)", match["offset"])
     if not until or match["separator"] != " ":
         return False
-    return parse_clock(match["clock"], end=True) < parse_clock(until[1])
+    # Programs print an instant with seconds, such as 22:00:00-06:00.
+    has_seconds = match["clock"].count(":") > until[1].count(":") > 0
+    start, end = (parse_clock(each, end=True) for each in (match["clock"], until[1]))
+    return start < end or not has_seconds
 
 
 def has_offset(boundary: date) -> bool:
