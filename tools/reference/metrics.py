@@ -50,7 +50,8 @@ sum by (namespace) (increase(chaosd_kills_total{{result="killed"}}[1d]))
 this counter at zero for each namespace that a policy names, or in which a workload has opted in. It
 notices a new opt-in within about half an hour. For namespaces that no policy names, it starts up to
 {MAX_COUNTED} pairs of a policy and a namespace, and `chaosd_recovery_seconds` for the first \
-{MAX_TIMED} of them that aren't dry runs.
+{MAX_TIMED} of them.
+Dry runs have a cap of their own, and get no such histogram.
 
 `chaosd_results_total` starts at zero too. So does `chaosd_attempts_total`, for skips and for each
 status of a kill. Other series begin with their first event, as do `chaosd_failures_total` and most

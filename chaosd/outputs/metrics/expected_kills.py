@@ -12,7 +12,10 @@ from threading import Lock
 from chaosd.config.model import Policy, TargetKind
 
 MAX_COUNTED = 500
-"""Pairs of a policy and a namespace. Each has four series of ``chaosd_kills_total``."""
+"""Pairs of a policy and a namespace. Each has four series of ``chaosd_kills_total``.
+
+Dry runs have as many again, so that they take none from live policies.
+"""
 MAX_TIMED = 50
 """Those of them, dry runs aside, that also get the 18 series of ``chaosd_recovery_seconds``."""
 
@@ -21,7 +24,8 @@ class ExpectedKills:
     """The policies and namespaces that have got their series. Thread-safe."""
 
     def __init__(self) -> None:
-        self._counted: set[tuple[str, str]] = set()
+        self._live: set[tuple[str, str]] = set()
+        self._dry: set[tuple[str, str]] = set()
         self._timed: set[tuple[str, str]] = set()
         self._lock = Lock()
 
@@ -34,10 +38,11 @@ class ExpectedKills:
             return {}
         selected = sorted(name for name in namespaces if name and policy.select.in_namespace(name))
         pairs = [(policy.name, name) for name in selected]
+        counted = self._dry if policy.dry_run else self._live
         with self._lock:
             for pair in pairs:
-                if len(self._counted) < MAX_COUNTED:
-                    self._counted.add(pair)
-                if pair in self._counted and not policy.dry_run and len(self._timed) < MAX_TIMED:
+                if len(counted) < MAX_COUNTED:
+                    counted.add(pair)
+                if pair in counted and not policy.dry_run and len(self._timed) < MAX_TIMED:
                     self._timed.add(pair)
-            return {pair[1]: pair in self._timed for pair in pairs if pair in self._counted}
+            return {pair[1]: pair in self._timed for pair in pairs if pair in counted}

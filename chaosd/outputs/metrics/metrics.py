@@ -610,7 +610,7 @@ class Metrics(CollectorRegistry):
         if self._expected_from == (policies, at_start, opted_in):
             return
         self._expected_from = (policies, at_start, opted_in)
-        for policy in sorted(policies, key=lambda each: each.dry_run):  # live ones get the places
+        for policy in policies:
             for namespace, is_timed in self._expected.admit(policy, at_start | opted_in).items():
                 self._initialize_kills(policy, namespace, is_timed=is_timed)
 
