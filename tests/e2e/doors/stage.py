@@ -83,6 +83,8 @@ class Stage:
     def _pod(self, name: str, command: tuple[str, ...]) -> Json:
         node = self.cluster.spare_node  # chaosd needs the CPU of the others
         pod = bare_pod(name, self._image, command, node, "10m" if name == "canary" else "200m")
+        # Pods of earlier tests may still fill the node. A kubelet refuses, but the scheduler waits.
+        pod["spec"]["affinity"] = on_nodes(pod["spec"].pop("nodeName"))
         address = {"name": "POD_IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}
         pod["spec"]["containers"][0]["env"] = [address]
         # A proxy that started again would have lost its lag, and the canary its log.
