@@ -14,6 +14,7 @@ from tests.support.waiting import until
 DISRUPTED_TAINT = "karpenter.sh/disrupted"
 _DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 _CLASSES = "/apis/karpenter.kwok.sh/v1alpha1/kwoknodeclasses"
+_POOLS = "/apis/karpenter.sh/v1/nodepools"
 _NAME = "default"
 
 
@@ -36,7 +37,7 @@ class Karpenter:
         )
         node_class = {"apiVersion": "karpenter.kwok.sh/v1alpha1", "kind": "KWOKNodeClass"}
         cluster.admin.ok("POST", _CLASSES, node_class | {"metadata": {"name": _NAME}})
-        cluster.admin.ok("POST", "/apis/karpenter.sh/v1/nodepools", _node_pool())
+        cluster.admin.ok("POST", _POOLS, _node_pool())
         # Without this, all pods would go to the node that is Ready first.
         placeholder = App("placeholder", nodes, "tools", start="0s", apart="required")
         cluster.admin.ok(
@@ -55,10 +56,15 @@ class Karpenter:
         names = {request["objectRef"]["name"] for request in requests}
         return node in names and self._cluster.watcher.is_gone(node)
 
+    def stop_launching(self) -> None:
+        """Have it launch no node for a Pending pod. Only :meth:`drift` ends that."""
+        self._cluster.patch(f"{_POOLS}/{_NAME}", {"spec": {"limits": {"cpu": "0"}}})
+
     def drift(self, node: str) -> Taint:
         """Have it replace a node. The new one never boots, so the old one keeps taint and pods."""
         cluster = self._cluster
         cluster.patch(f"{_CLASSES}/{_NAME}", {"spec": {"nodeRegistrationDelay": "1h"}})
+        cluster.patch(f"{_POOLS}/{_NAME}", {"spec": {"limits": None}})
         claim = cluster.admin.ok("GET", f"/api/v1/nodes/{node}")["metadata"]["labels"][HOSTNAME]
         outdated = {"metadata": {"annotations": {"karpenter.sh/nodepool-hash": "1"}}}
         cluster.patch(f"/apis/karpenter.sh/v1/nodeclaims/{claim}", outdated)

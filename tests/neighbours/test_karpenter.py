@@ -107,6 +107,8 @@ def test_a_veto_spares_its_node_from_a_partial_drain(cluster, karpenter):
 def test_a_pod_on_a_drifted_node_does_not_count_as_serving(cluster, karpenter):
     pair = App("pair", 2, apart="required")
     karpenter.start(2, pair)
+    # A new pod is Pending until the old one is gone. A third node would replace one of these two.
+    karpenter.stop_launching()
     drifted, steady = cluster.watcher.nodes()
     cluster.patch(f"/api/v1/nodes/{steady}", {"metadata": {"labels": {"steady": "true"}}})
     chaosd = Installation(cluster, evict_policy(), evict_policy("steady", nodes="steady=true"))
