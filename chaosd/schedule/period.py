@@ -83,9 +83,9 @@ def _may_be_range(match: re.Match[str]) -> bool:
     if not until or match["separator"] != " ":
         return False
     # Programs print an instant with seconds, such as 22:00:00-06:00.
-    has_seconds = match["clock"].count(":") > until[1].count(":") > 0
+    is_printed = match["clock"].count(":") == 2 and re.fullmatch(_OFFSET, match["offset"])
     start, end = (parse_clock(each, end=True) for each in (match["clock"], until[1]))
-    return start < end or not has_seconds
+    return start < end or not is_printed
 
 
 def has_offset(boundary: date) -> bool:
