@@ -36,8 +36,9 @@ def test_a_tenant_with_ever_new_namespaces_adds_no_series_beyond_the_cap() -> No
 
 def test_a_dry_run_takes_no_series_from_a_live_policy() -> None:
     scene = Scene(configuration(policy(name="trial", dry_run=True), policy(name="live")))
-    for opted_in in (1, MAX_COUNTED):
+    for opted_in in (1, MAX_COUNTED + 1):
         scene.metrics.expect_kills_in(f"team-{number}" for number in range(opted_in))
         scene.observer.step()
     assert len(zeros(scene, "chaosd_kills_total", policy="live")) == MAX_COUNTED
+    assert len(zeros(scene, "chaosd_kills_total", policy="trial")) == MAX_COUNTED
     assert len(zeros(scene, "chaosd_recovery_seconds_count", policy="live")) == MAX_TIMED
