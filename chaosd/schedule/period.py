@@ -39,7 +39,7 @@ def parse_boundary(text: str, *, end: bool = False) -> date:
         return day
     since_midnight = timedelta(seconds=parse_clock(match["clock"], end=end))
     check_half_of_day(match["clock"])
-    if _may_be_range(match):
+    if _may_be_range(match, is_ascii=text.isascii()):
         advice = "this may be a range of hours: put its start in first, and its end in last"
         if day.year != EACH_YEAR and re.fullmatch(_OFFSET, match["offset"]):
             advice += ". If it is an offset from UTC, write T between the day and the time"
@@ -77,13 +77,15 @@ def _read_offset(text: str) -> timezone:
     return timezone(-offset if text[0] == "-" else offset)
 
 
-def _may_be_range(match: re.Match[str]) -> bool:
+def _may_be_range(match: re.Match[str], *, is_ascii: bool) -> bool:
     """Whether a time and what follows it read like ``09:00-12:00`` or ``22:00-06:00``."""
     until = re.fullmatch(f"- ?({CLOCK_PATTERN}|24:00)", match["offset"])
     if not until or match["separator"] != " ":
         return False
-    # Programs print an instant with seconds, such as 22:00:00-06:00.
-    is_printed = match["clock"].count(":") == 2 and re.fullmatch(_OFFSET, match["offset"])
+    # Programs print an instant with seconds and a plain hyphen, such as 22:00:00-06:00. Even that
+    # is doubtful if it could be a range within one day, such as 03:00:00-06:00.
+    has_seconds = match["clock"].count(":") == 2
+    is_printed = has_seconds and is_ascii and re.fullmatch(_OFFSET, match["offset"])
     start, end = (parse_clock(each, end=True) for each in (match["clock"], until[1]))
     return start < end or not is_printed
 

@@ -109,6 +109,8 @@ def test_a_rule_names_the_zone_of_its_times(first: str, last: str, words: str) -
         ("2027-06-11 18:00-24:00", "2027-06-14", "may be a range of hours"),
         ("2027-06-11 22:00 - 06:00", "2027-06-14", "may be a range of hours"),
         ("2027-06-11 22:00:00 - 06:00", "2027-06-14", "may be a range of hours"),
+        ("2027-06-11 22:00:00\u201306:00", "2027-06-14T18:00Z", "may be a range of hours"),
+        ("2027-06-11 03:00:00-06:00", "2027-06-14T18:00Z", "write T between the day and the time"),
         ("12-24 9pm-12am", "12-24", "may be a range of hours"),
         ("12-24 9am-5pm", "12-24", "and its end in last"),
         ("Fri 15:00", "2027-06-14", "2026-12-24 15:00"),

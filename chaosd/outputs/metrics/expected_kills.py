@@ -14,7 +14,7 @@ from chaosd.config.model import Policy, TargetKind
 MAX_COUNTED = 500
 """Pairs of a policy and a namespace. Each has four series of ``chaosd_kills_total``.
 
-Dry runs have as many again, so that they take none from live policies.
+Dry runs have as many pairs again, with one series each, so that they take none from live policies.
 """
 MAX_TIMED = 50
 """Those of them, dry runs aside, that also get the 18 series of ``chaosd_recovery_seconds``."""
