@@ -6,6 +6,7 @@ the victim so that the late request fails (the fence), and then reads what happe
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from datetime import datetime, timedelta
 
 from msgspec.structs import replace
@@ -49,10 +50,16 @@ def failed_call_reason(error: CallFailed) -> Reason:
 
 
 class Executor:
-    """Sends, fences and settles steps. The attempt and the observer each have their own."""
+    """Sends, fences and settles steps. The attempt and the observer each have their own.
 
-    def __init__(self, context: Context) -> None:
+    ``on_pending`` is told each time that a fence has read the cluster, and found no outcome yet.
+    """
+
+    def __init__(
+        self, context: Context, on_pending: Callable[[Intent, datetime], None] | None = None
+    ) -> None:
         self._context = context
+        self._on_pending = on_pending
 
     def execute(self, intent: Intent, tries: int = MAX_TRIES) -> Intent | None:
         """Send the request of the intent's reserved step, and record the outcome.
@@ -168,6 +175,8 @@ class Executor:
                 return None
             fenced = Struck(StepState.UNCLEAR, f"outcome unknown: permission denied ({error})")
         if fenced.state is None:
+            if self._on_pending:
+                self._on_pending(intent, now)
             return None
         context.report.stepped(intent, IntentEvent.FENCED, outcome=str(fenced.state))
         detail = fenced.detail or "its answer was lost; seen after a fence"

@@ -34,7 +34,16 @@ from chaosd.kill.steps import Steps
 from chaosd.kill.thawing import Thawing, is_settling
 from chaosd.kill.verdict import Decision, decide
 from chaosd.kill.witness_watch import WitnessWatch
-from chaosd.ledger.ledger import CHECKING_BALANCER, Halt, Intent, Ledger, Result, StepState, Verdict
+from chaosd.ledger.ledger import (
+    CHECKING_BALANCER,
+    Halt,
+    Intent,
+    Ledger,
+    Result,
+    StepAction,
+    StepState,
+    Verdict,
+)
 from chaosd.ledger.node_rules import note_fates, release
 from chaosd.ledger.rules import (
     Refusal,
@@ -76,7 +85,7 @@ class Observer:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._executor = Executor(context)
+        self._executor = Executor(context, self._saw_pending)
         self._publisher = EventPublisher(context)
         self._steps = Steps(context, self._publisher)
         self._call_offs = CallOffs(context, self._executor)
@@ -315,6 +324,14 @@ class Observer:
     def _saw_down(self, intent: Intent, now: datetime) -> None:
         if not self._context.clock.doubt():
             self._down_at[intent.id] = now
+
+    def _saw_pending(self, intent: Intent, now: datetime) -> None:
+        """A node that still has its old boot ID has not recovered.
+
+        After a quick reboot, only these checks tell when it did: it may never have been NotReady.
+        """
+        if intent.unsettled and intent.unsettled.action is StepAction.REBOOT:
+            self._saw_down(intent, now)
 
     def _decide(self, intent: Intent, now: datetime) -> tuple[Recovery, Decision]:
         """A recovery is decided when it is seen, but waits for the check at the front door."""

@@ -85,5 +85,5 @@ def _recovered_at(
     killed_at = intent.settled_at or intent.reserved_at
     if last is not None:  # a result may have been written long after the kill
         killed_at = min(killed_at, last.strike_by + GRACE)
-    was_watched = now - (down_at or killed_at) <= MAX_GAP
+    was_watched = now - max(down_at or killed_at, killed_at) <= MAX_GAP
     return now if was_watched and now <= intent.recover_by else None

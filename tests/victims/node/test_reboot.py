@@ -12,6 +12,7 @@ from chaosd.config.model import Action, BudgetMode, TargetKind
 from chaosd.kill.halt import Halting, put_back
 from chaosd.ledger.ledger import Halt, Result, StepAction, StepState, Verdict
 from chaosd.sandbox.pods import REBOOT as REBOOT_SECONDS
+from chaosd.sandbox.pods import Kubelet
 from chaosd.schedule.windows import Always, Windows
 from tests.support import scenarios
 from tests.support.daemon import Died
@@ -204,6 +205,58 @@ def test_a_denied_helper_leaves_only_a_drain() -> None:
     assert intent.steps[-1].state is StepState.FAILED
     assert (intent.result, intent.verdict) == (Result.KILLED, Verdict.RECOVERED)
     assert taints(scene) == []
+
+
+@pytest.fixture
+def unnoticed_reboot(monkeypatch):
+    """Begin a reboot of some seconds, during which the node's Ready condition never changes."""
+    reboots_seen = []
+
+    def go_down_silently(kubelet, node, now):
+        if not reboots_seen:
+            reboots_seen.append(now)
+            kubelet._due_time(node, REBOOT_SECONDS, now, kubelet._timings.reboot)
+            with kubelet._cluster.edit("nodes", "", "n1") as item:  # so that it is reconciled
+                item["metadata"]["annotations"]["died"] = "true"
+
+    def begin(seconds):
+        scene, process = begun()
+        with scene.cluster.edit("nodes", "", "n1") as item:
+            item["metadata"]["annotations"][REBOOT_SECONDS] = str(seconds)
+        scene.run(2)
+        process.attempt(policy="nodes")
+        while not reboots_seen:
+            scene.run(1)
+        return scene
+
+    monkeypatch.setattr(Kubelet, "_reboot", go_down_silently)
+    return begin
+
+
+@pytest.mark.parametrize("seconds", [20, 59])
+def test_a_reboot_that_kubernetes_never_notices_is_timed(unnoticed_reboot, seconds):
+    scene = unnoticed_reboot(seconds)
+    scene.run(seconds + 20)
+    intent = only(scene)
+    assert intent.verdict is Verdict.RECOVERED, intent.seen
+    took = intent.recovered_at - intent.steps[-1].reserved_at
+    assert seconds <= took.total_seconds() <= seconds + 10
+
+
+@pytest.mark.parametrize(
+    ("blind_for", "verdict"), [(35, Verdict.RECOVERED), (90, Verdict.INCONCLUSIVE)]
+)
+def test_an_unnoticed_reboot_is_timed_only_if_chaosd_looked_soon_enough(
+    unnoticed_reboot, blind_for, verdict
+):
+    """A helper may take half a minute to act, so a gap in that time doesn't count."""
+    scene = unnoticed_reboot(20)
+    scene.run(3)
+    scene.sandbox.api.access.deny(Denial("get", "", "nodes"))
+    scene.run(blind_for)
+    scene.sandbox.api.access.allow_all()
+    scene.run(20)
+    assert only(scene).verdict is verdict
 
 
 @pytest.mark.slow
