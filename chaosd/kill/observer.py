@@ -34,16 +34,7 @@ from chaosd.kill.steps import Steps
 from chaosd.kill.thawing import Thawing, is_settling
 from chaosd.kill.verdict import Decision, decide
 from chaosd.kill.witness_watch import WitnessWatch
-from chaosd.ledger.ledger import (
-    CHECKING_BALANCER,
-    Halt,
-    Intent,
-    Ledger,
-    Result,
-    StepAction,
-    StepState,
-    Verdict,
-)
+from chaosd.ledger.ledger import CHECKING_BALANCER, Halt, Intent, Ledger, Result, StepState, Verdict
 from chaosd.ledger.node_rules import note_fates, release
 from chaosd.ledger.rules import (
     Refusal,
@@ -66,6 +57,7 @@ from chaosd.ledger.store import (
 from chaosd.ledger.verbs import verb
 from chaosd.probes.judge import is_none_failing
 from chaosd.victims.kinds import kind_of
+from chaosd.victims.node.machine import boot_id_before_reboot
 from chaosd.victims.target import Recovery, Undone
 
 _STARTUP_POLL_SECONDS = 0.2  # until the Lease says which ledger is ours
@@ -98,6 +90,7 @@ class Observer:
         self._was_full = False
         self._due: dict[tuple[str, str], float] = {}  # when to check an intent again
         self._down_at: dict[str, datetime] = {}  # when it was last seen not to have recovered
+        self._pending_at: dict[str, datetime] = {}  # when a fence last found no outcome yet
         self._held: dict[str, tuple[Recovery, Decision]] = {}  # recoveries that await a check
 
     def step(self) -> datetime:
@@ -206,6 +199,7 @@ class Observer:
         self._due = {}
         followed = {intent.id for intent in ledger.holding()}
         self._down_at = {key: at for key, at in self._down_at.items() if key in followed}
+        self._pending_at = {key: at for key, at in self._pending_at.items() if key in followed}
         self._held = {key: held for key, held in self._held.items() if key in followed}
         for intent in ledger.holding():
             if intent.id in self._context.work.executing:
@@ -326,12 +320,17 @@ class Observer:
             self._down_at[intent.id] = now
 
     def _saw_pending(self, intent: Intent, now: datetime) -> None:
-        """A node that still has its old boot ID has not recovered.
+        if not self._context.clock.doubt():
+            self._pending_at[intent.id] = now
 
-        After a quick reboot, only these checks tell when it did: it may never have been NotReady.
+    def _last_seen_down(self, intent: Intent) -> datetime | None:
+        """When this process last saw that it had not recovered.
+
+        A node that reboots quickly is never NotReady, so the last sight of its old boot ID counts.
+        It says nothing about a node that never rebooted.
         """
-        if intent.unsettled and intent.unsettled.action is StepAction.REBOOT:
-            self._saw_down(intent, now)
+        pending_at = self._pending_at.get(intent.id) if boot_id_before_reboot(intent) else None
+        return self._down_at.get(intent.id, pending_at)
 
     def _decide(self, intent: Intent, now: datetime) -> tuple[Recovery, Decision]:
         """A recovery is decided when it is seen, but waits for the check at the front door."""
@@ -344,7 +343,7 @@ class Observer:
         else:
             recovery = self._read_recovery(intent, now)
             may_blame = context.loaded.configuration is not None
-            down_at = self._down_at.get(intent.id)
+            down_at = self._last_seen_down(intent)
             decision = decide(intent, recovery, now, down_at, may_blame=may_blame)
         meter = context.instruments.kill_meter
         may_wait = decision.recovered_at is not None and now < intent.recover_by

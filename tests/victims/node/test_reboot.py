@@ -259,6 +259,17 @@ def test_an_unnoticed_reboot_is_timed_only_if_chaosd_looked_soon_enough(
     assert only(scene).verdict is verdict
 
 
+def test_the_wait_for_a_reboot_that_was_never_seen_is_no_recovery_time(unnoticed_reboot):
+    """An autoscaler removes the drained node, which is still Ready."""
+    scene = unnoticed_reboot(400)
+    scene.run(40)
+    scene.cluster.remove("nodes", "", "n1")
+    scene.run(20)
+    intent = only(scene)
+    assert (intent.steps[-1].state, intent.verdict) == (StepState.UNCLEAR, Verdict.RECOVERED)
+    assert (intent.recovered_at - intent.reserved_at).total_seconds() < 20
+
+
 @pytest.mark.slow
 def test_a_machine_that_does_not_come_back_is_not_recovered() -> None:
     """At the deadline the taint goes, and chaos stops there until it heals."""
