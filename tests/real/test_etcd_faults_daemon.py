@@ -21,5 +21,6 @@ def test_the_leader_is_killed_and_then_hands_over(running: Running) -> None:
     assert (answer["result"], line["verdict"]) == ("killed", "recovered")
     assert (answer["victim"], line["victim"]) == (led, led)
     assert running.pids() == after
-    events = running.events("ChaosRecovered", "Etcd")
-    assert any(f"the leadership was moved from member {led}" in item for item in events)
+    moved = f"the leadership was moved from member {led}"
+    # The Event follows the verdict's log line.
+    until(lambda: any(moved in item for item in running.events("ChaosRecovered", "Etcd")))

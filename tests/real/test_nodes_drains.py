@@ -82,6 +82,8 @@ def back_and_forth(real: Site, plane: ControlPlane, folder: Path) -> None:
             until(chaosd.recovered, lambda: (chaosd.ledger(), daemon), PATIENCE)
             until(lambda: daemon.metric("chaosd_nodes_held") == 0, daemon)
             daemon.says("verdict reported")
+            # The Event follows that line, and a daemon that stops leaves it to the next leader.
+            until(lambda: (fleet.first, "ChaosRecovered") in events(fleet, begun.id), daemon)
         assert (steady(fleet.node()), described(fleet), listed(fleet)) == before
         fleet.went_once(going)
         assert chaosd.denied() == []
