@@ -11,8 +11,9 @@ import pytest
 from chaosd.config.model import Action, BudgetMode, TargetKind
 from chaosd.kill.halt import Halting, put_back
 from chaosd.ledger.ledger import Halt, Result, StepAction, StepState, Verdict
+from chaosd.sandbox.controllers import Controllers
 from chaosd.sandbox.pods import REBOOT as REBOOT_SECONDS
-from chaosd.sandbox.pods import Kubelet
+from chaosd.sandbox.pods import Kubelet, Timings
 from chaosd.schedule.windows import Always, Windows
 from tests.support import scenarios
 from tests.support.daemon import Died
@@ -207,34 +208,33 @@ def test_a_denied_helper_leaves_only_a_drain() -> None:
     assert taints(scene) == []
 
 
-@pytest.fixture
-def unnoticed_reboot(monkeypatch):
-    """Begin a reboot of some seconds, during which the node's Ready condition never changes."""
-    reboots_seen = []
+class SilentKubelet(Kubelet):
+    """Its machine goes down without a change of the node's Ready condition."""
 
-    def go_down_silently(kubelet, node, now):
-        if not reboots_seen:
-            reboots_seen.append(now)
-            kubelet._due_time(node, REBOOT_SECONDS, now, kubelet._timings.reboot)
-            with kubelet._cluster.edit("nodes", "", "n1") as item:  # so that it is reconciled
-                item["metadata"]["annotations"]["died"] = "true"
+    def _reboot(self, node, now):
+        if "down" not in node["metadata"]["annotations"]:
+            self._due_time(node, REBOOT_SECONDS, now, self._timings.reboot)
+            with self._cluster.edit("nodes", "", "n1") as item:
+                item["metadata"]["annotations"]["down"] = "true"
 
-    def begin(seconds):
-        scene, process = begun()
-        with scene.cluster.edit("nodes", "", "n1") as item:
-            item["metadata"]["annotations"][REBOOT_SECONDS] = str(seconds)
-        scene.run(2)
-        process.attempt(policy="nodes")
-        while not reboots_seen:
-            scene.run(1)
-        return scene
 
-    monkeypatch.setattr(Kubelet, "_reboot", go_down_silently)
-    return begin
+def unnoticed_reboot(seconds):
+    """A scene in which n1 has just gone down, for so many seconds."""
+    scene, process = begun()
+    scene.sandbox.controllers = Controllers(scene.cluster, Timings.instant(), kubelet=SilentKubelet)
+    with scene.cluster.edit("nodes", "", "n1") as item:
+        item["metadata"]["annotations"][REBOOT_SECONDS] = str(seconds)
+    scene.run(2)
+    process.attempt(policy="nodes")
+    for _ in range(30):
+        scene.run(1)
+        if "down" in scene.cluster.get("nodes", "", "n1")["metadata"]["annotations"]:
+            return scene
+    pytest.fail("the reboot never began")
 
 
 @pytest.mark.parametrize("seconds", [20, 59])
-def test_a_reboot_that_kubernetes_never_notices_is_timed(unnoticed_reboot, seconds):
+def test_a_reboot_that_kubernetes_never_notices_is_timed(seconds):
     scene = unnoticed_reboot(seconds)
     scene.run(seconds + 20)
     intent = only(scene)
@@ -246,9 +246,7 @@ def test_a_reboot_that_kubernetes_never_notices_is_timed(unnoticed_reboot, secon
 @pytest.mark.parametrize(
     ("blind_for", "verdict"), [(35, Verdict.RECOVERED), (90, Verdict.INCONCLUSIVE)]
 )
-def test_an_unnoticed_reboot_is_timed_only_if_chaosd_looked_soon_enough(
-    unnoticed_reboot, blind_for, verdict
-):
+def test_an_unnoticed_reboot_is_timed_only_if_chaosd_looked_soon_enough(blind_for, verdict):
     """A helper may take half a minute to act, so a gap in that time doesn't count."""
     scene = unnoticed_reboot(20)
     scene.run(3)
@@ -259,7 +257,7 @@ def test_an_unnoticed_reboot_is_timed_only_if_chaosd_looked_soon_enough(
     assert only(scene).verdict is verdict
 
 
-def test_the_wait_for_a_reboot_that_was_never_seen_is_no_recovery_time(unnoticed_reboot):
+def test_the_wait_for_a_reboot_that_was_never_seen_is_no_recovery_time():
     """An autoscaler removes the drained node, which is still Ready."""
     scene = unnoticed_reboot(400)
     scene.run(40)
