@@ -98,6 +98,7 @@ def test_a_pod_that_somebody_else_deletes_is_not_a_kill(
 
     (settled,) = chaosd.wait_for_log("result reported", intent=intent)
     assert settled["result"] == "unclear"
+    until(lambda: "ChaosUnclear" in cluster.event_reasons(shop), "the result's Event", PATIENCE)
     assert "ChaosKilled" not in cluster.event_reasons(shop)
     cluster.pod_uids(shop, victim)
     (judged,) = chaosd.ask("report", victim.key(shop))["workloads"]

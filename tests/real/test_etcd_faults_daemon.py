@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from tests.real.etcd_daemon import PODS, Running
 from tests.support.waiting import until
 
@@ -22,5 +24,5 @@ def test_the_leader_is_killed_and_then_hands_over(running: Running) -> None:
     assert (answer["victim"], line["victim"]) == (led, led)
     assert running.pids() == after
     moved = f"the leadership was moved from member {led}"
-    # The Event follows the verdict's log line.
-    until(lambda: any(moved in item for item in running.events("ChaosRecovered", "Etcd")))
+    events = partial(running.events, "ChaosRecovered", "Etcd")
+    until(lambda: any(moved in item for item in events()), events)  # it follows the log line

@@ -221,6 +221,7 @@ class SilentKubelet(Kubelet):
 def unnoticed_reboot(seconds):
     """A scene in which n1 has just gone down, for so many seconds."""
     scene, process = begun()
+    scene.sandbox.controllers.close()
     scene.sandbox.controllers = Controllers(scene.cluster, Timings.instant(), kubelet=SilentKubelet)
     with scene.cluster.edit("nodes", "", "n1") as item:
         item["metadata"]["annotations"][REBOOT_SECONDS] = str(seconds)
