@@ -16,7 +16,7 @@ import threading
 import time
 
 MAX_ROUNDS = 3600
-FIRST_PORT = random.randrange(2000, 28_000)
+FIRST_PORT = random.randrange(10_000, 28_000)  # its pod's own server listens on 8080
 
 
 async def get(address, source_port):
