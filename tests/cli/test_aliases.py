@@ -15,7 +15,6 @@ from tests.cli.held_nodes import holding, taint, taints
 from tests.cli.shop import WEB, Shop, leading
 from tests.cli.support import EXAMPLES, ROOT, Answer, chaosd
 from tests.support.sandbox import Rule
-from tools.reference.surface import inputs
 
 HIDDEN = [
     ("attempt", "--wait"),
@@ -33,12 +32,6 @@ def hints(answer: Answer) -> list[str]:
 @pytest.mark.parametrize(("command", "option"), HIDDEN)
 def test_an_old_option_is_not_in_the_help(command: str, option: str) -> None:
     assert option not in chaosd(command, "--help").out
-
-
-def test_old_options_are_in_the_public_surface() -> None:
-    facts = set(inputs.facts())
-    assert {f"command chaosd {command} {option}: optional" for command, option in HIDDEN} <= facts
-    assert "command chaosd schema argument 1: accepts values" in facts
 
 
 def test_attempt_with_and_without_waiting(shop: Shop) -> None:

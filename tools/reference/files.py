@@ -10,15 +10,7 @@ import msgspec
 
 from chaosd.loading.schema import json_schema
 from chaosd.victims.rights import TABLE
-from tools.reference import (
-    configuration,
-    metrics,
-    owner_keys,
-    platforms,
-    reasons,
-    surface,
-    weaknesses,
-)
+from tools.reference import configuration, metrics, owner_keys, platforms, reasons, weaknesses
 from tools.reference.chart import values_schema
 
 ROOT = Path(__file__).parents[2]
@@ -43,7 +35,6 @@ def wanted() -> dict[Path, str]:
         # An installed chaosd has no deploy/, and `chaosd schema values` prints this.
         PAGES / "values.schema.json": chart_schema,
         CHART / "files" / "rights.json": f"[\n{permissions}\n]\n",
-        surface.FILE: surface.extended(surface.offered()),
     }
 
 
