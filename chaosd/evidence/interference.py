@@ -87,7 +87,7 @@ def _failure_times(measurement: Measurement) -> Iterator[float | None]:
     failing = measurement.checks.with_effect(Effect.FAILS)
     times = [check.over_limit_at for check in failing if not check.is_excused_by(witnessed)]
     of_store = witnessed if main.keeps_data else None
-    if main.result.served is Served.NO and not (of_store and main.is_replaced_by(of_store)):
+    if main.result.served is Served.NO and not (of_store and main.beside(of_store).is_replaced):
         yield main.over_limit_at(of_store.tolerance if of_store else 0.0)
     yield from (at + (of_store.tolerance if of_store else 0.0) for at in times if at is not None)
 

@@ -75,7 +75,7 @@ class Measurement(Struct, frozen=True, gc=False):
         main = self.checks.main
         coverage = main.coverage
         if self.witnessed:
-            coverage = replace(coverage, blind_spots=tuple(main.blind_spots_beside(self.witnessed)))
+            coverage = replace(coverage, blind_spots=main.beside(self.witnessed).blind_spots)
         for check in (main, *self.reported):
             if check.result.has_balancer:
                 coverage = with_unchecked_balancer(coverage, check.workload, check.result)
@@ -134,11 +134,12 @@ def _judge_beside(witnessed: Witnessed, checks: CombinedChecks) -> CombinedCheck
     main, additional = checks.main, checks.additional
     if checks.result.served is Served.NO_SERVICE:
         return None
+    beside = main.beside(witnessed)
     # Without data, the witness may never have reached the victim. So it replaces no result.
-    if not (main.keeps_data or main.leaves_it_to_witness):
+    if not (main.keeps_data or beside.defers):
         return checks
     counted = [check for check in additional if not check.is_excused_by(witnessed)]
-    if not main.is_replaced_by(witnessed):
+    if not beside.is_replaced:
         return _combine(CombinedChecks(main, main.result, additional), counted)
     excused = replace(main.result, served=Served.YES)
     judged = _combine(CombinedChecks(main, excused, additional), counted)

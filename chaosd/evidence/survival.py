@@ -77,4 +77,4 @@ def _could_have_failed(measurement: Measurement) -> bool:
     does_witness_decide = witnessed is not None and main.keeps_data
     if measurement.checks.with_effect(Effect.WITHHOLDS_PASS) and not does_witness_decide:
         return False
-    return main.is_proof or (witnessed is not None and main.is_proven_by(witnessed))
+    return main.is_proof or (witnessed is not None and main.beside(witnessed).is_proof)

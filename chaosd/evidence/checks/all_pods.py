@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from datetime import datetime
 
-from chaosd.evidence.checks.base import Check
+from msgspec.structs import replace
+
+from chaosd.evidence.checks.base import BesideWitness, Check
 from chaosd.evidence.coverage import Basis, Coverage, unchecked_callers
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Served, ServiceCheck
@@ -25,11 +27,9 @@ class AllPodsCheck(Check):
     def is_proof(self) -> bool:
         return False
 
-    def is_replaced_by(self, witnessed: Witnessed) -> bool:
-        return True
-
-    def is_proven_by(self, witnessed: Witnessed) -> bool:
-        return witnessed.lost is not None
+    def beside(self, witnessed: Witnessed) -> BesideWitness:
+        has_read_back = witnessed.lost is not None
+        return replace(super().beside(witnessed), is_replaced=True, is_proof=has_read_back)
 
     @classmethod
     def stored_by(cls, intent: Intent, judged_at: datetime, *, is_sampled: bool) -> None:

@@ -9,12 +9,13 @@ are in ``chaosd.evidence.wording.checks``.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from functools import cached_property
 from typing import ClassVar
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.codes import NOT_SERVED
@@ -26,6 +27,19 @@ from chaosd.ledger.witnessed import Witnessed
 
 STORE_TIME = timedelta(seconds=90)
 """This long after a sampler could have ended, its result is stored, if there is one."""
+
+
+class BesideWitness(Struct, frozen=True, gc=False):
+    """What a check counts for if the workload also has a witness, the owner's own test client."""
+
+    blind_spots: tuple[BlindSpot, ...]
+    """The check's blind spots, without those that the witness has seen."""
+    is_replaced: bool = False
+    """Whether the witness of a workload with data decides, and the check is only reported."""
+    defers: bool = False
+    """Whether that holds without data too, because the check could not have decided."""
+    is_proof: bool = False
+    """Whether a witness that saw nothing wrong is enough to have survived."""
 
 
 @dataclass(frozen=True)
@@ -104,22 +118,10 @@ class Check(ABC):
         """Whether the kill showed this weakness of the workload."""
         return any(weakness.code == code for weakness in self.shown.weaknesses)
 
-    def is_replaced_by(self, witnessed: Witnessed) -> bool:
-        """Whether the witness of a workload with data decides, and this check is only reported."""
-        return False
-
-    @property
-    def leaves_it_to_witness(self) -> bool:
-        """Whether any workload's witness decides, because this check could not have done so."""
-        return False
-
-    def is_proven_by(self, witnessed: Witnessed) -> bool:
-        """Whether a witness that saw nothing wrong is enough to have survived."""
-        return False
-
-    def blind_spots_beside(self, witnessed: Witnessed) -> Iterable[BlindSpot]:
-        """Its blind spots, without those that this witness has seen. A witness is a caller."""
-        return (spot for spot in self.coverage.blind_spots if spot.code is not Blind.CALLERS)
+    def beside(self, witnessed: Witnessed) -> BesideWitness:
+        """Say what the check counts for beside this witness. A witness is a caller."""
+        spots = self.coverage.blind_spots
+        return BesideWitness(tuple(spot for spot in spots if spot.code is not Blind.CALLERS))
 
     @classmethod
     def is_stored(cls, shown: Shown) -> bool:

@@ -6,11 +6,9 @@ but must succeed soon afterwards. A cut that dropped no packet tested nothing, a
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from msgspec.structs import replace
 
-from chaosd.evidence.checks.base import Check, not_measured
+from chaosd.evidence.checks.base import BesideWitness, Check, not_measured
 from chaosd.evidence.codes import STAYS_BROKEN
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage
 from chaosd.evidence.missing_check import explain_missing_check
@@ -70,22 +68,18 @@ class CutCheck(Check):
             return None
         return self.moments.failing_from(record.well_by) or record.well_by
 
-    def is_proven_by(self, witnessed: Witnessed) -> bool:
-        """Whether the workload keeps data, and its witness saw an outage or replicas in sync.
+    def beside(self, witnessed: Witnessed) -> BesideWitness:
+        """Count a store's witness if it saw an outage, or replicas in sync.
 
-        A witness that writes to the primary sees a standby only by its metric ``safe``.
-        """
-        return self.keeps_data and bool(witnessed.is_safe or witnessed.outage)
-
-    def blind_spots_beside(self, witnessed: Witnessed) -> Iterable[BlindSpot]:
-        """Return the check's blind spots, or none if the witness shows that the pod reconnected.
-
-        The pod has reconnected if the cut was felt, and all replicas caught up afterwards.
+        A witness that writes to the primary sees a standby only by its metric ``safe``. The pod has
+        reconnected if the cut was felt, and all replicas caught up afterwards.
         """
         was_felt = witnessed.was_unsafe or witnessed.outage
-        if self.keeps_data and was_felt and witnessed.is_safe:
-            return ()
-        return self.coverage.blind_spots
+        has_reconnected = self.keeps_data and was_felt and witnessed.is_safe
+        return BesideWitness(
+            () if has_reconnected else self.coverage.blind_spots,
+            is_proof=self.keeps_data and bool(witnessed.is_safe or witnessed.outage),
+        )
 
     @property
     def subject(self) -> str | None:

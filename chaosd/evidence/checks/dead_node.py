@@ -7,6 +7,9 @@ are proof here, as in a freeze.
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
+from chaosd.evidence.checks.base import BesideWitness
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.codes import HANGS_ON_DEAD_PODS
 from chaosd.evidence.coverage import Basis
@@ -29,8 +32,14 @@ class DeadNodeCheck(ServingCheck):
     def is_proof(self) -> bool:
         return super().is_proof and self.basis is not Basis.CONNECTIONS
 
-    def is_replaced_by(self, witnessed: Witnessed) -> bool:
-        return super().is_replaced_by(witnessed) and not self.has_failed_to_the_end
+    def beside(self, witnessed: Witnessed) -> BesideWitness:
+        usual = super().beside(witnessed)
+        return replace(
+            usual,
+            is_replaced=usual.is_replaced and not self.has_failed_to_the_end,
+            # A witness times only full outages, so half of its requests can hang without one.
+            is_proof=self.keeps_data or not witnessed.has_failures,
+        )
 
     @property
     def has_failed_to_the_end(self) -> bool:
@@ -41,10 +50,6 @@ class DeadNodeCheck(ServingCheck):
         if dead.last_failure is None or tried is None:
             return dead.is_stuck
         return dead.is_stuck or tried - dead.last_failure <= _LAST_SECONDS
-
-    def is_proven_by(self, witnessed: Witnessed) -> bool:
-        """A witness times only full outages, so half of its requests can hang without one."""
-        return self.keeps_data or not witnessed.has_failures
 
     @property
     def failure(self) -> Weakness | None:

@@ -7,12 +7,12 @@ Lease, and some slack.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterator
 from datetime import datetime, timedelta
 
 from chaosd.actions import facts_of
 from chaosd.config.model import MAX_FREEZE
-from chaosd.evidence.checks.base import Check
+from chaosd.evidence.checks.base import BesideWitness, Check
 from chaosd.evidence.checks.thaw import (
     find_unreached_limit,
     step_to_outlast,
@@ -94,20 +94,19 @@ class FailoverCheck(Check):
         has_restarted = pod is not None and pod.restarted
         return facts_of(self.kind.action).lasts and self.has_same_leader and not has_restarted
 
-    def is_replaced_by(self, witnessed: Witnessed) -> bool:
-        failover = self.shown.failover
-        if failover is None or self.result.served is not Served.NO:
-            return True
-        return seconds_leaderless(failover) <= witnessed.tolerance
+    def beside(self, witnessed: Witnessed) -> BesideWitness:
+        failed = self.shown.failover if self.result.served is Served.NO else None
+        return BesideWitness(
+            tuple(self._missed_by_witness()),
+            is_replaced=failed is None or seconds_leaderless(failed) <= witnessed.tolerance,
+            is_proof=self._step_to_prove is None,
+        )
 
     def over_limit_at(self, tolerated: float) -> float | None:
         failover, hit = self.shown.failover, self.moments.hit
         if failover is None or hit is None:
             return None
         return hit + failover.kept + max(failover_limit(failover), tolerated)
-
-    def is_proven_by(self, witnessed: Witnessed) -> bool:
-        return self._step_to_prove is None
 
     @property
     def _step_to_prove(self) -> StepText | None:
@@ -144,7 +143,7 @@ class FailoverCheck(Check):
         spots += unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)
         return Coverage(self._basis, blind_spots=tuple(spots))
 
-    def blind_spots_beside(self, witnessed: Witnessed) -> Iterable[BlindSpot]:
+    def _missed_by_witness(self) -> Iterator[BlindSpot]:
         """Yield the failover as a blind spot, if none happened or it was not measured.
 
         A witness can't tell which pod answered it.

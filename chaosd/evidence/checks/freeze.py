@@ -11,6 +11,7 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
+from chaosd.evidence.checks.base import BesideWitness
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.checks.thaw import (
     find_unreached_limit,
@@ -41,7 +42,7 @@ class FreezeCheck(ServingCheck):
         return super().stored_by(intent, max(judged_at, held_until), is_sampled=is_sampled)
 
     @property
-    def leaves_it_to_witness(self) -> bool:
+    def _defers_to_witness(self) -> bool:
         """Whether chaosd could send no request, as to a DNS server, in a freeze that was valid."""
         was_nothing_sent = not self.is_measured and self.result.method is Method.ENDPOINTS
         return was_nothing_sent and self.shown.freeze is not None and self.unreached_limit is None
@@ -55,14 +56,21 @@ class FreezeCheck(ServingCheck):
     def is_proof(self) -> bool:
         return super().is_proof and not was_saved_by_thaw(self.shown, self.workload)
 
-    def is_proven_by(self, witnessed: Witnessed) -> bool:
-        return not (self._may_hide_failures or self.unreached_limit or self._may_be_elsewhere)
+    def beside(self, witnessed: Witnessed) -> BesideWitness:
+        usual = super().beside(witnessed)
+        is_in_doubt = self._may_hide_failures or self.unreached_limit or self._may_be_elsewhere
+        return replace(
+            usual,
+            blind_spots=tuple(self._missed_by(witnessed, usual.blind_spots)),
+            defers=self._defers_to_witness,
+            is_proof=not is_in_doubt,
+        )
 
     @property
     def _may_be_elsewhere(self) -> bool:
         """Whether a witness decides, and may have used the pod of another node all the time."""
         witnessed = self.shown.witnesses.get(self.workload)
-        is_local = self.leaves_it_to_witness and Routing.NODE_LOCAL in self.result.routing
+        is_local = self._defers_to_witness and Routing.NODE_LOCAL in self.result.routing
         return is_local and witnessed is not None and not witnessed.outage
 
     @property
@@ -73,7 +81,7 @@ class FreezeCheck(ServingCheck):
         can fail throughout the freeze without one.
         """
         pod = self.shown.freeze
-        if pod is None or self.keeps_data or not self.leaves_it_to_witness:
+        if pod is None or self.keeps_data or not self._defers_to_witness:
             return False
         out_at = pod.held if pod.restarted and pod.left_service is None else pod.left_service
         return out_at is None or out_at > pod.tolerance
@@ -85,7 +93,7 @@ class FreezeCheck(ServingCheck):
             yield BlindSpot(self.workload, Blind.OPEN_CHANNELS, "open gRPC channels", step)
         yield from super()._beyond_tries()
 
-    def blind_spots_beside(self, witnessed: Witnessed) -> Iterable[BlindSpot]:
+    def _missed_by(self, witnessed: Witnessed, usual: Iterable[BlindSpot]) -> Iterator[BlindSpot]:
         """Yield the blind spots that remain beside a witness, including open gRPC channels.
 
         A witness without a failure may have had its channel to another pod.
@@ -99,7 +107,7 @@ class FreezeCheck(ServingCheck):
             yield BlindSpot(self.workload, Blind.CALLERS, "the callers on its node", why=why)
         if limit := self.unreached_limit:
             yield untested_hang(self.workload, step_to_outlast(limit))
-        for spot in super().blind_spots_beside(witnessed):
+        for spot in usual:
             if spot.code is not Blind.OPEN_CHANNELS:
                 yield spot
             elif not witnessed.outage:

@@ -7,13 +7,13 @@ its application. Such a pass is no proof, and the ``coverage`` names the step th
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from datetime import datetime
 
 from msgspec.structs import replace
 
 from chaosd.actions import facts_of
-from chaosd.evidence.checks.base import STORE_TIME, Check
+from chaosd.evidence.checks.base import STORE_TIME, BesideWitness, Check
 from chaosd.evidence.codes import (
     CLOSES_WITHOUT_GOAWAY,
     CUTS_REQUESTS,
@@ -103,23 +103,19 @@ class ServingCheck(Check):
             return Weakness(LISTS_UNREADY_PODS, seen, _LIST_READY_PODS)
         return None
 
-    def is_replaced_by(self, witnessed: Witnessed) -> bool:
-        has_failed_tries = self.result.served is Served.NO and self.basis is not Basis.ENDPOINTS
-        return not has_failed_tries or self.result.seconds <= witnessed.tolerance
-
-    def is_proven_by(self, witnessed: Witnessed) -> bool:
-        return True
-
-    def blind_spots_beside(self, witnessed: Witnessed) -> Iterable[BlindSpot]:
-        """Return the blind spots that remain beside a witness.
-
-        The witness has been through any chance failover. For a store's other ports, a witness is
-        what chaosd would advise.
-        """
+    def beside(self, witnessed: Witnessed) -> BesideWitness:
+        # The witness has been through any chance failover. For a store's other ports, a witness is
+        # what chaosd would advise.
         seen = {Blind.FAILOVER}
         if self.keeps_data and self.basis is Basis.CONNECTIONS:
             seen.add(Blind.PORTS)
-        return (spot for spot in super().blind_spots_beside(witnessed) if spot.code not in seen)
+        has_failed_tries = self.result.served is Served.NO and self.basis is not Basis.ENDPOINTS
+        spots = super().beside(witnessed).blind_spots
+        return BesideWitness(
+            tuple(spot for spot in spots if spot.code not in seen),
+            is_replaced=not has_failed_tries or self.result.seconds <= witnessed.tolerance,
+            is_proof=True,
+        )
 
     @classmethod
     def stored_by(cls, intent: Intent, judged_at: datetime, *, is_sampled: bool) -> datetime | None:
