@@ -13,6 +13,7 @@ from typer.main import get_command
 
 from chaosd.cli.main import app
 from tests.cli.support import EXAMPLES, ROOT
+from tests.support.releases import LATEST, check_out
 from tools.site.build import MOVED_PAGES
 
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
@@ -94,9 +95,10 @@ def test_no_link_is_broken(path: Path) -> None:
     assert [link for link in LINK.findall(path.read_text()) if is_broken(link, path)] == []
 
 
-def test_the_links_in_released_alerts_messages_and_schemas_still_work() -> None:
+def test_links_to_the_pages_of_the_last_release_still_work(tmp_path: Path) -> None:
     """The site redirects a page that has moved. Alerts name their runbooks, so those can't."""
-    pages = Path(__file__).with_name("released_links.txt").read_text().split()
-    assert [page for page in MOVED_PAGES if page.startswith("runbooks/")] == []
-    links = [*MOVED_PAGES.values(), *(page for page in pages if page not in MOVED_PAGES)]
+    released = check_out(LATEST, tmp_path, "docs") / "docs"
+    pages = [page.relative_to(released).as_posix() for page in released.rglob("*.md")]
+    assert [page for page in MOVED_PAGES if page.startswith("runbooks/") or page not in pages] == []
+    links = [MOVED_PAGES.get(page, page) for page in pages]
     assert [link for link in links if is_broken(link, ROOT / "docs" / "README.md")] == []

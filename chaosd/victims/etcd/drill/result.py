@@ -9,7 +9,7 @@ from msgspec import Struct
 
 
 class Outcome(StrEnum):
-    """The answer about a backup. docs/cluster-results.md#restore-drills explains each."""
+    """The answer about a backup. docs/result-reference.md#restore-drills explains each."""
 
     GOOD = "good"
     UNVERIFIED = "unverified"
