@@ -17,22 +17,9 @@ from chaosd.ledger.store import decode, encode
 from chaosd.reasons import Code
 from tests.ledger.any_ledger import sections
 from tests.ledger.ledgers import HOUR, NOW, SECOND, WEB, codes, did, policy, stuck, used
-from tests.stored import stored
+from tests.stored import names, stored
 
-LEDGERS = ["2-draining", "2-halted", "3-draining", "3-halted", "3-days"]
-LEDGERS += ["4-draining", "4-frozen", "4-halted"]
-LEDGERS += [f"4-61055ed7-{state}" for state in ("draining", "halted", "loss", "cut", "broken")]
-LEDGERS += [
-    f"4-311aa7c9-{state}" for state in "draining halted loss broken switchover door".split()
-]
-LEDGERS += [
-    f"4-c37f83af-{state}"
-    for state in "draining loss frozen callers proxied crashed refuted stranded".split()
-]
-LEDGERS += [
-    f"4-d919e2ac-{state}"
-    for state in "draining loss frozen partial moved stuck full paused stalled".split()
-]
+LEDGERS = [name for name in names("ledger-*") if "packed" not in name]
 WRITTEN = datetime(2026, 12, 26, 1, 40, tzinfo=UTC)
 NAMES_OF_PROCESSES = {"holder", "term", "told", "verdictTold", "takenBy"}
 
@@ -54,9 +41,9 @@ def lost(text: str) -> set[str]:
 
 @pytest.mark.parametrize("name", LEDGERS)
 def test_every_value_of_an_old_ledger_is_written_back(name: str) -> None:
-    text = stored(f"ledger-{name}.json")
+    text = stored(name)
     assert decode(text).version == VERSION
-    assert lost(text) <= {"version", *(NAMES_OF_PROCESSES if name.startswith("3") else ())}
+    assert lost(text) <= {"version", *(NAMES_OF_PROCESSES if name.startswith("ledger-3") else ())}
 
 
 def test_what_only_format_3_knew_of_etcd_and_helpers_is_kept() -> None:
@@ -101,7 +88,7 @@ def test_the_kills_per_day_stay_for_400_days() -> None:
 
 @pytest.mark.parametrize("name", LEDGERS)
 def test_a_migration_leaves_its_input_alone(name: str) -> None:
-    text = stored(f"ledger-{name}.json")
+    text = stored(name)
     document = json.loads(text)
     assert migrate(migrate(document)) == migrate(document)
     assert document == json.loads(text)

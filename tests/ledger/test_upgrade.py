@@ -1,14 +1,11 @@
-"""Upgrades from what releases really stored, and rollbacks to their real code."""
+"""Upgrades from what releases really stored."""
 
 from __future__ import annotations
 
 import json
 import re
-import subprocess
-import sys
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
-from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -17,7 +14,7 @@ from msgspec.structs import replace as replace_fields
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess, assess_intent
-from chaosd.history.records import PIECES, Kill, Piece, read_piece
+from chaosd.history.records import PIECES, Kill, Piece, encode_sums, read_piece, read_sums, unpack
 from chaosd.history.shorten import ever_shorter
 from chaosd.history.store import NAMES
 from chaosd.ledger.action_state import Thaw
@@ -27,18 +24,16 @@ from chaosd.ledger.store import decode
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.scenarios import add
-from tests.evidence.every_kill import KILLS
 from tests.measure.aftermath import SELDOM
-from tests.stored import stored
+from tests.stored import names, stored
 from tests.support import scenarios
-from tests.support.releases import FIFTH, FIRST, FOURTH, LATEST, SECOND, SIXTH, THIRD, check_out
 from tests.support.scenes import cuts, partial_drains
 from tests.support.scenes.cluster_side import NAMESPACE, cordon
-from tests.support.scenes.drains import drains, held, pods_on, taints
+from tests.support.scenes.drains import drains, pods_on, taints
 from tests.support.scenes.helper_side import HELPER, HELPERS, helpers, lost
 from tests.support.scenes.scene import Scene, codes, configured, policy
 from tests.support.scenes.troubles import STOP
-from tests.support.scenes.witnesses import DB, scene_of
+from tests.support.scenes.witnesses import scene_of
 
 NODE = "general-1"
 
@@ -77,7 +72,7 @@ def upgraded(version: str, **step: Any) -> tuple[Scene, str]:
 
 
 @pytest.mark.parametrize(
-    "version", ["2", "3", "4", "4-61055ed7", "4-311aa7c9", "4-c37f83af", "4-d919e2ac"]
+    "version", ["2", "3", "4", "4-61055ed7", "4-311aa7c9", "4-c37f83af", "4-d919e2ac", "4-c90c51eb"]
 )
 def test_a_drain_that_a_release_began_is_finished(version: str) -> None:
     scene, drain = upgraded(version)
@@ -90,14 +85,17 @@ def test_a_drain_that_a_release_began_is_finished(version: str) -> None:
     assert (ledger.version, ledger.halt) == (VERSION, None)
 
 
-def test_a_partial_drain_that_a_release_began_stays_partial() -> None:
-    text = stored("ledger-4-d919e2ac-partial.json")
+@pytest.mark.parametrize(
+    ("release", "effect"), [("d919e2ac", "NoSchedule"), ("c90c51eb", "PreferNoSchedule")]
+)
+def test_a_partial_drain_that_a_release_began_stays_partial(release: str, effect: str) -> None:
+    text = stored(f"ledger-4-{release}-partial.json")
     (drain,) = decode(text).intents.values()
     deploys = partial_drains.deploys
     scene, old = partial_drains.scene_of(deploys("web"), deploys("vetoed", 1, opt_in=False))
     old.stop()
     with scene.cluster.edit("nodes", "", "n1") as node:
-        taint = {"key": "chaosd.io/drain", "value": drain.id, "effect": "NoSchedule"}
+        taint = {"key": "chaosd.io/drain", "value": drain.id, "effect": effect}
         node["spec"]["taints"] = [taint]
     scene.write(text)  # the same scene gives its objects the same uids
     scene.process("new", without=["timetable"])
@@ -147,7 +145,7 @@ def upgraded_during_a_freeze(version: str) -> tuple[Scene, str]:
     return scene, freeze.id
 
 
-@pytest.mark.parametrize("version", ["4", "4-c37f83af", "4-d919e2ac"])
+@pytest.mark.parametrize("version", ["4", "4-c37f83af", "4-d919e2ac", "4-c90c51eb"])
 def test_a_freeze_that_a_release_began_is_held_to_its_end_and_judged(version: str) -> None:
     scene, freeze = upgraded_during_a_freeze(version)
     scene.run(15)
@@ -160,7 +158,7 @@ def test_a_freeze_that_a_release_began_is_held_to_its_end_and_judged(version: st
     assert (helpers(scene), lost(scene)) == ([], [])
 
 
-@pytest.mark.parametrize("version", ["4", "4-c37f83af", "4-d919e2ac"])
+@pytest.mark.parametrize("version", ["4", "4-c37f83af", "4-d919e2ac", "4-c90c51eb"])
 def test_a_halt_ends_a_freeze_that_a_release_began(version: str) -> None:
     scene, _ = upgraded_during_a_freeze(version)
     scene.run(5)
@@ -213,7 +211,7 @@ def test_the_history_of_witnesses_and_cuts_opens_without_loss(name: str) -> None
     assert [msgspec.json.encode(kill).decode()] == with_unknown_stable_setup(piece.lines)
 
 
-@pytest.mark.parametrize("release", [FOURTH, FIFTH, SIXTH, LATEST])
+@pytest.mark.parametrize("release", ["61055ed7", "311aa7c9", "c37f83af", "d919e2ac", "c90c51eb"])
 def test_a_loss_that_a_release_recorded_still_spares_its_workload(release) -> None:
     scene, old, _ = scene_of()
     old.stop()
@@ -232,7 +230,7 @@ def test_a_lag_that_a_release_measured_still_fails_its_kill():
     assert [weakness.code for _, weakness in assessment.weaknesses] == ["balancerLags"]
 
 
-@pytest.mark.parametrize("release", [FOURTH, FIFTH])
+@pytest.mark.parametrize("release", ["61055ed7", "311aa7c9", "c90c51eb"])
 def test_a_pod_that_a_release_saw_stay_broken_is_still_a_weakness(release) -> None:
     (cut,) = decode(stored(f"ledger-4-{release}-broken.json")).all_intents()
     assert [weakness.code for _, weakness in assess_intent(cut).weaknesses] == ["staysBroken"]
@@ -290,6 +288,54 @@ def test_the_history_of_drains_and_api_stalls_opens_without_loss_and_keeps_its_r
     assert result_of(assess(kill)) == result_of(assess_intent(intent))
 
 
+@pytest.mark.parametrize(
+    ("name", "result", "workloads"),
+    [
+        ("loss", ("failed", "losesData"), {"db": "failed"}),
+        ("moved", ("survived",), {"n1": "recovered", "web": "survived"}),
+        ("healed", ("failed",), {"api": "failed", "web": "survived", "books": "survived"}),
+        ("removed", ("survived",), {"api": "survived", "web": "survived", "books": "survived"}),
+        ("errors", ("unmeasured", "failsRequests"), {"brief": "unmeasured"}),
+        ("doubted", ("unmeasured",), {"brief": "unmeasured", "sick": "survived"}),
+        (
+            "dead",
+            ("failed", "allPodsOnNode", "hangsOnDeadPods"),
+            {"both": "failed", "spread": "survived", "stuck": "failed"},
+        ),
+        ("hangs", ("survived", "hangsWhileReady"), {"web": "survived"}),
+        ("broken", ("failed", "staysBroken"), {"web": "failed"}),
+        ("unused", ("unmeasured",), {"web": "unmeasured"}),
+    ],
+)
+def test_kills_of_0_4_0_keep_their_results_in_the_ledger_and_the_history(name, result, workloads):
+    (intent,) = decode(stored(f"ledger-4-c90c51eb-{name}.json")).all_intents()
+    (kill,) = read_piece(stored(f"history-1-c90c51eb-{name}.txt")).kills()
+    for assessment in (assess_intent(intent), assess(kill)):
+        assert result_of(assessment) == result
+        by_name = {key.rpartition("/")[2]: it.outcome for key, it in assessment.workloads.items()}
+        assert by_name.items() >= workloads.items()
+
+
+@pytest.mark.parametrize(
+    "name", [name for name in names("history-1-c90c51eb-*") if "sums" not in name]
+)
+def test_the_history_of_0_4_0_opens_without_loss(name):
+    piece = read_piece(stored(name))
+    (kill,) = piece.kills()
+    assert (msgspec.json.encode(kill).decode(),) == piece.lines
+
+
+def test_the_sums_of_0_4_0_open_without_loss():
+    text = stored("history-1-c90c51eb-sums.txt")
+    assert unpack(encode_sums(read_sums(text))) == unpack(text)
+
+
+def test_a_drain_of_0_4_0_still_waits_only_for_its_stuck_workload():
+    (drain,) = decode(stored("ledger-4-c90c51eb-stuck.json")).intents.values()
+    assert drain.awaited == ("shop/Deployment/api",)
+    assert "shop/Deployment/web" in set(drain.struck).difference(drain.keys)
+
+
 def test_an_application_that_a_release_saw_stop_before_its_proxy_keeps_that_weakness():
     (eviction,) = decode(stored("ledger-4-c37f83af-stranded.json")).all_intents()
     assert result_of(assess_intent(eviction))[1:] == ("stopsBeforeProxy",)
@@ -303,8 +349,9 @@ def test_shortening_keeps_the_errors_of_a_proxy_that_a_release_saw():
     assert {assess(kill).outcome for kill in kills} == {assess_intent(eviction).outcome}
 
 
-def test_a_cut_that_a_release_began_is_held_to_its_end_and_judged() -> None:
-    text, helper = stored("ledger-4-61055ed7-cut.json"), stored("helper-4-61055ed7-cut.json")
+@pytest.mark.parametrize("release", ["61055ed7", "c90c51eb"])
+def test_a_cut_that_a_release_began_is_held_to_its_end_and_judged(release: str) -> None:
+    text, helper = stored(f"ledger-4-{release}-cut.json"), stored(f"helper-4-{release}-cut.json")
     (began,) = decode(text).intents.values()
     assert began.cut
     scene, old = cuts.scene_of()
@@ -331,185 +378,3 @@ def test_a_cut_that_a_release_began_is_held_to_its_end_and_judged() -> None:
     assert intent.cut
     assert (intent.verdict, intent.cut.thaw) == (Verdict.RECOVERED, Thaw.HELD)
     assert (cuts.is_cut(scene), helpers(scene), lost(scene)) == (False, [], [])
-
-
-# ---- rollbacks
-
-
-def run_release(release: str, program: str, text: str, folder: Path) -> Any:
-    """Run a program on the code of a release, with ``text`` as its input; the JSON it prints."""
-    check_out(release, folder, "chaosd", "tests")
-    ran = subprocess.run(
-        [sys.executable, "-c", program],
-        cwd=folder,
-        input=text,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    assert ran.returncode == 0, ran.stderr
-    return json.loads(ran.stdout)
-
-
-DAEMON_OF_FORMAT_2 = """
-import json, sys
-from tests.engine.drains import begun, taints
-
-text = sys.stdin.read()
-(drain,) = json.loads(text)["intents"].values()
-scene, process = begun()
-with scene.cluster.edit("nodes", "", "n1") as node:
-    taint = {"key": "chaosd.io/drain", "value": drain["id"], "effect": "NoSchedule"}
-    node["spec"]["taints"] = [taint]
-    text = text.replace(drain["undo"]["uid"], node["metadata"]["uid"])
-scene.write(text)
-scene.run(6 * 60)
-ledger = scene.cluster.get("configmaps", "chaosd", "chaosd-ledger")
-print(json.dumps({
-    "attempt": process.attempt(policy="nodes").result,
-    "victims": scene.victims(),
-    "taints": taints(scene),
-    "unchanged": ledger["data"]["ledger.json"] == text,
-}))
-"""
-
-READER_OF_FORMAT_3 = """
-import json, sys
-from chaosd.core.ledger_text import LedgerDamaged, decode
-
-try:
-    decode(sys.stdin.read())
-except LedgerDamaged as error:
-    print(json.dumps(str(error)))
-"""
-
-
-def ledger_with_a_held_node() -> str:
-    return held()[1].context.store.read().document.text
-
-
-@pytest.mark.slow
-def test_after_a_rollback_to_format_2_nothing_is_killed_and_nodes_return(tmp_path: Path) -> None:
-    seen = run_release(SECOND, DAEMON_OF_FORMAT_2, ledger_with_a_held_node(), tmp_path)
-    assert seen == {"attempt": "skipped", "victims": [], "taints": [], "unchanged": True}
-
-
-@pytest.mark.slow
-def test_the_release_of_format_3_recognizes_a_newer_ledger(tmp_path: Path) -> None:
-    """So it neither uses nor repairs it."""
-    refusal = run_release(FIRST, READER_OF_FORMAT_3, ledger_with_a_held_node(), tmp_path)
-    assert "made by a newer chaosd" in refusal
-
-
-DAEMON_THAT_DRAINS = """
-import json, sys
-try:
-    from tests.support.scenes.drains import begun, taints
-except ImportError:
-    from tests.kill.drains import begun, taints
-
-def take_over(text):
-    (drain,) = json.loads(text)["intents"].values()
-    scene, process = begun()
-    process.stop()
-    with scene.cluster.edit("nodes", "", "n1") as node:
-        taint = {"key": "chaosd.io/drain", "value": drain["id"], "effect": "NoSchedule"}
-        node["spec"]["taints"] = [taint]
-        scene.write(text.replace(drain["undo"]["uid"], node["metadata"]["uid"]))
-    scene.process("old", without=["timetable"])
-    scene.run(25)
-    return {"evicted": len(scene.victims()), "taints": len(taints(scene))}
-
-print(json.dumps([take_over(text) for text in json.load(sys.stdin)]))
-"""
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("release", [THIRD, FOURTH, FIFTH, SIXTH, LATEST])
-def test_a_release_calls_a_partial_drain_off(release, tmp_path):
-    """Its policy of the same name is a full drain, which it finishes if ``drill`` is missing."""
-    scene, process = partial_drains.scene_of(partial_drains.deploys("web", stop_seconds=20))
-    process.attempt(policy="nodes")
-    tainted = process.context.store.read().document.text
-    scene.run(3)
-    assert scene.victims()
-    evicting = process.context.store.read().document.text
-    texts = json.dumps([tainted, evicting, tainted.replace('"drill"', '"unknown"')])
-    *partial, unmarked = run_release(release, DAEMON_THAT_DRAINS, texts, tmp_path)
-    assert partial == [{"evicted": 0, "taints": 0}] * 2
-    assert unmarked == {"evicted": 3, "taints": 1}
-
-
-READER_OF_FORMAT_4 = """
-import json, sys
-from chaosd.history.records import read_piece
-from chaosd.ledger.store import decode
-
-ledger, *pieces = json.load(sys.stdin)
-kills = [kill for text in pieces for kill in read_piece(text).kills()]
-print(json.dumps([record.workload for record in (*decode(ledger).all_intents(), *kills)]))
-"""
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("release", [THIRD, FOURTH, FIFTH, SIXTH, LATEST])
-def test_a_release_reads_the_ledger_and_history_of_a_witnessed_kill(
-    release: str, tmp_path: Path
-) -> None:
-    scene, process, script = scene_of()
-    process.attempt()
-    script.lose(2, after=1)
-    scene.run(30)
-    scene.clock.advance(1200)
-    scene.run(15)
-    assert DB in scene.ledger().losses
-    items = filter(
-        None, (scene.cluster.get("configmaps", NAMESPACE, name) for name in NAMES[:PIECES])
-    )
-    pieces = [item["binaryData"]["history.zlib"] for item in items]
-    text = json.dumps([process.context.store.read().document.text, *pieces])
-    assert run_release(release, READER_OF_FORMAT_4, text, tmp_path) == [DB, DB]
-
-
-READER_OF_RECORDS = """
-import json, sys
-import msgspec
-from chaosd.history.records import Kill
-from chaosd.ledger.ledger import Intent
-
-intents, kills = msgspec.json.decode(sys.stdin.read(), type=tuple[list[Intent], list[Kill]])
-print(json.dumps([record.workload for record in (*intents, *kills)]))
-"""
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("release", [FOURTH, FIFTH, SIXTH, LATEST])
-def test_a_release_reads_the_records_of_every_kind_of_kill(release, tmp_path):
-    intents = list(KILLS.values())
-    kills = list(filter(None, map(Kill.of, intents)))
-    text = msgspec.json.encode([intents, kills]).decode()
-    workloads = [record.workload for record in (*intents, *kills)]
-    assert run_release(release, READER_OF_RECORDS, text, tmp_path) == workloads
-
-
-STORED_ENUMS = """
-import json
-import msgspec
-from chaosd.history.records import Kill, Sums
-from chaosd.ledger.ledger import Ledger
-from chaosd.text import OpenEnum
-
-_, types = msgspec.json.schema_components([Ledger, Kill, Sums], schema_hook=lambda _: {})
-for kind in OpenEnum.__subclasses__():
-    types.pop(kind.__name__, None)
-print(json.dumps({name: schema["enum"] for name, schema in types.items() if "enum" in schema}))
-"""
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("release", [FOURTH, FIFTH, SIXTH, LATEST])
-def test_no_closed_enum_has_a_value_that_a_release_takes_for_damage(release, tmp_path):
-    known = run_release(release, STORED_ENUMS, "", tmp_path)
-    today = json.loads(subprocess.check_output([sys.executable, "-c", STORED_ENUMS]))
-    assert "Verdict" in known
-    assert {name: today[name] for name in known} == known

@@ -2,7 +2,8 @@
 
 | Files | Release | State |
 | --- | --- | --- |
-| *-d919e2ac-* | 0.3.0 | see below; on a simulated cluster |
+| *-c90c51eb-* | 0.4.0 | see below; on a simulated cluster |
+| *-d919e2ac-* | 0.3.0 | likewise |
 | *-c37f83af-* | 0.2.0 | likewise |
 | *-311aa7c9-* | 311aa7c9 | likewise |
 | *-61055ed7-* | 61055ed7 | likewise |
@@ -35,11 +36,25 @@ Release 0.3.0. `draining`, `loss` and `frozen`: as in 0.2.0. `partial`: node n1 
 a partial drain, which may move one pod of web and must leave vetoed. `moved`: that drain is over.
 `stuck`: slow missed the deadline of a full drain. `full`: no node had room for a new pod of web.
 `paused` and `stalled`: a kill of etcd's leader stalled scripted API servers for 2 s, and for 12 s.
+
+Release 0.4.0. `draining`, `halted`, `loss`, `frozen`, `cut`, `partial` and `moved`: as before, and
+`sums` goes with `loss`. `stuck`: a drain waits for api, and has released two other workloads.
+`healed`: api is back. `removed`: somebody removed a drained node. `errors`: a gateway counted
+errors after an eviction. `doubted`: it counted them for one workload of a drain. The Service checks
+of these drains were scripted. `dead`: a node was rebooted without a drain. `hangs`, `broken` and
+`unused`: in a cut, a pod hung, stayed broken, or sent no packet. `packed`: a day with 1,000 kills,
+1,000 dry runs and 3,020 refusals of 251 workloads, which the release's rules and store wrote. All
+but the last 20 are packed.
 """
 
 from __future__ import annotations
 
 from pathlib import Path
+
+
+def names(pattern: str) -> list[str]:
+    """The names of the documents that match a glob."""
+    return sorted(path.name for path in Path(__file__).parent.glob(pattern))
 
 
 def stored(name: str) -> str:
