@@ -240,7 +240,7 @@ def read_token(path: str) -> str:
     if not path:
         return ""
     try:
-        token = Path(path).read_text("latin-1").rstrip("\r\n")
+        token = Path(path).read_text("utf-8-sig", "replace").strip()
     except (OSError, ValueError) as error:
         raise NotSent(f"can't read the token from {path}: {describe_os_error(error)}") from None
     if not token or any(not "!" <= char <= "~" for char in token):  # RFC 9110, section 5.5
@@ -256,11 +256,11 @@ def read_password(path: str) -> str:
     except (OSError, ValueError) as error:
         raise NotSent(f"can't read the password from {path}: {describe_os_error(error)}") from None
     try:
-        password = content.decode().removesuffix("\n").removesuffix("\r")
+        password = content.decode("utf-8-sig").rstrip("\r\n")
     except UnicodeDecodeError:
         password = ""
     if not password or len(content) > _MAX_PASSWORD_BYTES:
-        raise NotSent(f"{path} must hold the password and nothing else, as text of at most 64 KiB")
+        raise NotSent(f"{path} must hold the password and nothing else, in at most 64 KiB of UTF-8")
     return password
 
 

@@ -13,9 +13,10 @@ from typing import Any, TypeVar
 from urllib.parse import quote, urlsplit
 
 import msgspec
-import yaml
 from msgspec import Struct, field
+from yaml.reader import ReaderError
 
+from chaosd.api_client.kubeconfig_yaml import NOT_YAML, load_yaml
 from chaosd.api_client.oidc import OidcConfig
 from chaosd.k8s.meta import without_null
 
@@ -160,27 +161,6 @@ class _File(Struct, rename="kebab"):
     users: list[_Named] = []
 
 
-_MAX_DEPTH = 100
-_NOT_YAML = (yaml.YAMLError, AttributeError, LookupError, RecursionError, ValueError)
-"""PyYAML doesn't wrap the errors for a value that doesn't fit its tag."""
-_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-"""Ten times as fast if libyaml is installed: some kubeconfigs name hundreds of clusters."""
-
-
-def _load_yaml(content: bytes) -> Any:
-    """Parse YAML. Raises RecursionError if it is nested too deeply.
-
-    The depth is checked first: the loader in C crashes the process when its stack overflows.
-    """
-    depth = 0
-    for event in yaml.parse(content, _LOADER):
-        depth += isinstance(event, yaml.CollectionStartEvent)
-        depth -= isinstance(event, yaml.CollectionEndEvent)
-        if depth > _MAX_DEPTH:
-            raise RecursionError
-    return yaml.load(content, _LOADER)  # noqa: S506 - it is a safe one
-
-
 class Kubeconfig:
     """Several kubeconfig files, merged. The first file that defines a name wins."""
 
@@ -195,8 +175,11 @@ class Kubeconfig:
         """Read one more file. Paths in it are relative to its folder."""
         content = Path(path).read_bytes()
         try:
-            loaded = _load_yaml(content)
-        except _NOT_YAML as error:
+            loaded = load_yaml(content)
+        except ReaderError as error:
+            line = content.count(b"\n", 0, error.position) + 1
+            raise KubeconfigError(f"not text at line {line}: save the file as UTF-8") from None
+        except NOT_YAML as error:
             mark = getattr(error, "problem_mark", None)
             where = f" at line {mark.line + 1}" if mark else ""
             raise KubeconfigError(f"not valid YAML{where}") from None

@@ -21,6 +21,7 @@ import msgspec
 import yaml
 from msgspec import Struct
 
+from chaosd.api_client.kubeconfig_yaml import NOT_YAML, load_yaml
 from chaosd.calls import CallFailed
 from chaosd.http import UNREADABLE, Reply, printable_line, url_origin
 
@@ -158,11 +159,11 @@ def save_tokens(kubeconfig: Path, user: str, config: OidcConfig) -> None:
 def _with_tokens(content: bytes, user: str, config: OidcConfig) -> str:
     """The kubeconfig with the tokens of ``user`` replaced. As with kubectl, comments are lost."""
     try:
-        document = yaml.safe_load(content)
+        document = load_yaml(content)
         (entry,) = (entry for entry in document["users"] if entry["name"] == user)
         stored = entry["user"]["auth-provider"]["config"]
         stored["id-token"] = config.id_token
         stored["refresh-token"] = config.refresh_token
-    except (yaml.YAMLError, AttributeError, LookupError, TypeError, *UNREADABLE):
+    except (*NOT_YAML, TypeError):
         raise OSError("the kubeconfig has changed") from None
     return yaml.safe_dump(document, sort_keys=False, allow_unicode=True)

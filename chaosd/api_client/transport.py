@@ -399,8 +399,12 @@ class ApiServer:
         if self._credential:
             return self._credential.token
         if user.token_file:
-            with suppress(OSError):
-                self._token = Path(user.token_file).read_text().strip() or self._token
+            try:
+                self._token = Path(user.token_file).read_text("utf-8-sig").strip() or self._token
+            except OSError:
+                pass  # as with kubectl, the last token or the inline one is used
+            except UnicodeDecodeError:
+                raise KubeconfigError(f"{user.token_file} is not UTF-8 text") from None
             if not self._token and not user.token:
                 raise KubeconfigError(f"there is no token in {user.token_file}")
             return self._token or user.token

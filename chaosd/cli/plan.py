@@ -13,7 +13,7 @@ from typing import Annotated
 import typer
 
 from chaosd.calls import CallFailed, NotSent
-from chaosd.cli.options import BareFile, not_empty
+from chaosd.cli.options import STDIN, BareFile, not_empty
 from chaosd.cli.output import InvalidConfigError, UsageError, note
 from chaosd.cli.session import Session, command
 from chaosd.cli.times import TIME_HELP, parse_time
@@ -172,20 +172,26 @@ def _read_workloads(file: Path) -> list[WorkloadKey]:
         except ValueError as error:
             problems.append(Problem("", number, clipped(str(error), 400)))
     if problems:
-        raise InvalidConfigError(
-            "stdin" if str(file) == "-" else str(file), problems[:_MAX_BAD_LINES]
-        )
+        raise InvalidConfigError(_name_of(file), problems[:_MAX_BAD_LINES])
     return sorted(workloads)
 
 
+def _name_of(file: Path) -> str:
+    return "stdin" if file == STDIN else str(file)
+
+
 def _read_text(file: Path) -> str:
+    if file == STDIN and not sys.stdin:
+        raise UsageError("--workloads - can't be read: standard input is closed")
     try:
-        with nullcontext(sys.stdin.buffer) if str(file) == "-" else file.open("rb") as stream:
+        with nullcontext(sys.stdin.buffer) if file == STDIN else file.open("rb") as stream:
             content = stream.read(_MAX_WORKLOADS_BYTES + 1)
         if len(content) > _MAX_WORKLOADS_BYTES:
             raise UsageError(f"--workloads {file} has over {_MAX_WORKLOADS_BYTES // 1024**2} MiB")
         return content.decode("utf-8-sig")
     except OSError as error:
         raise UsageError(f"--workloads {file} can't be read: {error.strerror}") from None
-    except UnicodeDecodeError:
-        raise UsageError(f"--workloads {file} is not UTF-8 text") from None
+    except UnicodeDecodeError as error:
+        line = error.object.count(b"\n", 0, error.start) + 1
+        problem = Problem("", line, "not UTF-8 text: save the file as UTF-8")
+        raise InvalidConfigError(_name_of(file), [problem]) from None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import secrets
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
@@ -152,7 +153,8 @@ class _Installed(FileSettings):
     def load(self) -> Loaded:
         """Copy the file into the ConfigMap, then load it."""
         with suppress(OSError, UnicodeDecodeError):
-            text = self._file.read_text(encoding="utf-8")
+            content = self._file.read_bytes()
+            text = content.decode(json.detect_encoding(content))  # UTF-8 or UTF-16
             with self._cluster.edit("configmaps", NAMESPACE, _CONFIG) as item:
                 item["data"] = {"chaosd.yaml": text}
         return super().load()

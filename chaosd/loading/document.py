@@ -5,16 +5,15 @@ Scalars are read as in YAML 1.2: ``09:00``, ``no`` and ``2026-12-18`` stay text.
 
 from __future__ import annotations
 
-import codecs
-import json
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import count
+from typing import cast
 
 import yaml
 from yaml.composer import ComposerError
+from yaml.error import Mark
 from yaml.nodes import MappingNode, Node, ScalarNode, SequenceNode
 from yaml.reader import ReaderError
 
@@ -39,6 +38,7 @@ _MERGE = f"{_TAG}merge"
 
 # PyYAML's errors differ only in their text. These patterns choose advice, and nothing else.
 _HINTS = {
+    r"which YAML forbids": "remove it, and save the file as UTF-8",
     r"character '`'": "remove the lines with Markdown's ```, or quote text that begins with `",
     r"'\\t'": "indent with spaces, YAML forbids tabs",
     r"mapping values are not allowed": (
@@ -66,6 +66,24 @@ class _Loader(yaml.SafeLoader):
     """PyYAML's parser with the scalars of YAML 1.2."""
 
     yaml_implicit_resolvers = {}  # noqa: RUF012
+
+    def check_printable(self, data: str) -> None:
+        """Refuse a character that YAML forbids, with its line. PyYAML would give an offset."""
+        if found := self.NON_PRINTABLE.search(data):
+            mark = Mark("", found.start(), data.count("\n", 0, found.start()), 0, None, 0)
+            problem = f"contains the character {found[0]!r}, which YAML forbids"
+            raise yaml.MarkedYAMLError(problem=problem, problem_mark=mark)
+
+    def scan_to_next_token(self) -> None:
+        """Skip tabs too, unless they indent YAML. JSON has them, and PyYAML would refuse all."""
+        super().scan_to_next_token()
+        while self.peek() == "\t" and not self._is_at_indentation():
+            self.forward()
+            super().scan_to_next_token()
+
+    def _is_at_indentation(self) -> bool:
+        is_in_block = self.indent >= 0 or self.peek(1).isalpha()  # or before its first key
+        return is_in_block and self.allow_simple_key and not self.flow_level
 
 
 for _name, _pattern, _first in (
@@ -121,15 +139,16 @@ def render_path(path: KeyPath, start: str = "") -> str:
 
 
 def read(content: str | bytes) -> Document:
-    """Parse YAML. Errors go to the document's ``problems`` and are never raised."""
+    """Parse YAML or JSON. Errors go to the document's ``problems`` and are never raised.
+
+    PyYAML decodes bytes: UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it.
+    """
     document = Document()
     line = None
-    text = content if isinstance(content, str) else _decode(content)
     try:
         if len(content) > MAX_FILE_BYTES:
             raise OverflowError
-        # Valid JSON has tabs only between its values, where YAML forbids them.
-        loader = _Loader(text.replace("\t", " ") if _is_json(text) else text)
+        loader = _Loader(content)
         root = _read_root(loader)
         if root is not None:
             document.lines[()] = root.start_mark.line + 1
@@ -137,14 +156,15 @@ def read(content: str | bytes) -> Document:
             document.value = without_null(loader.construct_document(root))
         return document
     except ReaderError as error:
-        line = text.count("\n", 0, error.position) + 1
-        reason = f"contains the character {chr(error.character)!r}, which YAML forbids"
-        message = f"{reason}: remove it, and save the file as UTF-8"
+        decoded = cast("bytes", content)[: error.position].decode(error.encoding)
+        line = decoded.count("\n") + 1
+        message = f"not {error.encoding.upper()} text: save the file as UTF-8"
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         line = mark.line + 1 if mark else None
         yaml_error = ", ".join(part for part in (error.context, error.problem) if part)
         hints = [f"; {hint}" for pattern, hint in _HINTS.items() if re.search(pattern, yaml_error)]
+        text = (mark and mark.buffer) or ""
         if (at := text.find("\N{NO-BREAK SPACE}")) >= 0:  # pasted from a web page
             number = text.count("\n", 0, at) + 1
             hints.insert(0, f"; line {number} has a no-break space, so type a plain one there")
@@ -155,23 +175,6 @@ def read(content: str | bytes) -> Document:
         message = "a tag such as !!int doesn't fit its value: remove the tag"
     document.problems.append(Problem("", line, message))
     return document
-
-
-def _decode(content: bytes) -> str:
-    """Decode UTF-8, or the UTF-16 that PowerShell writes.
-
-    Invalid bytes become characters that YAML forbids.
-    """
-    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        with suppress(UnicodeDecodeError):
-            return content.decode("utf-16")
-    return content.decode("utf-8-sig", "surrogateescape")
-
-
-def _is_json(text: str) -> bool:
-    with suppress(ValueError):
-        return isinstance(json.loads(text), dict)
-    return False
 
 
 def _read_root(loader: _Loader) -> Node | None:

@@ -41,13 +41,14 @@ _MARKUP = {
 def read_addresses(folder: str) -> Mapping[str, Sequence[str]]:
     """Read the addresses in a folder, by file name; empty if the folder is unreadable.
 
-    A file has one address per line. Lines that begin with # are comments.
+    A file has one address per line. Lines that begin with # are comments. Bytes that aren't UTF-8
+    are replaced, so that an accent in a comment stops no message.
     """
     by_name = {}
     try:
         for path in sorted(Path(folder).iterdir()):
             if not path.name.startswith(".") and path.is_file():
-                lines = path.read_text(encoding="utf-8", errors="replace").splitlines()
+                lines = path.read_text(encoding="utf-8-sig", errors="replace").splitlines()
                 by_name[path.name] = [
                     line for line in map(str.strip, lines) if line and line[0] != "#"
                 ]
@@ -94,11 +95,13 @@ def describe_invalid_addresses(addresses: Mapping[str, Sequence[str]]) -> Iterat
     services = NotificationManager()
     for name, owner_addresses in addresses.items():
         for number, address in enumerate(owner_addresses, 1):
-            if _is_valid(address):
-                continue
             scheme = _SCHEME.match(address)
             place = f"address {number} of {name}"
-            if scheme and scheme[1].lower() in services:
+            if "\N{REPLACEMENT CHARACTER}" in address:
+                yield f"{place} is not UTF-8 text: save the file as UTF-8"
+            elif _is_valid(address):
+                continue
+            elif scheme and scheme[1].lower() in services:
                 yield f"{place} is not a valid {scheme[1].lower()}:// address: see {_SERVICES}"
             else:
                 yield f"{place} names no service: write one such as slack:// or mailto://"

@@ -144,6 +144,12 @@ def test_nothing_else_changes_in_the_kubeconfig(laptop):
     assert {*laptop.file.parent.iterdir()} == files
 
 
+def test_tokens_are_saved_in_json_with_tabs(laptop):
+    laptop.file.write_text(json.dumps(laptop.content, indent="\t"))
+    laptop.token_sent_by(laptop.chaosd())
+    assert "refresh-1" in laptop.file.read_text()
+
+
 def test_kubectl_and_chaosd_take_turns(laptop, kubectl):
     """Each goes on with the refresh token that the other one saved."""
     transport = laptop.chaosd()

@@ -263,3 +263,22 @@ def test_without_any_cluster_it_says_what_to_do(tmp_path: Path) -> None:
         ApiServer(str(tmp_path / "nothing"), environ={}).login()
     with pytest.raises(SignInFailed, match=f"Is a directory: {tmp_path}$"):
         ApiServer(str(tmp_path), environ={}).login()
+
+
+def test_a_byte_order_mark_is_not_part_of_a_token(tmp_path: Path) -> None:
+    (tmp_path / "token").write_bytes(f"{SECRET}\r\n".encode("utf-8-sig"))
+    path = kubeconfig(tmp_path / "config", tokenFile="token")
+    assert authorization(ApiServer(path, environ={})) == f"Bearer {SECRET}"
+
+
+def test_a_token_file_in_another_encoding_is_named(tmp_path: Path) -> None:
+    (tmp_path / "token").write_bytes(SECRET.encode("utf-16"))
+    path = kubeconfig(tmp_path / "config", tokenFile="token")
+    with pytest.raises(SignInFailed, match=f": {tmp_path}/token is not UTF-8 text$"):
+        ApiServer(path, environ={}).login()
+
+
+def test_a_kubeconfig_in_another_encoding_is_reported_with_the_line(tmp_path: Path) -> None:
+    (tmp_path / "config").write_bytes("kind: Config\n# café au lait\n".encode("latin-1"))
+    with pytest.raises(SignInFailed, match=r"at line 2: save the file as UTF-8$"):
+        ApiServer(str(tmp_path / "config"), environ={}).login()

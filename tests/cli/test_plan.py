@@ -154,6 +154,13 @@ def test_wrong_workloads_and_seeds(tmp_path: Path, options: tuple[str, str], wor
     assert words in answer.err
 
 
+def test_workloads_in_another_encoding_are_reported_with_the_line(tmp_path: Path) -> None:
+    names = f"{WEB}\n# café\n".encode("latin-1")
+    answer = chaosd("plan", config(tmp_path, MEAN), "--workloads", "-", stdin=names)
+    assert (answer.code, answer.out) == (2, "")
+    assert "stdin:2: not UTF-8 text" in answer.err
+
+
 OFTEN = FILE.replace('{cron: "0 10 * * TUE"}', "{every: 10m}") + "limits: {perDay: 99}\n"
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from chaosd.api_client.api import Api
 from chaosd.api_client.cluster import ClusterClient
-from chaosd.cli.sandbox import SCENARIOS, SEED, START
+from chaosd.cli.sandbox import SCENARIOS, SEED, SPEED, START, Stage
 from chaosd.config.model import Configuration
 from chaosd.loading.load import load_text
 from chaosd.reasons import Code
@@ -24,6 +24,7 @@ from tests.support.clock import VirtualClock
 from tests.support.inprocess import InProcessTransport
 from tests.support.sandbox import Api as SandboxApi
 from tests.support.waiting import PATIENCE
+from tools.benchmarks.crowd import silent
 
 
 def configuration(scenario: str) -> Configuration:
@@ -138,3 +139,12 @@ def test_the_example_for_production_has_something_to_kill(tmp_path: Path) -> Non
         file = ROOT / "config" / "production.yaml"
         answer = chaosd("plan", file, *reaches, "--days", 90, "--output", "json")
     assert "shop/Deployment/web" in {kill["workload"] for kill in answer.json}, answer
+
+
+@pytest.mark.slow
+def test_commands_find_a_configuration_that_was_saved_as_utf_16(tmp_path: Path) -> None:
+    file = tmp_path / "chaosd.yaml"
+    file.write_text("policies: []\n", encoding="utf-16")
+    with Stage(SPEED, START, file, 0, 0, silent) as stage:
+        answer = chaosd("check", "--namespace", "chaosd", KUBECONFIG=str(stage.kubeconfig))
+    assert (answer.code, "is valid: 0 policies" in answer.out) == (0, True), answer

@@ -271,6 +271,12 @@ def test_a_path_without_a_file(tmp_path: Path) -> None:
         (b"# nothing yet\n", None, "empty: write a configuration"),
         (b"dryRun: true\npolicies: [\x00]", 2, "which YAML forbids"),
         (b"policies: []\ncluster: caf\xe9\n", 2, "save the file as UTF-8"),
+        ("# ééééé\n#\n#\ncluster: \x07".encode(), 4, "which YAML forbids"),
+        ("# 上\n#\n#\ncluster: \x07".encode("utf-16"), 4, "which YAML forbids"),
+        ("# 上\n#\n#\n".encode("utf-16") + b"\x00", 4, "save the file as UTF-8"),
+        ("dryRun:\xa0true\npolicies: []".encode("utf-16"), 2, "line 1 has a no-break space"),
+        (b"\tdryRun: true\npolicies: []", 1, "indent with spaces"),
+        (b"dryRun: true\n\tpolicies: []", 2, "indent with spaces"),
         (b"\x7fELF\x02\x01\x01\x00\x00\xff", 1, "save the file as UTF-8"),
         (b"\xff\xfep\x00o", 1, "save the file as UTF-8"),
         (b"dryRun:\xc2\xa0true\npolicies: []", 2, "line 1 has a no-break space"),
@@ -308,6 +314,24 @@ def test_a_byte_order_mark_is_not_an_error(tmp_path: Path) -> None:
     path.write_bytes(b"\xef\xbb\xbfpolicies: []\r\n")
 
     assert load(path, {}, NOW).problems == ()
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        '\t{\n\t"cluster":\t"a",\t\n\t"policies": [\t]\n}\t\n\t\n',
+        '\ufeff{\n\t"cluster": "a", # a comment\n\t"policies": [],\n}',
+        "cluster:\ta\t# a comment\npolicies: []\t\n",
+    ],
+)
+def test_tabs_that_do_not_indent_yaml_are_spaces(tmp_path: Path, text: str) -> None:
+    path = tmp_path / "chaosd.yaml"
+    path.write_bytes(text.encode())
+    loaded = load(path, {}, NOW)
+
+    assert loaded.problems == ()
+    assert loaded.configuration is not None
+    assert loaded.configuration.cluster == "a"
 
 
 def test_a_path_that_no_file_can_have() -> None:

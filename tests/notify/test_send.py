@@ -61,3 +61,17 @@ def test_addresses_are_read_from_a_mounted_secret(tmp_path: Path) -> None:
     assert none.startswith("address 3 of shop names no service")
     assert "hidden" not in whole + none
     assert read_addresses(str(tmp_path / "missing")) == {}
+
+
+@pytest.mark.parametrize("first_line", ["", "# us\r\n"])
+def test_a_byte_order_mark_is_not_part_of_an_address(tmp_path: Path, first_line: str) -> None:
+    (tmp_path / "shop").write_bytes(f"{first_line}json://127.0.0.1\r\n".encode("utf-8-sig"))
+    assert read_addresses(str(tmp_path)) == {"shop": ["json://127.0.0.1"]}
+
+
+@pytest.mark.parametrize("encoding", ["latin-1", "utf-16"])
+def test_an_address_in_another_encoding_is_named(tmp_path: Path, encoding: str) -> None:
+    (tmp_path / "shop").write_bytes("json://me:sésame@127.0.0.1".encode(encoding))
+    assert [*describe_invalid_addresses(read_addresses(str(tmp_path)))] == [
+        "address 1 of shop is not UTF-8 text: save the file as UTF-8"
+    ]

@@ -72,6 +72,14 @@ def test_a_token_is_sent_over_tls(
         assert asked(client, stub, tmp_path, TOKEN + end, authority.ca) == 60
 
 
+@pytest.mark.parametrize("text", [f"\ufeff{TOKEN}\r\n", f"\n{TOKEN} \n"])
+def test_what_an_editor_adds_is_not_part_of_the_token(
+    client: Client, tmp_path: Path, text: str
+) -> None:
+    with Stub(Signed()) as stub:
+        assert asked(client, stub, tmp_path, text) == 60
+
+
 def test_the_token_is_read_again_for_each_query(client: Client, tmp_path: Path) -> None:
     """Tokens of service accounts last an hour."""
     answer = Signed()

@@ -6,7 +6,6 @@ The sources are k8s.io/apimachinery/pkg/util/yaml and go.yaml.in/yaml/v2.
 
 from __future__ import annotations
 
-import codecs
 import io
 import json
 import re
@@ -88,23 +87,20 @@ class Document(NamedTuple):
 
 
 def read_text(stream: IO[bytes]) -> bytes:
-    """Read UTF-8 or UTF-16, and return UTF-8 with Unix line ends. Raises Unreadable, OSError.
+    """Read UTF-8 or UTF-16 and close the stream. Returns UTF-8 with Unix line ends.
 
-    Invalid bytes are replaced, as by kubectl: they are usually accents in a comment. Byte order
-    marks are dropped everywhere, because files that were concatenated have several.
+    Invalid bytes are replaced, as by kubectl: they are usually accents in a comment. A byte order
+    mark that begins a line is dropped, because files that were concatenated have several.
+    Raises Unreadable or OSError.
     """
-    chunk = stream.read(_CHUNK)
-    decoder = io.IncrementalNewlineDecoder(
-        codecs.getincrementaldecoder(json.detect_encoding(chunk))("replace"), translate=True
-    )
+    source = io.BufferedReader(stream)  # type: ignore[type-var]
     text = io.BytesIO()
-    while chunk:
-        text.write(decoder.decode(chunk).replace("\ufeff", "").encode())
-        if text.tell() > MAX_BYTES:
-            raise Unreadable(f"it is larger than {MAX_BYTES // 1024**3} GiB, so split it")
-        chunk = stream.read(_CHUNK)
-    text.write(decoder.decode(b"", final=True).encode())
-    return text.getvalue()
+    with io.TextIOWrapper(source, json.detect_encoding(source.peek()), "replace") as decoded:
+        while chunk := decoded.read(_CHUNK):
+            text.write(chunk.encode())
+            if text.tell() > MAX_BYTES:
+                raise Unreadable(f"it is larger than {MAX_BYTES // 1024**3} GiB, so split it")
+    return text.getvalue().replace("\n\ufeff".encode(), b"\n")
 
 
 def split(text: bytes) -> Iterator[Part]:

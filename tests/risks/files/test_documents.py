@@ -51,6 +51,11 @@ def test_files_with_byte_order_marks_may_be_concatenated() -> None:
     assert values(text.decode()) == [{"a": "b --- c"}] * 2
 
 
+@pytest.mark.parametrize("text", ['a: "b\ufeffc"', '{"a": "b\ufeffc"}'])
+def test_a_value_may_contain_the_character_of_a_byte_order_mark(text: str) -> None:
+    assert values(read_text(io.BytesIO(text.encode("utf-8-sig"))).decode()) == [{"a": "b\ufeffc"}]
+
+
 def test_an_accent_in_another_encoding_does_no_harm() -> None:
     assert values(read_text(io.BytesIO("# é\na: 1".encode("latin-1"))).decode()) == [{"a": 1}]
 

@@ -60,6 +60,17 @@ def test_it_signs_in_once_and_keeps_the_token(cluster: EtcdCluster, refusal: byt
     assert json.loads(sign_in.body) == {"name": "root", "password": PASSWORD}
 
 
+@pytest.mark.parametrize("text", ["\ufeff{}", "\ufeff{}\r\n", "{}\n\n"])
+def test_line_ends_and_a_byte_order_mark_are_not_part_of_the_password(
+    cluster: EtcdCluster, tmp_path: Path, text: str
+) -> None:
+    (tmp_path / "password").write_bytes(text.format(" sé same ").encode())
+    with guarded() as stub, closing(HttpGateway()) as gateway:
+        gateway.status(cluster, stub.url, PATIENT)
+    [sign_in] = [request for request in stub.requests if request.path == SIGN_IN]
+    assert json.loads(sign_in.body)["password"] == " sé same "
+
+
 def test_a_member_without_authentication_gets_no_password(cluster: EtcdCluster) -> None:
     with Stub(Etcd()) as stub, closing(HttpGateway()) as gateway:
         gateway.read_member(cluster, stub.url, PATIENT)
