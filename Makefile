@@ -85,7 +85,7 @@ test-e2e-full: ## The same, and all that is slow (GROUP=scenarios, truth, stores
 	$(MAKE) -j1 $(addprefix e2e-,$(GROUP))
 
 e2e-scenarios: $(READY)
-	E2E_RELEASES="8e440519 0b362c58 657edd85 61055ed7 311aa7c9 c37f83af d919e2ac" tools/cluster/run.sh sh -c \
+	tools/cluster/run.sh sh -c \
 		'$(E2E) $(addprefix --ignore tests/e2e/,truth stores cuts doors proxies callers apps churn deaths kubeadm node test_try.py) && \
 		$(BIN)/pytest -q --e2e tests/e2e/test_advice.py tests/e2e/test_zones.py'
 
@@ -101,7 +101,7 @@ e2e-callers: $(READY)
 # The tests that cut Patroni run alone. A starved PostgreSQL is slow to accept connections, which is
 # an outage for the witness, but not for the test's client, which keeps its connection.
 e2e-cuts: $(READY)
-	E2E_RELEASES=657edd85 E2E_EXTRA_IMAGES="truth stores" tools/cluster/run.sh sh -c \
+	E2E_RELEASES= E2E_EXTRA_IMAGES="truth stores" tools/cluster/run.sh sh -c \
 		'$(E2E)/cuts -k "not patroni" && \
 		$(BIN)/pytest -q --e2e --durations 5 tests/e2e/cuts -k patroni'
 

@@ -37,8 +37,6 @@ class Loaded(Struct, frozen=True):
     problems: tuple[str, ...] = ()
     """The errors in the file as it is now. While there are any, nothing new is killed."""
     fingerprint: str = ""
-    hints: tuple[str, ...] = ()
-    """The deprecated spellings that it uses."""
 
 
 class Settings(Protocol):

@@ -6,7 +6,6 @@ from typing import Annotated, Literal
 
 import typer
 
-from chaosd.cli import aliases
 from chaosd.cli.names import resolve_workload
 from chaosd.cli.options import not_empty, parse_seconds
 from chaosd.cli.output import Failed, UsageError, note
@@ -41,7 +40,7 @@ OutputOption = Annotated[
 
 
 @command
-def attempt(  # noqa: PLR0913, PLR0917 - each is an option of the command
+def attempt(
     session: Session,
     policy: PolicyArgument,
     target: TargetOption = "",
@@ -49,7 +48,6 @@ def attempt(  # noqa: PLR0913, PLR0917 - each is an option of the command
     strict: StrictOption = False,
     verbose: VerboseOption = False,
     timeout: TimeoutOption = None,
-    wait: aliases.Wait = True,
     output: OutputOption = "text",
 ) -> None:
     """Ask chaosd to run a policy once, now. Exits 0 if it killed, or would have in a dry run.
@@ -64,8 +62,6 @@ def attempt(  # noqa: PLR0913, PLR0917 - each is an option of the command
         raise UsageError(f"{'--timeout' if timeout else '--output junit'} needs --verdict")
     if (strict or verbose) and not verdict:
         raise UsageError(f"{'--strict' if strict else '--verbose'} needs --verdict")
-    if verdict and not wait:
-        raise UsageError("--verdict waits for the result, so leave out --no-wait")
     workload = resolve_workload(session, target, "target") if target else ""
     session.check_policy(policy)  # without a configuration, the leader checks it
     session.connect_to_change()
@@ -83,11 +79,7 @@ def attempt(  # noqa: PLR0913, PLR0917 - each is an option of the command
         )
         return
     require_leader(session)
-    confirmation = post(session, request)
-    if not wait:
-        session.print_change({"request": request.id, "result": None}, confirmation)
-        return
-    note(confirmation)
+    note(post(session, request))
     _print_result(session, wait_for_answer(session, request))
 
 

@@ -14,7 +14,6 @@ import typer
 import yaml
 
 from chaosd.api_client.installation import Installed
-from chaosd.cli import aliases
 from chaosd.cli.options import STDIN, BareFile, PolicyName
 from chaosd.cli.output import Failed, InvalidConfigError, UsageError, print_page, write
 from chaosd.cli.piped import SOURCE, read_piped
@@ -172,7 +171,7 @@ def _has_unchecked(etcd: Iterable[ClusterHealth], roll: Roll) -> bool:
 def _describe_permission(need: Right, account: str) -> dict[str, object]:
     names = ("verbs", "resource", "namespace", "name", "why", "required")
     fields = {name: getattr(need, name) for name in names}
-    return fields | {"command": need.command(account), **aliases.describe_rule(need)}
+    return fields | {"command": need.command(account)}
 
 
 def _describe_owner_kinds(resources: Collection[str]) -> Iterator[str]:
@@ -233,7 +232,7 @@ def windows(
         utc = "" if zone == "UTC" else f" ({local(change, 'UTC')})"
         next_change = f"{'closes' if window.open else 'opens'} at {local(change, zone)}{utc}"
     session.print_result(
-        aliases.extend_window(window),
+        window,
         f"{'open' if window.open else 'closed'} for {scope} at {local(when, zone)}",
         *(f"  {because}" for because in window.because),
         f"  {next_change}",

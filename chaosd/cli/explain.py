@@ -6,14 +6,13 @@ from typing import Annotated
 
 import typer
 
-from chaosd.cli import aliases
 from chaosd.cli.namespace_option import find_meant_target, narrow_target
 from chaosd.cli.options import AllNamespaces, NameArgument, join_name
 from chaosd.cli.output import Failed, OtherCommandMeant, UsageError, note
 from chaosd.cli.session import Session, command
 from chaosd.cli.status import read_status
 from chaosd.config.model import Configuration
-from chaosd.daemon.explain import DEFAULT_DEPTH, InvalidTargetError
+from chaosd.daemon.explain import InvalidTargetError
 from chaosd.daemon.explain import explain as explain_target
 from chaosd.daemon.wiring import Connection
 from chaosd.reasons import Reason
@@ -29,7 +28,6 @@ def explain(
     session: Session,
     target: Target = "",
     name: NameArgument = "",
-    deep: aliases.Deep = DEFAULT_DEPTH,
     all_namespaces: AllNamespaces = False,
 ) -> None:
     """Show what could be killed and what couldn't, with every reason.
@@ -50,11 +48,10 @@ def explain(
     forbidden = _find_forbidden_namespaces(connection, configuration)
     try:
         explanation = explain_target(
-            target, connection, configuration, ledger, status.against, forbidden, deep=deep
+            target, connection, configuration, ledger, status.against, forbidden
         )
     except InvalidTargetError as error:
         raise UsageError(str(error)) from None
-    aliases.hint_at_namespace(target, explanation.target)
     session.print_report(
         explanation, "explain.txt", status.now, explanation=explanation, etcd=explanation.etcd
     )

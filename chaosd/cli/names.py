@@ -43,7 +43,7 @@ def resolve_workload(session: Session, text: str, *parameters: str) -> str:
 
 def _find_only_namesake(session: Session, text: str) -> str | None:
     """The one workload, on record or opted in, that a name without a namespace can mean."""
-    from chaosd.daemon.aliases import workloads_called  # noqa: PLC0415 - slow to import
+    from chaosd.daemon.names import workloads_called  # noqa: PLC0415 - slow to import
 
     with suppress(ValueError, CallFailed):
         parsed = parse_name(text)

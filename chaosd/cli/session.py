@@ -228,8 +228,6 @@ class Session:
                 raise UsageError(f"no configuration was found, {advice}") from None
             self.note_once(f"configuration: {installed.where}")
             self.source, loaded = installed.where, load_text(installed.text, installed.environ)
-        for hint in loaded.hints:
-            self.note_once(hint)
         if loaded.configuration is None:
             raise InvalidConfigError(self.source, loaded.problems)
         return loaded.configuration

@@ -10,7 +10,6 @@ from typing import Annotated
 import typer
 
 from chaosd.calls import CallFailed
-from chaosd.cli import aliases
 from chaosd.cli.halt import halt_and_wait
 from chaosd.cli.options import HaltReason, Timeout, not_empty
 from chaosd.cli.output import Failed, UsageError, describe_error, note, say
@@ -43,7 +42,6 @@ def undo(
     and_halt: AndHalt = False,
     reason: HaltReason = "",
     timeout: Timeout = 60,
-    stray: aliases.Stray = False,
 ) -> None:
     """List what chaosd has drained, frozen or cut off, or return it to service now.
 
@@ -53,14 +51,9 @@ def undo(
     """
     if named and everything:
         raise UsageError("give either names or --all, not both")
-    if stray and (named or everything):
-        raise UsageError("--stray can't be combined with names or --all")
     if (and_halt and not everything) or (reason and not and_halt):
         raise UsageError("--halt needs --all, and --reason needs --halt")
     session.connect_to_change()
-    if stray:
-        aliases.remove_strays(session)
-        return
     if and_halt:
         with suppress(LedgerUnusable):  # reported below
             _, pending = halt_and_wait(session, reason, timeout)

@@ -185,6 +185,7 @@ class RuleKeys(Keys):
 
 
 AnyRule = Annotated[Rule, WrittenAs(RuleKeys)]
+AllowRule = Annotated[AnyRule, OrWord("always", Always())]
 
 
 @dataclass(frozen=True, slots=True)
@@ -195,7 +196,7 @@ class WindowKeys(Keys):
     --at TIME` shows whether the windows are open, and why.
     """
 
-    allow: Annotated[tuple[AnyRule, ...] | None, OrWord("always", (Always(),))] = None
+    allow: Annotated[tuple[AllowRule, ...] | None, OrWord("always", (Always(),))] = None
     """Open while any of these rules applies, or `always`. Required at the top level, unless
     `dryRun` is `true`."""
     deny: tuple[AnyRule, ...] = ()

@@ -113,28 +113,28 @@ class WrittenAs:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class OrWord:
-    """Marks a list that may be replaced by `word`, which means `value`."""
+    """Marks a list or a group that may be replaced by `word`, which means `value`."""
 
     word: str
     value: object
 
     def __get_pydantic_core_schema__(self, source: object, handler: Any) -> Schema:
-        def read(value: object, as_list: Callable[[object], object]) -> object:
-            return self.value if value == self.word else as_list(value)
+        def read(value: object, in_full: Callable[[object], object]) -> object:
+            return self.value if value == self.word else in_full(value)
 
         return _validator_schema("wrap", read, schema=handler(source))
 
     def __get_pydantic_json_schema__(self, core: object, handler: Any) -> Schema:
-        as_list = handler(core)
-        return {"anyOf": [{"const": self.word}, *as_list.get("anyOf", [as_list])]}
+        in_full = handler(core)
+        return {"anyOf": [{"const": self.word}, *in_full.get("anyOf", [in_full])]}
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class OrBare:
     """Marks a list whose brackets may be left out, as in ``evict, crash``.
 
-    Only with `in_schema` does the JSON schema, and so Helm, allow that too. Where the schema was
-    released as that of an array, it stays so for the programs that read it.
+    Only with `in_schema` does the JSON schema, and so Helm, allow that too. Leave it off for a
+    list that the chart's templates loop over.
     """
 
     has_numbers: bool = False

@@ -22,7 +22,6 @@ from chaosd.api_client.api import Api
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed
 from chaosd.config.model import COMPONENTS, CONTROL_PLANE, ETCD, Configuration, Policy, TargetKind
-from chaosd.daemon import aliases
 from chaosd.daemon.explain_dead_node import DeadNodeExplained, explain_dead_node
 from chaosd.daemon.explain_partial import PartialDrainExplained, explain_partial_drain
 from chaosd.daemon.foresight import (
@@ -31,7 +30,7 @@ from chaosd.daemon.foresight import (
     read_best_result,
     read_network_fix,
 )
-from chaosd.daemon.names import Names
+from chaosd.daemon.names import Names, workloads_called
 from chaosd.daemon.wiring import Connection
 from chaosd.evidence.best_result import BestResult
 from chaosd.evidence.outlook import Outlook, summarize
@@ -644,7 +643,7 @@ def _only_workload(
     place: Place, connection: Connection, configuration: Configuration
 ) -> WorkloadKey:
     now = connection.clock.now()
-    keys = aliases.workloads_called(place.kind, place.name, configuration, connection.targets, now)
+    keys = workloads_called(place.kind, place.name, configuration, connection.targets, now)
     if not keys and place.kind == POD:  # its workload may well have opted in
         raise TargetNotFoundError(f"{place} lacks its namespace: write it like shop/{place}")
     if not keys:

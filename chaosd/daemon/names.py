@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
+from datetime import datetime
 from functools import cached_property
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed, Forbidden
-from chaosd.config.model import Configuration
+from chaosd.config.model import Configuration, TargetKind
 from chaosd.daemon.wiring import Connection
 from chaosd.history.answer import Place, read_known
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.k8s.names import POD, Name, find_kind, parse_name, parse_workload
+from chaosd.k8s.names import POD, Name, find_kind, is_kind, parse_name, parse_workload
 from chaosd.ledger.ledger import Ledger
 from chaosd.text import listed
+from chaosd.victims.target import Scope, Target
 from chaosd.victims.workloads import read_workload
 
 
@@ -98,3 +101,20 @@ class Names:
             choices = listed([str(key) for key in keys])
             raise ValueError(f"{namespace}/{name} is ambiguous: write one of {choices}")
         return next(iter(keys), None)
+
+
+def workloads_called(
+    kind: str,
+    name: str,
+    configuration: Configuration,
+    targets: Mapping[TargetKind, Target],
+    now: datetime,
+) -> list[WorkloadKey]:
+    """The candidates that ``Kind/name`` without a namespace can stand for. Raises CallFailed."""
+    keys = {
+        candidate.workload
+        for policy in configuration.policies
+        for candidate in targets[policy.target].candidates(Scope(configuration, policy, now), None)
+        if candidate.workload.name == name and is_kind(kind, candidate.workload.kind)
+    }
+    return sorted(keys, key=str)

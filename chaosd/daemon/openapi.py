@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Mapping, Sequence
 from http import HTTPStatus
 from importlib.metadata import version
@@ -17,10 +16,8 @@ PROBLEM_TYPE = "application/problem+json"
 _REF = "#/components/schemas/{name}"
 _DESCRIPTION = (
     "What the status page shows, as JSON. It is read-only and has no login of its own. "
-    "Later releases may add fields and values; existing ones stay."
+    "Later releases may add fields and values, so ignore unknown ones."
 )
-_RELEASED_NAMES = {"chaosd.evidence.outcome.Outcome": "chaosd.evidence.trials.Outcome"}
-"""Schemas are named after their classes. Those that have moved keep the name that clients know."""
 Json = dict[str, Any]
 
 
@@ -49,10 +46,7 @@ class Endpoint(NamedTuple):
 def openapi_document(endpoints: Sequence[Endpoint]) -> Json:
     """The document that describes these endpoints."""
     types = [*(endpoint.answer for endpoint in endpoints), Problem]
-    schemas = json.dumps(msgspec.json.schema_components(types, ref_template=_REF))
-    for name, released in _RELEASED_NAMES.items():
-        schemas = schemas.replace(name, released)
-    (*answers, problem), components = json.loads(schemas)
+    (*answers, problem), components = msgspec.json.schema_components(types, ref_template=_REF)
     paths = {
         f"/{endpoint.name}": {"get": _operation(endpoint, answer, problem)}
         for endpoint, answer in zip(endpoints, answers, strict=True)

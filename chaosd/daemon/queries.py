@@ -16,7 +16,6 @@ from starlette.datastructures import QueryParams
 from starlette.exceptions import HTTPException
 
 from chaosd.config.model import Configuration
-from chaosd.daemon import aliases
 from chaosd.kill.forecast import MAX_FORECAST_DAYS, MAX_FORECAST_KILLS
 from chaosd.ledger.ledger import Result
 
@@ -177,7 +176,7 @@ def read_query(query_type: type[_Query], parameters: QueryParams) -> _Query:
         if len(texts) > 1:
             errors.append(ParameterError(name, f"{len(texts)} times", "it once"))
         elif texts:
-            text = aliases.VALUES.get((name, texts[0]), texts[0])
+            (text,) = texts
             try:
                 values[declared.name] = msgspec.convert(text, value_type, strict=False)
             except msgspec.ValidationError:

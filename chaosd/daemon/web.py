@@ -21,12 +21,11 @@ from starlette.datastructures import Headers, MutableHeaders
 from starlette.exceptions import HTTPException
 from starlette.middleware.trustedhost import TrustedHostMiddleware
 from starlette.requests import Request
-from starlette.responses import PlainTextResponse, RedirectResponse, Response
+from starlette.responses import PlainTextResponse, Response
 from starlette.routing import BaseRoute, Route
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
-from chaosd.daemon import aliases
 from chaosd.daemon.api import Api
 from chaosd.daemon.json_response import json_response
 from chaosd.daemon.openapi import PROBLEM_TYPE, Endpoint, Problem, openapi_document
@@ -87,16 +86,11 @@ class Web:
             ),
             Route(f"{API}/openapi.json", lambda _: json_response(document())),
             *self.pages.routes(),
-            *(Route(path, partial(_redirect, to)) for path, to in aliases.REDIRECTS.items()),
         ]
 
 
 def _respond(endpoint: Endpoint, request: Request) -> Response:
     return json_response(endpoint.respond(read_query(endpoint.query, request.query_params)))
-
-
-def _redirect(to: str, _: Request) -> Response:
-    return RedirectResponse(to)
 
 
 class Answers(NamedTuple):

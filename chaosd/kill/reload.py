@@ -25,19 +25,14 @@ class Reload:
         # A file that is invalid from the start is reported too.
         self._noted = Loaded(None) if context.loaded.problems else context.loaded
         self._event: KubeEvent | None = None
-        self._has_started = False
 
     def step(self) -> datetime:
         """Read the file if it changed. Returns when to check again."""
         context = self._context
         before = self._noted
         after = self._noted = context.reload()
-        has_changed = after.fingerprint != before.fingerprint or after.problems != before.problems
-        if has_changed:
+        if after.fingerprint != before.fingerprint or after.problems != before.problems:
             self._event = self._note(after)
-        if after.hints and not after.problems and (has_changed or not self._has_started):
-            context.report.noted("old spelling in the configuration", hints=list(after.hints))
-        self._has_started = True
         if self._event is not None:
             try:
                 context.make_event(self._event)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import os
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
@@ -21,7 +21,6 @@ from chaosd.actions import facts_of
 from chaosd.config.model import Configuration, Policy, TargetKind
 from chaosd.config.types import KeyPath, Mistakes, clean_pasted, describe_value
 from chaosd.interfaces import Loaded
-from chaosd.loading.aliases import find_windows, respell
 from chaosd.loading.checks import check
 from chaosd.loading.document import MAX_FILE_BYTES, Document, Problem, read, render_path
 from chaosd.loading.kinds import NotInstalled, describe_kind, read_options
@@ -39,11 +38,10 @@ _MODEL = TypeAdapter(Configuration)
 
 @dataclass(frozen=True, slots=True)
 class LoadResult:
-    """Either a valid configuration or its errors. ``hints`` has a line for each old spelling."""
+    """Either a valid configuration or its errors."""
 
     configuration: Configuration | None
     problems: tuple[Problem, ...] = ()
-    hints: tuple[str, ...] = ()
 
 
 def load(
@@ -77,7 +75,6 @@ def load_text(
         return LoadResult(None, _sort_problems(problems))
 
     keys, variables = merge_sources(file_keys, environ)
-    hints = tuple(respell(keys))
     problems = list(document.problems)
     for variable in variables:
         problems += variable.problems
@@ -91,19 +88,28 @@ def load_text(
     if configuration is not None and not problems:
         errors = [*_check_hours(keys)] or check(configuration, keys, now or datetime.now(UTC))
     problems += [_locate(path, message, document, variables) for path, message in errors]
-    return LoadResult(None if problems else configuration, _sort_problems(problems), hints)
+    return LoadResult(None if problems else configuration, _sort_problems(problems))
 
 
 def _check_hours(keys: Json) -> Mistakes:
     """Report ambiguous hours. That depends on how they are written, which the model forgets."""
-    for path, windows in find_windows(keys):
+    for path, windows in _find_windows(keys):
         for key, rules in windows.items():
             for number, rule in enumerate(rules if isinstance(rules, list) else ()):
                 try:
-                    if weekly := rule.get("weekly"):
+                    if isinstance(rule, dict) and (weekly := rule.get("weekly")):
                         check_hours(clean_pasted(weekly["from"]), clean_pasted(weekly["to"]))
                 except ValueError as error:
                     yield (*path, key, number, "weekly"), str(error)
+
+
+def _find_windows(keys: Json) -> Iterator[tuple[KeyPath, Json]]:
+    """Yield the global windows and those of each policy, as a valid file has written them."""
+    owners: list[tuple[KeyPath, Json]] = [((), keys)]
+    owners += [(("policies", number), policy) for number, policy in enumerate(keys["policies"])]
+    for path, owner in owners:
+        if isinstance(windows := owner.get("windows"), dict):
+            yield (*path, "windows"), windows
 
 
 def _is_kubernetes_object(keys: Json) -> bool:
@@ -243,7 +249,6 @@ class FileSettings:
             configuration=result.configuration or last_valid,
             problems=tuple(map(str, result.problems)),
             fingerprint=fingerprint(content, self._environ),
-            hints=result.hints,
         )
         # One assignment, so that another thread sees either the old state or the new one.
         self._cached = content, loaded

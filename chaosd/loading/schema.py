@@ -24,7 +24,6 @@ from chaosd.config.types import (
 )
 from chaosd.duration import render
 from chaosd.k8s.selector import Selector
-from chaosd.loading.aliases import accept_in_schema
 from chaosd.loading.descriptions import describe_fields
 from chaosd.schedule.windows import Windows
 from chaosd.text import closest_match
@@ -75,9 +74,7 @@ def to_yaml_value(value: Any) -> Any:
 @cache
 def json_schema() -> Json:
     """Return the JSON schema (draft 2020-12) of the file. It omits the checks between keys."""
-    schema = TypeAdapter(Configuration).json_schema(schema_generator=Generator)
-    accept_in_schema(schema)
-    return titled(schema)
+    return titled(TypeAdapter(Configuration).json_schema(schema_generator=Generator))
 
 
 def titled(schema: Json, title: str = "chaosd configuration") -> Json:

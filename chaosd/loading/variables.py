@@ -14,12 +14,15 @@ from pydantic_settings import (
 )
 
 from chaosd.config.types import KeyPath, camel
-from chaosd.loading.aliases import read_variable
-from chaosd.loading.document import Problem
+from chaosd.loading.document import Document, Problem, read
 from chaosd.loading.schema import Json
 
 _NESTED_DELIMITER = "__"
 _STOP_KEYS = ("halted", "dryRun")
+_TEXT_KEYS = frozenset(
+    {("cluster",), ("seed",), ("optIn", "label"), ("optIn", "value"), ("helper", "namespace")}
+)
+"""Keys whose texts can look like other YAML, such as a number or ``true``."""
 _UNTYPED_MAP = FieldInfo.from_annotation(dict)
 
 
@@ -50,7 +53,7 @@ class VariableSource(EnvSettingsSource):
         parts = name.lower()[len(prefix) :].split(_NESTED_DELIMITER)
         self._keys = [camel(part) for part in parts]
         self._text = text
-        self._document = read_variable(self.path, text)
+        self._document = _read_value(self.path, text)
         super().__init__(
             _Settings,
             case_sensitive=True,
@@ -83,6 +86,15 @@ class VariableSource(EnvSettingsSource):
         text, _, _ = self.get_field_value(_UNTYPED_MAP, key)
         value = self.prepare_field_value(key, _UNTYPED_MAP, text, value_is_complex=True)
         return {"merged": {key: value}}
+
+
+def _read_value(path: KeyPath, text: str) -> Document:
+    """Read a variable as YAML, except that a text needs no quotes, as in ``CHAOSD_SEED=42``."""
+    document = read(text)
+    is_other_type = not isinstance(document.value, str | None)
+    if path in _TEXT_KEYS and text.isprintable() and (document.problems or is_other_type):
+        return Document(text)
+    return document
 
 
 class FileSource(InitSettingsSource):

@@ -14,7 +14,7 @@ from heapq import nlargest
 from typing import NamedTuple
 
 from msgspec import Struct
-from msgspec.structs import force_setattr, replace
+from msgspec.structs import replace
 
 from chaosd.config.model import Action, BudgetMode, Configuration, Policy, TargetKind
 from chaosd.duration import render
@@ -84,8 +84,7 @@ class KillView(Struct, frozen=True, rename="camel"):
     waiting for it or returns its node to service.
 
     ``served`` says whether its workloads kept serving (None: no clear verdict), and ``serving``
-    says the same in words. ``left`` is how many pods a drain still has to evict. ``since`` equals
-    ``at``, except in a status' ``unrecovered``, where it is ``verdict_at``. ``frozen_until``
+    says the same in words. ``left`` is how many pods a drain still has to evict. ``frozen_until``
     is when a freeze should be over; None unless the victim may be frozen now.
 
     ``outcome`` is what the kill proved, and ``caveats`` are why it was no clean and complete test.
@@ -118,7 +117,6 @@ class KillView(Struct, frozen=True, rename="camel"):
     action_id: str = ""
     verdict_at: datetime | None = None
     left: int | None = None
-    since: datetime | None = None
     frozen_until: datetime | None = None
     outcome: Outcome = Outcome.PENDING
     caveats: tuple[Caveat, ...] = ()
@@ -165,7 +163,6 @@ class KillView(Struct, frozen=True, rename="camel"):
             action_id=intent.action_id,
             verdict_at=intent.verdict_at,
             left=intent.left,
-            since=intent.reserved_at,
             frozen_until=intent.freeze.until if intent.freeze and intent.owes_thaw else None,
             outcome=assessment.outcome,
             caveats=tuple(sorted(assessment.caveats)),
@@ -443,8 +440,7 @@ class LimitUse(Struct, frozen=True, rename="camel"):
     """How much of one limit is used.
 
     ``limit`` is its key, such as perHour. ``policy`` is "" for the limit on all policies together.
-    Dry runs are counted separately, against the same limits. ``scope`` is an older name of
-    ``policy``, with ``all`` in place of "" as its value.
+    Dry runs are counted separately, against the same limits.
     """
 
     policy: str
@@ -453,10 +449,6 @@ class LimitUse(Struct, frozen=True, rename="camel"):
     allowed: int
     left: int
     dry_run: bool = False
-    scope: str = ""
-
-    def __post_init__(self) -> None:
-        force_setattr(self, "scope", self.policy or "all")
 
 
 class WhyNot(StrEnum):
@@ -654,7 +646,7 @@ def status(
     can_kill, why_not, obstacles = _can_kill(policies, conditions, general, halts)
     open_intents = tuple(KillView.of(intent, conditions.now) for intent in intents)
     current = Status(
-        unrecovered=_unrecovered(open_intents),
+        unrecovered=tuple(kill for kill in open_intents if kill.state is State.UNRECOVERED),
         now=conditions.now,
         zone=zone,
         cluster=configuration.cluster if configuration else "",
@@ -725,14 +717,6 @@ def _conditions_of_leader(
     if leader is not None and leader.here:
         return conditions
     return replace(conditions, stopping=False, doubt=None)
-
-
-def _unrecovered(open_intents: Iterable[KillView]) -> tuple[KillView, ...]:
-    return tuple(
-        replace(kill, since=kill.verdict_at or kill.recover_by)
-        for kill in open_intents
-        if kill.state is State.UNRECOVERED
-    )
 
 
 def _stuck(intents: Iterable[Intent]) -> tuple[Stuck, ...]:

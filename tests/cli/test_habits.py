@@ -102,10 +102,13 @@ def test_forgive_prints_the_command_that_works(shop, run, name):
 @pytest.mark.parametrize("name", ["deploy/web -n shop", "deploy/web"])
 def test_attempt_prints_the_command_that_works(shop, name):
     with leading(shop):
-        answer = shop.say("attempt", "mean", "--target", *name.split(), "--wait", "-f", shop.file)
-        assert offered(answer) == f"attempt mean --target {WEB} --wait --file {shop.file}"
+        answer = shop.say(
+            "attempt", "mean", "--target", *name.split(), "--verdict", "-f", shop.file
+        )
+        assert offered(answer) == f"attempt mean --target {WEB} --verdict --file {shop.file}"
         assert not shop.ledger().requests
-        assert shop.say(*shlex.split(offered(answer))).code == 0
+        assert shop.say(*shlex.split(offered(answer))).code == 1  # the verdict of a dry run
+        assert [request.policy for request in shop.ledger().requests.values()] == ["mean"]
 
 
 def test_no_command_is_offered_for_one_of_several_namesakes(shop, run):
@@ -285,3 +288,7 @@ def test_a_timeout_is_seconds_or_a_duration(command):
     for text in ("0", "0s", "-1", "nan", "soon", ""):
         with pytest.raises(typer.BadParameter):
             parse_timeout(command, text)
+
+
+def test_explain_finds_the_namespace(run):
+    assert run("explain Deployment/web -o json").json["target"] == WEB

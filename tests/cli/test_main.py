@@ -44,6 +44,8 @@ def test_the_version() -> None:
         "windows without a file": ("windows",),
         "windows with two files": ("windows", "a", "b"),
         "unknown output format": ("check", "x", "--output", "xml"),
+        "unknown option": ("attempt", "web", "--no-wait"),
+        "schema with an argument": ("schema", "values"),
         "attempt without a policy": ("attempt",),
         "attempt with a bare target": ("attempt", "web", "--target", "web"),
         "forgive with a bare name": ("forgive", "web"),

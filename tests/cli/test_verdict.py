@@ -229,7 +229,6 @@ def test_ctrl_c_says_that_the_kill_goes_on(shop: Shop) -> None:
         ("--strict", "--strict needs --verdict"),
         ("--verbose", "--verbose needs --verdict"),
         ("--timeout 5", "--timeout needs --verdict"),
-        ("--verdict --no-wait", "leave out --no-wait"),
         ("--verdict --timeout nan", "Invalid value"),
         ("--verdict --target x", "namespace/Kind/name"),
     ],

@@ -46,7 +46,7 @@ def test_the_table(
     """Open or not, and until when."""
     answer = asked(tmp_path, at, "--output", "json", zone=zone, allow=allow, deny=deny)
     assert answer.code == 0
-    assert set(answer.json) == {"open", "because", "nextChange", "next_change"}
+    assert set(answer.json) == {"open", "because", "nextChange"}
     assert (answer.json["open"], answer.json["nextChange"]) == (is_open, change)
 
 

@@ -13,7 +13,7 @@ import pytest
 from jsonschema import Draft202012Validator
 from starlette.datastructures import QueryParams
 
-from chaosd.daemon.queries import KillsQuery, read_query
+from chaosd.daemon.queries import BadQuery, KillsQuery, read_query
 from chaosd.ledger.ledger import Halt, Result, Verdict
 from chaosd.ledger.rules import halt
 from chaosd.ledger.store import LedgerStore
@@ -314,7 +314,7 @@ def test_a_limit_keeps_the_newest_and_counts_all(shop: Served) -> None:
 
 
 def test_a_limit_of_zero_is_like_none(shop: Served) -> None:
-    """As in Kubernetes, and as earlier releases answered."""
+    """As in Kubernetes."""
     kills = shop.json("kills", result="killed", limit=0)
     assert (len(kills["kills"]), kills["total"]) == (2, 2)
     assert len(shop.json("plan", limit=0)["kills"]) > 1
@@ -324,9 +324,10 @@ def test_a_limit_of_zero_is_like_none(shop: Served) -> None:
         assert schemas["limit"]["minimum"] == 0
 
 
-@pytest.mark.parametrize("word", ["closed", "inconclusive"])
-def test_both_words_for_an_inconclusive_verdict(word: str) -> None:
-    assert read_query(KillsQuery, QueryParams(verdict=word)).verdict == Verdict.INCONCLUSIVE.word
+def test_an_inconclusive_verdict_is_asked_for_by_its_word_and_not_as_it_is_stored() -> None:
+    assert read_query(KillsQuery, QueryParams(verdict="inconclusive")).verdict == "inconclusive"
+    with pytest.raises(BadQuery, match="inconclusive"):
+        read_query(KillsQuery, QueryParams(verdict=Verdict.INCONCLUSIVE.value))
 
 
 def test_the_plan_is_cut_by_days_and_by_limit(shop: Served) -> None:
@@ -399,12 +400,6 @@ def test_a_workload_is_explained_without_its_namespace(shop: Served) -> None:
 # ---- the OpenAPI document
 
 
-def test_the_names_of_schemas_stay(shop):
-    """Generated clients use them. They come from classes, which can move or be renamed."""
-    names = Path(__file__).with_name("schema_names.txt").read_text().split()
-    assert list(shop.json("openapi.json")["components"]["schemas"]) == names
-
-
 @pytest.mark.slow
 def test_real_answers_fit_the_openapi_document(shop: Served) -> None:
     """Each has what the document requires, and no field that the document lacks."""
@@ -435,20 +430,6 @@ def test_the_document_has_the_parameters(shop: Served) -> None:
     kills = {parameter["name"]: parameter for parameter in paths["/kills"]["get"]["parameters"]}
     assert set(kills["verdict"]["schema"]["enum"]) == {verdict.word for verdict in Verdict}
     assert set(kills["result"]["schema"]["enum"]) == set(Result)
-
-
-@pytest.mark.parametrize(
-    ("path", "leads_to"),
-    [
-        ("/api/v1", "/api/v1/openapi.json"),
-        ("/api/v1/", "/api/v1/openapi.json"),
-        *((f"/{page}/", f"/{page}") for page in ("why", "calendar", "policies")),
-    ],
-)
-def test_redirects_name_no_host(shop: Served, path: str, leads_to: str) -> None:
-    answer = shop.client.get(path, follow_redirects=True)
-    assert (answer.status_code, answer.url.path) == (200, leads_to)
-    assert not answer.history[0].headers["location"].startswith(("/", "http"))
 
 
 # ---- pages with parameters

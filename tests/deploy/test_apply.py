@@ -36,7 +36,7 @@ from tests.real.control_plane import ControlPlane, binary, running_control_plane
 from tests.real.go import RARE_GC, tool_environment
 from tests.real.kubeconfig import write_kubeconfig
 from tests.support.missing import lacks
-from tests.support.releases import FIRST, RELEASES, SECOND, check_out
+from tests.support.releases import LATEST, check_out
 from tests.support.scenes import cuts, troubles
 from tests.support.scenes.freezes import scene_of
 from tests.support.scenes.helper_side import HELPERS
@@ -392,17 +392,16 @@ print(json.dumps([helper.pod_manifest(settings, "old", {}, step) for step in hel
 """
 
 
-@pytest.mark.parametrize("release", RELEASES[1:])  # the first had no helpers
 def test_helpers_are_admitted_whichever_is_upgraded_first(
-    guarded: Cluster, releases: Releases, tmp_path: Path, release: str
+    guarded: Cluster, releases: Releases, tmp_path: Path
 ) -> None:
-    """A release's helpers by today's policy, and today's by its policy, given the same image."""
-    old = check_out(release, tmp_path / "old", "chaosd", "deploy/chart")
+    """The last release's helpers by today's policy, and the reverse, given the same image."""
+    old = check_out(LATEST, tmp_path / "old", "chaosd", "deploy/chart")
     command = [sys.executable, "-c", PRINT_HELPERS, json.dumps(HELPER)]
     pods = json.loads(subprocess.check_output(command, cwd=old))
     assert {make(guarded, pod) for pod in pods} == {"created (server dry run)"}
 
-    name = f"chaosd-{release}"
+    name = "chaosd-last"
     helper = {**HELPER, "namespace": name}
     guarded.run("create", "namespace", name)
     rendered = releases.say(
@@ -632,17 +631,20 @@ def test_one_release_in_a_namespace(cluster: Cluster, releases: Releases) -> Non
     cluster.run("delete", "--wait=false", "namespace", "twice-a", "twice-b")
 
 
-@pytest.mark.parametrize(("release", "name"), [(FIRST, "monkey"), (SECOND, "monkey-chaosd")])
+@pytest.mark.parametrize(("override", "name"), [("", "monkey-chaosd"), ("monkey", "monkey")])
 @pytest.mark.parametrize("reuse", ["--reuse-values", "--reset-then-reuse-values"])
-def test_an_upgrade_keeps_the_objects_of_a_release(
-    cluster, releases, release, name, reuse, tmp_path
+def test_an_upgrade_keeps_the_objects_of_the_last_release(
+    cluster, releases, override, name, reuse, tmp_path
 ):
-    """The releases named them differently, and a cloud role trusts the ServiceAccount by name."""
-    namespace = f"from-{release}-{len(reuse)}"
+    """A cloud role trusts the ServiceAccount by name.
+
+    The override stands for an installation that began with the first chart, which had such names.
+    """
+    namespace = f"from-{name}-{len(reuse)}"
     there = ("monkey", f"--namespace={namespace}")
-    replicas = "replicas" if release == FIRST else "replicaCount"
-    flags = ("--create-namespace", "--set=image.repository=chaosd", f"--set={replicas}=2")
-    old_chart = check_out(release, tmp_path, "deploy/chart") / "deploy/chart"
+    values = f"--set=image.repository=chaosd,replicaCount=2,fullnameOverride={override}"
+    flags = ("--create-namespace", values)
+    old_chart = check_out(LATEST, tmp_path, "deploy/chart") / "deploy/chart"
     assert "deployed" in releases.say("install", *there, *flags, chart=old_chart)
 
     def read_objects():
@@ -656,11 +658,9 @@ def test_an_upgrade_keeps_the_objects_of_a_release(
     before = read_objects()
     assert {item["metadata"]["name"] for item in before} == {name, f"{name}-config"}
     for _ in range(2):
-        notes = releases.say("upgrade", *there, reuse)
-        assert "deployed" in notes
+        assert "deployed" in releases.say("upgrade", *there, reuse, "--set=fullnameOverride=")
         assert identify(read_objects()) == identify(before)
     assert [o["spec"]["replicas"] for o in read_objects() if o["kind"] == "Deployment"] == [2]
-    assert ("replicas is an old spelling" in notes) is (release == FIRST)
     cluster.run("delete", "--wait=false", "namespace", namespace)
 
 

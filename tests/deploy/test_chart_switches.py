@@ -10,7 +10,7 @@ import yaml
 
 from chaosd.loading.load import load_text
 from tests.deploy.configurations import CONFIGURATIONS
-from tests.deploy.tools import CHART, ROOT, Helm, Json, parse_objects
+from tests.deploy.tools import CHART, ROOT, Helm, Json, Refused, parse_objects
 
 ALWAYS_THERE = {
     "ServiceAccount",
@@ -300,3 +300,22 @@ def test_custom_labels(helm: Helm) -> None:
     for item in (*objects, pods):
         labels = item["metadata"]["labels"]
         assert (labels["team"], labels["app.kubernetes.io/name"]) == ("platform", "chaosd")
+
+
+def test_replicas_is_refused_and_not_ignored(helm):
+    with pytest.raises(Refused, match="replicas"):
+        helm.text({"replicas": 2})
+
+
+def test_always_may_be_in_a_list(helm):
+    config = {"windows": {"allow": ["always"]}}
+    (text,) = helm.one("ConfigMap", {"config": config})["data"].values()
+    assert yaml.safe_load(text)["windows"] == config["windows"]
+
+
+def test_the_network_policy_lets_chaosd_ask_for_the_age_of_backups(helm):
+    backup = {"maxAge": "24h", "prometheus": "http://prometheus.example:9123", "query": "age"}
+    etcd = [{"name": "main", "endpoints": ["https://10.0.0.1:2379"], "backup": backup}]
+    values = {"networkPolicy": {"enabled": True}, "config": {"etcd": etcd}}
+    rules = helm.one("NetworkPolicy", values)["spec"]["egress"]
+    assert {2379, 9123} <= {port.get("port") for rule in rules for port in rule["ports"]}

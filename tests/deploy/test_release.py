@@ -153,9 +153,9 @@ def test_the_manual_of_the_wheel_has_each_page_once_and_no_dead_link(released, t
     assert [link for link in links if not link.exists()] == []
 
     start = "from chaosd.cli.start import main; main()"
-    command = [sys.executable, "-c", start, "schema", "configuration"]
+    command = [sys.executable, "-c", start, "--help"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
-    assert done.stdout == (tmp_path / "chaosd/docs/configuration.md").read_text()
+    assert str(tmp_path / "chaosd" / "docs") in done.stdout
 
 
 def render_released(helm, released, values):

@@ -3,21 +3,17 @@
 from __future__ import annotations
 
 import json
-import os
 
 import pytest
 
 from chaosd.ledger.store import decode
-from tests.e2e.cluster import PATIENCE, is_ready
+from tests.e2e.cluster import is_ready
 from tests.e2e.disturbance import Mismatch
 from tests.e2e.manifests import SLEEP, Workload, bare_pod, preferably_on, python
 from tests.e2e.truth.callers import CONTROL, Client, judge, scripts_for
-from tests.support.releases import check_out
-from tests.support.waiting import until
 
 pytestmark = pytest.mark.full
 
-OLD_RELEASE = "c37f83af"
 SINGLE = Workload("single", replicas=1)
 VETOED = Workload("vetoed")
 PAIR = Workload("pair", pre_stop=10)
@@ -102,36 +98,3 @@ def test_a_full_drain_foresees_its_outage_and_names_the_cause(chaosd, spare_node
     assert "NOT SURVIVED" in result
     assert "Its only pod was on this node. Fix: run a second replica" in result
     assert "Run a second replica" in say(chaosd, "report", SLOW_TO_START.key(chaosd.shop))
-
-
-@pytest.mark.skipif(
-    OLD_RELEASE not in os.environ.get("E2E_RELEASES", ""), reason="its image isn't loaded"
-)
-def test_a_rollback_in_mid_drain_evicts_nothing_more(cluster, chaosd, spare_node, tmp_path):
-    """The old policy of that name is a full drain, and no veto or budget would stop one."""
-    old_chart = check_out(OLD_RELEASE, tmp_path, "deploy/chart") / "deploy/chart"
-    chaosd.install(drains(chaosd), f"--set-string=image.tag={OLD_RELEASE}", chart=str(old_chart))
-    chaosd.install(drains(chaosd, partial=True))
-    try:
-        before = deploy_on(spare_node, chaosd, SINGLE, SLOW_TO_STOP)
-        drain = chaosd.ask("attempt", "drain")["intent"]
-        until(lambda: read_intent(chaosd, drain).taken, "the eviction", PATIENCE)
-        staying = ready_on(spare_node, chaosd)
-        assert len(before - staying) == 1
-        # Otherwise the new release might read the old file first, and end the drain itself.
-        chaosd.kubectl("scale", "deployment/chaosd", "--replicas=0")
-        until(lambda: not chaosd.pods(), "the end of the new release", PATIENCE)
-        assert cluster.is_drained(spare_node)
-        assert read_intent(chaosd, drain).result is None
-
-        chaosd.helm("rollback", "chaosd", "1", "--force-conflicts")  # kubectl now owns replicas
-        chaosd.wait_for_rollout()
-
-        assert chaosd.pods()[0]["spec"]["containers"][0]["image"].endswith(OLD_RELEASE)
-        until(lambda: not cluster.is_drained(spare_node), "the taint's removal", PATIENCE)
-        until(lambda: read_intent(chaosd, drain).result, "the drain's end", PATIENCE)
-        print(read_intent(chaosd, drain).detail)
-        assert ready_on(spare_node, chaosd) == staying
-    finally:
-        cluster.kubectl("-n", chaosd.shop, "delete", "deployment,replicaset", "--all")
-        cluster.kubectl("-n", chaosd.shop, "delete", "pods", "--all", "--grace-period=0", "--force")

@@ -1,4 +1,4 @@
-"""``helm upgrade`` from an earlier release, in the middle of its work, beside a hostile tenant."""
+"""``helm upgrade`` from the last release, in the middle of its work, beside a hostile tenant."""
 
 from __future__ import annotations
 
@@ -17,8 +17,6 @@ from tests.support.waiting import until
 WEB = Workload("web")
 API = Workload("api")
 REASON = "the team is away"
-# Only in the new pods: the first release has no such key.
-SHORT_PAUSE = [{"name": "CHAOSD_PAUSE_AFTER_OUTAGE", "value": "1s"}]
 SMALL_LEDGER = 32 * 1024
 """Bytes. Any one of the tenant's texts that was copied whole would take most of that, or more."""
 
@@ -35,7 +33,6 @@ def tenant(cluster, chaosd):
 
 
 def configuration_of(chaosd, tenant):
-    """In keys that every release has."""
     evict = chaosd.policy("evict")
     evict["select"]["names"] = "^api$"
     scheduled = chaosd.policy("evict", schedule={"every": "3s"}, deadline="5s")
@@ -44,6 +41,7 @@ def configuration_of(chaosd, tenant):
         "dryRun": False,
         "windows": {"allow": "always"},
         "limits": {"perHour": 100, "perDay": 100, "concurrent": 30},
+        "pauseAfterOutage": "1s",
         "policies": [
             {**evict, "name": "once", "limits": {"perDay": 1}},
             {**evict, "name": "paused"},
@@ -51,6 +49,13 @@ def configuration_of(chaosd, tenant):
             chaosd.policy("drain", deadline="45m", hold="15m"),
         ],
     }
+
+
+def image_id(pod):
+    """What the kubelet really runs. Two images can have the same version, or one image two tags."""
+    (status,) = pod["status"]["containerStatuses"]
+    assert status["imageID"]
+    return status["imageID"]
 
 
 def refusal_of(chaosd, policy):
@@ -101,13 +106,17 @@ def test_work_continues_after_an_upgrade(release, cluster, chaosd, tenant, spare
     chaosd.run("halt", "--policy=paused", f"--reason={REASON}")
     drain = chaosd.ask("attempt", "drain")["intent"]
     until(lambda: spare_node not in nodes_of(cluster, chaosd.shop), "the eviction", PATIENCE)
+    assert cluster.is_drained(spare_node)
+    (old_pod,) = chaosd.pods()
+    assert old_pod["spec"]["containers"][0]["image"].endswith(f":{release}")
 
     new_image = f"--set-string=image.tag={cluster.image.rpartition(':')[2]}"
-    chaosd.upgrade(None, new_image, f"--set-json=extraEnv={json.dumps(SHORT_PAUSE)}")
+    chaosd.upgrade(None, new_image)
     chaosd.wait_for_rollout()
 
     (pod,) = chaosd.pods()
     assert pod["spec"]["containers"][0]["image"] == cluster.image
+    assert image_id(pod) != image_id(old_pod)
     assert "limitPerDay" in refusal_of(chaosd, "once")
     assert REASON in refusal_of(chaosd, "paused")
     assert cluster.is_drained(spare_node)

@@ -67,13 +67,9 @@ class Installation:
         self._file.write_text(json.dumps(config))
 
     @contextmanager
-    def daemon(
-        self, kubeconfig: Path | None = None, release: Path | None = None
-    ) -> Iterator[Daemon]:
+    def daemon(self, kubeconfig: Path | None = None) -> Iterator[Daemon]:
         """A daemon that leads. It is killed at the end of the block."""
-        with Daemon(
-            self._file, kubeconfig or self._kubeconfig, _NAMESPACE, release=release
-        ) as daemon:
+        with Daemon(self._file, kubeconfig or self._kubeconfig, _NAMESPACE) as daemon:
             daemon.takes_requests()
             yield daemon
 

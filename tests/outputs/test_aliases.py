@@ -7,8 +7,6 @@ from datetime import timedelta
 from msgspec.structs import replace
 
 from chaosd.config.model import Action, TargetKind
-from chaosd.interfaces import KubeEvent, Loaded
-from chaosd.kill.reload import Reload
 from chaosd.ledger.ledger import Undo
 from chaosd.ledger.rules import put_intent
 from chaosd.victims.target import Recovery
@@ -66,16 +64,3 @@ def test_only_a_valid_configuration_moves_the_time_of_the_last_load() -> None:
         minutes.append(((scene.value(LOADED_AT) or 0) - START.timestamp()) / 60)
         scene.time.passes(timedelta(minutes=1).total_seconds())
     assert minutes == [0, 0, 0, 3]
-
-
-def test_old_spellings_are_logged_at_the_start_and_after_a_reload() -> None:
-    scene = Scene()
-    first = Loaded(configuration(), (), "a", hints=("first",))
-    scene.context.config.loaded = first
-    reload = Reload(scene.context, KubeEvent("", "Pod", "chaosd", "chaosd-0", "", "", START))
-    plain = Loaded(configuration(), (), "b")
-    for loaded in (first, first, plain, replace(plain, fingerprint="c", hints=("second",))):
-        scene.conditions.loaded = loaded
-        reload.step()
-    lines = [line for line in scene.lines() if line["event"] == "old spelling in the configuration"]
-    assert [line["hints"] for line in lines] == [["first"], ["second"]]

@@ -17,18 +17,18 @@ from tests.outputs.scene import START, configuration, policy
 from tests.outputs.statuses import ETCD, ONE_DOWN, ago, intent, ledger, open_intent, seen
 
 
-def test_since_is_the_start_of_an_intent_but_the_verdict_of_an_unrecovered_one() -> None:
+def test_an_unrecovered_intent_has_its_start_and_the_time_of_its_verdict() -> None:
     stuck = open_intent(verdict=Verdict.NOT_RECOVERED, verdict_at=ago(hours=1), left=2)
     status = seen(ledger(stuck, intent(1), revision=7))
     (under_way,) = status.open_intents
-    assert (under_way.since, under_way.left) == (stuck.reserved_at, 2)
-    assert status.unrecovered[0].since == under_way.verdict_at == stuck.verdict_at
+    assert (under_way.at, under_way.left) == (stuck.reserved_at, 2)
+    assert status.unrecovered[0].verdict_at == under_way.verdict_at == stuck.verdict_at
     assert (status.outcomes[0].action_id, status.revision) == ("web/*/x#1", 7)
 
 
-def test_the_scope_of_a_limit_is_its_policy_or_all() -> None:
+def test_a_limit_names_its_policy_unless_it_is_for_all() -> None:
     status = seen(settings=configuration(policy(limits=Limits(per_day=5))))
-    assert {(use.policy, use.scope) for use in status.limits} == {("", "all"), ("web", "web")}
+    assert {use.policy for use in status.limits} == {"", "web"}
 
 
 def test_kills_may_start_until_a_deadline_before_the_window_closes() -> None:

@@ -29,7 +29,6 @@ class Daemon:
     """One replica, ended with the ``with`` block; its log lines are read as they come.
 
     ``pod`` is what its environment tells it of its pod, and of its namespace unless that is named.
-    ``release`` is a folder with the package of an earlier release, which then runs instead.
     """
 
     def __init__(
@@ -38,7 +37,6 @@ class Daemon:
         kubeconfig: Path,
         namespace: str | None,
         pod: Mapping[str, str] = MappingProxyType({}),
-        release: Path | None = None,
     ) -> None:
         self.lines: list[dict[str, Any]] = []
         command = [sys.executable, "-m", "chaosd.cli.main", "run", str(file)]
@@ -50,7 +48,6 @@ class Daemon:
             stderr=subprocess.STDOUT,
             text=True,
             env={**environment(), **pod},
-            cwd=release,
         )
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()

@@ -1,4 +1,4 @@
-"""The files of earlier releases, from the history of this repository."""
+"""The files of a release, from the history of this repository."""
 
 from __future__ import annotations
 
@@ -9,16 +9,8 @@ from pathlib import Path
 
 from tests.support.missing import lacks
 
-FIRST = "8e440519"
-SECOND = "0b362c58"
-THIRD = "657edd85"
-FOURTH = "61055ed7"
-FIFTH = "311aa7c9"
-SIXTH = "c37f83af"
-"""Version 0.2.0. The earlier releases all report 0.1.0."""
-LATEST = "d919e2ac"
-"""Version 0.3.0."""
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, LATEST)
+LATEST = "c90c51eb"
+"""The commit of version 0.4.0. tools/cluster/run.sh reads it from here."""
 
 
 def check_out(commit: str, folder: Path, *paths: str) -> Path:

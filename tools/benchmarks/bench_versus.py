@@ -1,4 +1,4 @@
-"""This checkout beside the last two releases and chaoskube, on a real API server with 50,000 pods.
+"""This checkout beside the last release and chaoskube, on a real API server with 50,000 pods.
 
 All of them run at the same time, so a busy machine slows them alike. Each runs twice: one process
 makes a dry run at short intervals, and its twin makes none. A decision costs what the first uses
@@ -19,7 +19,7 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
-from tests.support.releases import RELEASES, check_out
+from tests.support.releases import LATEST, check_out
 from tools.benchmarks import chaoskube
 from tools.benchmarks.api_server import HOMES, ApiServer
 from tools.benchmarks.bench_real import DAEMON, IMAGE, has_binaries, show_progress
@@ -80,10 +80,9 @@ def measure(lab: Lab) -> Iterator[Figure]:
 
 def compare(scale: Scale, server: ApiServer, progress: Callable[[str], None]) -> Iterator[Figure]:
     """Start all twins, and watch them until each has made its decisions."""
-    sources = {OURS: ROOT}
-    for commit in reversed(RELEASES[-2:]):
-        sources[f"release {commit}"] = folder = check_out(commit, server.folder / commit, "chaosd")
-        compile_dir(folder, quiet=2)
+    released = check_out(LATEST, server.folder / LATEST, "chaosd")
+    compile_dir(released, quiet=2)
+    sources = {OURS: ROOT, f"release {LATEST}": released}
     if not chaoskube.is_installed():
         print("LEFT OUT: the comparison with chaoskube, which is not on the PATH", file=sys.stderr)
     homes = iter(HOMES)

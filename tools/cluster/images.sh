@@ -58,8 +58,6 @@ mkdir -p "$STORE"
 exec 9>"$STORE/lock"
 flock 9
 buildah inspect --type image "$BASE" &>/dev/null || build_base
-# The Dockerfile of the first release names its base image itself.
-buildah tag "$BASE" localhost/python:3.13-slim
 
 # pip in RUN steps gets this machine's index and CAs by mounts, which leave nothing in the image.
 settings=$(mktemp)

@@ -40,8 +40,9 @@ version=$(sed -n 's/^appVersion: *"\{0,1\}\([^"]*\)"\{0,1\}$/\1/p' deploy/chart/
 export E2E_IMAGE=registry.example/chaosd:$version
 export E2E_WORKLOAD_IMAGE=registry.example/workloads:e2e
 export E2E_EXTRA_IMAGES=${E2E_EXTRA_IMAGES:-}
-# The releases, by commit, that the tests upgrade from.
-export E2E_RELEASES=${E2E_RELEASES-d919e2ac}
+# The releases, by commit, that the tests upgrade from. Empty saves building the image.
+last_release=$(sed -n 's/^LATEST = "\(.*\)"$/\1/p' tests/support/releases.py)
+export E2E_RELEASES=${E2E_RELEASES-${last_release:?is missing in tests/support/releases.py}}
 work=$(mktemp -d "${TMPDIR:-/tmp}/e2e-XXXXXX")
 archives=${E2E_ARCHIVES:-$work}
 cluster=(tools/cluster/"$E2E_CLUSTER".sh "$work")

@@ -37,15 +37,6 @@ RULES: dict[str, Json] = {
     "restoreDrill.timeoutSeconds": {"minimum": 1, "maximum": 86_400},
     "runAsUser": {"type": ["integer", "null"], "minimum": 1},
 }
-_ALIASES: dict[str, Json] = {
-    "replicas": {
-        "description": "an old spelling of replicaCount",
-        "deprecated": True,
-        "type": ["integer", "null"],
-        "enum": [0, 1, 2, None],
-    },
-}
-"""Values of an earlier release, which values.yaml doesn't show: see templates/_aliases.tpl."""
 _STRING_MAPS = re.compile(r"(labels|annotations|nodeSelector)$", re.IGNORECASE)
 """Groups with any keys, whose values are strings."""
 _FREE_FORM = ("resources", "podSecurityContext", "affinity", "global", "volume", "workVolume")
@@ -63,7 +54,6 @@ def values_schema() -> Json:
     schema = _group("", yaml.safe_load(text), _comments(text))
     description = schema["properties"]["config"]["description"]
     schema["properties"]["config"] = {"$ref": "#/$defs/Configuration", "description": description}
-    schema["properties"] |= _ALIASES
     schema["$defs"] = {**definitions, "Configuration": configuration}
     return titled(schema, "Values of the chaosd chart")
 

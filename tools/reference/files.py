@@ -16,13 +16,11 @@ from tools.reference.chart import values_schema
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
 CHART = ROOT / "deploy" / "chart"
-PAGES = ROOT / "chaosd" / "cli" / "pages"
 
 
 def wanted() -> dict[Path, str]:
     """Return the text that each generated file should have."""
     permissions = ",\n".join(msgspec.json.encode(row).decode() for row in TABLE)
-    chart_schema = _json(values_schema())
     return {
         DOCS / "annotations.md": owner_keys.markdown(),
         DOCS / "chaosd.schema.json": _json(json_schema()),
@@ -31,9 +29,7 @@ def wanted() -> dict[Path, str]:
         DOCS / "platforms.md": platforms.with_table((DOCS / "platforms.md").read_text("utf-8")),
         DOCS / "reasons.md": reasons.markdown(),
         DOCS / "weaknesses.md": weaknesses.markdown(),
-        CHART / "values.schema.json": chart_schema,
-        # An installed chaosd has no deploy/, and `chaosd schema values` prints this.
-        PAGES / "values.schema.json": chart_schema,
+        CHART / "values.schema.json": _json(values_schema()),
         CHART / "files" / "rights.json": f"[\n{permissions}\n]\n",
     }
 

@@ -5,6 +5,20 @@
 {{- .Values.fullnameOverride | default (include "chaosd.installedName" .) | default $both | trunc 50 | trimSuffix "-" -}}
 {{- end -}}
 
+{{/*
+An installation that began with the first chart has objects named after the Helm release alone. An upgrade keeps those
+names, because a cloud role may trust the ServiceAccount by name. Empty for others, and where Helm can't ask the cluster.
+*/}}
+{{- define "chaosd.installedName" -}}
+{{- if and .Release.IsUpgrade (not .Values.nameOverride) (not (contains .Chart.Name .Release.Name)) -}}
+  {{- $name := .Release.Name | trunc 50 | trimSuffix "-" -}}
+  {{- $labels := ((lookup "apps/v1" "Deployment" .Release.Namespace $name).metadata).labels | default dict -}}
+  {{- if and (eq (get $labels "app.kubernetes.io/name") "chaosd") (eq (get $labels "app.kubernetes.io/instance") .Release.Name) -}}
+    {{- $name -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* For objects outside the release's namespace, where another release may have the same name. */}}
 {{- define "chaosd.awayName" -}}
 {{- include "chaosd.name" . }}.{{ .Release.Namespace -}}

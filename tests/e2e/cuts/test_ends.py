@@ -13,7 +13,6 @@ from tests.e2e.cuts.shops import calling, deploy_shop
 from tests.e2e.manifests import SLEEP, bare_pod
 from tests.e2e.outside import kill_helper, run_outside
 from tests.e2e.stores.manifests import service
-from tests.support.releases import check_out
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.full
@@ -99,32 +98,6 @@ def test_traffic_is_back_when_a_command_has_confirmed(play, command):
 
         def check(calls):
             assert last_failure(calls) <= confirmed < began + HOLD
-
-        return caller.met.compare(victim, check)
-
-    play(scene)
-
-
-def test_a_rollback_during_a_cut_harms_and_blames_nothing(play, tmp_path):
-    check_out("657edd85", tmp_path, "deploy/chart")
-
-    def scene(chaosd, place):
-        deploy_resolver(place)
-        before = {pod["metadata"]["uid"] for pod in place.pods("app=resolver")}
-        select = {"namespaces": [place.namespace], "minAge": "0s"}
-        older = chaosd.live(chaosd.policy("evict", select=select))
-        with calling(place, "resolver") as caller:
-            victim, _, began = begin_cut(chaosd)
-            caller.wait_for_failure()
-            chart = str(tmp_path / "deploy/chart")
-            chaosd.install(older, "--set-string=image.tag=657edd85", chart=chart)
-            until(lambda: not chaosd.ask("status")["openIntents"], "the intent's end", PATIENCE)
-            wait_out_the_hold(began)
-        assert {pod["metadata"]["uid"] for pod in place.pods("app=resolver")} == before
-        assert chaosd.kills()[0].get("verdict") != "notRecovered"
-
-        def check(calls):
-            assert last_failure(calls) <= began + HOLD
 
         return caller.met.compare(victim, check)
 

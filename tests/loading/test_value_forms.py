@@ -1,4 +1,4 @@
-"""Configurations that were written for an earlier release."""
+"""Values that need no quotes, or that have more than one form."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ import yaml
 from chaosd.config.model import OptIn
 from chaosd.loading.load import load_text
 from chaosd.loading.schema import json_schema
+from chaosd.schedule.windows import Opening, opening
 from chaosd.victims.opt_in import UNMARKED, OptInState, opt_in_reasons
-from tests.support.releases import RELEASES, check_out
 
 NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
 POLICY = "name: web, target: pod, action: evict, schedule: {every: 1h}"
@@ -25,28 +25,19 @@ def loaded(text, **environ):
     return result
 
 
-@pytest.mark.parametrize("release", RELEASES)
-def test_the_examples_of_each_release_are_valid(release, tmp_path):
-    examples = sorted(check_out(release, tmp_path, "config").glob("config/*.yaml"))
-    assert len(examples) >= 7
-    image = "registry.example/chaosd@sha256:" + "a" * 64  # the chart sets it
-    for example in examples:
-        loaded(example.read_text(), CHAOSD_HELPER__IMAGE=image)
-
-
 @pytest.mark.parametrize("rules", ["[always]", "[{dates: {first: 12-24, last: 12-26}}, always]"])
 def test_always_in_a_list_is_always(rules):
     text = "dryRun: false\nwindows: {allow: RULES}\npolicies: [{POLICY, windows: {allow: RULES}}]"
     text = text.replace("POLICY", POLICY)
-    old = loaded(text.replace("RULES", rules))
-    new = loaded(text.replace("RULES", "always"))
-    assert old.configuration == new.configuration
-    assert new.hints == ()
-    assert old.hints == (
-        "windows.allow: [always] is an old spelling; write allow: always",
-        "policies[0].windows.allow: [always] is an old spelling; write allow: always",
-    )
+    configuration = loaded(text.replace("RULES", rules)).configuration
+    for windows in (configuration.windows, configuration.policies[0].windows):
+        assert opening(windows, NOW) == Opening(True, ("always open",), None)
     jsonschema.validate(yaml.safe_load(text.replace("RULES", rules)), json_schema())
+
+
+def test_a_wrong_rule_beside_always_is_reported():
+    result = load_text(SMALL + "windows: {allow: [always, {weekli: {}}]}", {}, NOW)
+    assert [problem.path for problem in result.problems] == ["windows.allow[1].weekli"]
 
 
 def test_always_denies_nothing():
