@@ -246,7 +246,7 @@ def probes(experiment: Path) -> None:
     """
     if isinstance(text := read_file(experiment), Problem):
         raise UsageError(text.message)
-    document = read(text.expandtabs() if text.lstrip().startswith(b"{") else text)  # JSON has tabs
+    document = read(text)
     keys, errors = translate(document.value)
     typer.echo(yaml.safe_dump(keys, sort_keys=False, width=9999) if keys else "", nl=False)
     left_out = [

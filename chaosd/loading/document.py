@@ -81,6 +81,11 @@ class _Loader(yaml.SafeLoader):
             self.forward()
             super().scan_to_next_token()
 
+    def construct_scalar(self, node: ScalarNode | MappingNode) -> str:
+        """Join the two escapes that JSON has for one character, such as an emoji."""
+        text = super().construct_scalar(node)
+        return text.encode("utf-16", "surrogatepass").decode("utf-16", "surrogatepass")
+
     def _is_at_indentation(self) -> bool:
         is_in_block = self.indent >= 0 or self.peek(1).isalpha()  # or before its first key
         return is_in_block and self.allow_simple_key and not self.flow_level

@@ -334,6 +334,13 @@ def test_tabs_that_do_not_indent_yaml_are_spaces(tmp_path: Path, text: str) -> N
     assert loaded.configuration.cluster == "a"
 
 
+def test_json_may_escape_an_emoji() -> None:
+    rule = '{"name": "sale \\ud83d\\uded2", "holidays": {"country": "PL"}}'
+    loaded = load_text(f'{{"windows": {{"deny": [{rule}]}}, "policies": []}}', {}, NOW)
+    assert loaded.configuration is not None, loaded.problems
+    assert loaded.configuration.windows.deny[0].name == "sale \N{SHOPPING TROLLEY}"
+
+
 def test_a_path_that_no_file_can_have() -> None:
     """A path with a NUL is a problem, not a crash."""
     (problem,) = load("a\0b", {}, NOW).problems

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 
 from tests.cli.support import chaosd, config
 from tests.probes.experiments import VALUE, prometheus, translated
@@ -89,3 +91,15 @@ def test_probes_without_an_equivalent_are_named_and_left_out(
 def test_a_file_that_is_not_an_experiment(tmp_path: Path, text: str, why: str) -> None:
     answer = chaosd("probes", config(tmp_path, text))
     assert (answer.code, answer.out, why in answer.err) == (2, "", True)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_a_tab_in_a_quoted_value_is_kept(tmp_path: Path, encoding: str) -> None:
+    query = "up{job='a\tb'}"
+    probe = prometheus("query", {"type": "jsonpath", "path": VALUE, "expect": ["1"]}, query)
+    text = json.dumps({"steady-state-hypothesis": {"probes": [probe]}}, indent="\t")
+    file = tmp_path / "experiment.json"
+    file.write_text(text.replace("\\t", "\t"), encoding=encoding)
+    answer = chaosd("probes", file)
+    assert (answer.code, answer.err) == (0, "")
+    assert yaml.safe_load(answer.out)["probes"][0]["query"] == query
