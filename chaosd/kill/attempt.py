@@ -49,7 +49,7 @@ from chaosd.kill.measurement_plan import (
     measured_subject,
     note_if_turned_off,
 )
-from chaosd.kill.partial_drain import PodScreen, with_pods_to_move
+from chaosd.kill.partial_drain import PodScreen
 from chaosd.kill.possible_callers import choose_possible_callers
 from chaosd.kill.pretest import Pretest, forget_failing_check
 from chaosd.kill.recent_surveys import refresh
@@ -554,7 +554,7 @@ class Attempt:
                 strike_by = min(now + SEND_WITHIN, closes) if closes else now
             if now >= strike_by:
                 raise _Skip(Reason(Code.TOO_LATE, "there was no time left to kill"))
-            intent = with_pods_to_move(self._build_intent(pod, examined, now, strike_by))
+            intent = self._build_intent(pod, examined, now, strike_by)
             if facts_of_policy(policy).lasts:
                 intent = with_lasting_fault(intent, policy, examined.aims, seed)
             intent = note_if_turned_off(

@@ -47,13 +47,8 @@ from chaosd.ledger.rules import (
     record_verdict,
     stop_for_probe,
 )
-from chaosd.ledger.store import (
-    LedgerNewer,
-    LedgerUnusable,
-    LedgerVersion,
-    full_reasons,
-    open_intents,
-)
+from chaosd.ledger.salvage import open_intents
+from chaosd.ledger.store import LedgerNewer, LedgerUnusable, LedgerVersion, full_reasons
 from chaosd.ledger.verbs import verb
 from chaosd.probes.judge import is_none_failing
 from chaosd.victims.kinds import kind_of

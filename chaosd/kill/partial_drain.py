@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from chaosd.kill.cooldown import gap_reasons
 from chaosd.kill.spare import Sparing
 from chaosd.kill.witness_check import MAX_WITNESSES, WitnessCheck
-from chaosd.ledger.ledger import Intent, Ledger
+from chaosd.ledger.ledger import Ledger
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.node.eviction_scope import eviction_scope
 from chaosd.victims.target import Examined, Guard, Scope, Target
@@ -64,13 +64,6 @@ class PodScreen:
         guarded = self.guard.object_to(scope.configuration, eviction.impact, scope.now)
         of_members = (f"it may be a member of {cluster}" for cluster in guarded.locks)
         return guarded.reasons or tuple(Reason(Code.PARTIAL_DRAIN, why) for why in of_members)
-
-
-def with_pods_to_move(intent: Intent) -> Intent:
-    """Put a live partial drain's pods in ``to_move``. Plug-ins and dry runs keep ``chosen``."""
-    if intent.dry_run or not intent.is_partial_drain:
-        return intent
-    return replace(intent, chosen={}, to_move=intent.chosen)
 
 
 def _stay(why: str) -> Examined:

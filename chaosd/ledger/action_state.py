@@ -1,6 +1,6 @@
 """What an intent records about a freeze or a cut, about several pods, and about its victim's role.
 
-Field names are the stored JSON keys. An older chaosd ignores all of this.
+Field names are the stored JSON keys.
 """
 
 from __future__ import annotations
@@ -82,8 +82,9 @@ class CutAim(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The entry in the owner's annotation."""
     peers: tuple[str, ...] = ()
     """Its addresses and ports. These and the next two are dropped when the intent closes."""
-    container_id: str = ""
     pod_ip: str = ""
+    container_id: str = ""
+    """Only old cuts have it, in place of their victim's ``identity``."""
 
 
 class Cut(Freeze, frozen=True, kw_only=True):

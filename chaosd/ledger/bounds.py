@@ -108,7 +108,6 @@ def bound_intent(intent: Intent, most: int = MAX_TEXT_BYTES) -> Intent:
         switchovers=tuple(filter(is_workload_key, intent.switchovers)),
         outages=_by_valid_key(intent.outages, intent.workload),
         chosen=_bound_chosen(intent.chosen),
-        to_move=_bound_chosen(intent.to_move),
         node_pods=intent.node_pods and bound_node_pods(intent.node_pods, intent.workload, most),
         uids=_by_valid_key(intent.uids, intent.workload),
         took=bound_pods(intent.took, intent.workload),

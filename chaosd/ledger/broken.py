@@ -1,4 +1,4 @@
-"""What the ledger stores of a pod that stayed broken. An older chaosd drops it."""
+"""What the ledger stores of a pod that stayed broken."""
 
 from __future__ import annotations
 

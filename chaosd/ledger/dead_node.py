@@ -1,6 +1,6 @@
 """What a reboot or termination without a drain showed, as the ledger and the history store it.
 
-Times are seconds since the kill began. An older chaosd drops all of this.
+Times are seconds since the kill began.
 """
 
 from __future__ import annotations

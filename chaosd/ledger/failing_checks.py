@@ -1,7 +1,4 @@
-"""The workloads that were not killed because their check failed beforehand. Pure.
-
-An older chaosd drops this record.
-"""
+"""The workloads that were not killed because their check failed beforehand. Pure."""
 
 from __future__ import annotations
 

@@ -23,8 +23,8 @@ class Extent(StrEnum):
 class FailureKind(OpenEnum):
     """An action, and what it took from the workload. A plug-in's action is a kind of its own.
 
-    The history stores this name as a kill's action. An older chaosd reads a new kind as a plug-in's
-    action, so the stored format stays the same.
+    The history stores this name as a kill's action. A new kind needs no new format, because an
+    unknown one is read as a plug-in's action.
     """
 
     EVICT = "evict"

@@ -12,7 +12,7 @@ from enum import StrEnum
 from typing import Annotated
 
 from msgspec import Meta, Struct, field
-from msgspec.structs import replace
+from msgspec.structs import force_setattr, replace
 
 from chaosd.config.model import Action, BudgetMode, Helper, TargetKind
 from chaosd.k8s.data import keeps_data
@@ -29,23 +29,31 @@ from chaosd.reasons import Reason
 from chaosd.text import OpenEnum, local
 
 VERSION = 4
-"""The stored format. An older chaosd steps aside when it finds a higher number.
+"""The stored format. A chaosd that finds a higher number leaves the ledger alone.
 
-Raise it when an older chaosd would do harm with what a newer one writes. A new field alone is no
-reason: it has a default, and an older chaosd drops it. A field that must not be dropped is one. So
-is a new value of an enum, which an older chaosd would take for damage, and start a new ledger.
-Each format has a step in :mod:`chaosd.ledger.migrations`.
+Raise it if the last release would do harm with what this one writes: if it must not drop a new
+field, or would take a new value of a closed enum for damage. Each format has a step in
+:mod:`chaosd.ledger.migrations`. In every format, open intents keep their place, their required
+fields and the values of their closed enums, so that any chaosd can return their nodes to service.
 
-After a rollback, an older chaosd still reads the open intents, to return their nodes to service. So
-these keep their place, their required fields and the values of their closed enums."""
+Format 4 has these markers, whose names don't say what they mean:
+
+- The verdict ``closed`` means inconclusive: :attr:`Verdict.word`.
+- ``drill`` above 0 on a node marks a partial drain: :attr:`Intent.is_partial_drain`.
+- A reboot or termination without ``undo`` has no drain: :attr:`Intent.is_without_drain`.
+- ``toMove`` is another name for ``chosen``, and is only read.
+- ``cut`` has the fields of a freeze, such as ``thawedAt``: :attr:`Intent.fault`.
+- The ``identity`` of a taint's victim is the taint's key, if that isn't the default.
+- A step whose ``detail`` begins with :data:`NOT_SENT` sent nothing: :attr:`Step.was_not_sent`.
+- An outcome whose ``seen`` is :data:`ABRIDGED` has lost its details: :attr:`Intent.is_abridged`.
+- ``packedOutcomes`` has the older outcomes of a large ledger: :mod:`chaosd.ledger.packing`.
+"""
 KEEP = timedelta(hours=25)
 """How long outcomes are kept. Limits look back 24 hours."""
 NOT_SENT = "not sent: "
-"""The prefix of a step's ``detail`` if its request was never sent. Stored ledgers have these very
-words, so they can't change. Read it through :attr:`Step.was_not_sent`."""
+"""A marker of the format, so its words can't change: see :data:`VERSION`."""
 ABRIDGED = "the ledger was full, so only the history has the details"
-"""What an abridged outcome has as ``seen``. Stored text: don't reword it. A field of its own would
-be dropped by an older chaosd. Read it through :attr:`Intent.is_abridged`."""
+"""A marker of the format, like :data:`NOT_SENT`."""
 CHECKING_BALANCER = "it has recovered, and its load balancer is still being checked"
 """What an intent has as ``seen`` while its verdict waits for that. It decides only wording."""
 CAUSE_UNKNOWN = "the cause was not recorded"
@@ -168,7 +176,7 @@ class Verdict(StrEnum):
 
     RECOVERED = "recovered"
     NOT_RECOVERED = "notRecovered"
-    INCONCLUSIVE = "closed"  # the stored value, which an older chaosd must understand
+    INCONCLUSIVE = "closed"
     FORGIVEN = "forgiven"
 
     @property
@@ -184,8 +192,7 @@ class Halt(Struct, frozen=True, rename="camel", omit_defaults=True):
     why: str
     at: _Time
     until: _Time | None = None
-    """When it ends by itself; None: when somebody resumes. An older chaosd doesn't know this field,
-    and stays halted until somebody resumes."""
+    """When it ends by itself; None: when somebody resumes."""
 
     def in_force(self, now: datetime) -> bool:
         """Whether it still stops anything."""
@@ -380,15 +387,13 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     role: Role | None = None
     """The role for which its pod was chosen; None if any pod would do."""
     with_data: tuple[str, ...] = ()
-    """The affected workloads that keep data. An older chaosd stored none: read
-    :meth:`keeps_data`."""
+    """The affected workloads that keep data. Old intents have none: read :meth:`keeps_data`."""
     witnesses: dict[str, Baseline] = field(default_factory=dict)
     """The witness of each workload that it may hit, before the kill. ``shown`` has the results."""
     cut: Cut | None = None
-    """The cut of the victim. It is kept out of ``freeze``, which an older chaosd would thaw."""
+    """The cut of the victim; None for other actions."""
     switchovers: tuple[str, ...] = ()
-    """The databases whose operator is to move their primary off the tainted node. An older chaosd
-    drops this, and waits only for their budgets."""
+    """The databases whose operator is to move their primary off the tainted node."""
     stopped_by_probes: tuple[str, ...] = ()
     """The probes whose ``onFailure`` has fired for it, although another kill was blamed."""
     has_found_no_node: bool = False
@@ -397,13 +402,10 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The workloads that the loss of its node was foreseen to leave without a Ready pod, with how
     many of their pods were there."""
     chosen: dict[str, str] = field(default_factory=dict)
-    """Like ``to_move``, for a dry run, a plug-in, and a partial drain that release 0.3.0 began."""
-    to_move: dict[str, str] = field(default_factory=dict)
     """The UIDs of the pods that a partial drain may still evict, by workload. They are chosen
-    before the taint, and each is removed when its step is reserved.
-
-    It is kept out of ``chosen``, so that 0.3.0 evicts nothing more after a rollback: its last check
-    relies on a taint that keeps pods off the node."""
+    before the taint, and each is removed when its step is reserved."""
+    to_move: dict[str, str] = field(default_factory=dict)
+    """Always empty: a stored value moves to ``chosen``."""
     node_pods: NodePods | None = None
     """What became of the pods of its node; None for other victims."""
 
@@ -414,6 +416,9 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
         of_node = (*pods.noted, *pods.fates, *pods.awaited) if pods else ()
         for name in {self.workload, *self.workloads, *self.switchovers, *others, *of_node}:
             WorkloadKey.parse(name)
+        if self.to_move:
+            force_setattr(self, "chosen", self.chosen | self.to_move)
+            force_setattr(self, "to_move", {})
 
     def keeps_data(self, workload: str) -> bool:
         """Whether one of the affected workloads keeps data."""
@@ -421,11 +426,7 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
 
     @property
     def is_partial_drain(self) -> bool:
-        """Whether it drains only the pods in ``to_move`` or ``chosen``.
-
-        An older chaosd would drop a new field, and go on with a full drain. It keeps ``drill``, and
-        calls such an intent off, because no policy for nodes can say ``pdb: exercise``.
-        """
+        """Whether it drains only the pods in ``chosen``."""
         return self.target is TargetKind.NODE and self.drill > 0
 
     @property
@@ -702,11 +703,11 @@ class Ledger(Struct, frozen=True, rename="camel"):
     """When a person last forgave a workload, in Unix seconds, by :func:`workload_hash`."""
     withdrawn: dict[str, tuple[_Seconds, ...]] = field(default_factory=dict)
     """When a person withdrew a workload's failures from the report, oldest first, by the same key.
-    Whoever forgave it with an older chaosd didn't ask for that."""
+    Forgiving alone withdraws nothing."""
     days: dict[date, Tally] = field(default_factory=dict)
     """The kills per day that format 3 counted. Later kills are in the history."""
     began: _Time | None = None
-    """When its first leader began; it has no earlier kills. None if an older chaosd created it."""
+    """When its first leader began; it has no earlier kills. Old ledgers have None."""
     pruned_until: _Time | None = None
     """When the newest pruned or abridged outcome closed, not counting dry runs."""
     gap_days: dict[str, _Count] = field(default_factory=dict)
@@ -714,8 +715,7 @@ class Ledger(Struct, frozen=True, rename="camel"):
     losses: dict[str, Loss] = field(default_factory=dict)
     """The workloads that lost data, by ``namespace/Kind/name``. All policies spare them."""
     unblamed_losses: dict[str, Loss] = field(default_factory=dict)
-    """The same for losses outside any kill's deadline. They are kept out of ``losses``, for which
-    an older chaosd would blame a kill and page somebody."""
+    """The same for losses outside any kill's deadline, for which no kill is blamed."""
     lost_counts: dict[str, LostCount] = field(default_factory=dict)
     """What the witness of each workload had lost when it was last read."""
     broken: dict[str, BrokenPod] = field(default_factory=dict)

@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from msgspec import Struct
+
 from chaosd.ledger.ledger import CAUSE_UNKNOWN, VERSION, Verdict
 
 Json = Mapping[str, Any]
@@ -40,20 +42,27 @@ def _with_cause(intent: Json) -> Json:
     return {**intent, "cause": intent.get("seen", "")}
 
 
-_STEPS: Mapping[int, Callable[[Json], Json]] = {
-    1: _from_2,  # never released; format 2 only added to it
-    2: _from_2,
-    3: _from_3,
-}
+class Migrations(Struct, frozen=True):
+    """The ``steps`` that lead to a ``format``, by the format that each step reads.
+
+    A step gets all outcomes unpacked. From a damaged text it gets a ledger with a single intent or
+    outcome, and the other entries of that text are read without any step.
+    """
+
+    format: int
+    steps: Mapping[int, Callable[[Json], Json]]
+
+    def migrate(self, document: Json) -> Json:
+        """The ledger's JSON in the newest format. Raises ValueError if it is damaged."""
+        while (version := document["version"]) < self.format:
+            if version not in self.steps:
+                raise ValueError(f"there never was a version {version}")
+            try:
+                document = self.steps[version](document)
+            except (KeyError, TypeError, AttributeError) as error:
+                raise ValueError(f"it is not a ledger of version {version}: {error}") from error
+        return document
 
 
-def migrate(document: Json) -> Json:
-    """The ledger's JSON in today's format. Raises ValueError if it is damaged."""
-    while (version := document["version"]) < VERSION:
-        if version not in _STEPS:
-            raise ValueError(f"there never was a version {version}")
-        try:
-            document = _STEPS[version](document)
-        except (KeyError, TypeError, AttributeError) as error:
-            raise ValueError(f"it is not a ledger of version {version}: {error}") from error
-    return document
+# Format 1 was never released. Format 2 only added to it.
+MIGRATIONS = Migrations(VERSION, {1: _from_2, 2: _from_2, 3: _from_3})

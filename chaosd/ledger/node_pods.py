@@ -2,8 +2,6 @@
 
 Other controllers react to a taint: they evict more pods, and remove the node. chaosd doesn't
 predict that. It notes the node's pods when it reserves the kill, and records what it then sees.
-
-An older chaosd drops this record. It then waits for the node and all its workloads together.
 """
 
 from __future__ import annotations

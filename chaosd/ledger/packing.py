@@ -9,18 +9,27 @@ from __future__ import annotations
 import base64
 import json
 import zlib
+from collections.abc import Mapping
 from functools import lru_cache
 
 import msgspec
 from msgspec.structs import replace
 
-from chaosd.ledger.ledger import Intent, Ledger
+from chaosd.ledger.ledger import Ledger
 
 MAX_UNPACKED_BYTES = 12 * 1024 * 1024
 """Bounds the memory that a ledger takes. Outcomes beyond it stay plain, and so fill the ledger."""
 _NEWEST_PLAIN = 20
+
+
+class _Named(msgspec.Struct):
+    """An outcome in any format."""
+
+    id: str
+
+
 # Created on import: msgspec may crash if two threads decode a type for the first time at once.
-_OUTCOMES = msgspec.json.Decoder(list[Intent])
+_NAMES = msgspec.json.Decoder(list[_Named])
 
 
 def pack(ledger: Ledger) -> Ledger:
@@ -43,20 +52,32 @@ def pack(ledger: Ledger) -> Ledger:
     )
 
 
-def unpack(stored: Ledger) -> Ledger:
-    """The ledger with all of its ``outcomes``. Raises ValueError if the packed ones are damaged."""
-    if not stored.packed_outcomes:
-        return stored
+def unpack(sections: Mapping[str, msgspec.Raw]) -> bytes:
+    """Join the sections of a stored ledger to its JSON, with the packed outcomes in ``outcomes``.
+
+    The outcomes stay text, because they may be of an earlier format. Raises ValueError if the
+    packed ones are damaged.
+    """
+    plain = dict(sections)
+    packed = msgspec.json.decode(plain.pop("packedOutcomes", b'""'), type=str)
+    if not packed:
+        return msgspec.json.encode(plain)
+    raw = _decompress(packed)
+    ids = (outcome.id for outcome in _NAMES.decode(raw))
+    older = dict(zip(ids, msgspec.json.decode(raw, type=list[msgspec.Raw]), strict=True))
+    newer = msgspec.json.decode(plain["outcomes"], type=dict[str, msgspec.Raw])
+    return msgspec.json.encode({**plain, "outcomes": older | newer})
+
+
+def _decompress(packed: str) -> bytes:
     decompressor = zlib.decompressobj()
     try:
-        compressed = base64.b64decode(stored.packed_outcomes, validate=True)
-        raw = decompressor.decompress(compressed, MAX_UNPACKED_BYTES)
+        raw = decompressor.decompress(base64.b64decode(packed, validate=True), MAX_UNPACKED_BYTES)
     except (ValueError, zlib.error) as error:
         raise ValueError(f"packedOutcomes can't be unpacked: {error}") from error
     if not decompressor.eof:
         raise ValueError("packedOutcomes is cut off, or too long")
-    older = {outcome.id: outcome for outcome in _OUTCOMES.decode(raw)}
-    return replace(stored, outcomes=older | stored.outcomes, packed_outcomes="")
+    return raw
 
 
 def to_json(value: msgspec.Struct) -> bytes:

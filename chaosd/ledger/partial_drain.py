@@ -29,7 +29,7 @@ class PartialDrain(Struct, frozen=True, rename="camel", omit_defaults=True):
     """How a partial drain compares with a full one, as seen before the taint."""
 
     pods: _Count = 0
-    """How many pods a full drain would evict; 0 if an older chaosd has dropped this record."""
+    """How many pods a full drain would evict; 0 if that wasn't recorded."""
     blocking: SomeWorkloads = SomeWorkloads()
     """The workloads whose disruption budget would block a full drain."""
     taken_down: SomeWorkloads = SomeWorkloads()

@@ -1,6 +1,6 @@
 """The hosts that answered 403 or 429 at the front door. Pure.
 
-More requests could get the cluster's address banned. An older chaosd drops this record.
+More requests could get the cluster's address banned.
 """
 
 from __future__ import annotations

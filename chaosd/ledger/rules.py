@@ -282,11 +282,8 @@ def add_step(
     # A new step ends the wait that was last seen. A retry doesn't, and a pod stays frozen.
     seen = intent.seen if missed or intent.fault else ""
     changed = replace(intent, steps=(*steps, step), workloads=tuple(touched), left=left, seen=seen)
-    chosen, to_move = (
-        {workload: uid for workload, uid in pods.items() if uid != step.victim.uid}
-        for pods in (intent.chosen, intent.to_move)
-    )
-    return put_intent(ledger, replace(changed, chosen=chosen, to_move=to_move))
+    chosen = {workload: uid for workload, uid in intent.chosen.items() if uid != step.victim.uid}
+    return put_intent(ledger, replace(changed, chosen=chosen))
 
 
 def finish_steps(ledger: Ledger, intent_id: str, now: datetime, why: str = "") -> Ledger:
@@ -493,7 +490,6 @@ def close_intent(ledger: Ledger, intent: Intent, now: datetime) -> Ledger:
         steps=(*unclear, *intent.steps[-_STEPS_KEPT:]),
         took=intent.taken,
         chosen={},
-        to_move={},
         node_pods=intent.node_pods and replace(intent.node_pods.without_notes(), awaited=()),
     )
     still_open = {key: other for key, other in ledger.intents.items() if key != intent.id}

@@ -20,10 +20,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.ledger import rules
-from chaosd.ledger.bounds import bound_ledger
+from chaosd.ledger.bounds import bound_intent, bound_ledger
 from chaosd.ledger.broken import BrokenPod
 from chaosd.ledger.ledger import (
-    VERSION,
     Halt,
     Intent,
     LastKill,
@@ -33,7 +32,7 @@ from chaosd.ledger.ledger import (
     Tally,
     workload_hash,
 )
-from chaosd.ledger.migrations import migrate
+from chaosd.ledger.migrations import MIGRATIONS, Migrations
 from chaosd.ledger.packing import MAX_UNPACKED_BYTES
 from chaosd.ledger.witnessed import Loss, LostCount
 
@@ -48,6 +47,8 @@ _NOT_HALTED = re.compile(r'"halt"\s*:\s*null')
 _PACKED = re.compile(r'"packedOutcomes"\s*:\s*"([A-Za-z0-9+/=]+)')
 _SECTIONS = ("paused", "intents", "outcomes", "lastKills", "lastDryKills")
 _DECODER = json.JSONDecoder()
+_EMPTY_LEDGER = msgspec.to_builtins(Ledger())
+_LOST_PACKED = "older outcomes in packedOutcomes"
 
 
 class Salvage(Struct, frozen=True):
@@ -60,24 +61,25 @@ class Salvage(Struct, frozen=True):
     lost: tuple[str, ...] = ()
 
 
-def salvage(text: str) -> Salvage:
+def salvage(text: str, migrations: Migrations = MIGRATIONS) -> Salvage:
     """Keep every entry of a damaged text that can be read.
 
     Requests, which last only a minute, placebo runs, failing checks and refusing hosts are left
     out.
     """
-    reader = _Reader(text)
+    reader = _Reader(text, migrations)
     halt, paused = reader.read_halts()
     intents = reader.read_intents()
-    open_intents = {key: intent for key, intent in intents.items() if intent.closed_at is None}
+    still_open = {key: intent for key, intent in intents.items() if intent.closed_at is None}
     last_kills, last_dry_kills = reader.read_last_kills()
     ledger = Ledger(
+        version=migrations.format,
         revision=read_number(text, "revision") or 0,
         halt=halt,
         paused=paused,
         leader=reader.read_section("leader", Leader),
-        intents=open_intents,
-        outcomes={key: intent for key, intent in intents.items() if key not in open_intents},
+        intents=still_open,
+        outcomes={key: intent for key, intent in intents.items() if key not in still_open},
         last_kills=last_kills,
         last_dry_kills=last_dry_kills,
         resumed=reader.read_section("resumed", Resumed),
@@ -95,6 +97,12 @@ def salvage(text: str) -> Salvage:
         ledger = replace(ledger, withdrawn=msgspec.convert(withdrawn, Ledger).withdrawn)
     reader.lost += [f"the start of {name}" for name in _SECTIONS if reader.find(name) is None]
     return Salvage(bound_ledger(ledger), tuple(dict.fromkeys(reader.lost)))
+
+
+def open_intents(text: str) -> dict[str, Intent]:
+    """Extract the open intents that can still be read from the text of an unusable ledger."""
+    intents = _Reader(text, MIGRATIONS).read_plain_intents()
+    return {intent.id: bound_intent(intent) for intent in intents if intent.closed_at is None}
 
 
 def read_number(text: str, name: str) -> int | None:
@@ -141,11 +149,11 @@ def start_orphaned_cooldowns(ledger: Ledger) -> Ledger:
 class _Reader:
     """Reads entries from one text, and collects the names of those that it can't."""
 
-    def __init__(self, text: str) -> None:
+    def __init__(self, text: str, migrations: Migrations) -> None:
         self.text = text
         self.lost: list[str] = []
-        version = read_number(text, "version") or VERSION
-        self._version = min(version, VERSION)
+        self._migrations = migrations
+        self._version = read_number(text, "version") or migrations.format
 
     def find(self, section: str) -> int | None:
         """Where the value of a section begins."""
@@ -178,13 +186,19 @@ class _Reader:
     def read_intents(self) -> dict[str, Intent]:
         """Open and closed intents by id. One that is there twice counts as open."""
         intents = {intent.id: intent for intent in self._read_packed()}
+        for intent in self.read_plain_intents():
+            if intent.id not in intents or intent.closed_at is None:
+                intents[intent.id] = intent
+        return intents
+
+    def read_plain_intents(self) -> Iterator[Intent]:
+        """The intents and outcomes that aren't packed, without placebo runs."""
         for match in _INTENT.finditer(self.text):
             intent = self._to_intent(self._read(match.end(), dict[str, Any]))
             if intent is None:
                 self.lost.append(f"intent {match[1]}")
-            elif not intent.placebo and (intent.id not in intents or intent.closed_at is None):
-                intents[intent.id] = intent
-        return intents
+            elif not intent.placebo:
+                yield intent
 
     def read_last_kills(self) -> tuple[dict[str, LastKill], dict[str, LastKill]]:
         """Read the last real kills and dry runs. An entry of unknown section counts as both."""
@@ -227,24 +241,39 @@ class _Reader:
             raw = decompressor.decompress(compressed, MAX_UNPACKED_BYTES)
             outcomes = raw.decode(errors="replace")
         if not decompressor.eof:
-            self.lost.append("older outcomes in packedOutcomes")
-        position = 0
+            self.lost.append(_LOST_PACKED)
+        end = 0
         with suppress(ValueError, RecursionError):
             while True:
-                entry, position = _DECODER.raw_decode(outcomes, position + 1)  # after [ or ,
-                if intent := self._to_intent(entry):
+                start = end + 1  # after [ or ,
+                end = _DECODER.raw_decode(outcomes, start)[1]
+                if intent := self._to_intent(_decode(outcomes[start:end], dict[str, Any])):
                     yield intent
+                else:
+                    self.lost.append(_LOST_PACKED)
 
-    def _to_intent(self, entry: object) -> Intent | None:
+    def _to_intent(self, entry: dict[str, Any] | None) -> Intent | None:
         """An intent in today's format, from its JSON in the format of this text."""
-        document = {"version": self._version, "intents": {"": entry}, "outcomes": {}}
+        if entry is None:
+            return None
+        section = "outcomes" if entry.get("closedAt") else "intents"
+        document = {**_EMPTY_LEDGER, "version": self._version, section: {"": entry}}
         try:
-            return msgspec.convert(migrate(document)["intents"][""], Intent)
+            return msgspec.convert(self._migrations.migrate(document)[section][""], Intent)
         except ValueError:
             return None
 
     def _read(self, position: int, kind: type[T]) -> T | None:
         try:
-            return msgspec.convert(_DECODER.raw_decode(self.text, position)[0], kind)
+            end = _DECODER.raw_decode(self.text, position)[1]
         except (ValueError, RecursionError):
             return None
+        return _decode(self.text[position:end], kind)
+
+
+def _decode(text: str, kind: type[T]) -> T | None:
+    """Decode as strictly as a whole ledger: ``json`` accepts NaN, which can't be stored again."""
+    try:
+        return msgspec.json.decode(text, type=kind)
+    except (ValueError, RecursionError):
+        return None

@@ -18,7 +18,7 @@ def shown_so_far(intent: Intent) -> Shown:
     shown = intent.shown
     if intent.cut:
         shown = replace(shown, cut=cut_off(intent, intent.cut))
-    if intent.is_partial_drain and shown.partial_drain is None:  # an older chaosd has dropped it
+    if intent.is_partial_drain and shown.partial_drain is None:  # a rollback stripped it
         shown = replace(shown, partial_drain=PartialDrain())
     if intent.is_without_drain:
         shown = replace(shown, without_drain=True)

@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import json
-import re
 from collections.abc import Mapping
-from contextlib import suppress
 from datetime import datetime
 from typing import Protocol
 
@@ -15,11 +12,12 @@ from msgspec.structs import replace
 
 from chaosd.calls import Conflict, ServerFault, Unanswered
 from chaosd.ledger.abridge import abridge, ever_shorter, with_short_texts
-from chaosd.ledger.bounds import bound_intent, bound_ledger
-from chaosd.ledger.ledger import VERSION, Halt, Intent, Ledger
-from chaosd.ledger.migrations import migrate
+from chaosd.ledger.bounds import bound_ledger
+from chaosd.ledger.ledger import VERSION, Halt, Ledger
+from chaosd.ledger.migrations import MIGRATIONS, Migrations
 from chaosd.ledger.packing import pack, to_json, unpack
 from chaosd.ledger.rules import Change, Refusal
+from chaosd.ledger.salvage import open_intents
 from chaosd.reasons import Code, Reason, Reasons
 
 MAX_BYTES = 900 * 1024
@@ -286,11 +284,10 @@ _REQUIRED_SECTIONS = (
     "lastDryKills",
     "requests",
 )
-"""Every release writes these, so a text without one is damaged. Don't add new sections: an older
-chaosd doesn't write them."""
+"""Every release writes these, so a text without one is damaged. Don't add new sections: stored
+ledgers lack them."""
 # Created on import: msgspec may crash if two threads decode a type for the first time at once.
 _LEDGERS = msgspec.json.Decoder(Ledger)
-_INTENT = re.compile(r'"[0-9a-f]{20}"\s*:\s*(?={)')
 
 
 def encode(ledger: Ledger) -> str:
@@ -340,41 +337,30 @@ def full_reasons(size: int) -> Reasons:
     return (Reason(Code.LEDGER_FULL, detail),)
 
 
-def decode(text: str) -> Ledger:
+def decode(text: str, migrations: Migrations = MIGRATIONS) -> Ledger:
     """Parse what :func:`encode` wrote, in this release or an earlier one, and bound it.
 
     Raises ValueError if the text is damaged, and LedgerNewer.
     """
-    return bound_ledger(_parse(text))
+    return bound_ledger(_parse(text, migrations))
 
 
-def _parse(text: str) -> Ledger:
+def _parse(text: str, migrations: Migrations) -> Ledger:
     if not text.strip():
         raise ValueError("it is empty")
     try:
         sections = msgspec.json.decode(text, type=dict[str, msgspec.Raw])
         version = msgspec.json.decode(sections.get("version", b"0"), type=int)
-        if version > VERSION:
+        if version > migrations.format:
             newer = (
                 f"a newer chaosd wrote the ledger (version {version}), so that release has to run"
             )
             raise LedgerNewer(newer, text)
         if missing := [name for name in _REQUIRED_SECTIONS if name not in sections]:
             raise ValueError(f"it lacks {', '.join(missing)}")
-        if version < VERSION:
-            return _LEDGERS.decode(msgspec.json.encode(migrate(msgspec.json.decode(text))))
-        return unpack(_LEDGERS.decode(text))
+        raw = unpack(sections)
+        if version < migrations.format:
+            raw = msgspec.json.encode(migrations.migrate(msgspec.json.decode(raw)))
+        return _LEDGERS.decode(raw)
     except RecursionError:
         raise ValueError("it is nested too deeply") from None
-
-
-def open_intents(text: str) -> dict[str, Intent]:
-    """Extract the open intents that can still be read from the text of an unusable ledger."""
-    intents = {}
-    for match in _INTENT.finditer(text):
-        with suppress(ValueError, RecursionError):
-            end = json.JSONDecoder().raw_decode(text, match.end())[1]
-            intent = msgspec.json.decode(text[match.end() : end], type=Intent)
-            if intent.closed_at is None and not intent.placebo:
-                intents[intent.id] = bound_intent(intent)
-    return intents

@@ -1,7 +1,7 @@
 """What the ledger and the history store of a witness: numbers, and never its words.
 
 A witness is the owner's own client of a workload (docs/witness.md). Field names are the
-stored JSON keys. An older chaosd ignores all of this.
+stored JSON keys.
 """
 
 from __future__ import annotations

@@ -12,7 +12,8 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from chaosd.ledger.ledger import VERSION, Halt, LastKill, Ledger, Request, workload_hash
-from chaosd.ledger.store import LedgerNewer, decode, encode, open_intents
+from chaosd.ledger.salvage import open_intents
+from chaosd.ledger.store import LedgerNewer, decode, encode
 from chaosd.reasons import Code, Reason
 from tests.ledger.any_ledger import TEXTS, ledgers, plain, sections
 from tests.ledger.ledgers import NOW, led

@@ -11,7 +11,7 @@ import pytest
 
 from chaosd.kill.cooldown import gap_reasons
 from chaosd.ledger.ledger import CAUSE_UNKNOWN, VERSION, Tally, workload_hash
-from chaosd.ledger.migrations import migrate
+from chaosd.ledger.migrations import MIGRATIONS
 from chaosd.ledger.rules import forgive, prune
 from chaosd.ledger.store import decode, encode
 from chaosd.reasons import Code
@@ -41,7 +41,8 @@ def lost(text: str) -> set[str]:
 
 @pytest.mark.parametrize("name", LEDGERS)
 def test_every_value_of_an_old_ledger_is_written_back(name: str) -> None:
-    text = stored(name)
+    text = stored(name).replace('"toMove"', '"chosen"')
+    assert decode(stored(name)) == decode(text)
     assert decode(text).version == VERSION
     assert lost(text) <= {"version", *(NAMES_OF_PROCESSES if name.startswith("ledger-3") else ())}
 
@@ -90,6 +91,7 @@ def test_the_kills_per_day_stay_for_400_days() -> None:
 def test_a_migration_leaves_its_input_alone(name: str) -> None:
     text = stored(name)
     document = json.loads(text)
+    migrate = MIGRATIONS.migrate
     assert migrate(migrate(document)) == migrate(document)
     assert document == json.loads(text)
 

@@ -15,7 +15,8 @@ from chaosd.config.types import MAX_KILLS_PER_DAY
 from chaosd.ledger import rules
 from chaosd.ledger.ledger import LastKill, Ledger, workload_hash
 from chaosd.ledger.packing import MAX_UNPACKED_BYTES
-from chaosd.ledger.store import decode, encode, full_reasons, open_intents
+from chaosd.ledger.salvage import open_intents
+from chaosd.ledger.store import decode, encode, full_reasons
 from tests.ledger.any_ledger import sections
 from tests.ledger.busy import evidence, unique_kill
 from tests.ledger.ledgers import HOUR, NOW, STOP, changed, healed, intent, killed, led, reserved
@@ -54,7 +55,7 @@ def many_outcomes(count: int, seen: str) -> Ledger:
 
 
 def test_halts_and_what_is_under_way_stay_readable_in_a_packed_ledger() -> None:
-    """People read them, and so does an older chaosd after a rollback."""
+    """People read them, and so does a chaosd that finds the ledger damaged or too new."""
     ledger = rules.halt(killed(many_outcomes(1000, "gr\udcfcn"), intent()), STOP)
     text = encode(ledger)
     assert f'"why":"{STOP.why}"' in text.replace('": "', '":"')

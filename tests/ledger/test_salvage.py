@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import base64
 import json
+import zlib
 from datetime import UTC, date, datetime, timedelta
 
 import pytest
@@ -22,7 +24,7 @@ from chaosd.ledger.ledger import (
     workload_hash,
 )
 from chaosd.ledger.packing import pack, to_json
-from chaosd.ledger.salvage import merge, salvage, start_orphaned_cooldowns
+from chaosd.ledger.salvage import merge, open_intents, salvage, start_orphaned_cooldowns
 from chaosd.ledger.store import decode, encode
 
 NOW = datetime(2026, 12, 18, 10, tzinfo=UTC)
@@ -109,6 +111,26 @@ def test_intents_of_an_older_format_are_migrated() -> None:
     stuck = replace(OPEN, verdict=Verdict.NOT_RECOVERED, seen="no image")
     text = encode(Ledger(version=3, intents=by_id(stuck)))
     assert salvage(text[1:]).ledger.intents[stuck.id].cause == "no image"
+
+
+def test_open_intents_that_a_new_ledger_takes_over_are_migrated() -> None:
+    stuck = replace(OPEN, verdict=Verdict.NOT_RECOVERED, seen="no image")
+    text = encode(Ledger(version=3, intents=by_id(stuck), outcomes=by_id(kill(2))))
+    assert open_intents(text[1:]) == by_id(replace(stuck, cause="no image"))
+
+
+def test_a_packed_outcome_that_cannot_be_read_is_reported_as_lost() -> None:
+    raw = b"[%b,{},%b]" % (to_json(kill(2)), to_json(kill(3)))
+    kept = salvage(encode(Ledger(packed_outcomes=base64.b64encode(zlib.compress(raw)).decode())))
+    assert kept.ledger.outcomes == by_id(kill(2), kill(3))
+    assert kept.lost == ("older outcomes in packedOutcomes",)
+
+
+def test_a_number_that_json_lacks_does_not_damage_the_repaired_ledger() -> None:
+    text = encode(FULL).replace('"deadline": 600', '"deadline": NaN', 1)
+    kept = salvage(text)
+    assert decode(encode(kept.ledger)) == replace(FULL, intents={})
+    assert kept.lost == (f"intent {OPEN.id}",)
 
 
 def test_a_cooldown_whose_intent_is_lost_begins_at_the_kill() -> None:

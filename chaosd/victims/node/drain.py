@@ -112,7 +112,7 @@ class Drain:
     def _plan_moves(self, node: Node, pods: Sequence[Pod]) -> Next:
         """Evict the pods that a partial drain has chosen. Each gets one try."""
         intent = self._intent
-        workloads = {uid: workload for workload, uid in (intent.chosen | intent.to_move).items()}
+        workloads = {uid: workload for workload, uid in intent.chosen.items()}
         waiting = [pod for pod in pods if pod.uid in workloads and not pod.deleting]
         evicted = {step.victim.uid for step in intent.steps if step.state is StepState.KILLED}
         left = waiting + [pod for pod in pods if pod.uid in evicted and pod.deleting]

@@ -50,9 +50,8 @@ class CutDependency(LastingAction):
             peers = read_peers(self._reads, pod, dependency)
             if isinstance(peers, Reason):
                 return Examined((peers,))
-            aims.append(CutAim(name, peers, victim.identity, next(valid_addresses(pod.ips))))
-        # With an identity, an older chaosd would wait for a restart, and then blame the workload.
-        return replace(examined, victim=replace(victim, identity=""), aims=tuple(aims))
+            aims.append(CutAim(name, peers, next(valid_addresses(pod.ips))))
+        return replace(examined, aims=tuple(aims))
 
     def recheck(self, intent: Intent, current: WorkloadPods | None) -> Reasons:
         """The owner must still list the dependency."""
@@ -95,8 +94,7 @@ def cut_manifest(intent: Intent, step: Step) -> dict[str, Any]:
     if intent.cut is None:
         raise ValueError("the intent names no dependency")
     aim = intent.cut.aim
-    victim = replace(step.victim, identity=aim.container_id)
-    manifest = holding_manifest(intent, replace(step, victim=victim))
+    manifest = holding_manifest(intent, step)
     arguments = ["--pod-ip", aim.pod_ip, "--peers", ",".join(aim.peers)]
     manifest["spec"]["containers"][0]["args"] += arguments
     return manifest

@@ -36,7 +36,7 @@ def marks(**metadata):
 
 
 def pod_of_cart(scene, *, is_chosen):
-    uid = only(scene).to_move[CART]
+    uid = only(scene).chosen[CART]
     pods = (pod["metadata"] for pod in scene.cluster.all("pods"))
     return next(
         pod["name"] for pod in pods if "cart" in pod["name"] and (pod["uid"] == uid) is is_chosen
@@ -108,14 +108,14 @@ def test_no_pod_joins_during_the_baseline():
 
     process.context.instruments.kill_meter = OptsInMeanwhile()
     process.attempt(policy="nodes")
-    assert [*only(scene).to_move] == [WEB]
+    assert [*only(scene).chosen] == [WEB]
 
 
 def test_a_pod_that_was_left_is_not_tried_again():
     scene, _ = tainted(deploys("web", stop_seconds=20), deploys("cart"))
     CHANGES["veto"](scene)
     scene.run(6)
-    assert (only(scene).result, only(scene).to_move) == (None, {})
+    assert (only(scene).result, only(scene).chosen) == (None, {})
     marks(labels={"chaosd.io/enabled": "true"})(scene)
     scene.run(30)
     assert (only(scene).result, evicted(scene)) == (Result.KILLED, ["web"])
@@ -144,7 +144,7 @@ def test_a_pod_that_does_not_stop_ends_the_drain_at_half_of_the_deadline():
 
 def test_the_next_leader_moves_the_same_pods():
     scene, process = tainted()
-    chosen = set(only(scene).to_move.values())
+    chosen = set(only(scene).chosen.values())
     process.stop()
     scene.process("new", without=("plan",))
     scene.run(30)
@@ -166,7 +166,7 @@ def test_it_stays_partial_after_an_older_release_has_dropped_its_fields():
     scene, _ = tainted()
     document = json.loads(store.encode(scene.ledger()))
     (intent,) = document["intents"].values()
-    del intent["toMove"], intent["shown"]
+    del intent["chosen"], intent["shown"]
     scene.write(json.dumps(document))
     scene.run(8)
     assert (evicted(scene), taints(scene)) == ([], [])

@@ -351,4 +351,4 @@ def test_no_more_pods_move_than_are_measured():
 
     process.context.instruments.kill_meter = NotesSubjects()
     process.attempt(policy="nodes")
-    assert (set(only(scene).to_move), len(measured)) == (measured, 20)
+    assert (set(only(scene).chosen), len(measured)) == (measured, 20)
