@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import json
-
 import pytest
 
-from chaosd.ledger.store import decode
 from tests.e2e.cluster import is_ready
 from tests.e2e.disturbance import Mismatch
 from tests.e2e.manifests import SLEEP, Workload, bare_pod, preferably_on, python
@@ -17,7 +14,6 @@ pytestmark = pytest.mark.full
 SINGLE = Workload("single", replicas=1)
 VETOED = Workload("vetoed")
 PAIR = Workload("pair", pre_stop=10)
-SLOW_TO_STOP = Workload("pair", pre_stop=900, grace=910)
 SLOW_TO_START = Workload("single", python(refuse=5), replicas=1)
 
 
@@ -42,11 +38,6 @@ def say(chaosd, *arguments):
     done = chaosd.run(*arguments, check=False)
     print(done.stdout, done.stderr)
     return " ".join(done.stdout.split())
-
-
-def read_intent(chaosd, intent):
-    ledger = json.loads(chaosd.kubectl("get", "configmap/chaosd-ledger", "--output=json"))
-    return decode(ledger["data"]["ledger.json"]).find(intent)
 
 
 def test_no_client_loses_a_request(cluster, chaosd, spare_node, referee):

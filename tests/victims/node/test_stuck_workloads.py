@@ -89,7 +89,6 @@ def test_it_fails_alone():
 
 
 def test_the_status_lists_the_kill_once_and_under_its_node():
-    """Programs that were written for 0.3.0 rely on that."""
     _, process, _ = stuck(API, BOOKS)
     now = current_status(process.context)
     [entry] = now.unrecovered
