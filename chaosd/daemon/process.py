@@ -209,7 +209,8 @@ def make_process(
         watchers["risks"] = partial(_in_turn, large_read, night.step)
         recorder = StatusRecorder(context, api, namespace)
         watchers["statuses"] = partial(_in_turn, large_read, recorder.step)
-        watchers["probes"] = ProbeWatch(context, ProbeChecker(), run_in_background).step
+        checker = ProbeChecker(now=context.clock.now)
+        watchers["probes"] = ProbeWatch(context, checker, run_in_background).step
     return Process(context, connection, watchers=watchers)
 
 

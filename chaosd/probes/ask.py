@@ -6,7 +6,7 @@ import math
 import socket
 import ssl
 from collections.abc import Callable
-from datetime import datetime
+from datetime import UTC, datetime
 from functools import partial
 from threading import Lock
 from typing import Protocol
@@ -19,7 +19,7 @@ from chaosd.calls import Answered, CallFailed, Forbidden, ServerFault, Unanswere
 from chaosd.config.model import Alertmanager, Configuration, Probe, Prometheus
 from chaosd.http import UNREADABLE, Client, Deadline, Reply, printable_line, url_origin
 from chaosd.interfaces import Clock, Loaded
-from chaosd.probes.alerts import ask_alertmanager, why_no_rules
+from chaosd.probes.alerts import ask_alertmanager, why_no_rule_fits
 from chaosd.probes.judge import (
     ALERTS,
     NO_ALERTS,
@@ -133,8 +133,11 @@ def _unknown(error: CallFailed) -> tuple[State, str]:
 class ProbeChecker:
     """Checks probes. Thread-safe."""
 
-    def __init__(self, client: Client | None = None) -> None:
+    def __init__(
+        self, client: Client | None = None, now: Callable[[], datetime] = lambda: datetime.now(UTC)
+    ) -> None:
         self._client = client or Client()
+        self._now = now
 
     def ask(self, configuration: Configuration, probe: Probe) -> tuple[State, str]:
         """Check a probe now, and return its state and a detail. A failed call doesn't raise."""
@@ -164,7 +167,7 @@ class ProbeChecker:
         zone = configuration.windows.zone
         questions = []
         if alertmanager and alertmanager.alerts != "none":
-            questions.append(partial(ask_alertmanager, self._client, alertmanager))
+            questions.append(partial(ask_alertmanager, self._client, alertmanager, self._now()))
         if prometheus and prometheus.alerts != "none":
             ask = self._ask_prometheus_for_alerts
             questions.append(partial(ask, prometheus, probe, alone=not questions))
@@ -182,8 +185,11 @@ class ProbeChecker:
         result = query(self._client, server, probe.query, deadline)
         series = [series for series in result.series if series != NO_ALERTS]
         state, detail = evaluate_probe(probe, series, result.warnings, zone)
-        doubtful = alone and state is State.HOLDS and NO_ALERTS in result.series
-        if doubtful and (why := why_no_rules(self._client, server, deadline)):
+        doubtful = alone and state is State.HOLDS
+        has_alerts = NO_ALERTS not in result.series
+        if doubtful and (
+            why := why_no_rule_fits(self._client, server, deadline, has_alerts=has_alerts)
+        ):
             return State.UNKNOWN, why
         return state, detail
 

@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
+import json
 import re
 import time
 from collections.abc import Iterator
 from contextlib import closing
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
+import yaml
 
 from chaosd.config import model
+from chaosd.http import MAX_BODY_BYTES
 from chaosd.loading.load import load_text
 from chaosd.probes.ask import ProbeChecker
 from chaosd.probes.judge import NO_ALERTS, State, probes
-from tests.probes.prometheus import ask, samples
+from tests.probes.prometheus import ask, samples, vector
 from tests.support import plain_http
 from tests.support.scenes.scene import configured
 from tests.support.waiting import until
@@ -27,6 +30,8 @@ PAGE = (Path(__file__).parents[2] / "docs" / "probes.md").read_text()
 EXAMPLES = re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL)
 POLICY = "policies: [{name: web, target: pod, action: evict, schedule: {every: 1h}}]\n"
 QUIET = (State.HOLDS, "no critical alert is firing")
+NO_RECEIVER = "{route: {receiver: nobody}, receivers: [{name: nobody}]}"
+OWN_RULES = Path(__file__).parents[2] / "deploy" / "monitoring" / "alerts.yaml"
 HALF_MINUTES = [n / 2 for n in range(14)]
 
 
@@ -40,9 +45,16 @@ def example(text: str, url: str) -> model.Configuration:
     return loaded.configuration
 
 
-def ask_for_alerts(configuration: model.Configuration) -> tuple[State, str]:
-    with closing(ProbeChecker()) as asker:
+def ask_for_alerts(configuration: model.Configuration, minutes_later: int = 6) -> tuple[State, str]:
+    later = datetime.now(UTC) + timedelta(minutes=minutes_later)
+    with closing(ProbeChecker(now=lambda: later)) as asker:
         return asker.ask(configuration, probes(configuration)[0])
+
+
+def fire(url: str, name: str, severity: str) -> None:
+    alert = {"labels": {"alertname": name, "severity": severity}}
+    plain_http.post(f"{url}/api/v2/alerts", json=[alert]).raise_for_status()
+    until(lambda: name in plain_http.get(f"{url}/api/v2/alerts").text)
 
 
 @pytest.fixture(scope="module")
@@ -74,6 +86,46 @@ def test_quiet_rules_give_an_all_clear(tmp_path: Path) -> None:
     rules = {"groups": [{"name": "x", "rules": [rule]}]}
     with Prometheus(tmp_path, samples(tmp_path, *HALF_MINUTES), rules) as server:
         assert ask(server) == QUIET
+
+
+def test_a_matcher_that_fits_no_rule_gives_no_all_clear(tmp_path: Path) -> None:
+    """Although some of chaosd's own rules are critical, and the watchdog has no severity."""
+    rules = yaml.safe_load(OWN_RULES.read_text())
+    theirs = [
+        {"alert": "Watchdog", "expr": "vector(1)"},
+        {"alert": "CheckoutDown", "expr": "vector(1)", "labels": {"severity": "page"}},
+        {"alert": "DiskFilling", "expr": "up == 0", "labels": {"severity": "ticket"}},
+    ]
+    rules["groups"].append({"name": "theirs", "rules": theirs})
+    with Prometheus(tmp_path, samples(tmp_path, *HALF_MINUTES), rules) as server:
+        until(lambda: ask(server, 'severity="page"')[0] is State.FAILS)
+        state, detail = ask(server)
+        assert state is State.UNKNOWN
+        assert 'severity="critical" fits none' in detail
+        assert 'They have severity="page", severity="ticket". Set prometheus.alerts' in detail
+        assert ask(server, 'severity="ticket", namespace="shop"') == QUIET
+
+
+def test_the_rules_of_chaosd_alone_give_no_all_clear(tmp_path: Path) -> None:
+    rules = yaml.safe_load(OWN_RULES.read_text())
+    with Prometheus(tmp_path, samples(tmp_path, *HALF_MINUTES), rules) as server:
+        state, detail = ask(server)
+        assert state is State.UNKNOWN
+        assert "no working alerting rules but chaosd's own" in detail
+        assert ask(server, 'alertname="ChaosdEtcdQuorumLost"') == QUIET
+
+
+@pytest.mark.parametrize(
+    "rules",
+    [
+        http(b"404 page not found", 404),
+        http({"status": "success", "data": {"groups": []}}),
+        http({"data": {"groups": [{"rules": [{"type": "alerting"}]}]}, "warnings": ["down"]}),
+    ],
+)
+def test_a_store_that_gets_alerts_need_not_list_their_rules(rules: Pieces) -> None:
+    with Stub(lambda request: rules if "/rules" in request.path else http(vector())) as stub:
+        assert ask_for_alerts(configured(prometheus=model.Prometheus(url=stub.url))) == QUIET
 
 
 @pytest.mark.parametrize(
@@ -111,27 +163,20 @@ def test_the_documented_probes_pass_when_all_is_well(no_rules: Prometheus) -> No
 
 def test_the_documented_alertmanager_probe(no_rules: Prometheus, tmp_path: Path) -> None:
     """Empty, then quiet, then with an alert, then gone."""
-    settings = "{route: {receiver: nobody}, receivers: [{name: nobody}]}"
-    (tmp_path / "alertmanager.yaml").write_text(settings)
+    (tmp_path / "alertmanager.yaml").write_text(NO_RECEIVER)
     text = next(text for text in EXAMPLES if "alertmanager.monitoring" in text)
     with alertmanager(tmp_path) as url:
         alone = example(text, url)
         both = example(f"{text}prometheus: {{url: '{no_rules.url}'}}\n", url)
-
-        def fire(name: str, severity: str) -> None:
-            alert = {"labels": {"alertname": name, "severity": severity}}
-            plain_http.post(f"{url}/api/v2/alerts", json=[alert]).raise_for_status()
-            until(lambda: name in plain_http.get(f"{url}/api/v2/alerts").text)
-
         state, detail = ask_for_alerts(alone)
         assert state is State.UNKNOWN
         assert "Add an alert that always fires" in detail
-        fire("Watchdog", "none")
-        fire("ChaosdNotRecovered", "critical")
-        fire("ChaosdDataLost", "critical")
-        fire("DiskFilling", "subcritical")
+        fire(url, "Watchdog", "none")
+        fire(url, "ChaosdNotRecovered", "critical")
+        fire(url, "ChaosdDataLost", "critical")
+        fire(url, "DiskFilling", "subcritical")
         assert [ask_for_alerts(alone), ask_for_alerts(both)] == [QUIET, QUIET]
-        fire("CheckoutDown", "page")
+        fire(url, "CheckoutDown", "page")
         for state, detail in map(ask_for_alerts, (alone, both)):
             assert state is State.FAILS
             assert detail.startswith("the alert CheckoutDown is firing since ")
@@ -139,6 +184,46 @@ def test_the_documented_alertmanager_probe(no_rules: Prometheus, tmp_path: Path)
         others = configured(alertmanager=model.Alertmanager(url=url, alerts=matchers))
         assert ask_for_alerts(others) == QUIET
     assert ask_for_alerts(both)[0] is State.UNKNOWN
+
+
+def test_a_restarted_alertmanager_gives_no_all_clear(tmp_path: Path) -> None:
+    """The watchdog has arrived again, and the critical alert has not."""
+    (tmp_path / "alertmanager.yaml").write_text(NO_RECEIVER)
+    with alertmanager(tmp_path) as url:
+        fire(url, "CheckoutDown", "critical")
+    with alertmanager(tmp_path) as url:
+        configuration = configured(alertmanager=model.Alertmanager(url=url))
+        fire(url, "Watchdog", "none")
+        state, detail = ask_for_alerts(configuration, minutes_later=2)
+        assert state is State.UNKNOWN
+        assert re.fullmatch("Alertmanager has just started, .* until .* UTC", detail)
+        assert ask_for_alerts(configuration, minutes_later=5) == QUIET
+        fire(url, "CheckoutDown", "critical")
+        assert ask_for_alerts(configuration, minutes_later=0)[0] is State.FAILS
+
+
+@pytest.mark.parametrize(
+    ("status", "state"),
+    [
+        (http({"uptime": None}), State.HOLDS),
+        (http(b"", 403), State.HOLDS),
+        (http(b"", 404), State.HOLDS),
+        (http(b"", 503), State.UNKNOWN),
+        (http({"uptime": "2020-01-01T00:00:00"}), State.UNKNOWN),
+    ],
+)
+def test_an_alertmanager_may_withhold_its_start_but_not_fail(status: Pieces, state: State) -> None:
+    watchdog = {"labels": {}, "startsAt": "2020-01-01T00:00:00Z"}
+    answers = iter([http(b"[]"), http(json.dumps([watchdog]).encode()), status])
+    with Stub(lambda _: next(answers)) as stub:
+        assert ask_for_alerts(configured(alertmanager=model.Alertmanager(url=stub.url)))[0] is state
+
+
+def test_too_many_harmless_alerts_to_read_stop_no_kill() -> None:
+    started = http({"uptime": "2020-01-01T00:00:00Z"})
+    answers = iter([http(b"[]"), http(b"[" + b" " * MAX_BODY_BYTES), started])
+    with Stub(lambda _: next(answers)) as stub:
+        assert ask_for_alerts(configured(alertmanager=model.Alertmanager(url=stub.url))) == QUIET
 
 
 @pytest.mark.parametrize("answer", [http(b"<html>"), http(b"", 401), http(b"[{}]"), b""])

@@ -28,6 +28,7 @@ ALERTS = [
     {"alert": "KubeAPIDown", "expr": "vector(1)", "labels": {"severity": "critical"}},
     {"alert": "ChaosdNotRecovered", "expr": "vector(1)", "labels": {"severity": "own"}},
     {"alert": "ChaosdDataLost", "expr": "vector(1)", "labels": {"severity": "own"}},
+    {"alert": "Quiet", "expr": "vector(1) < 0", "labels": {"severity": "own"}},
     {
         "alert": "Pending",
         "expr": "vector(1)",
@@ -49,10 +50,10 @@ def firing(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]:
 
 
 def has_all_alerts(server: Prometheus) -> bool:
-    """Prometheus lists a metric's name before a query can see its first sample."""
+    """Prometheus lists a metric's name before a query can see its first sample. One is quiet."""
     now = datetime.now(UTC)
     names = ("ALERTS", "ALERTS_FOR_STATE")
-    return all(len(server.during(name, now, now)) == len(ALERTS) for name in names)
+    return all(len(server.during(name, now, now)) == len(ALERTS) - 1 for name in names)
 
 
 def test_a_firing_alert_is_named(firing: Prometheus) -> None:
@@ -62,7 +63,7 @@ def test_a_firing_alert_is_named(firing: Prometheus) -> None:
     assert words.startswith("the alert KubeAPIDown is firing since ")
 
 
-@pytest.mark.parametrize("severity", ["own", "pending", "none"])
+@pytest.mark.parametrize("severity", ["own", "pending"])
 def test_no_other_alert_counts(firing: Prometheus, severity: str) -> None:
     """Not one that is pending, nor that for workloads which chaosd counts itself."""
     answer = ask(firing, alerts=f'severity="{severity}"')
@@ -95,7 +96,8 @@ def test_a_firing_alert_stops_kills_and_so_does_silence(firing: Prometheus) -> N
         assert codes(attempt()) == {Code.ALERT_FIRING}
         [port] = steady_ports(1)
         assert codes(attempt(url=f"http://127.0.0.1:{port}")) == {Code.PROBE_NO_DATA}
-        assert attempt(alerts='severity="none"').result == "killed"
+        assert codes(attempt(alerts='severity="page"')) == {Code.PROBE_NO_DATA}
+        assert attempt(alerts='severity="pending"').result == "killed"
 
 
 def test_hypotheses_of_chaos_toolkit_hold_or_fail(firing: Prometheus, tmp_path: Path) -> None:

@@ -1,0 +1,91 @@
+"""Whether the matchers of ``alerts`` can fit an alert of Prometheus' rules. Pure."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from chaosd.http import printable_line
+
+Labels = Mapping[str, str]
+"""The labels that an alerting rule sets, and its name as ``alertname``."""
+
+_MATCHER = re.compile(r'(\w++)([=!~]++)("(?:[^"\\]|\\.)*+")')
+_NAME = "alertname"
+_SEVERITY = "severity"
+_OWN_PREFIX = "Chaosd"
+_MAX_LISTED = 5
+_MAX_LABEL_LENGTH = 60
+
+
+class Matcher(NamedTuple):
+    """One label matcher of PromQL. ``quoted`` is its value as written, with the quotes."""
+
+    label: str
+    operator: str
+    quoted: str
+
+    def __str__(self) -> str:
+        return "".join(self)
+
+    def may_fit(self, value: str) -> bool:
+        """Whether it fits a rule's value. True if only Prometheus can tell, as for a template."""
+        is_regex = self.operator.endswith("~")
+        if "{{" in value or (is_regex and "[:" in self.quoted):  # Python lacks [[:alpha:]]
+            return True
+        try:
+            wanted = json.loads(self.quoted)
+            is_equal = bool(re.fullmatch(wanted, value, re.DOTALL)) if is_regex else wanted == value
+        except (ValueError, re.error):  # an escape that only Go has
+            return True
+        return is_equal != self.operator.startswith("!")
+
+
+def parse_matchers(text: str) -> list[Matcher]:
+    """Split a valid value of ``alerts``."""
+    return [Matcher(*parts) for parts in _MATCHER.findall(text)]
+
+
+def rules_that_count(matchers: Sequence[Matcher], rules: Sequence[Labels]) -> list[Labels]:
+    """Leave out chaosd's own rules, unless a matcher asks for alerts by name.
+
+    Some of them are critical, and would hide that the default fits none of the user's.
+    """
+    if any(matcher.label == _NAME and matcher.operator[0] == "=" for matcher in matchers):
+        return list(rules)
+    return [rule for rule in rules if not rule[_NAME].startswith(_OWN_PREFIX)]
+
+
+def may_fit_a_rule(matchers: Sequence[Matcher], rules: Sequence[Labels]) -> bool:
+    """Whether an alert of one of these rules may fit all the matchers.
+
+    An alert also has the labels of its series, which are unknown here. So only labels that some
+    rule sets are tested, and ``severity``: without it in any rule, the default is the wrong one.
+    """
+    labels = {_SEVERITY}.union(*rules)
+    tested = [matcher for matcher in matchers if matcher.label in labels]
+    return any(_may_fit(tested, rule) for rule in rules)
+
+
+def _may_fit(matchers: Sequence[Matcher], rule: Labels) -> bool:
+    # One rule without these labels, such as a watchdog, must not make every matcher fit.
+    decisive = [matcher for matcher in matchers if matcher.label in rule] or matchers
+    return all(matcher.may_fit(rule.get(matcher.label, "")) for matcher in decisive)
+
+
+def describe_labels(matchers: Sequence[Matcher], rules: Sequence[Labels]) -> str:
+    """List the commonest labels of the rules, and first those that the matchers name."""
+    named = {matcher.label for matcher in matchers}
+    counts = Counter(
+        pair for rule in rules for pair in rule.items() if pair[0] != _NAME or _NAME in named
+    )
+    pairs = sorted(counts, key=lambda pair: (pair[0] not in named, -counts[pair], pair))
+    listed = [
+        printable_line(f'{label}="{value}"')[:_MAX_LABEL_LENGTH]
+        for label, value in pairs[:_MAX_LISTED]
+    ]
+    more = f" and {len(pairs) - len(listed):,} more" if len(pairs) > len(listed) else ""
+    return ", ".join(listed) + more if listed else "no labels"
