@@ -12,11 +12,11 @@ from datetime import timedelta
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.cut import check_cut
+from chaosd.history.old_records import read_shown
 from chaosd.ledger.broken import BrokenPod
 from chaosd.ledger.fair_bound import bound_fairly
 from chaosd.ledger.ledger import Intent, Ledger, workload_hash
 from chaosd.ledger.shown import Served
-from chaosd.ledger.so_far import shown_so_far
 
 MAX_BROKEN_PODS = 200
 
@@ -39,7 +39,7 @@ def note_broken_pods(ledger: Ledger) -> Ledger:
 
 
 def _left_broken(intent: Intent) -> BrokenPod | None:
-    shown = shown_so_far(intent)
+    shown = read_shown(intent)
     own_check = shown.checks.get(intent.workload)
     # A pod that was seen to fail doesn't serve, even if the cut can't be blamed for that.
     was_seen_failing = own_check is not None and own_check.served is Served.NO

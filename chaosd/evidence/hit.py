@@ -16,7 +16,7 @@ from chaosd.evidence.coverage import Blind, BlindSpot, Coverage
 from chaosd.evidence.steps import Step
 from chaosd.k8s.default_container import DEFAULT_CONTAINER
 from chaosd.ledger.failure_kind import Extent
-from chaosd.ledger.proxied import HitContainer, HitRole
+from chaosd.ledger.proxied import HitRole
 
 
 class Tested(Enum):
@@ -81,7 +81,7 @@ def aim_of(main: Check) -> Aim:
 def judge_hit(main: Check) -> Tested:
     """Decide what the kill with this main check has tested."""
     hit, alternative = main.shown.container, main.shown.alternative
-    if hit and _is_sidecar(hit, main) and not _is_of_leader(main):
+    if hit and hit.role is not HitRole.APPLICATION and not _is_of_leader(main):
         return Tested.NAMED_SIDECAR if hit.role is HitRole.NAMED_SIDECAR else Tested.WRONG_CONTAINER
     # An eviction stops every container, and a witness calls the real application.
     is_witnessed = hit is None and main.workload in main.shown.witnesses
@@ -93,13 +93,6 @@ def judge_hit(main: Check) -> Tested:
 def _is_of_leader(main: Check) -> bool:
     """A kill of a leader is judged by its failover, which says more than a container's name."""
     return main.kind.extent is Extent.LEADER
-
-
-def _is_sidecar(hit: HitContainer, main: Check) -> bool:
-    if hit.role is not None:
-        return hit.role is not HitRole.APPLICATION
-    # Without a port to try, an earlier release took Redis for a sidecar of its Sentinel.
-    return hit.name != hit.application and bool(main.result.tries)
 
 
 def with_untested_application(coverage: Coverage, main: Check) -> Coverage:

@@ -48,7 +48,7 @@ _NO_RECORD = "chaosd stored no result of a Service check"
 
 
 def explain_missing_check(kind: FailureKind, shown: Shown) -> MissingCheck:
-    """Explain why ``shown`` lacks a workload's check. An earlier release stored no reason."""
+    """Explain why ``shown`` lacks a workload's check."""
     if kind.action not in ACTIONS:
         return _PLUG_IN
     if shown.sampling and shown.checks:

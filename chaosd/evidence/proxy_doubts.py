@@ -58,7 +58,7 @@ class ProxyDoubts:
         refuted = self.refuted_requests(setup)
         if proxied:
             return replace(proxied, reach=Reach.DISCREDITED) if proxied.request in refuted else None
-        # Earlier releases saw no proxy, took its probe for the application's, and stored no path.
+        # This pass names neither a proxy nor its request, so it may have used the proxy's probe.
         fronts = (name for then, name in self._fronts.items() if has_same_setup(then, setup))
         front = next(fronts, None)
         if method is Method.PATH:
@@ -93,7 +93,7 @@ def without_false_passes(assessments: list[WorkloadAssessment]) -> list[Workload
 
 
 def has_overlooked_proxies(method: Method | None, proxied: Proxied | None) -> bool:
-    """Whether a pass of a pod with sidecars is an earlier release's, which a proxy could earn."""
+    """Whether a pass of a pod with sidecars names no proxy, although one could have earned it."""
     return proxied is None and method in (Method.CONNECTIONS, Method.PROBE_PATH)
 
 

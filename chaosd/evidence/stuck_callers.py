@@ -157,8 +157,7 @@ class Stay(Struct, frozen=True):
         if seen.release in self.redialing_releases:
             return True
         closed = seen.closed or 0.0
-        # Without a protocol it is a record of 0.2.0, whose fixes stand unless contradicted.
-        if (seen.queued_until or 0.0) >= closed or not (seen.protocol or self.redial):
+        if (seen.queued_until or 0.0) >= closed or (seen.is_fix_presumed and not self.redial):
             return False
         if freeze.left_service is None:
             return freeze.has_service_failed or self.redial is not None

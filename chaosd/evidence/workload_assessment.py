@@ -282,7 +282,7 @@ def by_setup(
 
 
 def _with_stable_setup(assessment: WorkloadAssessment, later: Revision) -> WorkloadAssessment:
-    """Give a kill by an older chaosd the stable hash of the next one, if their setups match."""
+    """Give a kill without a stable hash that of the next one, if their setups match."""
     revision = assessment.revision
     if revision.stable_setup or revision.setup != later.setup:
         return assessment

@@ -16,12 +16,12 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action, TargetKind
 from chaosd.history.kinds import TAINT, kind_of_failure, shortfall_of
-from chaosd.history.old_records import upgrade_kill, upgrade_shown
+from chaosd.history.old_records import upgrade_kill, with_upgraded_shown
+from chaosd.history.old_records.sizes import bounded
 from chaosd.history.shorten import ever_shorter
 from chaosd.history.times import Times
 from chaosd.k8s.data import keeps_data
 from chaosd.k8s.meta import WorkloadKey, is_workload_key
-from chaosd.ledger.bounds import MAX_TEXT_BYTES, bound_node_pods, bound_pods, bound_shown
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import (
     UNKNOWN,
@@ -87,7 +87,7 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
     maybe: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """Like ``others``, for steps with an unknown outcome. Has the node if it may have gone down."""
     times: Times | None = None
-    """None if an earlier release wrote the record, or its ConfigMap had no room for them."""
+    """None if none were stored, or its ConfigMap had no room for them."""
     etcd: dict[str, EtcdCost] = field(default_factory=dict)
     """What it cost each etcd cluster that was measured."""
     failed_probes: tuple[str, ...] = ()
@@ -95,7 +95,7 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
     url: str | None = None
     """The address of its page. Only answers have it: it is never stored."""
     with_data: tuple[str, ...] = ()
-    """The workloads that keep data. An older chaosd stored none: read :meth:`keeps_data`."""
+    """The workloads that were seen to keep data. Their kind counts too: read :meth:`keeps_data`."""
     ended_by_probe: str | None = None
     """The name of the probe that ended a freeze or a cut early."""
     has_found_no_node: bool = False
@@ -103,7 +103,7 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
     outages: dict[str, int] = field(default_factory=dict)
     """The healthy workloads that lost all their pods with a node, with the number of those."""
     node_pods: NodePods | None = None
-    """What became of a node's pods. None for other victims, and from an earlier release."""
+    """What became of a node's pods. None for other victims, or if that is unknown."""
 
     @property
     def kind(self) -> FailureKind:
@@ -141,7 +141,7 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
     def has_verdict_of(self, workload: str) -> bool:
         """Whether :meth:`verdict_of` is about this very workload.
 
-        An earlier release didn't record which workload of a node had stayed down.
+        Without its fate, it is unknown whether this is the workload of a node that stayed down.
         """
         return workload == self.workload or bool(self.fate_of(workload).verdict)
 
@@ -160,6 +160,12 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
 
         An abridged intent gives None too: its record is in the history.
         """
+        kill = cls.to_store(intent)
+        return kill and with_upgraded_shown(kill)
+
+    @classmethod
+    def to_store(cls, intent: Intent) -> Kill | None:
+        """Like :meth:`of`, but not upgraded, so that no rule may read it."""
         # Only the last steps are kept, but a second one comes only after the first was done.
         touched = any(step.state in _TOUCHED or step.number > 1 for step in intent.steps)
         in_doubt = _steps_in_doubt(intent)
@@ -186,7 +192,7 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
             why=_why(intent)[:_MAX_TEXT_LENGTH],
             unclear=is_unclear,
             others=taken | owners,
-            shown=upgrade_shown(shown_so_far(intent)),
+            shown=shown_so_far(intent),
             revision=intent.revision,
             planned=intent.action if is_node else None,
             shortfall=(shortfall_of(intent) or "")[:_MAX_TEXT_LENGTH],
@@ -261,22 +267,6 @@ def _taken_for_certain(intent: Intent) -> dict[str, tuple[str, ...]]:
         if certain or not pods or intent.machine_struck:
             taken[workload] = certain
     return taken
-
-
-def _bounded(kill: Kill, line: str) -> Kill:
-    """Apply the ledger's bounds to a record of an earlier release. Few need it, and it is slow."""
-    bystanders = kill.shown.bystanders
-    hurt = (hurt.workload for hurt in bystanders.hurt) if bystanders else ()
-    keys = (*hurt, *kill.others, *kill.maybe, *(kill.node_pods.fates if kill.node_pods else ()))
-    if len(line) < 2 * MAX_TEXT_BYTES and all(map(is_workload_key, keys)):
-        return kill
-    return replace(
-        kill,
-        others=bound_pods(kill.others, kill.workload),
-        maybe=bound_pods(kill.maybe, kill.workload),
-        shown=bound_shown(kill.shown, kill.workload),
-        node_pods=kill.node_pods and bound_node_pods(kill.node_pods, kill.workload),
-    )
 
 
 def _whole_seconds(at: datetime) -> datetime:
@@ -397,11 +387,11 @@ class Sums(Struct, frozen=True, rename="camel"):
     contents: dict[int, Contents] = field(default_factory=dict)
     """What each piece should hold."""
     copied: Copied | None = None
-    """None until a ledger was copied, and after an older chaosd wrote the sums."""
+    """None until a ledger was copied."""
     days: DayCounts = field(default_factory=dict)
     """The summed kills by day and policy, complete from ``days_since`` on."""
     days_since: _Time | None = None
-    """None until a piece was summed. An older chaosd drops both this and ``days``."""
+    """None while no day was counted. Kills that were summed by then are only in ``workloads``."""
 
 
 def totals_only_until(sums: Sums) -> datetime:
@@ -455,7 +445,7 @@ class Piece(Struct, frozen=True):
         """Yield the kills that this version can read."""
         for line in self.lines:
             try:
-                yield upgrade_kill(_bounded(_KILL_DECODER.decode(line), line))
+                yield upgrade_kill(bounded(_KILL_DECODER.decode(line), line))
             except (ValueError, RecursionError):
                 continue
 

@@ -91,9 +91,9 @@ def _edited(line: str, change: Callable[[_Record], None]) -> str:
 def _drop_timeline(record: _Record) -> None:
     """Drop a record's times, except the moments that its result depends on.
 
-    A workload that somebody changed is judged by what came first. And release 0.2.0 stored a
-    proxy's errors only as the moment ``stranded``. After a node's death, one workload's outage can
-    excuse another's, and the last try shows whether a workload failed to the end.
+    A workload that somebody changed is judged by what came first. The moment ``stranded`` may be
+    the only record of a proxy's errors. After a node's death, one workload's outage can excuse
+    another's, and the last try shows whether a workload failed to the end.
     """
     record.pop("times", None)
     shown = record.get("shown", {})

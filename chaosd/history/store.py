@@ -75,7 +75,7 @@ class HistoryStore:
         # A new ledger has no leader yet, and would look like one that is lost for good.
         if is_overtaken or sums.began != before.began or ledger.leader is None:
             return
-        # Earlier releases could store a gap without an end.
+        # A stored gap without an end is over, now that the ledger is copied.
         gaps = tuple((since, now if until == FOREVER else until) for since, until in sums.gaps)
         if gap := find_ledger_gap(sums, ledger, now):
             note(gap.describe("UTC"))
@@ -108,7 +108,7 @@ class HistoryStore:
         for intent in sorted(
             closed.values(), key=lambda intent: (intent.closed_at or now, intent.id)
         ):
-            if (kill := Kill.of(intent)) is not None:
+            if (kill := Kill.to_store(intent)) is not None:
                 by_period.setdefault(period_of(kill.ended or now), []).append(kill)
         for period, kills in sorted(by_period.items()):
             self._add(period, kills, sums, now, note, zone)

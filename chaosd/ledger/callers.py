@@ -60,19 +60,21 @@ class Caller(Struct, frozen=True, rename="camel", omit_defaults=True):
     queued_until: float | None = None
     """Until when a new connection from it waited to be accepted."""
     protocol: Protocol | None = None
-    """None for any other port, and in the records of 0.2.0, which judged only gRPC."""
+    """None for any other port."""
     is_multiplexed: bool = False
     """Whether it sent again on a connection that had no answer yet, as HTTP/1.1 never does."""
+    is_fix_presumed: bool = False
+    """Whether letting go counts as a fix until a redial. Set on reading, never stored."""
 
     @property
     def has_channel(self) -> bool:
         """Whether the port speaks only HTTP/2, so that one connection carries all calls."""
-        return self.is_judged if self.protocol is None else self.protocol is not Protocol.HTTP
+        return self.protocol not in (None, Protocol.HTTP)
 
     @property
     def is_grpc(self) -> bool:
         """Whether the port is known to speak gRPC."""
-        return self.is_judged if self.protocol is None else self.protocol is Protocol.GRPC
+        return self.protocol is Protocol.GRPC
 
     def has_redialed(self, limit: float) -> bool:
         """Whether the caller closed its connection, but had a new one waiting beyond the limit."""

@@ -38,6 +38,8 @@ class Proxied(Struct, frozen=True, omit_defaults=True, gc=False):
     """Whether the pod is in a mesh, and chaosd is not."""
     only_relays_tcp: bool = False
     """Whether the pod's mesh leaves a gRPC channel on the pod that it has."""
+    balances_calls: bool = False
+    """Whether the proxy counts as choosing a pod for each call. Set on reading, never stored."""
 
     @property
     def is_proof(self) -> bool:
@@ -61,7 +63,7 @@ class HitContainer(Struct, frozen=True, omit_defaults=True):
     name: str
     application: str
     role: HitRole | None = None
-    """None for a kill of an earlier release."""
+    """None only as stored: it is filled in on reading."""
 
 
 class Alternative(Struct, frozen=True, omit_defaults=True):

@@ -36,6 +36,7 @@ from chaosd.evidence.wording.checks.table import wording_of
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import describe_victims, kind_of_failure
 from chaosd.history.links import kill_url, port_forward
+from chaosd.history.old_records import read_shown
 from chaosd.history.records import MAX_DOCUMENT_BYTES, Kill, pack, unpack, whole_record
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import FailureKind
@@ -539,7 +540,7 @@ def _notify_weaknesses(situation: Situation, sent: SentLog) -> Iterator[Notifica
         assessed = assess_intent(intent).workloads.get(workload)
         withdrawn = max(situation.ledger.withdrawals(workload), default=0)
         is_withdrawn = assessed and assessed.has_own_failure and assessed.at.timestamp() < withdrawn
-        for weakness in assessed.stored_weaknesses if assessed else intent.shown.weaknesses:
+        for weakness in assessed.stored_weaknesses if assessed else read_shown(intent).weaknesses:
             if is_withdrawn or weakness_prefix + weakness.key in sent.notifications:
                 continue
             text = f"The test showed that {weakness.said}."

@@ -20,6 +20,7 @@ from chaosd.evidence.fleet.status_log import StatusLog
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.findings import Finding, Risks, ZoneForecast
 from chaosd.history.answer import read_known
+from chaosd.history.old_records.scans import upgrade_risks
 from chaosd.history.records import MAX_DOCUMENT_BYTES, pack, unpack
 from chaosd.history.revision import FULL_WORKLOAD_TYPES
 from chaosd.history.store import HistoryStore, write_document
@@ -40,12 +41,6 @@ from chaosd.victims.rights import find_missing_permissions, permissions_for_risk
 _Entry = TypeVar("_Entry", bound=Finding | Blocker)
 _MAX_FIX_BYTES = 4000
 _FIX_TOO_LONG = "The suggested fix is too long to store: run chaosd risks or chaosd blockers."
-_PROBE_RULES = ("no-readiness", "same-probes")
-"""Their earliest patches could reorder containers, or silently make a hang last longer."""
-_HARMED_WORKERS = ("no-readiness", "one-replica")
-"""Their earlier patches could probe a closed port, or double a scheduler."""
-_RESTARTING_RULES = (*_PROBE_RULES, "fits-nowhere", "image-gone")
-"""Their earlier patches could restart a lone store, and those of probes ignored the timeout."""
 _WINDOW_START = time(1)
 _WINDOW_LENGTH = timedelta(hours=4)
 MAX_LATENESS = timedelta(hours=1)
@@ -141,7 +136,7 @@ class Night(Struct, frozen=True):
     """What is stored in the risks ConfigMap.
 
     ``began`` is when the last scan began. ``found`` and the permanent upgrade ``blockers`` are from
-    the last scan that finished. An older chaosd drops the fields that it doesn't know.
+    the last scan that finished.
     """
 
     began: datetime = LONG_AGO
@@ -174,30 +169,13 @@ class Night(Struct, frozen=True):
             night = _NIGHT_DECODER.decode(unpack(text))
         except (ValueError, RecursionError):
             return cls()
-        worst = tuple(map(_with_corrected_proof, night.found.worst))
-        if not night.has_safe_patches:
-            worst = tuple(_without_patch(finding, _PROBE_RULES) for finding in worst)
-        if not night.knows_workers:
-            worst = tuple(_without_patch(finding, _HARMED_WORKERS) for finding in worst)
-        if not night.knows_lone_stores:
-            worst = tuple(_without_patch(finding, _RESTARTING_RULES) for finding in worst)
-        return replace(night, found=replace(night.found, worst=worst))
-
-
-def _with_corrected_proof(finding: Finding) -> Finding:
-    """Earlier releases stored "held in 4 kills" when the pods had only come back."""
-    if "held in " not in finding.proof or finding.proof.startswith("survived "):
-        return finding
-    proof = finding.proof.replace("held in ", "recovered from ")
-    return replace(finding, proof=f"{proof}, serving not measured")
-
-
-def _without_patch(finding: Finding, rules: Sequence[str]) -> Finding:
-    """Withhold the fix of a finding of these ``rules``."""
-    if finding.rule not in rules or not finding.change:
-        return finding
-    check = f"An older chaosd stored this. For a safe fix, run chaosd risks --rule {finding.rule}."
-    return replace(finding, change=(), create=(), check=check)
+        found = upgrade_risks(
+            night.found,
+            has_safe_patches=night.has_safe_patches,
+            knows_workers=night.knows_workers,
+            knows_lone_stores=night.knows_lone_stores,
+        )
+        return replace(night, found=found)
 
 
 _NIGHT_DECODER = msgspec.json.Decoder(Night)

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from chaosd.config.model import Action, TargetKind
 from chaosd.evidence.codes import KEEPS_FAILING
 from chaosd.ledger.action_state import Group, Thaw
-from chaosd.ledger.callers import Caller, Conduct, RealCallers
+from chaosd.ledger.callers import Caller, Conduct, Protocol, RealCallers
 from chaosd.ledger.ledger import Intent, StepAction, StepState, Verdict
 from chaosd.ledger.shown import (
     Burst,
@@ -37,7 +37,15 @@ ENDPOINTS = ServiceCheck(Served.YES, "web", Method.ENDPOINTS)
 ERRORS = Weakness(KEEPS_FAILING, "users got 900 errors")
 DOOR = DoorResult("Ingress web", Served.YES, pods=2, tries=550, tried=55.0, ended=5.0)
 LAGGING = replace(DOOR, served=Served.NO, failed=104, failures=(Burst(4.1, 24.9, 104),))
-STUCK = Caller(Conduct.KEPT_SENDING, CART, has_opted_in=True, is_judged=True, port=80, last=44)
+STUCK = Caller(
+    Conduct.KEPT_SENDING,
+    CART,
+    has_opted_in=True,
+    is_judged=True,
+    port=80,
+    last=44,
+    protocol=Protocol.GRPC,
+)
 
 
 def frozen_with(*callers: Caller) -> Intent:

@@ -5,14 +5,20 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.ledger.callers import Caller, Conduct, RealCallers
+from chaosd.ledger.callers import Caller, Conduct, Protocol, RealCallers
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from tests.evidence.kills import WEB, kill
 
 FRONTEND = "front/Deployment/frontend"
 GRPC = ServiceCheck(Served.YES, "web", Method.PROBE_PATH, 400, 40, 12, grpc=True)
 SENDS = Caller(
-    Conduct.KEPT_SENDING, FRONTEND, release="1", has_opted_in=True, is_judged=True, last=44
+    Conduct.KEPT_SENDING,
+    FRONTEND,
+    release="1",
+    has_opted_in=True,
+    is_judged=True,
+    last=44,
+    protocol=Protocol.GRPC,
 )
 WAITS = replace(SENDS, conduct=Conduct.WAITED)
 LETS_GO = replace(SENDS, conduct=Conduct.LET_GO, release="2", last=10, closed=12)

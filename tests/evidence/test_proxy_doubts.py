@@ -15,7 +15,7 @@ from chaosd.evidence.wording.account import details_of, tell
 from chaosd.history.revision import FULL_WORKLOAD_TYPES, possible_proxy
 from chaosd.ledger.cut_shown import CutOff, CutPod
 from chaosd.ledger.ledger import Revision
-from chaosd.ledger.proxied import HitContainer, Proxied, Reach
+from chaosd.ledger.proxied import HitContainer, HitRole, Proxied, Reach
 from chaosd.ledger.shown import Method, Shown
 from chaosd.measure.service.reach import with_reach_in_cut
 from tests.evidence.kills import KEPT, NOW, OLD, WEB, checked, kill
@@ -104,9 +104,11 @@ def test_the_account_says_who_answered():
     assert "assumes that container nginx" in " ".join(details_of(checked(1, TRUSTED)))
 
 
-@pytest.mark.parametrize("name", ["app", "nginx"])
-def test_the_account_names_the_container(name):
-    shown = Shown(checks={WEB: TRUSTED}, container=HitContainer(name, "app"))
+@pytest.mark.parametrize(
+    ("name", "role"), [("app", HitRole.APPLICATION), ("nginx", HitRole.SIDECAR)]
+)
+def test_the_account_names_the_container(name, role):
+    shown = Shown(checks={WEB: TRUSTED}, container=HitContainer(name, "app", role))
     account = tell(kill(1, action=Action.CRASH, shown=shown))
     assert account.title.endswith(f"(container {name})")
     assert bool(account.warnings) is (name != "app")

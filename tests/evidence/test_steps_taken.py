@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from chaosd.evidence.missing_check import explain_missing_check
 from chaosd.evidence.steps import Step
 from chaosd.evidence.wording.account import tell
-from chaosd.ledger.callers import Caller, Conduct, RealCallers
+from chaosd.ledger.callers import Caller, Conduct, Protocol, RealCallers
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.proxied import Proxied, Reach
 from chaosd.ledger.sampling import Sampling
@@ -47,7 +47,9 @@ LEFT, STAYED = FrozenPod(60, 30, left_service=20), FrozenPod(60, 30, stayed=True
 CALM = Witnessed(ok=400, tolerance=30, is_final=True)
 FELT = replace(CALM, failed=20, outage=8)
 DOWN = replace(FELT, outage=50)
-STUCK = Caller(Conduct.KEPT_SENDING, API, has_opted_in=True, is_judged=True, last=59)
+STUCK = Caller(
+    Conduct.KEPT_SENDING, API, has_opted_in=True, is_judged=True, last=59, protocol=Protocol.GRPC
+)
 LET_GO = replace(STUCK, conduct=Conduct.LET_GO, last=10, closed=12)
 DOOR = DoorResult("Ingress web", Served.YES, pods=2, tries=200)
 LAGGING = replace(DOOR, served=Served.NO, failed=30, failures=(Burst(1, 7, 30),), together=30)

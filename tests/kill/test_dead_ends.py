@@ -9,7 +9,7 @@ import pytest
 from chaosd.config.model import Action
 from chaosd.daemon.explain import explain
 from chaosd.k8s.default_container import DEFAULT_CONTAINER
-from chaosd.ledger.callers import Caller, Conduct, RealCallers
+from chaosd.ledger.callers import Caller, Conduct, Protocol, RealCallers
 from chaosd.ledger.proxied import Alternative, HitContainer, HitRole, Proxied, Reach
 from chaosd.ledger.shown import CheckCause, FrozenPod, Method, Served, ServiceCheck, Shown
 from chaosd.measure.client.first_request import settle_route
@@ -109,7 +109,13 @@ def test_a_crash_that_missed_the_application_waits_for_the_next_release(check, s
 
 
 def test_a_freeze_that_a_real_caller_can_fail_is_repeated():
-    caller = Caller(Conduct.LET_GO, "shop/Deployment/cart", has_opted_in=True, is_judged=True)
+    caller = Caller(
+        Conduct.LET_GO,
+        "shop/Deployment/cart",
+        has_opted_in=True,
+        is_judged=True,
+        protocol=Protocol.GRPC,
+    )
     _, process = after_one("freeze", NO_REQUEST, callers=RealCallers((caller,), limit=30))
     assert process.attempt().intent
 

@@ -260,7 +260,9 @@ def test_kills_with_callers_or_a_proxy_keep_the_results_of_their_release(name, r
 def test_the_history_of_callers_opens_without_loss_and_keeps_its_results():
     piece = read_piece(stored("history-1-c37f83af-callers.txt"))
     lines = [msgspec.json.encode(kill).decode() for kill in piece.kills()]
-    assert lines == with_unknown_stable_setup(piece.lines)
+    added = ',"protocol":"grpc","isFixPresumed":true'
+    assert added in lines[0]
+    assert [line.replace(added, "") for line in lines] == with_unknown_stable_setup(piece.lines)
     assert [result_of(assess(kill)) for kill in piece.kills()] == CALLERS
 
 

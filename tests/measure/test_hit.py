@@ -11,6 +11,7 @@ from chaosd.evidence.fleet.progress import Progress, ServiceStatus
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.wording.account import tell
+from chaosd.history.old_records import upgrade_kill
 from chaosd.k8s.default_container import DEFAULT_CONTAINER, name_default_container
 from chaosd.k8s.programs import PROGRAMS
 from chaosd.ledger.ledger import Revision
@@ -173,7 +174,8 @@ def test_only_a_kill_of_the_same_container_confirms_a_fix(failed, retested):
     },
 )
 def test_the_records_of_other_releases(hit, word):
-    assert tell(kill(1, action=Action.CRASH, shown=replace(CLEAN, container=hit))).word == word
+    stored = kill(1, action=Action.CRASH, shown=replace(CLEAN, container=hit))
+    assert tell(upgrade_kill(stored)).word == word
 
 
 @named_rows(

@@ -29,6 +29,7 @@ from chaosd.evidence.codes import CALLER_STAYS
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage
 from chaosd.evidence.steps import Step
 from chaosd.ledger.callers import Caller, RealCallers
+from chaosd.ledger.proxied import Proxied
 from chaosd.ledger.shown import Served, Weakness
 from chaosd.ledger.witnessed import Witnessed
 
@@ -82,14 +83,12 @@ class CallersCheck(AdditionalCheck):
     def _is_needed(self) -> bool:
         """Whether the Service check called a port at which its own pass is not enough."""
         result, record = self.main.result, self.record
-        hit = self.main.shown.container
-        is_relayed = bool(result.proxied and result.proxied.only_relays_tcp)
-        is_unmarked = not (is_relayed or (hit and hit.role))
-        if result.proxied and self.main.shown.callers is None and is_unmarked:
-            return False  # 0.2.0, which stored neither, passed it, and nothing contradicts that
         is_unbalanced = record.is_judged
         if is_unbalanced is None:
-            is_unbalanced = not result.in_mesh or is_relayed
+            proxied = result.proxied or Proxied()
+            is_unbalanced = proxied.only_relays_tcp or not (
+                result.in_mesh or proxied.balances_calls
+            )
         has_channels = record.has_channels or (result.grpc and is_unbalanced)
         return has_channels and not self.main.kind.costs_an_outage
 

@@ -48,19 +48,6 @@ def max_gap(pods: int) -> float:
     return max(3, pods / 2)
 
 
-def _has_failed_together(door: DoorResult) -> bool:
-    if door.cause is DoorCause.FAILS_BEFORE:
-        return False
-    if door.together is not None:
-        return door.together > 0
-    # An earlier release stored only bursts, and merged stray errors if there were many.
-    return door.cause is not DoorCause.REFUSED and any(
-        burst.count >= MIN_TOGETHER
-        and burst.last - burst.first <= (burst.count - 1) * max_gap(door.pods)
-        for burst in door.failures
-    )
-
-
 class FrontDoorCheck(AdditionalCheck):
     """Judges the requests that went through the load balancer.
 
@@ -115,7 +102,7 @@ class FrontDoorCheck(AdditionalCheck):
             failed = f"test requests failed for {in_seconds(door.seconds)}"
             why = f"{failed}, but among {door.pods:,} pods, unrelated errors look the same"
             return replace(seen, effect=Effect.DOUBTS, why=why)
-        is_doubtful = door.why and _has_failed_together(door)
+        is_doubtful = door.why and door.together and door.cause is not DoorCause.FAILS_BEFORE
         return replace(seen, effect=Effect.DOUBTS) if is_doubtful else seen
 
     def is_cleared_by(self, later: Check, witnessed: Witnessed | None) -> bool:

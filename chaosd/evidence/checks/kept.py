@@ -39,13 +39,13 @@ class KeptConnectionCheck(AdditionalCheck):
     def applies_to(cls, main: Check) -> bool:
         if main.kind.costs_an_outage:
             return False
-        kept = _read_record(main)
+        kept = main.shown.kept
         return bool(kept and (kept.failed or kept.excused)) or main.has_weakness(STOPS_BEFORE_PROXY)
 
     @cached_property
     def kept(self) -> KeptConnection:
         """What the requests met."""
-        return _read_record(self.main) or KeptConnection()
+        return self.main.shown.kept or KeptConnection()
 
     @property
     def _is_eviction(self) -> bool:
@@ -129,11 +129,3 @@ class KeptConnectionCheck(AdditionalCheck):
         else:
             spot = replace(spot, why=_READ_LOGS)
         return replace(coverage, blind_spots=(spot, *coverage.blind_spots))
-
-
-def _read_record(main: Check) -> KeptConnection | None:
-    """Return the stored record. Release 0.2.0 kept only a proxy's last errors, for the timeline."""
-    moments = main.shown.moments.get(main.workload)
-    if main.shown.kept or moments is None or (errors := moments.stranded) is None:
-        return main.shown.kept
-    return KeptConnection(failed=errors.count, failures=errors, proxy_errors=errors)

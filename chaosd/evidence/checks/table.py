@@ -23,12 +23,11 @@ from chaosd.evidence.checks.kubernetes_api import KubernetesApiCheck
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.checks.traffic import RealTrafficCheck
 from chaosd.history.kinds import kind_of_failure
-from chaosd.history.old_records import upgrade_shown
+from chaosd.history.old_records import read_shown
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown
-from chaosd.ledger.so_far import shown_so_far
 
 CHECKS: dict[CheckName, type[Check]] = {
     CheckName.SERVICE: ServingCheck,
@@ -114,7 +113,7 @@ def checks_of_intent(intent: Intent, workload: str) -> tuple[Check, ...]:
     return build_checks(
         workload,
         kind_of_failure(intent),
-        upgrade_shown(shown_so_far(intent)),
+        read_shown(intent),
         is_own=workload == intent.workload,
         keeps_data=intent.keeps_data(workload),
         outages=_time_outages(intent),

@@ -198,7 +198,7 @@ class Finding(Struct, frozen=True):
         if later.measurement.served is Served.NO_SERVICE:
             return False
         if later.worker and later.checks.result.method is earlier.checks.result.method:
-            return True  # an earlier release didn't list a worker's jobs as unchecked
+            return True  # its jobs were unchecked before too, even if it wasn't known as a worker
         return _sees_as_much(earlier, later)
 
 

@@ -136,7 +136,7 @@ def _explain_proxy_doubt(
         return None
     if any(kill.is_unproxied and not has_new_setup(kill.revision, last.revision) for kill in kills):
         return None
-    return f"in its last {noun}, an older chaosd may have checked only container {possible_proxy}"
+    return f"its last {noun} may have checked only container {possible_proxy}"
 
 
 def unreachable_kinds(policy: Policy, policies: Sequence[Policy]) -> list[FailureKind]:

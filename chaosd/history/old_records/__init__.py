@@ -4,8 +4,12 @@ The history keeps a kill for months, and it is always judged by today's rules. T
 where earlier releases often stored only a sentence. For example, a check whose ``why`` is "not all
 of its pods have opted in" gets the cause ``notOptedIn`` here.
 
-Every text in this package is what a release has stored: don't reword it. A record may be upgraded
-twice, once from the ledger and again from the history, so a second time must change nothing.
+Rules get a line of the history through :func:`upgrade_kill`, and an intent of the ledger through
+``Kill.of`` or :func:`read_shown`. What these return is never stored, so after a rollback a record
+means what it meant before. Release 0.4.0 did store upgraded records, so a second time must change
+nothing.
+
+Every text in this package is what a release has stored: don't reword it.
 """
 
 from __future__ import annotations
@@ -14,8 +18,10 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from chaosd.history.old_records import fixes, nodes, reasons
+from chaosd.history.old_records import callers, fixes, front_door, nodes, proxies, reasons
+from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown
+from chaosd.ledger.so_far import shown_so_far
 
 if TYPE_CHECKING:
     from chaosd.history.records import Kill
@@ -31,6 +37,10 @@ _OF_SHOWN = (
     reasons.with_reworded_blame,
     reasons.with_check_causes,
     fixes.with_corrected_fixes,
+    proxies.with_kept_connection,
+    proxies.with_hit_role,
+    callers.with_protocols,
+    front_door.with_failures_together,
 )
 
 
@@ -38,8 +48,18 @@ def upgrade_kill(kill: Kill) -> Kill:
     """Upgrade a record of the history."""
     for upgrade in _OF_KILL:
         kill = upgrade(kill)
+    return with_upgraded_shown(kill)
+
+
+def with_upgraded_shown(kill: Kill) -> Kill:
+    """Upgrade only a record's measurements: all that one just made from an intent needs."""
     shown = upgrade_shown(kill.shown)
     return kill if shown is kill.shown else replace(kill, shown=shown)
+
+
+def read_shown(intent: Intent) -> Shown:
+    """Return all that an intent has shown so far, upgraded."""
+    return upgrade_shown(shown_so_far(intent))
 
 
 def upgrade_shown(shown: Shown) -> Shown:

@@ -26,10 +26,12 @@ _COST_NOTE = f"# {_COST}\n"
 
 def with_corrected_fixes(shown: Shown) -> Shown:
     """Correct the fix of each weakness."""
-    if all(_correct_fix(weakness.remedy) == weakness.remedy for weakness in shown.weaknesses):
-        return shown
-    corrected = (replace(each, remedy=_correct_fix(each.remedy)) for each in shown.weaknesses)
-    return replace(shown, weaknesses=tuple(corrected))
+    for index, weakness in enumerate(shown.weaknesses):
+        if (remedy := _correct_fix(weakness.remedy)) != weakness.remedy:
+            weaknesses = list(shown.weaknesses)
+            weaknesses[index] = replace(weakness, remedy=remedy)
+            shown = replace(shown, weaknesses=tuple(weaknesses))
+    return shown
 
 
 def _correct_fix(remedy: str) -> str:

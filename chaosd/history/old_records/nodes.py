@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from chaosd.history.records import Kill
 
 _MACHINE_ACTIONS = (Action.REBOOT, Action.TERMINATE)
+_NODE_ACTIONS = (Action.DRAIN, *_MACHINE_ACTIONS)
 
 
 def with_missing_drain(kill: Kill) -> Kill:
@@ -32,9 +33,7 @@ def with_true_action(kill: Kill) -> Kill:
     Releases that wrote no ``planned`` recorded the policy's action, whether or not it was carried
     out.
     """
-    is_of_node = kill.action in (Action.DRAIN, *_MACHINE_ACTIONS) and kill.workload.startswith(
-        f"{NODE}/"
-    )
+    is_of_node = kill.action in _NODE_ACTIONS and kill.workload.startswith(f"{NODE}/")
     if kill.planned is not None or not is_of_node:
         return kill
     kill = replace(kill, planned=kill.action)

@@ -24,7 +24,7 @@ _OLD_BLAME = "callers failed, but the policy"
 
 def with_true_cause(kill: Kill) -> Kill:
     """Correct the cause of a kill, which an earlier release overwrote on recovery."""
-    if kill.verdict != Verdict.NOT_RECOVERED:
+    if not kill.why or kill.verdict != Verdict.NOT_RECOVERED:
         return kill
     return replace(kill, why=_OLD_RECOVERY_TEXT.sub(CAUSE_UNKNOWN, kill.why))
 
@@ -34,7 +34,7 @@ def with_failed_probes(kill: Kill) -> Kill:
 
     Only a recovery's has nothing else: the others quote messages that a tenant can write.
     """
-    if kill.failed_probes or kill.verdict != Verdict.RECOVERED:
+    if not kill.why or kill.failed_probes or kill.verdict != Verdict.RECOVERED:
         return kill
     names = _OLD_PROBE_TEXT.findall(kill.why)
     return replace(kill, failed_probes=tuple(names)) if names else kill

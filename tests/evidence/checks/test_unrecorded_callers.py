@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
+from chaosd.history.old_records import upgrade_kill
 from chaosd.ledger.proxied import HitContainer, HitRole, Proxied, Reach
 from chaosd.ledger.shown import Shown
 from tests.evidence.kills import WEB, kill
@@ -20,4 +21,4 @@ from tests.support.tables import named_rows
 def test_only_a_pass_of_an_earlier_release_stands(role, outcome):
     check = replace(GRPC, proxied=Proxied(Reach.SHOWN, "envoy"))
     shown = Shown(checks={WEB: check}, container=HitContainer("app", "app", role))
-    assert assess(kill(1, action=Action.FREEZE, shown=shown)).outcome == outcome
+    assert assess(upgrade_kill(kill(1, action=Action.FREEZE, shown=shown))).outcome == outcome

@@ -8,7 +8,8 @@ from chaosd.evidence.fleet.judgement import Running, judge_workloads
 from chaosd.evidence.selection.caller_retests import CallerRetests, Retest
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.stuck_callers import StuckCallers, summarize_freeze
-from chaosd.ledger.callers import Conduct, Protocol, RealCallers
+from chaosd.history.old_records import upgrade_kill
+from chaosd.ledger.callers import Conduct, RealCallers
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision, workload_hash
 from chaosd.ledger.shown import FrozenPod, Served, Shown
@@ -157,7 +158,7 @@ def test_which_redials_reopen_no_fix(later):
 
 def test_letting_go_of_a_pod_that_is_still_listed_may_be_luck():
     def retest(left_service, **seen):
-        kill = froze(1, replace(LETS_GO, **{"protocol": Protocol.GRPC, **seen}))
+        kill = upgrade_kill(froze(1, replace(LETS_GO, **seen)))
         pod = FrozenPod(45, 30, left_service=left_service)
         return fleet(STUCK[0], replace(kill, shown=replace(kill.shown, freeze=pod)))
 

@@ -14,6 +14,7 @@ from chaosd.evidence.assessment import assess
 from chaosd.evidence.fleet.causes import group_by_cause
 from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.wording.account import details_of, tell
+from chaosd.history.old_records import upgrade_kill
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.refusing_hosts import MAX_REFUSING_HOSTS, hosts_to_leave_alone, with_refusal
 from chaosd.ledger.shown import DoorCause, DoorResult, Method, Served, Shown, Weakness
@@ -148,7 +149,7 @@ def test_a_total_outage_is_the_pods_if_it_begins_at_its_stop(start, status, outc
 )
 def test_a_kill_of_an_earlier_release_is_judged_by_its_bursts(fails, outcome):
     door = replace(judged(observe(fails)), together=None)
-    assert assess(kill(1, shown=replace(SOUND, front_door=door))).outcome == outcome
+    assert assess(upgrade_kill(kill(1, shown=replace(SOUND, front_door=door)))).outcome == outcome
 
 
 def unready(until, status=503, *, is_from_proxy=False):
