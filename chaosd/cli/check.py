@@ -80,7 +80,7 @@ def check(session: Session, bare: BareFile = None, cluster: Cluster = False) -> 
     else:
         now = datetime.now(UTC)
         limits = limit_warnings(configuration, now)
-        session.print_result([], summary, *limits, *list_warnings(configuration, now))
+        session.print_result([], summary, *limits, *list_warnings(configuration))
 
 
 def _count_policies(configuration: Configuration) -> str:

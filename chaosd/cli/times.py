@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
 
 from chaosd.cli.output import UsageError
+from chaosd.schedule.period import parse_instant
 
 TIME_HELP = "Such as 2026-12-18 10:00. Default: now."
 
@@ -18,7 +19,7 @@ def parse_time(option: str, text: str | None, zone: str) -> datetime:
     if text is None:
         return datetime.now(UTC).replace(microsecond=0)
     try:
-        at = datetime.fromisoformat(text.strip().upper())
+        at = parse_instant(text.strip().upper())
         at = at if at.tzinfo else at.replace(tzinfo=ZoneInfo(zone))
         if not 1970 < at.year < 2199:
             raise ValueError

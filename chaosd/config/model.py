@@ -146,8 +146,8 @@ class HolidaysKeys(Keys):
     country: types.Country
     """The country's two-letter ISO 3166-1 code."""
     subdivision: types.PastedText | None = None
-    """The ISO 3166-2 code of a state or region, like `BE` or `ENG`. Without it, only the holidays
-    that are common to all regions count."""
+    """The ISO 3166-2 code of a state or region, like `BE` or `ENG`. Without it, a `deny` rule
+    also covers the holidays that at least half of the regions keep. `none`: only national ones."""
 
     def mistakes(self) -> Mistakes:
         try:
@@ -184,6 +184,10 @@ class RuleKeys(Keys):
         raise AssertionError("exactly one of them is written")
 
 
+EMPTY_ALLOW = (
+    "has no rules, which could mean never or always: add a rule, or write always."
+    " To stop kills, write halted: true at the top, or dryRun: true in a policy"
+)
 AnyRule = Annotated[Rule, WrittenAs(RuleKeys)]
 AllowRule = Annotated[AnyRule, OrWord("always", Always())]
 
@@ -201,6 +205,10 @@ class WindowKeys(Keys):
     `dryRun` is `true`."""
     deny: tuple[AnyRule, ...] = ()
     """Closed while any of these rules applies, whatever `allow` says."""
+
+    def mistakes(self) -> Mistakes:
+        if self.allow == ():
+            yield ("allow",), EMPTY_ALLOW
 
     def value(self) -> Windows:
         """The windows, in no time zone yet."""

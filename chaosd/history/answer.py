@@ -21,6 +21,7 @@ from chaosd.history.store import HistoryStore
 from chaosd.k8s.meta import NODE, PARTS, WorkloadKey
 from chaosd.k8s.names import POD, Name, is_kind, parse_name
 from chaosd.ledger.ledger import AHEAD, Ledger
+from chaosd.schedule.period import parse_instant
 from chaosd.text import several
 
 AROUND = timedelta(minutes=15)
@@ -134,7 +135,7 @@ def _read_time(text: str, now: datetime, zone: ZoneInfo) -> datetime:
             clock = time.fromisoformat(text)
             then = datetime.combine(now.astimezone(zone), clock, zone)
             return then if then <= now else datetime.combine(then - timedelta(days=1), clock, zone)
-        then = datetime.fromisoformat(text)
+        then = parse_instant(text)
     except ValueError:
         raise ValueError(f"at {text!r}: not a time: write 14:05 or 2026-12-24 14:05") from None
     then = then if then.tzinfo else then.replace(tzinfo=zone)

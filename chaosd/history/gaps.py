@@ -45,8 +45,8 @@ class Gap(Struct, frozen=True):
 
 
 def to_minute(at: datetime, zone: str) -> str:
-    """Format an instant as a date and a time in ``zone``."""
-    return f"{at.astimezone(ZoneInfo(zone)):%Y-%m-%d %H:%M}"
+    """Format an instant as a date and a time in ``zone``, with the zone's name."""
+    return f"{at.astimezone(ZoneInfo(zone)):%Y-%m-%d %H:%M} {zone}"
 
 
 def records_begin(sums: Sums | None, ledger: Ledger, now: datetime) -> datetime:

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from pydantic import TypeAdapter, ValidationError
 
 from chaosd.actions import facts_of
-from chaosd.config.model import Configuration, Policy, TargetKind
+from chaosd.config.model import EMPTY_ALLOW, Configuration, Policy, TargetKind
 from chaosd.config.types import KeyPath, Mistakes, clean_pasted, describe_value
 from chaosd.interfaces import Loaded
 from chaosd.loading.checks import check
@@ -86,7 +86,8 @@ def load_text(
     except ValidationError as error:
         errors = explain_errors(error)
     if configuration is not None and not problems:
-        errors = [*_check_hours(keys)] or check(configuration, keys, now or datetime.now(UTC))
+        errors = [*_check_hours(keys), *_check_blank_allow(keys, document)]
+        errors = errors or check(configuration, keys, now or datetime.now(UTC))
     problems += [_locate(path, message, document, variables) for path, message in errors]
     return LoadResult(None if problems else configuration, _sort_problems(problems))
 
@@ -101,6 +102,13 @@ def _check_hours(keys: Json) -> Mistakes:
                         check_hours(clean_pasted(weekly["from"]), clean_pasted(weekly["to"]))
                 except ValueError as error:
                     yield (*path, key, number, "weekly"), str(error)
+
+
+def _check_blank_allow(keys: Json, document: Document) -> Mistakes:
+    """Report a policy's ``allow:`` whose last rule was removed. As unset, it would open more."""
+    for path, windows in _find_windows(keys):
+        if path[0] == "policies" and (*path, "allow") in document.lines and "allow" not in windows:
+            yield (*path, "allow"), EMPTY_ALLOW
 
 
 def _find_windows(keys: Json) -> Iterator[tuple[KeyPath, Json]]:
@@ -187,8 +195,7 @@ def _resolve_policy(policy: Policy, configuration: Configuration, written: Json)
         dry_run=configuration.dry_run or policy.dry_run,
         windows=replace(
             configuration.windows,
-            # An empty list narrows nothing.
-            allow=(*configuration.windows.allow, *filter(None, policy.windows.allow)),
+            allow=(*configuration.windows.allow, *policy.windows.allow),
             deny=(*configuration.windows.deny, *policy.windows.deny),
         ),
     )

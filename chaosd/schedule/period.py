@@ -18,8 +18,10 @@ _OFFSET = "[Zz]|[-+](0[0-9]|1[0-4]):?[0-5][0-9]"
 BOUNDARY_PATTERN = f"^({_DATE})([Tt ]({CLOCK_PATTERN}|24:00(:00)?)( ?({_OFFSET}))?)?$"
 """A day with or without a time, for the JSON schema."""
 _BOUNDARY = re.compile(
-    f"(?P<day>{_DATE})(?:(?P<separator>[Tt ])(?P<clock>[0-9:]+(?: ?[AaPp][Mm])?) ?(?P<offset>.*))?"
+    f"(?P<day>{_DATE})(?:[Tt ](?P<clock>[0-9:]+(?: ?[AaPp][Mm])?) ?(?P<offset>.*))?"
 )
+_HOUR = "[0-9][0-9:]{0,7}(?: ?[AaPp][Mm])?"
+_RANGE = re.compile(f" (?P<start>{_HOUR})(?P<rest> ?- ?{_HOUR})$")
 _DAY = timedelta(days=1)
 _REWRITTEN_DAY = "00:00:00"
 """What YAML tools add to an unquoted day, in UTC. As an end, it would leave out that whole day."""
@@ -39,7 +41,7 @@ def parse_boundary(text: str, *, end: bool = False) -> date:
         return day
     since_midnight = timedelta(seconds=parse_clock(match["clock"], end=end))
     check_half_of_day(match["clock"])
-    if _may_be_range(match, is_ascii=text.isascii()):
+    if may_be_range(text):
         advice = "this may be a range of hours: put its start in first, and its end in last"
         if day.year != EACH_YEAR and re.fullmatch(_OFFSET, match["offset"]):
             advice += ". If it is an offset from UTC, write T between the day and the time"
@@ -77,17 +79,26 @@ def _read_offset(text: str) -> timezone:
     return timezone(-offset if text[0] == "-" else offset)
 
 
-def _may_be_range(match: re.Match[str], *, is_ascii: bool) -> bool:
-    """Whether a time and what follows it read like ``09:00-12:00`` or ``22:00-06:00``."""
-    until = re.fullmatch(f"- ?({CLOCK_PATTERN}|24:00)", match["offset"])
-    if not until or match["separator"] != " ":
+def may_be_range(text: str) -> bool:
+    """Whether a day is followed by what reads like ``09:00-12:00`` or ``22:00-0600``.
+
+    ISO 8601 takes the second part for an offset from UTC, and with a ``T`` it is one.
+    """
+    match = _RANGE.search(re.sub(DASH, "-", text.strip()))
+    if not match or re.fullmatch(" -[0-9]{4}", match["rest"]):  # as `date +"%R %z"` prints it
         return False
     # Programs print an instant with seconds and a plain hyphen, such as 22:00:00-06:00. Even that
     # is doubtful if it could be a range within one day, such as 03:00:00-06:00.
-    has_seconds = match["clock"].count(":") == 2
-    is_printed = has_seconds and is_ascii and re.fullmatch(_OFFSET, match["offset"])
-    start, end = (parse_clock(each, end=True) for each in (match["clock"], until[1]))
-    return start < end or not is_printed
+    start, end = match["start"], match["rest"].strip()
+    is_printed = start.count(":") == 2 and text.isascii() and re.fullmatch(_OFFSET, end)
+    return not is_printed or start.zfill(8)[:5].replace(":", "") < end[1:].replace(":", "")
+
+
+def parse_instant(text: str) -> datetime:
+    """Read ISO 8601, unless its offset may be the end of a range of hours. Raises ValueError."""
+    if may_be_range(text):
+        raise ValueError("this may be a range of hours")
+    return datetime.fromisoformat(text)
 
 
 def has_offset(boundary: date) -> bool:

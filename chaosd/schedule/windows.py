@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import warnings
 from bisect import bisect_left, bisect_right
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
@@ -37,6 +38,9 @@ _SECOND = timedelta(seconds=1)
 _DAY = timedelta(days=1)
 HORIZON = timedelta(days=2 * 366)
 """How far ahead to search for changes. It covers every day of the year at least once."""
+
+NATIONAL = "none"
+"""The `subdivision` that stands for the national holidays alone."""
 
 _FIRST_STRIDE = timedelta(days=4)
 _MAX_STRIDE = timedelta(days=64)
@@ -83,16 +87,30 @@ def instant(local: datetime, zone: ZoneInfo, *, earlier: bool) -> datetime:
 @lru_cache(maxsize=64)
 def holidays_in(country: str, subdivision: str | None, year: int) -> Mapping[date, str]:
     """Name the public holidays of a country (ISO 3166-1) or subdivision (ISO 3166-2) in a year.
-    Raises ValueError as `check_holidays` does."""
+
+    Without a subdivision, these are the national ones and those that at least half of the regions
+    keep. Those of any region would be 53 weekdays in the US. Raises ValueError as `check_holidays`.
+    """
     # Imported late: it costs more time than everything else here, and few configurations need it.
-    from holidays import country_holidays  # noqa: PLC0415
+    import holidays  # noqa: PLC0415
+
+    def read(region: str | None) -> dict[date, str]:
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore", DeprecationWarning)  # old names of regions still work
+            # Without a language, names follow the environment and the version of Python.
+            days = holidays.country_holidays(country, subdiv=region, years=year, language="en_US")
+        return {day: name for day, name in days.items() if day.year == year}
 
     check_holidays(country, subdivision)
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore", DeprecationWarning)  # old names of subdivisions still work
-        # Without a language, names follow the environment and the version of Python.
-        days = country_holidays(country, subdiv=subdivision, years=year, language="en_US")
-    return {day: name for day, name in days.items() if day.year == year}
+    if subdivision is not None:
+        return read(None if subdivision == NATIONAL else subdivision)
+    regions = [read(region) for region in getattr(holidays, country).subdivisions]
+    names: defaultdict[date, list[str]] = defaultdict(list)
+    for region in regions:
+        for day, name in region.items():
+            names[day].append(name)
+    common = (day for day in names if 2 * len(names[day]) >= len(regions))
+    return {day: max(names[day], key=names[day].count) for day in common} | read(None)
 
 
 @lru_cache(maxsize=64)
@@ -108,25 +126,12 @@ def check_holidays(country: str, subdivision: str | None) -> None:
         advice = "a two-letter code such as DE, FR or US"
         raise ValueError(f"unknown country {country[:32]!r}: write {advice}")
     known = getattr(holidays, country).subdivisions
-    if subdivision is not None and subdivision not in known:
-        subdivisions = ", ".join(known)
+    if subdivision not in (None, NATIONAL, *known):
+        choices = f"one of {', '.join(known)}, or {NATIONAL} for the national holidays alone"
         raise ValueError(
             f"{country} has no subdivision {subdivision[:32]!r}: "
-            + (f"write one of {subdivisions}" if subdivisions else "leave subdivision out")
+            + (f"write {choices}" if known else "leave subdivision out")
         )
-
-
-@lru_cache(maxsize=16)
-def find_regional_holidays(country: str, year: int) -> Mapping[str, Sequence[date]]:
-    """List the holidays of a year that the whole country lacks, by the subdivisions with any."""
-    import holidays  # noqa: PLC0415
-
-    common = holidays_in(country, None, year).keys()
-    further = {
-        subdivision: sorted(holidays_in(country, subdivision, year).keys() - common)
-        for subdivision in getattr(holidays, country).subdivisions
-    }
-    return {subdivision: days for subdivision, days in further.items() if days}
 
 
 Interval = tuple[datetime, datetime]
@@ -198,7 +203,10 @@ class Dates:
 
 @dataclass(frozen=True, slots=True)
 class Holidays:
-    """The public holidays of a country (ISO 3166-1 code) or of one of its subdivisions."""
+    """The public holidays of a country (ISO 3166-1 code) or of one of its subdivisions.
+
+    Without a subdivision, it denies those of most regions too, but allows only the national ones.
+    """
 
     country: str
     subdivision: str | None = None
@@ -233,13 +241,17 @@ def _describe_rule(rule: Rule, zone: str) -> str:
             return f"{render_days(rule.days)} {hours} {zone}"
         case Dates() if rule.first.year == EACH_YEAR:
             to = f" to {rule.last:%m-%d}" if rule.last != rule.first else ""
-            return f"{rule.first:%m-%d}{to} each year"
+            return f"{rule.first:%m-%d}{to} {zone} each year"
         case Dates():
-            return str(rule.first) + (f" to {rule.last}" if rule.last != rule.first else "")
+            to = f" to {rule.last}" if rule.last != rule.first else ""
+            return f"{rule.first}{to} {zone}"
         case Period():
             return rule.describe(zone)
         case Holidays():
-            return "holidays " + " ".join(filter(None, (rule.country, rule.subdivision)))
+            if rule.subdivision == NATIONAL:
+                return f"national holidays {rule.country}, days in {zone}"
+            place = " ".join(filter(None, (rule.country, rule.subdivision)))
+            return f"holidays {place}, days in {zone}"
         case Always():
             return "always"
 
@@ -249,11 +261,13 @@ def holding(
 ) -> list[Interval]:
     """List when `rule` holds: merged intervals that cover what it has of [after, until), and more.
 
-    Where the clock shows a boundary twice, `wide` reads it so that the rule holds longer (a
-    denial), else shorter (an allowance).
+    Where the clock shows a boundary twice, or holidays have no region, `wide` reads the rule so
+    that it holds longer (a denial), else shorter (an allowance).
     """
     if isinstance(rule, Always):
         return [(after, until)]
+    if isinstance(rule, Holidays) and rule.subdivision is None and not wide:
+        rule = Holidays(rule.country, NATIONAL)
     # What starts up to two days before can reach in: a wrap, and a day that a zone skipped.
     first = after.astimezone(zone).date() - 2 * _DAY
     last = until.astimezone(zone).date() + _DAY
@@ -327,6 +341,9 @@ def parse_windows(text: str, zone: str) -> Windows:
         start = parse_clock(match["start"])
         end = parse_clock(match["end"], end=True)
         check_hours(match["start"], match["end"])
+        if start == end:
+            advice = "write 00:00-24:00 for whole days"
+            raise ValueError(f"{match['start']}-{match['end']} ends when it begins: {advice}")
         allowed.append(Weekly(days, start, end))
     return Windows(zone, (tuple(dict.fromkeys(allowed)),))
 

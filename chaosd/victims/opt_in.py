@@ -30,6 +30,7 @@ from chaosd.k8s.owner_keys import (
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.reasons import Code, Reason, Reasons
+from chaosd.schedule.period import parse_instant
 from chaosd.schedule.windows import Windows, parse_windows, strikeable
 from chaosd.text import clipped
 from chaosd.victims.accepted_actions import action_reasons, describe_bad_actions, parse_actions
@@ -182,11 +183,14 @@ def _pause_detail(text: str, scope: Scope) -> str | None:
     if len(text) > MAX_LENGTH:
         return f"paused by a value that is {TOO_LONG}"
     try:
-        until = datetime.fromisoformat(text.strip())
-        if len(text.strip()) == len("2026-12-24"):
-            until = until.replace(tzinfo=ZoneInfo(scope.configuration.windows.zone))
-        return f"paused until {clipped(text.strip())}" if until > scope.now else None
-    except (ValueError, TypeError, OverflowError):  # invalid, or without a time zone
+        until = parse_instant(text.strip())
+        written = clipped(text.strip())
+        if len(written) == len("2026-12-24"):
+            zone = scope.configuration.windows.zone
+            until = until.replace(tzinfo=ZoneInfo(zone))
+            written += f" 00:00 {zone}"
+        return f"paused until {written}" if until > scope.now else None
+    except (ValueError, TypeError, OverflowError):  # invalid, ambiguous, or without a time zone
         return f"paused by {text[:60]!r}: write a date, or a time such as 2026-12-24T18:00:00Z"
 
 
@@ -200,6 +204,8 @@ def _closed_detail(text: str, zone: str, deadline: timedelta, now: datetime) -> 
     if strikeable(windows, deadline, now):
         return None
     written = clipped(text.strip(), 200)
+    if not written.lower().endswith(windows.zone.lower()):
+        written += f" {windows.zone}"
     return f"closed until its windows, {written}, are open for {duration.render(deadline)}"
 
 

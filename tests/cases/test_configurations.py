@@ -45,12 +45,15 @@ def test_a_blackout_begins_and_ends_at_an_hour(at, is_open, change):
     assert (answer["open"], answer.get("nextChange")) == (is_open, change)
 
 
-def test_a_country_without_its_region_gets_a_warning():
-    answer = chaosd("check", case_path("country-without-region"))
-    text = " ".join(answer.out.split())
-    assert answer.code == 0
-    assert text.count("without `subdivision`, only the holidays of GB that are common to all") == 1
-    assert "ENG" in text
+def test_a_country_without_its_region_is_closed_on_easter_monday():
+    answer = chaosd("windows", case_path("country-without-region"), "--at", "2027-03-29 11:00")
+    assert answer.out.startswith("closed")
+    assert "denied by holidays GB, days in Europe/London: Easter Monday" in answer.out
+
+
+def test_a_range_of_hours_is_not_a_time():
+    answer = chaosd("windows", case_path("blackout-with-hours"), "--at", "2027-06-11 09:00-12:00")
+    assert (answer.code, "is not a time" in answer.err) == (2, True)
 
 
 def test_a_name_may_be_pasted():

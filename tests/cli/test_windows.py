@@ -54,7 +54,7 @@ def test_the_reason_names_the_closing_window(tmp_path: Path) -> None:
     """A denial by its name, and the allow windows that do not hold the time."""
     answer = asked(tmp_path, "2026-12-19T12:00:00Z", "-o", "json", deny=FREEZE)
     denied, outside = answer.json["because"]
-    assert denied == "denied by 'year end' (2026-12-18 to 2027-01-04)"
+    assert denied == "denied by 'year end' (2026-12-18 to 2027-01-04 UTC)"
     assert outside.startswith("outside every allow window (Mon-Fri 09:00-17:00 UTC)")
 
 

@@ -51,8 +51,8 @@ def test_a_clear_no_names_the_nearest_kill() -> None:
     assert result.by_chaosd is False
     (line,) = describe_answer(result, NOW, "UTC")
     assert line == (
-        "chaosd touched nothing in shop between 13:50 and 14:20; the nearest kill was payments/api"
-        " at 13:31"
+        "chaosd touched nothing in shop between 13:50 and 14:20 UTC; the nearest kill was"
+        " payments/api at 13:31"
     )
 
 
@@ -86,7 +86,7 @@ def test_a_kill_counts_until_its_workload_has_recovered(ended: datetime | None) 
     """Who asks at 14:05 why pods are missing has to hear of the kill at 13:20."""
     late = kill("13:20", ended=ended, verdict="notRecovered", seconds=None, why="0 of 1 pods Ready")
     (line,) = describe_answer(asked("shop", late), NOW, "UTC")
-    assert line == "chaosd hit shop 1 time between 13:50 and 14:20"
+    assert line == "chaosd hit shop 1 time between 13:50 and 14:20 UTC"
     state = "did not recover in time" if ended else "has not recovered"
     assert in_history(late).startswith(
         f"NOT RECOVERED {TITLE} {INTRO} It {state}: 0 of 1 pods Ready."
@@ -116,8 +116,8 @@ def test_an_unbounded_no_says_when_the_history_begins() -> None:
     """chaosd may have been installed again."""
     question = Question.read("shop", "", "", NOW, "UTC")
     assert list(describe_answer(answer(question, KnownKills({}, (), BEGAN), NOW), NOW, "UTC")) == [
-        "no kill is on record in shop since 2026-10-01 09:00; no other kill is known",
-        "But the history begins at 2026-10-01 09:00",
+        "no kill is on record in shop since 2026-10-01 09:00 UTC; no other kill is known",
+        "But the history begins at 2026-10-01 09:00 UTC",
     ]
     assert answer(question, KnownKills({}, (kill("14:00"),), BEGAN), NOW).unsure == ()
 
@@ -131,7 +131,7 @@ def test_a_kill_of_this_very_moment_counts_although_clocks_differ() -> None:
 def test_unclear_kills_are_counted_apart() -> None:
     result = asked("shop", kill("14:00"), kill("14:05", unclear=True))
     assert list(describe_answer(result, NOW, "UTC")) == [
-        "chaosd hit shop 1 time between 13:50 and 14:20, and may have 1 more time",
+        "chaosd hit shop 1 time between 13:50 and 14:20 UTC, and may have 1 more time",
         "But the outcome of 1 kill is not known",
     ]
 
@@ -180,7 +180,7 @@ def test_older_kills_are_reported_as_totals() -> None:
     result = answer(Question(Place.parse("shop/web"), then, NOW), KnownKills({}, (), sums), NOW)
     (line,) = describe_answer(result, NOW, "UTC")
     assert line == (
-        "shop/Deployment/web was hit 4 times from 2026-05-17 to 2026-05-18: recovered 3, not"
+        "shop/Deployment/web was hit 4 times from 2026-05-17 to 2026-05-18 UTC: recovered 3, not"
         " recovered 1"
     )
 

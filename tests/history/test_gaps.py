@@ -104,7 +104,10 @@ def test_after_a_reinstall_the_history_says_when_it_begins() -> None:
     scene.clock.advance(600)
     start(scene, "b")
     answer = ask(scene, "shop", at)
-    assert (answer.by_chaosd, answer.unsure) == (None, ("the history begins at 2026-03-04 10:40",))
+    assert (answer.by_chaosd, answer.unsure) == (
+        None,
+        ("the history begins at 2026-03-04 10:40 UTC",),
+    )
     assert next(describe_answer(answer, scene.now(), "UTC")).startswith(
         "no kill is on record in shop "
     )
@@ -119,7 +122,9 @@ def test_a_ledger_that_is_deleted_while_no_daemon_runs_leaves_a_gap(away: int) -
     process.stop()
     delete(scene, "chaosd-ledger")
     (why,) = ask(scene, "shop", at).unsure
-    assert why.startswith("kills from 2026-03-04 10:30 to now may be missing, because the ledger ")
+    assert why.startswith(
+        "kills from 2026-03-04 10:30 UTC to now may be missing, because the ledger"
+    )
     scene.clock.advance(away)
     start(scene, "b")
     wait(scene, 2 * DAY)

@@ -7,10 +7,9 @@ from datetime import UTC, datetime
 
 import pytest
 
-from chaosd.config.window_warnings import window_warnings
 from chaosd.loading.load import LoadResult, load_text
 from chaosd.schedule.period import BOUNDARY_PATTERN
-from chaosd.schedule.windows import describe, open_intervals, subtract
+from chaosd.schedule.windows import describe, open_intervals, opening, subtract
 
 NOW = datetime(2027, 1, 10, tzinfo=UTC)
 LATER = datetime(2028, 6, 1, tzinfo=UTC)
@@ -39,6 +38,8 @@ def dates(first: str, last: str) -> str:
         ("2027-06-11T00:00:00Z", "2027-06-14T00:00Z", "2027-06-11 00:00/2027-06-14 00:00"),
         ("2027-06-11T03:00-04:00", "2027-06-11T09:00-04:00", "2027-06-11 07:00/2027-06-11 13:00"),
         ("2027-06-11T12:00Z", "2027-06-11 22:00:00-06:00", "2027-06-11 12:00/2027-06-12 04:00"),
+        ("2027-06-11T12:00Z", "2027-06-11 22:00:00-0600", "2027-06-11 12:00/2027-06-12 04:00"),
+        ("2027-06-11T12:00Z", "2027-06-11T22:00-0600", "2027-06-11 12:00/2027-06-12 04:00"),
         # The clocks skip 02:30 in March, and show it twice in October.
         ("2027-03-26 15:00", "2027-03-29 08:00", "2027-03-26 14:00/2027-03-29 06:00"),
         ("2027-03-28 02:30", "2027-03-28 04:00", "2027-03-28 01:00/2027-03-28 02:00"),
@@ -75,6 +76,7 @@ def test_the_closed_times_in_utc(first: str, last: str, closed: str) -> None:
             "2027-06-11T09:00-04:00",
             "2027-06-11T03:00-04:00 to 2027-06-11T09:00-04:00",
         ),
+        ("2027-06-11", "2027-06-14", "2027-06-11 to 2027-06-14 Europe/Berlin"),
         ("12-23 12:00", "01-02", "12-23 12:00 to 01-02 Europe/Berlin each year"),
     ],
 )
@@ -111,6 +113,10 @@ def test_a_rule_names_the_zone_of_its_times(first: str, last: str, words: str) -
         ("2027-06-11 22:00:00 - 06:00", "2027-06-14", "may be a range of hours"),
         ("2027-06-11 22:00:00\u201306:00", "2027-06-14T18:00Z", "may be a range of hours"),
         ("2027-06-11 03:00:00-06:00", "2027-06-14T18:00Z", "write T between the day and the time"),
+        ("2027-06-11 22:00-0600", "2027-06-13T22:00Z", "write T between the day and the time"),
+        ("2027-06-11 22:00 - 0600", "2027-06-14", "may be a range of hours"),
+        ("2027-06-11 03:00:00-0600", "2027-06-14T18:00Z", "may be a range of hours"),
+        ("2027-06-11 09:00-17", "2027-06-14", "may be a range of hours"),
         ("12-24 9pm-12am", "12-24", "may be a range of hours"),
         ("12-24 9am-5pm", "12-24", "and its end in last"),
         ("Fri 15:00", "2027-06-14", "2026-12-24 15:00"),
@@ -122,16 +128,33 @@ def test_an_unclear_rule_is_refused(first: str, last: str, advice: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("rules", "warning"),
+    ("windows", "is_open"),
     [
-        (["holidays: {country: DE}"], "only the holidays of DE"),
-        (["holidays: {country: DE}", "holidays: {country: DE, subdivision: BY}"], None),
-        (["holidays: {country: PL}"], None),
+        ("deny: [{holidays: {country: GB}}]", False),
+        ("deny: [{holidays: {country: GB, subdivision: none}}]", True),
+        ("deny: [{holidays: {country: GB, subdivision: SCT}}]", True),
+        ("allow: [{holidays: {country: GB}}]", False),
+        ("allow: [{holidays: {country: GB, subdivision: ENG}}]", True),
     ],
 )
-def test_a_rule_that_may_cover_too_little_gets_a_warning(rules, warning) -> None:
-    warnings = window_warnings(load(*rules).configuration, NOW.year)
-    assert [warning in text for text in warnings] == ([True] if warning else [])
+def test_without_a_region_a_holiday_of_most_regions_is_closed(windows: str, is_open: bool) -> None:
+    loaded = load_text(f"windows: {{{windows}}}\npolicies: []", {}, NOW)
+    easter_monday = datetime(2027, 3, 29, 11, tzinfo=UTC)
+    assert opening(loaded.configuration.windows, easter_monday).open is is_open
+
+
+@pytest.mark.parametrize("rules", ["[]", "# - weekly: {}"])
+def test_a_policy_whose_last_allow_rule_was_removed_is_refused(rules: str) -> None:
+    text = f"""policies:
+      - name: web
+        target: pod
+        action: evict
+        schedule: {{every: 1h}}
+        windows:
+          allow: {rules}
+    """
+    [problem] = load_text(text, {}, NOW).problems
+    assert str(problem).startswith("line 7: policies[0].windows.allow: has no rules")
 
 
 @pytest.mark.parametrize(

@@ -71,7 +71,7 @@ policies:
     action: evict
     schedule: {cron: 0 10 * * TUE}
     count: 2
-    windows: {allow: [], deny: []}
+    windows: {deny: []}
 """
 
 OFFICE = (Weekly(WORKDAYS, 9 * 3600, 24 * 3600, "office"),)

@@ -245,8 +245,7 @@ def test_kinds_that_would_select_nothing(text: str, advice: str | None) -> None:
 def test_a_kind_that_releases_accepted_only_gets_a_warning() -> None:
     more = "select: {kinds: [Deployment, DeploymentConfig, Deployment.apps]}"
     configuration = load(FILE.replace("cooldown: 1h30m", more)).configuration
-    first, second, holidays = list_warnings(configuration, NOW)
-    assert "`subdivision`" in holidays
+    first, second = list_warnings(configuration)
     assert "Write ReplicationController" in first
     assert "'Deployment.apps' is not a kind" in second
     assert advice_of(parse_kind, "Deployments") == "it as in manifests, Deployment"

@@ -16,6 +16,13 @@ from chaosd.schedule.windows import check_holidays, holidays_in
         ("DE", "BE", date(2026, 3, 8), True),  # only in Berlin
         ("DE", "BY", date(2026, 3, 8), False),
         ("DE", None, date(2026, 3, 8), False),
+        ("GB", None, date(2027, 3, 29), True),  # all but Scotland
+        ("GB", None, date(2027, 11, 30), False),  # only Scotland
+        ("GB", "none", date(2027, 3, 29), False),
+        ("GB", "none", date(2027, 12, 25), True),
+        ("SI", "none", date(2027, 12, 25), True),  # it has no regions
+        ("SI", None, date(2027, 12, 25), True),
+        ("US", None, date(2027, 10, 11), True),  # federal
         ("US", None, date(2026, 7, 3), True),  # the 4th is a Saturday
         ("US", None, date(2027, 12, 31), True),  # for a New Year's Day of the next year
         ("DEU", None, date(2026, 12, 25), True),
@@ -35,7 +42,7 @@ def test_holidays(country: str, subdivision: str | None, day: date, is_holiday: 
         ("", None, "write a two-letter code"),
         ("DE", "ZZ", "DE has no subdivision 'ZZ': write one of BB, BE"),
         ("DE", "", "write one of BB, BE"),
-        ("FI", "X", "write one of"),
+        ("FI", "X", "or none for the national holidays alone"),
         ("SI", "X", "leave subdivision out"),
     ],
 )

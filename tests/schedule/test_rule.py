@@ -119,11 +119,17 @@ def test_times_of_day_that_are_refused(text: str, end: bool, advice: str) -> Non
             Weekly(frozenset({0, 2, 3, 4}), 0, 60, "tiny"),
             "'tiny' (Mon,Wed-Fri 00:00-00:01 Europe/Berlin)",
         ),
-        "date range": (Dates(date(2026, 12, 18), date(2027, 1, 4)), "2026-12-18 to 2027-01-04"),
-        "named date": (Dates(date(2026, 12, 24), date(2026, 12, 24), "eve"), "'eve' (2026-12-24)"),
-        "yearly": (Dates(date(4, 12, 24), date(4, 1, 1)), "12-24 to 01-01 each year"),
-        "regional holidays": (Holidays("DE", "BE"), "holidays DE BE"),
-        "national holidays": (Holidays("FR"), "holidays FR"),
+        "date range": (
+            Dates(date(2026, 12, 18), date(2027, 1, 4)),
+            "2026-12-18 to 2027-01-04 Europe/Berlin",
+        ),
+        "named date": (
+            Dates(date(2026, 12, 24), date(2026, 12, 24), "eve"),
+            "'eve' (2026-12-24 Europe/Berlin)",
+        ),
+        "yearly": (Dates(date(4, 12, 24), date(4, 1, 1)), "12-24 to 01-01 Europe/Berlin each year"),
+        "regional holidays": (Holidays("DE", "BE"), "holidays DE BE, days in Europe/Berlin"),
+        "national holidays": (Holidays("FR"), "holidays FR, days in Europe/Berlin"),
         "always": (Always(), "always"),
     },
 )

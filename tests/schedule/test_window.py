@@ -43,7 +43,7 @@ BERLIN = Windows(
 )
 INSIDE = "inside Mon-Fri 09:00-17:00 Europe/Berlin"
 OUTSIDE = "outside every allow window (Mon-Fri 09:00-17:00 Europe/Berlin)"
-YEAR_END = "denied by 'year end' (2026-12-18 to 2027-01-04)"
+YEAR_END = "denied by 'year end' (2026-12-18 to 2027-01-04 Europe/Berlin)"
 
 
 @pytest.mark.parametrize(
@@ -63,12 +63,18 @@ YEAR_END = "denied by 'year end' (2026-12-18 to 2027-01-04)"
         ("2026-12-18T12:00", (YEAR_END,), "2027-01-05T08:00"),
         (
             "2026-12-25T12:00",
-            (YEAR_END, "denied by 'holidays' (holidays DE BE): Christmas Day"),
+            (
+                YEAR_END,
+                "denied by 'holidays' (holidays DE BE, days in Europe/Berlin): Christmas Day",
+            ),
             "2027-01-05T08:00",
         ),
         (
             "2026-10-03T12:00",
-            ("denied by 'holidays' (holidays DE BE): German Unity Day", OUTSIDE),
+            (
+                "denied by 'holidays' (holidays DE BE, days in Europe/Berlin): German Unity Day",
+                OUTSIDE,
+            ),
             "2026-10-05T07:00",
         ),
         ("2027-01-04T22:59", (YEAR_END, OUTSIDE), "2027-01-05T08:00"),
@@ -92,7 +98,12 @@ def test_openings_with_reasons(at: str, because: tuple[str, ...], next_change: s
         (((Always("drill"),), (Always(),)), (), True, ("inside 'drill' (always)",)),
         (((),), (), False, ("outside every allow window (there are none)",)),
         (((OFFICE,),), (Always(),), False, ("denied by always",)),
-        (((Dates(date(1, 1, 1), date.max),),), (), True, ("inside 0001-01-01 to 9999-12-31",)),
+        (
+            ((Dates(date(1, 1, 1), date.max),),),
+            (),
+            True,
+            ("inside 0001-01-01 to 9999-12-31 Europe/Berlin",),
+        ),
     ],
 )
 def test_windows_that_never_change(

@@ -152,13 +152,15 @@ def test_a_date_begins_in_the_configurations_zone(zone: str, paused: bool) -> No
         ("Mon-Thu 10:00-15:00", ""),
         ("Tue 08:00-18:00; Wed 09:00-11:00 UTC", ""),
         ("09:00-10:11", ""),
-        ("09:00-10:10", "closed until its windows, 09:00-10:10, are open for 10m"),
-        ("Mon-Thu 10:00-15:00 America/New_York", "closed until its windows, Mon-Thu 10:00"),
+        ("09:00-10:10", "closed until its windows, 09:00-10:10 UTC, are open for 10m"),
+        ("Mon-Thu 10:00-15:00 America/New_York", "windows, Mon-Thu 10:00-15:00 America/New_York, "),
         ("Sat,Sun 00:00-24:00", "closed until its windows"),
         ("never", "'never' is not a window"),
         ("Mon-Thu", "write one like Mon-Thu 10:00-15:00 Europe/Lisbon"),
         ("Mon-Thu 9-17", "write HH:MM"),
         ("", "'' is not a window"),
+        ("00:00-00:00", "00:00-00:00 ends when it begins"),
+        ("22:00-0600", "write HH:MM"),
     ],
 )
 def test_teams_set_their_own_hours(text: str, why: str) -> None:
@@ -169,6 +171,23 @@ def test_teams_set_their_own_hours(text: str, why: str) -> None:
         reasons = sift().reasons(workload(labels=labels) if namespace else annotated, says)
         assert codes(reasons) == ([Code.WINDOW_CLOSED] if why else [])
         assert why in "".join(texts(reasons))
+
+
+@pytest.mark.parametrize(
+    ("value", "why"),
+    [
+        ("2026-03-05", "paused until 2026-03-05 00:00 UTC"),
+        ("2026-03-03T22:00-06:00", ""),
+        ("2026-03-03 22:00:00-06:00", ""),
+        ("2026-03-03 22:00-06:00", "write a date, or a time such as"),
+        ("2026-03-03 22:00-0600", "write a date, or a time such as"),
+    ],
+)
+def test_a_pause_names_its_zone_and_takes_no_range_for_an_offset(value: str, why: str) -> None:
+    paused = workload(labels=OPTED_IN, annotations={"chaosd.io/paused-until": value})
+    reasons = sift().reasons(paused, UNMARKED)
+    assert codes(reasons) == ([Code.VETOED] if why else [])
+    assert why in "".join(texts(reasons))
 
 
 @pytest.mark.parametrize("place", ["labels", "template_labels", "namespace", "node"])

@@ -228,8 +228,8 @@ class Evidence(Struct, frozen=True, rename="camel"):
         """A sentence on when the history begins, if that is less than 90 days ago."""
         if self.since is None:
             return None
-        since = self.since.astimezone(ZoneInfo(self.timezone))
-        return f"The history begins at {since:%Y-%m-%d %H:%M}: earlier kills may be missing."
+        since = f"{self.since.astimezone(ZoneInfo(self.timezone)):%Y-%m-%d %H:%M} {self.timezone}"
+        return f"The history begins at {since}: earlier kills may be missing."
 
     @property
     def not_tried(self) -> str:

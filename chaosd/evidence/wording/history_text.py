@@ -30,6 +30,7 @@ def describe_answer(result: Answer, now: datetime, zone: str) -> Iterator[str]:
     since = clock(result.since)
     until = clock(result.until, result.since)
     span = f"between {since} and {until}" if result.until < now else f"since {since}"
+    span += f" {zone}"
     if result.count:
         yield _describe_hits(result, span)
         if more := result.count - len(result.kills):
@@ -47,7 +48,8 @@ def describe_answer(result: Answer, now: datetime, zone: str) -> Iterator[str]:
         last = datetime.fromtimestamp(total.last, local_zone)
         yield (
             f"{workload} was hit {several(total.kills, 'time')} from {first:%Y-%m-%d} to"
-            f" {last:%Y-%m-%d}: recovered {total.recovered}, not recovered {total.not_recovered}"
+            f" {last:%Y-%m-%d} {zone}: recovered {total.recovered},"
+            f" not recovered {total.not_recovered}"
         )
     if more := result.earlier_workloads - len(result.earlier):
         yield f"and {several(more, 'more workload')} before"

@@ -9,7 +9,6 @@ from msgspec import Struct
 
 from chaosd.config.kinds import find_problem
 from chaosd.config.model import BudgetMode, Configuration, Policy, TargetKind
-from chaosd.config.window_warnings import window_warnings
 from chaosd.duration import render
 from chaosd.evidence.selection.prerequisites import unreachable_kinds
 from chaosd.kill.expectation import (
@@ -78,12 +77,12 @@ def outlook(
     total = cap_by_global_limits(
         configuration, sum(entry.a_week for entry in outlooks if not entry.dry_run)
     )
-    warnings = list_warnings(configuration, now)
+    warnings = list_warnings(configuration)
     says = (*_sentences(configuration, outlooks, total, shortages), *warnings)
     return Outlook(tuple(outlooks), total, says)
 
 
-def list_warnings(configuration: Configuration, now: datetime) -> Iterator[str]:
+def list_warnings(configuration: Configuration) -> Iterator[str]:
     """Yield what is valid in a configuration, but probably not meant."""
     for policy in configuration.policies:
         for problem in filter(None, map(find_problem, policy.select.kinds)):
@@ -95,7 +94,6 @@ def list_warnings(configuration: Configuration, now: datetime) -> Iterator[str]:
                 f" {live}policy can cause that first, so no new workload can qualify."
                 " Add such a policy, or change `after`."
             )
-    yield from window_warnings(configuration, now.year)
     yield from etcd_advice(configuration)
 
 

@@ -1,2 +1,2 @@
-windows: {allow: []}  # ! windows | no window opens within a year: write an allow rule that no deny rule covers; to stop chaosd, write
+windows: {allow: []}  # ! windows.allow | has no rules, which could mean never or always: add a rule
 policies: []

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from datetime import UTC, datetime
 
 import pytest
 
@@ -196,6 +195,4 @@ def test_an_after_that_no_policy_can_meet_gets_a_warning(policies, warned):
     top = f"dryRun: false\nhelper: {{namespace: h, image: 'chaosd@sha256:{64 * 'a'}'}}"
     loaded = load_text(file(listed, top + "\nlimits: {concurrent: 2}"), {})
     assert loaded.configuration, loaded.problems
-    assert [
-        line.split()[2] for line in list_warnings(loaded.configuration, datetime.now(UTC))
-    ] == warned
+    assert [line.split()[2] for line in list_warnings(loaded.configuration)] == warned
