@@ -14,6 +14,8 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
+from chaosd.evidence.result import FAILURES, KillResult
+
 __all__ = ["attempt", "can_kill", "halt", "resume", "status", "verdict"]
 Configuration = Mapping[str, Any] | None
 _POLL_SECONDS = 2.0
@@ -54,10 +56,11 @@ def can_kill(configuration: Configuration = None) -> bool:
 
 
 def verdict(policy: str, timeout: float = 900, configuration: Configuration = None) -> str:
-    """Probe: the verdict on the policy's newest kill of the last day.
+    """Probe: whether the policy's newest kill of the last day did harm.
 
-    Returns ``recovered``, ``notRecovered``, ``inconclusive`` or ``forgiven``, or ``none`` if there
-    was no kill. Waits up to ``timeout`` seconds for the verdict.
+    Returns its result if that is ``notSurvived``, ``notRecovered`` or ``lostData``, and otherwise
+    its verdict, such as ``recovered``. Returns ``none`` if there was no kill. Waits up to
+    ``timeout`` seconds for the result.
     """
     deadline = time.monotonic() + timeout
     while True:
@@ -69,11 +72,15 @@ def verdict(policy: str, timeout: float = 900, configuration: Configuration = No
             and not kill["dryRun"]
             and kill["result"] in (None, "killed")
         ]
-        newest = max(kills, key=lambda kill: str(kill["at"]), default={"verdict": "none"})
-        if newest["verdict"]:
-            return str(newest["verdict"])
+        if not kills:
+            return "none"
+        newest = max(kills, key=lambda kill: str(kill["at"]))
+        # The verdict comes first, and a later measurement can still fail the kill.
+        if newest["complete"] or newest["killResult"] == KillResult.LOST_DATA:
+            result = newest["killResult"]
+            return str(result if result in FAILURES else newest["verdict"] or result)
         if time.monotonic() > deadline:
-            raise ChaosdFailed(f"no verdict on {newest['workload']} within {timeout:.0f} s")
+            raise ChaosdFailed(f"no result for {newest['workload']} within {timeout:.0f} s")
         time.sleep(_POLL_SECONDS)
 
 

@@ -15,8 +15,8 @@ from chaosd.history.records import Kill
 from chaosd.kill.attempt import BEGUN, SKIPPED
 from chaosd.ledger.ledger import Result
 
-_VERDICT = "Wait for the kill's result. Exits 0 if it passed, 3 if it failed, 4 if inconclusive."
-_STRICT = "With --verdict: exit 4 if its pods are Ready again, but no test showed that it survived."
+_VERDICT = "Wait for the kill's result. Exits 0 if it survived, 3 if it failed, else 4."
+_STRICT = "With --verdict: --no-strict also exits 0 if it only recovered. Default: --strict."
 _VERBOSE = "With --verdict: add the kill's full results."
 _TIMEOUT = "With --verdict: how long to wait. Default: until 3 minutes after the kill's deadline."
 _OUTPUT = "Text for people, JSON or YAML for programs, or with --verdict JUnit XML for CI."
@@ -29,7 +29,7 @@ TargetOption = Annotated[
     ),
 ]
 VerdictOption = Annotated[bool, typer.Option("--verdict", help=_VERDICT)]
-StrictOption = Annotated[bool, typer.Option("--strict", help=_STRICT)]
+StrictOption = Annotated[bool | None, typer.Option("--strict/--no-strict", help=_STRICT)]
 VerboseOption = Annotated[bool, typer.Option("--verbose", help=_VERBOSE)]
 TimeoutOption = Annotated[
     float | None, typer.Option(parser=parse_seconds, metavar="DURATION", help=_TIMEOUT)
@@ -45,7 +45,7 @@ def attempt(
     policy: PolicyArgument,
     target: TargetOption = "",
     verdict: VerdictOption = False,
-    strict: StrictOption = False,
+    strict: StrictOption = None,
     verbose: VerboseOption = False,
     timeout: TimeoutOption = None,
     output: OutputOption = "text",
@@ -55,13 +55,14 @@ def attempt(
     All safety rules still apply, such as the allowed hours, limits, PodDisruptionBudgets and halts.
     If one of them forbids the kill, the command says why. The request expires after 60 seconds.
 
-    With --verdict, it waits for the result. It exits 0 if the workload recovered (its pods are
-    Ready again) or survived (it also passed a test), and 1 if nothing was killed.
+    With --verdict, it waits for the result. It exits 0 if the workload survived (it passed a test),
+    4 if it only recovered (its pods are Ready again), and 1 if nothing was killed.
     """
     if not verdict and (timeout is not None or output == "junit"):
         raise UsageError(f"{'--timeout' if timeout else '--output junit'} needs --verdict")
-    if (strict or verbose) and not verdict:
-        raise UsageError(f"{'--strict' if strict else '--verbose'} needs --verdict")
+    if not verdict and (strict is not None or verbose):
+        flag = {True: "--strict", False: "--no-strict", None: "--verbose"}[strict]
+        raise UsageError(f"{flag} needs --verdict")
     workload = resolve_workload(session, target, "target") if target else ""
     session.check_policy(policy)  # without a configuration, the leader checks it
     session.connect_to_change()
@@ -74,7 +75,7 @@ def attempt(
             request,
             timeout,
             as_junit=output == "junit",
-            is_strict=strict,
+            is_strict=strict is not False,
             is_verbose=verbose,
         )
         return

@@ -16,7 +16,7 @@ from chaosd.cli.output import UsageError, describe_error, note, write
 from chaosd.cli.requests import Answer
 from chaosd.cli.session import Session, escape_unprintable_output, identify_user, poll
 from chaosd.cli.tryout_result import judge_try, print_try
-from chaosd.cli.verdict import EXIT_CODES, INTERRUPTED, AttemptState
+from chaosd.cli.verdict import INTERRUPTED, AttemptState
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.attempt import SKIPPED
 from chaosd.ledger.ledger import Request, Result, Victim
@@ -35,6 +35,7 @@ _MAX_SECONDS = 13 * 60.0
 _ANY_URL = "https://HOST/PATH"
 _URL = "Where users reach it. It gets GET requests during the test, and must answer 2xx."
 _CONFIRM = "For scripts: the name of the context, instead of typing it."
+_STRICT = "--no-strict: exit 0 if it recovered, which is the best result of this command."
 
 Workload = Annotated[str, typer.Argument(metavar="deployment/NAME", help="The Deployment to test.")]
 Namespace = Annotated[
@@ -45,14 +46,16 @@ Namespace = Annotated[
 ]
 Url = Annotated[str | None, typer.Option("--url", metavar="URL", callback=not_empty, help=_URL)]
 Confirm = Annotated[str | None, typer.Option(metavar="CONTEXT", callback=not_empty, help=_CONFIRM)]
+Strict = Annotated[bool, typer.Option("--strict/--no-strict", help=_STRICT)]
 
 
-def try_(
+def try_(  # noqa: PLR0913, PLR0917 - each is an option of the command
     workload: Workload,
     name: NameArgument = "",
     namespace: Namespace = None,
     url: Url = None,
     confirm: Confirm = None,
+    strict: Strict = True,
     kubeconfig: Kubeconfig = None,
     context: Context = None,
     output: OutputFormat = "text",
@@ -61,8 +64,8 @@ def try_(
 
     It uses your credentials, and asks first. It respects PodDisruptionBudgets and opt-outs.
 
-    It exits 0 if the workload passed, 3 if it failed, 4 if that is unknown, and 1 if nothing was
-    evicted.
+    It exits 3 if the workload failed, and 1 if nothing was evicted. It can't prove that a workload
+    survived, so otherwise it exits 4. With --no-strict, it exits 0 if the workload recovered.
     """
     escape_unprintable_output()
     session = Session(kubeconfig=kubeconfig, context=context, output=output)
@@ -79,7 +82,7 @@ def try_(
             parse_url(url)
         except ValueError as error:
             raise UsageError(f"--url: {error}") from None
-    raise typer.Exit(Tryout(session, key, url, confirm).run())
+    raise typer.Exit(Tryout(session, key, url, confirm).run(is_strict=strict))
 
 
 class Tryout:
@@ -109,7 +112,7 @@ class Tryout:
         )
         self._live: Run | None = None
 
-    def run(self) -> int:
+    def run(self, *, is_strict: bool) -> int:
         """Print an account whatever goes wrong, and return the exit code. Raises UsageError."""
         is_interrupted = False
         try:
@@ -119,7 +122,7 @@ class Tryout:
             answer = Answer(*self._live.read()) if self._live else self._refuse(target.INTERRUPTED)
         except CallFailed as error:
             answer = self._refuse(Reason(Code.UNREADABLE, describe_error(error, read_only=True)))
-        state = self._judge(answer)
+        state = self._judge(answer).finish(is_strict=is_strict, is_interrupted=is_interrupted)
         if state.waiting:
             ended = "was interrupted" if is_interrupted else "timed out"
             rest = "Its measurements are lost, and it left nothing in the cluster."
@@ -127,7 +130,7 @@ class Tryout:
                 rest = "The eviction may still happen."
             state = state.with_warnings(f"The command {ended}. {rest}")
         print_try(self._session, answer, state, self._url, self._suggested_url)
-        return INTERRUPTED if is_interrupted else EXIT_CODES[state.outcome]
+        return INTERRUPTED if is_interrupted else state.ending.exit_code
 
     def _choose_and_evict(self) -> Answer:
         with Run(self._connection, self._request, note) as dry_run:

@@ -9,8 +9,9 @@ from msgspec.structs import replace
 from chaosd.cli.output import say, write
 from chaosd.cli.requests import Answer
 from chaosd.cli.session import Session
-from chaosd.cli.verdict import AttemptState, PipelineOutcome, as_verdict, judge_answer
+from chaosd.cli.verdict import AttemptState, as_verdict, judge_answer
 from chaosd.evidence.fixes.weaknesses import Fix
+from chaosd.evidence.result import KillResult
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.refusals import real_reasons
 from chaosd.text import one_line
@@ -23,7 +24,7 @@ def judge_try(answer: Answer, now: datetime, url_to_add: str | None) -> AttemptS
     if answer.intent is None:
         reasons = real_reasons(request.reasons) or request.reasons
         account = tell_refusal(WorkloadKey.parse(request.workload), reasons[0])
-        return AttemptState(PipelineOutcome.NOT_KILLED, account)
+        return AttemptState(KillResult.NOT_KILLED, account)
     state = judge_answer(answer, now, has_service_check=True)
     step = choose_step(answer.intent, state.assessment, url_to_add)
     return replace(state, account=replace(state.account, next_step=step), more=())

@@ -5,15 +5,14 @@ from __future__ import annotations
 import math
 import time
 from datetime import datetime, timedelta
-from enum import StrEnum
 
 import typer
 from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.calls import CallFailed, ServerFault, Unanswered
-from chaosd.cli.junit import Case, Problem, render_junit
-from chaosd.cli.output import EXIT_FAILURE, Failed, describe_error, note
+from chaosd.cli.junit import Case, render_junit
+from chaosd.cli.output import Failed, describe_error, note
 from chaosd.cli.requests import (
     ANSWER_SECONDS,
     Answer,
@@ -30,12 +29,12 @@ from chaosd.evidence.assessment import Assessment, Caveat, assess_intent
 from chaosd.evidence.checks.failover import timed_seconds
 from chaosd.evidence.coverage import BlindSpot
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.result import CODES, Ending, KillResult
 from chaosd.evidence.timeline.rows import Tone
 from chaosd.evidence.wording.account import Account, Word, tell_intent
 from chaosd.evidence.wording.conclusion import conclude
-from chaosd.evidence.wording.next_step import WAIT, describe_next_step
+from chaosd.evidence.wording.next_step import WAIT
 from chaosd.history.kinds import kind_of_failure
-from chaosd.history.records import Kill
 from chaosd.kill.attempt import BEGUN
 from chaosd.kill.measurement_plan import is_measured
 from chaosd.ledger.ledger import CHECKING_BALANCER, Intent, Request, Result
@@ -55,41 +54,22 @@ _MAX_LEADERLESS = timedelta(minutes=2)
 INTERRUPTED = 130
 _CHECK_STATUS = "Next: see what chaosd is doing: chaosd status"
 _GOES_ON = "This stops nothing: `chaosd status` shows its progress, and `chaosd halt` stops it."
-
-
-class PipelineOutcome(StrEnum):
-    """The outcome of an attempt, as a pipeline sees it. Each value maps to an exit code."""
-
-    SURVIVED = "survived"
-    """It passed. Without ``--strict``, so does a workload that only recovered."""
-    FAILED = "failed"
-    INCONCLUSIVE = "inconclusive"
-    NOT_KILLED = "notKilled"
-    """It is certain that nothing was killed. That includes a dry run."""
-
-
-EXIT_CODES = {
-    PipelineOutcome.SURVIVED: 0,
-    PipelineOutcome.NOT_KILLED: EXIT_FAILURE,
-    PipelineOutcome.FAILED: 3,
-    PipelineOutcome.INCONCLUSIVE: 4,
-}
-_PROBLEMS = {
-    PipelineOutcome.FAILED: Problem.FAILURE,
-    PipelineOutcome.INCONCLUSIVE: Problem.ERROR,
-    PipelineOutcome.NOT_KILLED: Problem.SKIPPED,
-}
+_ONLY_RECOVERED = (
+    "The exit code is {code}, because no test proved that it kept working. If it is enough for you"
+    " that its pods are Ready again, add --no-strict."
+)
 
 
 class AttemptState(Struct, frozen=True):
     """What is known of an attempt. ``waiting`` says what is still to come; None if nothing is."""
 
-    outcome: PipelineOutcome
+    result: KillResult
     account: Account
     more: tuple[str, ...] = ()
     """What only ``--verbose`` prints."""
     waiting: str | None = None
     assessment: Assessment = Assessment(Outcome.INCONCLUSIVE)
+    is_strict: bool = True
 
     @property
     def summary(self) -> str:
@@ -107,17 +87,23 @@ class AttemptState(Struct, frozen=True):
         return replace(self, account=account)
 
     @property
-    def result(self) -> str:
-        """What the kill proved, whatever the exit code is."""
-        return str(
-            self.outcome if self.outcome is PipelineOutcome.NOT_KILLED else self.assessment.outcome
-        )
+    def ending(self) -> Ending:
+        """How the command ends: its ``verdict.outcome``, exit code and JUnit element."""
+        return CODES[self.result].choose_ending(is_strict=self.is_strict)
+
+    def finish(self, *, is_strict: bool, is_interrupted: bool = False) -> AttemptState:
+        """Apply the command's ``--no-strict``, and mention it if it would have made a pass."""
+        state = replace(self, is_strict=is_strict)
+        if is_interrupted or state.ending == CODES[self.result].choose_ending(is_strict=False):
+            return state
+        return state.with_warnings(_ONLY_RECOVERED.format(code=state.ending.exit_code))
 
 
 class VerdictDocument(Struct, frozen=True, rename="camel"):
     """The field ``verdict`` of the JSON. docs/output.md explains its fields."""
 
-    outcome: PipelineOutcome
+    kill_result: KillResult
+    outcome: str
     summary: str
     details: tuple[str, ...]
     complete: bool
@@ -134,33 +120,18 @@ class VerdictDocument(Struct, frozen=True, rename="camel"):
     account: Account
 
 
-def judge_answer(
-    answer: Answer, now: datetime, *, has_service_check: bool, is_strict: bool = False
-) -> AttemptState:
-    """Decide what an attempt has shown so far. ``is_strict``: a recovery alone doesn't pass."""
+def judge_answer(answer: Answer, now: datetime, *, has_service_check: bool) -> AttemptState:
+    """Decide what an attempt has shown so far."""
     intent = answer.intent
     if intent is None:
         return _judge_request(answer, now)
     if intent.dry_run:
-        return AttemptState(PipelineOutcome.NOT_KILLED, tell_intent(intent))
+        return AttemptState(KillResult.NOT_KILLED, tell_intent(intent))
     conclusion = conclude(intent, now, is_measured=has_service_check)
     waiting = None if conclusion.is_final else _describe_wait(intent)
-    state = AttemptState(
-        PipelineOutcome.SURVIVED,
-        conclusion.account,
-        conclusion.details,
-        waiting,
-        conclusion.assessment,
+    return AttemptState(
+        conclusion.result, conclusion.account, conclusion.details, waiting, conclusion.assessment
     )
-    if intent.result in (Result.REFUSED, Result.FAILED) and Kill.of(intent) is None:
-        return replace(state, outcome=PipelineOutcome.NOT_KILLED)
-    if conclusion.outcome is not Outcome.RECOVERED:
-        return replace(state, outcome=PipelineOutcome(conclusion.outcome))
-    if is_strict and (kill := Kill.of(intent)):
-        step = describe_next_step(kill, conclusion.assessment, kill.workload, is_strict=True)
-        account = replace(state.account, next_step=step)
-        return replace(state, outcome=PipelineOutcome.INCONCLUSIVE, account=account)
-    return state
 
 
 def _judge_request(answer: Answer, now: datetime) -> AttemptState:
@@ -170,14 +141,14 @@ def _judge_request(answer: Answer, now: datetime) -> AttemptState:
         cost = "chaosd no longer has its record of this kill."
         step = "Next: look it up: chaosd history"
         return AttemptState(
-            PipelineOutcome.INCONCLUSIVE, Account(Word.INCONCLUSIVE, _title(request), cost, step)
+            KillResult.INCONCLUSIVE, Account(Word.INCONCLUSIVE, _title(request), cost, step)
         )
     if request.answer or (now - request.at).total_seconds() > ANSWER_SECONDS:
         state = _not_killed(request, _why_refused(answer), _step_after_refusal(request))
         return replace(state, more=tuple(reason.text for reason in request.reasons))
     cost = "chaosd has not answered yet, and may still kill."
     account = Account(Word.PENDING, _title(request), cost, WAIT, Tone.OPEN)
-    return AttemptState(PipelineOutcome.INCONCLUSIVE, account, waiting="waiting for an answer")
+    return AttemptState(KillResult.PENDING, account, waiting="waiting for an answer")
 
 
 def _why_refused(answer: Answer) -> str:
@@ -193,7 +164,7 @@ def _step_after_refusal(request: Request) -> str:
 
 def _not_killed(request: Request, why: str, next_step: str) -> AttemptState:
     account = Account(Word.NOT_KILLED, _title(request), as_sentence(why), next_step)
-    return AttemptState(PipelineOutcome.NOT_KILLED, account)
+    return AttemptState(KillResult.NOT_KILLED, account)
 
 
 def _title(request: Request) -> str:
@@ -218,9 +189,8 @@ def _describe_wait(intent: Intent) -> str:
 class _Wait:
     """Follows one request. ``answer`` and ``state`` are always the newest that are known."""
 
-    def __init__(self, session: Session, request: Request, *, is_strict: bool) -> None:
+    def __init__(self, session: Session, request: Request) -> None:
         self._session = session
-        self._is_strict = is_strict
         configuration = session.valid_configuration
         policy = configuration.policy(request.policy) if configuration else None
         self._has_service_check = policy is None or is_measured(policy)
@@ -294,9 +264,7 @@ class _Wait:
             raise Failed("the ledger no longer has this kill")
         now = session.clock.now()
         self.answer = answer
-        self.state = judge_answer(
-            answer, now, has_service_check=self._has_service_check, is_strict=self._is_strict
-        )
+        self.state = judge_answer(answer, now, has_service_check=self._has_service_check)
         intent = answer.intent
         if intent and intent.result is Result.KILLED and not self._has_told_victim:
             self._has_told_victim = True
@@ -327,16 +295,16 @@ def run_for_verdict(
     is_verbose: bool,
 ) -> None:
     """Run the request, print what it showed whatever goes wrong, and exit with its code."""
-    wait = _Wait(session, request, is_strict=is_strict)
-    exit_code = None
+    wait = _Wait(session, request)
+    is_interrupted = False
     try:
         wait.run(timeout)
     except KeyboardInterrupt:
         wait.give_up("The command was interrupted.")
-        exit_code = INTERRUPTED
+        is_interrupted = True
     except (CallFailed, Failed, LedgerUnusable) as error:
         wait.give_up(f"The command had to stop ({describe_error(error, read_only=True)}).")
-    state = wait.state
+    state = wait.state.finish(is_strict=is_strict, is_interrupted=is_interrupted)
     if as_junit:
         typer.echo(render_junit(_as_case(wait.answer, state, session.clock.now())))
         note(state.summary)
@@ -344,7 +312,7 @@ def run_for_verdict(
         lines = (*state.account.body, *(state.more if is_verbose else ()))
         details = (f"  {line}" for line in lines)
         session.print_change(as_document(wait.answer, state), state.account.headline, *details)
-    raise typer.Exit(exit_code or EXIT_CODES[state.outcome])
+    raise typer.Exit(INTERRUPTED if is_interrupted else state.ending.exit_code)
 
 
 def as_document(answer: Answer, state: AttemptState) -> dict[str, object]:
@@ -357,8 +325,10 @@ def as_verdict(intent: Intent | None, state: AttemptState) -> VerdictDocument:
     shown = intent.shown if intent else Shown()
     bystanders = shown.bystanders or Bystanders()
     weaknesses = assess_intent(intent).weaknesses if intent else []
+    is_killed = state.result is not KillResult.NOT_KILLED
     return VerdictDocument(
-        outcome=state.outcome,
+        kill_result=state.result,
+        outcome=state.ending.outcome,
         summary=state.summary,
         details=state.details,
         complete=state.waiting is None,
@@ -367,7 +337,7 @@ def as_verdict(intent: Intent | None, state: AttemptState) -> VerdictDocument:
         failover_seconds=timed_seconds(shown.failover),
         weaknesses=tuple(dict.fromkeys(weakness.code for _, weakness in weaknesses)),
         also_hurt=tuple(hurt.workload for hurt in bystanders.hurt) if bystanders.watched else None,
-        result=state.result,
+        result=CODES[state.result].outcome if is_killed else state.result,
         caveats=tuple(sorted(state.assessment.caveats)),
         measured_by=state.assessment.measured_by,
         blind_spots=state.assessment.blind_spots,
@@ -388,7 +358,7 @@ def _as_case(answer: Answer, state: AttemptState, now: datetime) -> Case:
         name=workload or "any workload",
         began=request.at,
         seconds=(now - request.at).total_seconds(),
-        problem=_PROBLEMS.get(state.outcome),
+        problem=state.ending.junit,
         message=state.summary,
         details=state.details,
     )

@@ -3,8 +3,8 @@
 Nothing here touches the cluster, and nothing that it concludes is stored. So a kill from last month
 is judged by today's rules. One kill goes this way:
 
-1. ``checks`` judge its figures, ``measurement`` combines them, and ``assessment`` decides the
-   outcome. Read that first.
+1. ``checks`` judge its figures, ``measurement`` combines them, ``assessment`` judges each workload,
+   and ``result`` decides the result. Read that first.
 2. ``fixes`` says what to fix, ``wording`` puts it into words, and ``timeline`` draws it.
 3. ``fleet`` adds many kills up for the report, and ``selection`` chooses the next victims by them.
 

@@ -54,6 +54,12 @@ def complete_by(intent: Intent, *, is_measured: bool = True) -> datetime:
     return max(times)
 
 
+def is_complete(intent: Intent, now: datetime) -> bool:
+    """Whether an intent was judged or closed, and no measurement of it is awaited."""
+    decided_at = intent.verdict_at or intent.closed_at
+    return decided_at is not None and now >= max(decided_at, complete_by(intent))
+
+
 def has_deciding_measurement(intent: Intent) -> bool:
     """Whether what decides its outcome is stored: its witnesses, and its check."""
     if awaited_workloads(intent):

@@ -1,4 +1,4 @@
-"""The outcomes that a kill can have, which JSON, metrics and the report are built on.
+"""The outcomes that a workload can have in a kill, from which ``result`` decides the result.
 
 They keep "came back" apart from "was shown to keep working". For example, a worker that is Ready
 again has only RECOVERED, because no test request could have failed.
@@ -43,8 +43,3 @@ class Outcome(StrEnum):
     def has_passed(self) -> bool:
         """Whether it passed all that there was to check."""
         return self in (Outcome.SURVIVED, Outcome.RECOVERED)
-
-    @property
-    def in_gauges(self) -> Outcome:
-        """The value of the label ``outcome``, which was released without ``recovered``."""
-        return Outcome.UNMEASURED if self is Outcome.RECOVERED else self

@@ -10,17 +10,15 @@ from msgspec.structs import replace
 
 from chaosd.calls import CallFailed, Forbidden, Invalid, NotFound
 from chaosd.config.model import TargetKind
-from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.cascades import describe_others
 from chaosd.evidence.completeness import complete_by
 from chaosd.evidence.outages import describe_outages
-from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.result import CODES, FAILURES, result_of_intent
 from chaosd.evidence.wording.account import tell_intent, tell_loss
-from chaosd.evidence.wording.conclusion import conclude, has_conclusion
+from chaosd.evidence.wording.conclusion import has_conclusion
 from chaosd.history.kinds import describe_victims, kind_of_failure, shortfall_of
 from chaosd.interfaces import KubeEvent
 from chaosd.k8s.meta import NODE, WorkloadKey
-from chaosd.kill.aliases import with_old_reasons
 from chaosd.kill.context import Context
 from chaosd.kill.log_events import IntentEvent, Operation
 from chaosd.kill.measurement_plan import is_measured
@@ -53,12 +51,6 @@ _EVENT_TEMPLATES = {
         "has no clear result after {it_was_done}: {seen}",
     ),
     Verdict.FORGIVEN: ("ChaosForgiven", "was forgiven after {it_was_done}"),
-}
-_CONCLUSION_REASONS = {
-    Outcome.SURVIVED: "ChaosSurvived",
-    Outcome.RECOVERED: "ChaosNoFailureSeen",  # ChaosRecovered is the Event of the verdict
-    Outcome.FAILED: "ChaosNotSurvived",
-    Outcome.INCONCLUSIVE: "ChaosUndecided",
 }
 _WARNINGS = ("ChaosNotRecovered", "ChaosNotSurvived", "ChaosDataLost")
 _CLEAR_VERDICTS = (Verdict.RECOVERED, Verdict.NOT_RECOVERED)
@@ -113,7 +105,7 @@ class EventPublisher:
                 recent.add(key)
                 is_own_term = term.since <= at and (successor is None or at < successor.since)
                 if is_own_term and key not in self._counted:
-                    self._count(intent, stage, now)
+                    self._count(intent, stage)
                 if key in self._published or (
                     context.leading and self._publish(intent, stage, now)
                 ):
@@ -143,7 +135,7 @@ class EventPublisher:
             times[stage] = (revised_at or intent.verdict_at) if is_complete else None
         return ((stage, at) for stage, at in times.items() if at and now - at <= REPORTED)
 
-    def _count(self, intent: Intent, stage: _Key, now: datetime) -> None:
+    def _count(self, intent: Intent, stage: _Key) -> None:
         report = self._context.report
         if isinstance(stage, Verdict):
             report.judged(intent)
@@ -153,13 +145,13 @@ class EventPublisher:
             lost = {name: witnessed.lost for name, witnessed in _losses(intent).items()}
             report.stepped(intent, IntentEvent.DATA_LOST, writes=lost)
         elif stage in (_Stage.CONCLUSION, _Stage.REVISION) and _is_counted(intent):
-            conclusion = conclude(intent, now)
+            codes = CODES[result_of_intent(intent)]
             report.stepped(
                 intent,
                 IntentEvent.CONCLUDED,
-                failure=str(conclusion.kind),
-                outcome=str(conclusion.outcome),
-                proved=str(conclusion.assessment.outcome),
+                failure=str(kind_of_failure(intent)),
+                outcome=codes.concluded,
+                proved=str(codes.outcome),
                 summary=tell_intent(intent).summary,
                 **({"revised": True} if stage is _Stage.REVISION else {}),
             )
@@ -200,7 +192,7 @@ def _has_failed_anyway(intent: Intent) -> bool:
     """Whether a kill has failed, although a change or a stalled API left its recovery unjudged."""
     has_evidence = bool(intent.shown.changes or intent.shown.kubernetes_api or intent.node_pods)
     is_unjudged = intent.verdict is Verdict.INCONCLUSIVE
-    return is_unjudged and has_evidence and assess_intent(intent).outcome is Outcome.FAILED
+    return is_unjudged and has_evidence and result_of_intent(intent) in FAILURES
 
 
 def _is_counted(intent: Intent) -> bool:
@@ -245,10 +237,10 @@ def build_events(intent: Intent, *, verdict: bool) -> list[KubeEvent]:
     objects = _event_objects(intent, with_victim=not verdict)
     reason = reason.format(Did=verbs.in_reason)
     name_suffix = outcome if verdict else "result"
-    return with_old_reasons(
+    return [
         _build_event(intent, f"{name_suffix}-{number}", key, uid, reason, message, at)
         for number, (key, uid) in enumerate(objects.items())
-    )
+    ]
 
 
 def _event_objects(intent: Intent, *, with_victim: bool) -> dict[WorkloadKey, str]:
@@ -325,11 +317,12 @@ def _build_later_events(intent: Intent, stage: _Stage, now: datetime) -> list[Ku
 
 def build_conclusion_events(intent: Intent, now: datetime) -> list[KubeEvent]:
     """Build the Events that say whether the workload survived."""
-    conclusion = conclude(intent, now)
-    reason = _CONCLUSION_REASONS[conclusion.outcome]
+    # Nothing more is awaited, also if the policy measures nothing.
+    reason = CODES[result_of_intent(intent)].event
+    if reason is None:
+        return []
     revised_at = _revised_at(intent)
     stage = f"{_Stage.REVISION}-{revised_at:%H%M%S}" if revised_at else _Stage.CONCLUSION
-    # Nothing more is awaited, also if the policy measures nothing.
     account = tell_intent(_with_short_cause(intent))
     source = f"(chaosd policy {intent.policy}{', revised result' if revised_at else ''})"
     step = f"{account.body[1]} {source}"

@@ -19,9 +19,10 @@ from msgspec.structs import replace
 from chaosd.config.model import Action, BudgetMode, Configuration, Policy, TargetKind
 from chaosd.duration import render
 from chaosd.evidence.assessment import Caveat, assess_intent
-from chaosd.evidence.completeness import may_outcome_change
+from chaosd.evidence.completeness import is_complete, may_outcome_change
 from chaosd.evidence.coverage import BlindSpot
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.result import CODES, KillResult, result_of_intent
 from chaosd.evidence.wording.account import Account, tell_intent, unchecked_data
 from chaosd.evidence.wording.overall import serving_of
 from chaosd.history.kinds import shortfall_of
@@ -87,7 +88,8 @@ class KillView(Struct, frozen=True, rename="camel"):
     says the same in words. ``left`` is how many pods a drain still has to evict. ``frozen_until``
     is when a freeze should be over; None unless the victim may be frozen now.
 
-    ``outcome`` is what the kill proved, and ``caveats`` are why it was no clean and complete test.
+    ``kill_result`` is what the kill showed so far, and ``outcome`` is coarser. ``complete`` says
+    that no measurement is awaited. ``caveats`` are why it was no clean and complete test.
     ``measured_by`` says how it was checked, and ``blind_spots`` what that can't see. ``coverage``
     says both in words. ``lost_data`` has the workloads whose witness lost writes.
 
@@ -118,6 +120,8 @@ class KillView(Struct, frozen=True, rename="camel"):
     verdict_at: datetime | None = None
     left: int | None = None
     frozen_until: datetime | None = None
+    kill_result: KillResult = KillResult.PENDING
+    complete: bool = False
     outcome: Outcome = Outcome.PENDING
     caveats: tuple[Caveat, ...] = ()
     measured_by: str | None = None
@@ -139,6 +143,8 @@ class KillView(Struct, frozen=True, rename="camel"):
         if (is_judged or assessment.losses) and not (intent.dry_run or intent.is_abridged):
             served, serving = serving_of(intent)
         detail = shortfall_of(intent) or intent.detail
+        is_measuring = bool(now and may_outcome_change(intent, now))
+        kill_result = result_of_intent(intent, assessment, is_measuring=is_measuring)
         return cls(
             intent=intent.id,
             policy=intent.policy,
@@ -148,7 +154,7 @@ class KillView(Struct, frozen=True, rename="camel"):
             victim=intent.victim.path,
             at=intent.reserved_at,
             recover_by=intent.recover_by,
-            account=tell_intent(intent, is_measuring=bool(now and may_outcome_change(intent, now))),
+            account=tell_intent(intent, is_measuring=is_measuring),
             dry_run=intent.dry_run,
             state=state,
             result=intent.result,
@@ -164,7 +170,9 @@ class KillView(Struct, frozen=True, rename="camel"):
             verdict_at=intent.verdict_at,
             left=intent.left,
             frozen_until=intent.freeze.until if intent.freeze and intent.owes_thaw else None,
-            outcome=assessment.outcome,
+            kill_result=kill_result,
+            complete=is_complete(intent, now) if now else kill_result is not KillResult.PENDING,
+            outcome=CODES[kill_result].outcome,
             caveats=tuple(sorted(assessment.caveats)),
             measured_by=assessment.measured_by,
             blind_spots=assessment.blind_spots,

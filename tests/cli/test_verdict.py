@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import signal
+import subprocess
+import sys
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
@@ -13,7 +15,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from chaosd.cli.junit import Case, Problem, render_junit
+from chaosd.cli.junit import Case, render_junit
 from chaosd.evidence.timeline.rows import whole_seconds
 from chaosd.ledger.ledger import Intent, Result, Verdict
 from chaosd.ledger.rules import note_shown, record_verdict
@@ -21,7 +23,7 @@ from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, 
 from chaosd.ledger.store import LedgerStore
 from tests.cli.shop import WEB, Shop, leading
 from tests.cli.support import Answer, chaosd
-from tests.daemon.launch import Forked
+from tests.daemon.launch import Forked, environment
 from tests.support import scenarios
 from tests.support.waiting import PATIENCE, until
 
@@ -82,15 +84,21 @@ def test_each_outcome_has_its_exit_code(
 
 
 @pytest.mark.parametrize(
-    ("options", "code", "outcome"), [((), 0, "survived"), (("--strict",), 4, "inconclusive")]
+    ("options", "code", "outcome"),
+    [
+        ((), 4, "inconclusive"),
+        (("--strict",), 4, "inconclusive"),
+        (("--no-strict",), 0, "recovered"),
+    ],
 )
-def test_a_recovery_passes_unless_strict(
+def test_a_recovery_passes_only_with_no_strict(
     shop: Shop, options: tuple[str, ...], code: int, outcome: str
 ) -> None:
     with after_the_kill(shop, judged(shop, Verdict.RECOVERED, Served.YES)):
         answer = ask(shop, "-o", "json", *options)
     shown = answer.json["verdict"]
     assert (answer.code, shown["outcome"], shown["result"]) == (code, outcome, "recovered")
+    assert shown["killResult"] == "recovered"
     assert shown["measuredBy"] == "reading the Service's endpoints"
     assert [spot["code"] for spot in shown["blindSpots"]] == ["callers"]
     history = shop.say("history", WEB, "-o", "json").json
@@ -100,6 +108,26 @@ def test_a_recovery_passes_unless_strict(
     assert "it answered requests. To test that, name a path" in unwrapped(
         shop.say("history", WEB).out
     )
+
+
+def ask_toolkit(shop: Shop, timeout: float) -> subprocess.CompletedProcess[str]:
+    program = f"from chaosd.chaostoolkit import verdict; print(verdict('web', {timeout}))"
+    environ = {**environment(), "KUBECONFIG": str(shop.kubeconfig)}
+    command = [sys.executable, "-c", program]
+    return subprocess.run(command, env=environ, capture_output=True, text=True, check=False)
+
+
+@pytest.mark.slow
+def test_chaos_toolkit_waits_for_the_result(shop: Shop) -> None:
+    """The verdict is `recovered` throughout, which the documented tolerance accepts."""
+    with leading(shop):
+        assert shop.say("attempt", "web", "--target", WEB).code == 0
+    (intent,) = killed(shop)
+    store = LedgerStore(shop.connection.ledger)
+    store.change(lambda ledger: record_verdict(ledger, intent.id, Verdict.RECOVERED, shop.now))
+    assert "ChaosdFailed: no result" in ask_toolkit(shop, 0).stderr
+    judged(shop, Verdict.RECOVERED, Served.NO)(intent)
+    assert ask_toolkit(shop, PATIENCE).stdout == "notSurvived\n"
 
 
 def account_of_outage(shop: Shop) -> list[str]:
@@ -227,6 +255,7 @@ def test_ctrl_c_says_that_the_kill_goes_on(shop: Shop) -> None:
     [
         ("-o junit", "--output junit needs --verdict"),
         ("--strict", "--strict needs --verdict"),
+        ("--no-strict", "--no-strict needs --verdict"),
         ("--verbose", "--verbose needs --verdict"),
         ("--timeout 5", "--timeout needs --verdict"),
         ("--verdict --timeout nan", "Invalid value"),
@@ -242,6 +271,6 @@ def test_bad_input_is_refused_before_a_cluster_is_asked(options: str, why: str) 
 @settings(max_examples=50, derandomize=True)
 @given(st.text(st.characters() | st.sampled_from('\x00\x1b<&"]>\ud800\uffff')))
 def test_junit_is_valid_whatever_the_text(text: str) -> None:
-    case = Case(text, text, datetime(2026, 1, 1, tzinfo=UTC), 1, Problem.ERROR, f"a<{text}", [text])
+    case = Case(text, text, datetime(2026, 1, 1, tzinfo=UTC), 1, "error", f"a<{text}", [text])
     document = ElementTree.fromstring(render_junit(case).encode("ascii"))
     assert document.findtext(".//error", "").startswith("a<")

@@ -105,10 +105,15 @@ def check_evidence(prometheus: Scraper, chaosd: Release) -> None:
     """The gauges come to the figures of ``chaosd report``."""
     judged = chaosd.ask("report", chaosd.shop)["workloads"]
     expected = {
-        (workload["workload"].rpartition("/")[2], outcome): tally[outcome]
+        (workload["workload"].rpartition("/")[2], outcome): count
         for workload in judged
         for tally in workload["byAction"]
-        for outcome in ("survived", "failed", "unmeasured")
+        for outcome, count in (
+            ("survived", tally["survived"]),
+            ("failed", tally["failed"]),
+            ("recovered", tally["onlyRecovered"]),
+            ("unmeasured", tally["unmeasured"] - tally["onlyRecovered"]),
+        )
     }
     assert expected[SINGLE.name, "failed"] == 1
     rows = (series["metric"] for series in prometheus.query(of_panel("Recent kills A").asked))

@@ -199,7 +199,7 @@ def test_all_pods_go_only_with_their_owners_consent(cluster: Cluster, chaosd: Re
 
     cluster.kubectl("-n", chaosd.shop, "annotate", "deployment/web", "chaosd.io/allow-outage=true")
     code, verdict = ask_verdict(chaosd, "evict", WEB)
-    assert (code, verdict["outcome"], verdict["kind"]) == (0, "survived", "evictAll")
+    assert (code, verdict["outcome"], verdict["kind"]) == (4, "inconclusive", "evictAll")
     assert verdict["result"] == "recovered"
     assert cluster.pod_uids(chaosd.shop, WEB).isdisjoint(before)
 

@@ -33,7 +33,7 @@ class Outputs(NamedTuple):
     """``report`` is where WEB stands. ``message`` and ``history`` are true for a failure."""
 
     pipeline: str
-    event: str
+    event: str | None
     gauge: str
     page: str
     table: str
@@ -50,7 +50,7 @@ UNMEASURED = Outputs(
     "inconclusive", "ChaosUndecided", "unmeasured", "none", "none", "unmeasured", False, False
 )
 RECOVERED = Outputs(
-    "survived", "ChaosNoFailureSeen", "unmeasured", "good", "none", "recovered", False, False
+    "inconclusive", "ChaosNoFailureSeen", "recovered", "good", "none", "recovered", False, False
 )
 NO_WORKLOAD = RECOVERED._replace(report="untested")
 NO_RESULT = UNMEASURED._replace(gauge="inconclusive", report="untested")
@@ -79,8 +79,8 @@ def ledger_of(intent: Intent) -> Ledger:
     )
 
 
-def gauge_labels(intent: Intent) -> dict[str, str]:
-    families = list_kills(ledger_of(intent), later(intent), OwnerIndex()).families()
+def gauge_labels(intent: Intent, now: datetime | None = None) -> dict[str, str]:
+    families = list_kills(ledger_of(intent), now or later(intent), OwnerIndex()).families()
     rows = (sample.labels for family in families for sample in family.samples)
     return next(row for row in rows if "outcome" in row and row["primary"] == "true")
 
@@ -100,9 +100,10 @@ def outputs(intent: Intent) -> Outputs:
     answer = answer_of(intent)
     marks = (span.get("class") or "" for span in home(KillView.of(intent)).all("span"))
     history = in_history(kill)
+    events = build_conclusion_events(intent, later(intent))
     return Outputs(
-        pipeline=judge_answer(answer, later(intent), has_service_check=True).outcome,
-        event=build_conclusion_events(intent, later(intent))[0].reason,
+        pipeline=judge_answer(answer, later(intent), has_service_check=True).ending.outcome,
+        event=events[0].reason if events else None,
         gauge=gauge_labels(intent)["outcome"],
         page=story_of_intent(intent, later(intent)).tone,
         table=next(mark for mark in marks if mark.startswith("mark ")).removeprefix("mark mark-"),
@@ -120,11 +121,12 @@ def texts_of(intent: Intent) -> dict[str, str]:
     view = KillView.of(intent)
     situation = Situation(later(intent), ledger_of(intent), kills=True)
     messages = pending_notifications(situation, SentLog())
+    events = build_conclusion_events(intent, later(intent))
     judged = judgement_of(kill)
     tallies = (f"{tally.summary} {tally.latest} {tally.how_checked}" for tally in judged.by_action)
     return {
         "pipeline": " ".join((state.summary, *state.details)),
-        "event": build_conclusion_events(intent, later(intent))[0].message,
+        "event": events[0].message if events else "",
         "page": page(story).words,
         "table": home(view).words,
         "message": " ".join(f"{message.title} {message.text}" for message in messages),

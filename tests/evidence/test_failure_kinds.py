@@ -13,9 +13,11 @@ from chaosd.config.model import Action
 from chaosd.config.take import Take
 from chaosd.evidence.fleet.judgement import Evidence, Running, judge_workloads
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.result import CODES
 from chaosd.evidence.selection.past_kills import PastKills
 from chaosd.evidence.selection.queue import Turns
-from chaosd.evidence.wording.conclusion import CONCLUDED_OUTCOMES, conclude
+from chaosd.evidence.wording.conclusion import conclude
+from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import Kill, Piece, read_piece
 from chaosd.kill.spare import spare_reasons
 from chaosd.ledger.action_state import Freeze, Group, Role, Thaw
@@ -77,7 +79,8 @@ def report(*intents: Intent) -> Evidence:
     return judge_workloads(Running({WEB: UNKNOWN, API: UNKNOWN}), map(stored, intents), LATER)
 
 
-SURVIVED, FAILED, INCONCLUSIVE, RECOVERED = CONCLUDED_OUTCOMES
+SURVIVED, FAILED = Outcome.SURVIVED, Outcome.FAILED
+INCONCLUSIVE, RECOVERED = Outcome.INCONCLUSIVE, Outcome.RECOVERED
 CHECKED, NOT_SERVED = Shown(checks={WEB: KEPT}), Shown(checks={WEB: DOWN})
 STAYED_DOWN: dict[str, Any] = {"verdict": Verdict.NOT_RECOVERED, "cause": "0 of 6 pods Ready"}
 CASES = {
@@ -177,7 +180,8 @@ def test_the_report_and_the_conclusion_judge_what_was_really_taken(
     intent: Intent, kind: str, outcome: Outcome, words: str
 ) -> None:
     conclusion = conclude(intent, LATER)
-    assert (conclusion.kind, conclusion.outcome, conclusion.is_final) == (kind, outcome, True)
+    concluded = CODES[conclusion.result].concluded
+    assert (kind_of_failure(intent), concluded, conclusion.is_final) == (kind, outcome, True)
     assert words in " ".join((conclusion.account.summary, *conclusion.details))
     evidence = report(intent)
     (web,) = (workload for workload in evidence.workloads if workload.workload == WEB)
@@ -229,7 +233,8 @@ def test_the_history_has_the_figures() -> None:
 )
 def test_only_a_complete_and_clean_test_passes_a_pipeline(intent: Intent) -> None:
     conclusion = conclude(intent, LATER)
-    assert (conclusion.outcome, conclusion.is_final) == (INCONCLUSIVE, True)
+    exit_code = CODES[conclusion.result].choose_ending(is_strict=False).exit_code
+    assert (exit_code, conclusion.is_final) == (4, True)
 
 
 def test_a_conclusion_is_final_when_every_part_is_measured_or_overdue() -> None:

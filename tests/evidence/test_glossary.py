@@ -7,13 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from chaosd.cli.verdict import EXIT_CODES, PipelineOutcome, judge_answer
+from chaosd.cli.verdict import judge_answer
 from chaosd.evidence.assessment import Caveat
 from chaosd.evidence.coverage import Blind
-from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.result import KillResult
-from chaosd.evidence.wording.account import Word, tell_intent
-from chaosd.evidence.wording.conclusion import CONCLUDED_OUTCOMES
+from chaosd.evidence.fleet.progress import ServiceStatus
+from chaosd.evidence.result import CODES, KillResult
+from chaosd.evidence.wording.account import WORDS, tell_intent
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.ledger.shown import Served
 from tests.evidence.every_kill import KILLS, NOW
@@ -34,15 +33,13 @@ def codes_in(cell: str) -> set[str]:
 
 def test_the_table_has_the_values_of_each_enum() -> None:
     rows = rows_of("output.md", "| Word | Question | Values |")
+    rows += rows_of("output.md", "| Measurement | Question | Values |")
     assert {word: codes_in(values) for word, _, values, _ in rows} == {
         "status": set(Result),
         "result": set(KillResult),
         "verdict": {verdict.word for verdict in Verdict},
         "served": set(Served),
-        "outcome": set(Outcome),
-        "outcome in gauges": {outcome.in_gauges for outcome in Outcome},
-        "outcome of a test": set(CONCLUDED_OUTCOMES),
-        "outcome in a pipeline": set(PipelineOutcome),
+        "standing": set(ServiceStatus),
     }
 
 
@@ -56,15 +53,35 @@ def test_every_blind_spot_is_explained() -> None:
     assert {code for row in rows for code in codes_in(row[1])} == set(Blind)
 
 
-def test_every_word_has_the_outcome_and_exit_code_of_its_kills() -> None:
-    rows = rows_of("result-reference.md", "| Word | Outcome | Exit code |")
-    assert sorted(row[0].lower() for row in rows) == sorted(Word)
-    states = (judge_answer(answer_of(kill), NOW, has_service_check=True) for kill in KILLS.values())
-    assert {(word, outcome, int(code)) for word, outcome, code, _ in rows} == {
-        (state.account.word.upper(), f"`{state.result}`", EXIT_CODES[state.outcome])
-        for state in states
-        if not state.assessment.caveats
+def test_every_result_has_its_documented_codes() -> None:
+    rows = rows_of("result-reference.md", "| Word | `killResult` | `outcome` | Event | Exit code |")
+    assert CODES.keys() == set(KillResult)
+    assert [[cell.strip("`") for cell in row] for row in rows] == [
+        [
+            WORDS[result][0].upper(),
+            result,
+            row.outcome,
+            row.event or "none",
+            str(row.ending.exit_code),
+        ]
+        for result, row in CODES.items()
+    ]
+
+
+def test_every_ending_of_a_pipeline_is_documented() -> None:
+    rows = rows_of("output.md", "| Exit code | `outcome` | In JUnit |")
+    documented = {tuple(cell.strip("`") for cell in row[:3]) for row in rows if "`" in row[1]}
+    endings = (row.choose_ending(is_strict=it) for row in CODES.values() for it in (True, False))
+    assert documented == {
+        (str(code), outcome, junit or "passed") for outcome, code, junit in endings
     }
+
+
+def test_a_pipeline_prints_the_word_of_its_result() -> None:
+    states = [judge_answer(answer_of(kill), NOW, has_service_check=True) for kill in KILLS.values()]
+    assert {state.result for state in states} == set(KillResult)
+    for state in states:
+        assert state.account.headline.startswith(f"{WORDS[state.result][0].upper()}  ")
 
 
 @pytest.mark.parametrize(

@@ -1,16 +1,18 @@
-"""Every output says the same of a kill, each in its own released words."""
+"""Every output says the same of a kill."""
 
 from __future__ import annotations
 
 import re
-from datetime import timedelta
+from datetime import datetime, timedelta
 
 import pytest
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
-from chaosd.cli.verdict import judge_answer
+from chaosd.cli.verdict import as_verdict, judge_answer
+from chaosd.evidence.result import CODES, KillResult
+from chaosd.evidence.wording.history_answer import judge_kill
 from chaosd.kill.events import build_conclusion_events, build_loss_events
-from chaosd.ledger.ledger import ABRIDGED
+from chaosd.ledger.ledger import ABRIDGED, Intent
 from chaosd.ledger.shown import Served, Shown, Weakness
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.outputs.metrics.kill_series import list_kills
@@ -30,6 +32,7 @@ from tests.evidence.outputs import (
     answer_of,
     gauge_labels,
     judgement_of,
+    later,
     ledger_of,
     outputs,
     record_of,
@@ -66,9 +69,7 @@ EXPECTED = {
     "cut, no packets": UNMEASURED,
     "errors after a crash": UNMEASURED._replace(page="open"),
     "errors after a failover": UNMEASURED._replace(page="open"),
-    "data, probe failed": RECOVERED._replace(
-        pipeline="inconclusive", event="ChaosUndecided", page="open", table="open"
-    ),
+    "data, probe failed": RECOVERED._replace(event="ChaosUndecided", page="open", table="open"),
     **dict.fromkeys(("dropped", "freeze", "slow failover", "down", "healed", "gone"), FAILED),
     **dict.fromkeys(("unmeasured", "frozen leader"), UNMEASURED),
     **dict.fromkeys(("etcd", "etcd in a StatefulSet", "moveLeader", "API server"), NO_WORKLOAD),
@@ -77,9 +78,9 @@ EXPECTED = {
     "plug-in that evicts": UNMEASURED._replace(report="survived"),  # only WEB was measured
     "probe failed": NOT_CLEAN,
     "stopped early": NOT_CLEAN,
-    "unclear in a drain": NOT_CLEAN._replace(gauge="unmeasured"),
+    "unclear in a drain": NOT_CLEAN._replace(gauge="recovered"),
     "unclear": NO_RESULT,
-    "watched": NO_RESULT._replace(gauge="pending", page="open", table="open"),
+    "watched": NO_RESULT._replace(event=None, gauge="pending", page="open", table="open"),
 }
 
 
@@ -132,17 +133,47 @@ def test_no_output_claims_more_than_a_recovery(name: str) -> None:
     assert claims == []
     assert KillView.of(intent).served is not Served.YES
     state = judge_answer(answer_of(intent), NOW, has_service_check=True)
-    assert (state.outcome, state.result) == ("survived", "recovered")
+    assert (state.result, state.ending.exit_code) == ("recovered", 4)
+    assert "survived" not in asdict(as_verdict(intent, state)).values()
 
 
 @pytest.mark.parametrize("name", EXPECTED)
-def test_strict_changes_only_what_passed_without_having_survived(name: str) -> None:
-    usual, strict = (
-        judge_answer(answer_of(KILLS[name]), NOW, has_service_check=True, is_strict=is_strict)
-        for is_strict in (False, True)
-    )
-    assert strict.result == usual.result
-    assert strict.outcome == ("inconclusive" if usual.result == "recovered" else usual.outcome)
+def test_no_strict_changes_only_a_clean_recovery(name: str) -> None:
+    state = judge_answer(answer_of(KILLS[name]), NOW, has_service_check=True)
+    usual, lenient = state.finish(is_strict=True), state.finish(is_strict=False)
+    has_recovered = state.result == "recovered"
+    assert (usual.ending.exit_code == 0) is (state.result == "survived")
+    assert lenient.ending == (("recovered", 0, None) if has_recovered else usual.ending)
+    assert ("--no-strict" in " ".join(usual.details)) is has_recovered
+    assert "--no-strict" not in " ".join(lenient.details)
+
+
+def results_in_json(intent: Intent, now: datetime, *, is_measuring: bool) -> set[tuple[str, str]]:
+    """The ``killResult`` and the outcome of a kill in each output for programs."""
+    verdict = as_verdict(intent, judge_answer(answer_of(intent), now, has_service_check=True))
+    judged = judge_kill(record_of(intent), is_measuring=is_measuring)
+    kills = (KillView.of(intent, now), story_of_intent(intent, now), judged)
+    labels = gauge_labels(intent, now)
+    return {
+        (verdict.kill_result, verdict.result),
+        (labels["result"], labels["outcome"]),
+        *((kill.kill_result, kill.outcome) for kill in kills),
+    }
+
+
+@pytest.mark.parametrize("name", EXPECTED)
+def test_all_json_has_the_same_result(name: str) -> None:
+    ((result, outcome),) = results_in_json(KILLS[name], later(KILLS[name]), is_measuring=False)
+    assert outcome == EXPECTED[name].gauge
+    assert outcome == CODES[KillResult(result)].outcome
+
+
+def test_a_kill_is_pending_until_its_measurement_is_overdue() -> None:
+    intent = replace(GOOD, shown=Shown())
+    assert intent.verdict_at
+    assert results_in_json(intent, intent.verdict_at, is_measuring=True) == {("pending", "pending")}
+    overdue = results_in_json(intent, later(intent), is_measuring=False)
+    assert overdue == {("notMeasured", "unmeasured")}
 
 
 @pytest.mark.parametrize("name", ["data, connections", "data, requests", "data, failover"])
@@ -249,7 +280,7 @@ def test_a_full_ledger_keeps_the_verdict_for_a_pipeline(name: str, ending: str, 
     intent = replace(KILLS[name], seen=ABRIDGED, cause="", steps=(), shown=Shown())
     answer = answer_of(intent)
     state = judge_answer(answer, NOW, has_service_check=True)
-    assert state.outcome == ending
+    assert state.ending.outcome == ending
     assert said in state.summary
 
 
@@ -268,7 +299,7 @@ def test_some_output_says_survived() -> None:
 
 def test_a_recovery_is_reported_although_its_failover_may_still_be_measured() -> None:
     leader = replace(INTENTS["leader"], shown=Shown(), recover_by=START + timedelta(hours=3))
-    later = Situation(NOW + timedelta(minutes=10), ledger_of(leader), kills=True)
+    situation = Situation(NOW + timedelta(minutes=10), ledger_of(leader), kills=True)
     assert titles(leader) == ""
-    (message,) = pending_notifications(later, SentLog())
+    (message,) = pending_notifications(situation, SentLog())
     assert message.title.startswith("NOT MEASURED")

@@ -89,12 +89,12 @@ class Installation:
         return Output(done.returncode, " ".join(done.stdout.split()))
 
     def drain(self, node: str) -> Output:
-        """Drain a node, and wait for the result."""
-        return self.run("attempt", "drain", "--target", f"Node/{node}", "--verdict")
+        """Drain a node, and wait for the result. A recovery is enough for exit code 0."""
+        return self.run("attempt", "drain", "--target", f"Node/{node}", "--verdict", "--no-strict")
 
     def evict(self, workload: str, policy: str = "evict") -> Output:
-        """Evict a pod, and wait for the result."""
-        return self.run("attempt", policy, "--target", workload, "--verdict")
+        """Evict a pod, and wait for the result. A recovery is enough for exit code 0."""
+        return self.run("attempt", policy, "--target", workload, "--verdict", "--no-strict")
 
     def intent(self) -> Intent:
         """The ledger's only intent."""

@@ -15,7 +15,7 @@ from tests.outputs.scene import START, Scene, configuration, policy
 LOADED_AT = "chaosd_configuration_last_load_success_timestamp_seconds"
 
 
-def test_an_inconclusive_verdict_has_both_events_and_is_counted_once() -> None:
+def test_an_inconclusive_verdict_has_one_event_and_is_counted_once() -> None:
     scene = Scene()
     scene.observer.step()
     scene.attempt()
@@ -23,10 +23,10 @@ def test_an_inconclusive_verdict_has_both_events_and_is_counted_once() -> None:
     for _ in range(2):
         scene.time.passes(1)
         scene.observer.step()
-    new, old = scene.conditions.made[-2:]
-    assert (new.reason, old.reason) == ("ChaosInconclusive", "ChaosClosed")
-    assert old.name != new.name
-    assert replace(old, name=new.name, reason=new.reason) == new
+    assert [event.reason for event in scene.conditions.made[-2:]] == [
+        "ChaosKilled",
+        "ChaosInconclusive",
+    ]
     assert scene.value("chaosd_verdicts_total", policy="web", verdict="inconclusive") == 1
     assert scene.value("chaosd_verdicts_total", policy="web", verdict="closed") is None
 

@@ -18,7 +18,7 @@ from chaosd.actions import facts_of_policy
 from chaosd.api_client.api import Api
 from chaosd.api_client.clock import ServerClock
 from chaosd.api_client.cluster import ClusterClient
-from chaosd.cli.verdict import EXIT_CODES, judge_answer
+from chaosd.cli.verdict import judge_answer
 from chaosd.config.model import Configuration, Prometheus
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
@@ -72,7 +72,7 @@ class Result(NamedTuple):
     """The result's second line."""
     next_step: str
     exit_code: int
-    strict_exit_code: int
+    lenient_exit_code: int
     history: str
     report: str
     metric: str
@@ -109,10 +109,7 @@ def _sample(case: Case) -> _Kill:
 
 def _read_outputs(kill: _Kill, intent: Intent) -> Result:
     now, record = outputs.later(intent), outputs.record_of(intent)
-    usual, strict = (
-        judge_answer(outputs.answer_of(intent), now, has_service_check=True, is_strict=is_strict)
-        for is_strict in (False, True)
-    )
+    usual = judge_answer(outputs.answer_of(intent), now, has_service_check=True)
     situation = Situation(now, outputs.ledger_of(intent), kills=True)
     messages = [*pending_notifications(situation, SentLog())]
     harsher = kill.configuration.policy("harsher")
@@ -123,8 +120,8 @@ def _read_outputs(kill: _Kill, intent: Intent) -> Result:
         word=str(usual.account.word),
         cost=usual.account.cost,
         next_step=usual.account.next_step,
-        exit_code=EXIT_CODES[usual.outcome],
-        strict_exit_code=EXIT_CODES[strict.outcome],
+        exit_code=usual.ending.exit_code,
+        lenient_exit_code=usual.finish(is_strict=False).ending.exit_code,
         history=judge_kill(record).account.word,
         report=outputs.judgement_of(record).status_for(record.kind),
         metric=outputs.gauge_labels(intent)["result"],

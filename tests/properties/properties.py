@@ -21,9 +21,9 @@ from tests.properties.oracle import find_harm, find_hollow_test, is_harmless
 from tests.properties.product import Result, run
 
 _OUTPUTS = {
-    # word: exit code, exit code with --strict, report, metric
+    # word: exit code, exit code with --no-strict, report, metric
     "survived": (0, 0, "survived", "survived"),
-    "recovered": (0, 4, "recovered", "recovered"),
+    "recovered": (4, 0, "recovered", "recovered"),
     "not survived": (3, 3, "failed", "notSurvived"),
     "lost data": (3, 3, "failed", "lostData"),
     "not measured": (4, 4, "unmeasured", "notMeasured"),
@@ -97,7 +97,7 @@ def _check_none_failed(result: Result) -> Iterator[str]:
 
 def _check_outputs_agree(result: Result) -> Iterator[str]:
     word, world = result.word, result.world
-    said = (result.exit_code, result.strict_exit_code, result.report, result.metric)
+    said = (result.exit_code, result.lenient_exit_code, result.report, result.metric)
     if said != _OUTPUTS[word]:
         yield f"the command says {word}, but its exit codes, the report and the metric say {said}"
     if result.history != word:

@@ -42,7 +42,7 @@ def test_the_role_edit_is_enough(real: Site, control_plane: ControlPlane, tmp_pa
         "try", "deploy/web", "-n", shop.name, "--confirm=tested", KUBECONFIG=str(kubeconfig)
     )
 
-    assert answer.code == 0, answer
+    assert (answer.code, answer.out.split()[0]) == (4, "RECOVERED"), answer
     requests = audit.read()
     writes = [
         each["objectRef"] for each in requests if each["verb"] not in ("get", "list", "watch")

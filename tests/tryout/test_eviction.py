@@ -29,12 +29,13 @@ def test_without_a_url_it_calls_nothing_and_suggests_one(laptop: Laptop) -> None
         assert laptop.writes == []
         terminal.enter(CONTEXT)
         answer = terminal.finish()
-    headline, cost, step = answer.out.splitlines()
+    headline, cost, step, hint = answer.out.splitlines()
     assert headline == f"RECOVERED  shop/Deployment/web, eviction of {terminal.pod}"
     assert "didn't test whether it kept serving" in cost
     assert step.endswith("add --url 'http://shop.localhost/x?a&b'")
+    assert hint.endswith("add --no-strict.")
     assert "ignores its pauses and allowed hours" in answer.err
-    assert (answer.code, laptop.writes, terminal.dialed) == (0, ["eviction"], {API_SERVER})
+    assert (answer.code, laptop.writes, terminal.dialed) == (4, ["eviction"], {API_SERVER})
 
 
 @needs_pod_addresses
@@ -53,13 +54,12 @@ def test_failures_at_the_url_end_in_the_patch(laptop: Laptop) -> None:
 
 @pytest.mark.timeout(300)
 def test_a_url_that_never_fails_proves_no_survival(laptop: Laptop) -> None:
-    """It passes even without a readiness probe, when endpoints alone would show nothing."""
+    """It recovers even without a readiness probe, when endpoints alone would show nothing."""
     scenarios.service(laptop.cluster, "shop", "unprobed")
     laptop.deploy("unprobed")
     url = f"{laptop.server.url}/healthz"
-    answer = laptop.say(
-        "try", "shop/Deployment/unprobed", "--confirm", CONTEXT, "--url", url, "-o", "json"
-    )
+    options = ("--confirm", CONTEXT, "--url", url, "--no-strict", "-o", "json")
+    answer = laptop.say("try", "shop/Deployment/unprobed", *options)
     assert (answer.code, answer.json["verdict"]["result"]) == (0, "recovered"), answer
     assert "chaosd.io/" not in answer.out
     assert "Passed" not in answer.out

@@ -35,8 +35,6 @@ def annotation(labels: str) -> dict[str, object]:
 ROW = "kill_id, namespace, workload_type, workload"
 """chaosd has a series for each kill and each workload that it hit."""
 _DETAILS = f"{ROW}, victim, failure, state, outcome, problem, fix, result, cost, next_step"
-_FIRST_TEXT = r"\t?([^\t]*).*"
-"""Of two texts with a tab between them, the first that isn't empty. No label has a tab."""
 
 
 def _outcomes(*matchers: str) -> str:
@@ -83,9 +81,6 @@ def _rows() -> str:
     rows = join(named(rows), "advice", ". Fix: ", "problem", "fix")
     rows = replace(rows, "advice", "$1", "advice", "(.*)[.] Fix: ")
     rows = replace(rows, "advice", "-", "advice", "")
-    # The samples of older releases lack the labels on the left.
-    for label, older in (("result", "outcome"), ("cost", "problem"), ("next_step", "fix")):
-        rows = replace(join(rows, label, "\\t", label, older), label, "$1", label, _FIRST_TEXT)
     rows = replace(replace(rows, "rank", "2", "", ""), "rank", "1", "outcome", "failed")
     # Without the address of the status page, there is no label and thus no column.
     rows = join(replace(rows, "link", "$page", "", ""), "link", " ", "link", "kill_id")
@@ -107,10 +102,7 @@ _STATES = {
 }
 _COLOURS = {KillResult.SURVIVED: GREEN, KillResult.PENDING: GREY, **dict.fromkeys(FAILURES, RED)}
 _RESULTS = {
-    **{str(code): (word.upper(), _COLOURS.get(code, BLUE)) for code, (word, _) in WORDS.items()},
-    # The outcomes of older releases.
-    "failed": ("NOT SURVIVED", RED),
-    "unmeasured": ("NO CLEAR RESULT", BLUE),
+    str(code): (word.upper(), _COLOURS.get(code, BLUE)) for code, (word, _) in WORDS.items()
 }
 _FIGURES = ("recovery_seconds", "failed_requests", "outage_seconds", "lost_writes")
 RECENT_KILLS = PanelInfo(

@@ -117,7 +117,7 @@ _COMPLETENESS = PanelInfo(
     width=24,
 )
 _WEAKNESS_LABELS = f"{WORKLOAD}, owner, weakness, problem, fix"
-_KIND_OUTCOMES = ("failed", "survived", "unmeasured", "untested")
+_KIND_OUTCOMES = ("failed", "survived", "recovered", "unmeasured", "untested")
 
 
 def _list_kinds(info: PanelInfo, metric: str, empty: str) -> Panel:
@@ -127,12 +127,13 @@ def _list_kinds(info: PanelInfo, metric: str, empty: str) -> Panel:
         [aggregate("max", "failure", metric, CLUSTER, f'outcome="{it}"') for it in _KIND_OUTCOMES],
         (
             _FAILURE,
-            Field(value_of("A"), "Failed", 110),
-            Field(value_of("B"), "Survived", 110),
-            Field(value_of("C"), "Recovered", 130),
-            Field(value_of("D"), "Untested", 110),
+            Field(value_of("A"), "Failed", 75),
+            Field(value_of("B"), "Survived", 90),
+            Field(value_of("C"), "Recovered", 105),
+            Field(value_of("D"), "Not measured", 120),
+            Field(value_of("E"), "Untested", 90),
         ),
-        order=(value_of("D"), "failure"),
+        order=(value_of("E"), "failure"),
         empty=empty,
     )
 

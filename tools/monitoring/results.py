@@ -46,10 +46,9 @@ _COLOURS = {_NOT_SURVIVED: RED, _UNJUDGED: BLUE, _SURVIVED: GREEN}
 _CAVEAT = KillResult.SURVIVED_WITH_CAVEAT
 _MATCHERS = {
     _NOT_SURVIVED: ('outcome="failed"',),
-    _UNJUDGED: ('outcome=~"unmeasured|inconclusive"', f'result="{_CAVEAT}"'),
+    _UNJUDGED: ('outcome=~"recovered|unmeasured|inconclusive"', f'result="{_CAVEAT}"'),
     _SURVIVED: (f'outcome="survived", result!="{_CAVEAT}"',),
 }
-"""By ``outcome`` where possible, because the samples of older releases have no ``result``."""
 _MAX_BARS = 30
 
 

@@ -148,10 +148,9 @@ _LABELS: dict[str, str] = {
     "version": "chaosd's version",
     "rule": "a [rule of `chaosd risks`](risk-rules.md)",
     "failure": "a [kind of failure](results.md#kinds-of-failure)",
-    "outcome": "`survived`, `failed`, `inconclusive`; in `chaosd_conclusions_total` also"
-    " `recovered`; in gauges also `unmeasured` (it recovered, but serving was not measured, or"
-    " nothing could show a survival), `pending` and `untested`."
-    " See [the glossary](output.md#result-verdict-served-and-outcome)",
+    "outcome": "[a coarser form of the result](result-reference.md#outcomes-and-exit-codes):"
+    " `survived`, `recovered`, `failed`, `inconclusive`; in gauges also `unmeasured`, `pending`"
+    " and `untested`",
     "victim_namespace": "the namespace of a frozen pod",
     "victim_pod": "the name of a frozen pod",
     "etcd": "the name of a declared etcd cluster",
@@ -213,7 +212,7 @@ def _labels(declared: tuple[Declared, ...]) -> str:
     values = {
         "targets": _codes(TargetKind),
         "actions": _codes(Action),
-        "kill_results": _codes(KillResult),
+        "kill_results": _codes(it for it in KillResult if it is not KillResult.NOT_KILLED),
         "results": _codes(Result),
         "verdicts": _codes(verdict.word for verdict in Verdict),
         "sources": _codes(HALT_SOURCES),

@@ -67,7 +67,7 @@ def count_weeks(kills: Iterable[Kill], now: datetime, zone: str) -> dict[date, W
         monday = day - timedelta(days=day.weekday())
         if monday <= too_old or kill.unclear or kill.action == TAINT:
             continue
-        outcome = assess(kill).outcome.in_gauges
+        outcome = assess(kill).outcome
         if outcome is Outcome.PENDING:
             continue
         if monday not in weeks:

@@ -17,14 +17,14 @@ from enum import StrEnum
 
 from msgspec import Struct
 
-from chaosd.evidence.assessment import Assessment, assess, assess_intent
+from chaosd.evidence.assessment import Assessment, assess
 from chaosd.evidence.cascades import describe_others, warn_of_hurt
 from chaosd.evidence.checks.table import checks_of, checks_of_intent
 from chaosd.evidence.coverage import Blind, BlindSpot
 from chaosd.evidence.hit import describe_hit
 from chaosd.evidence.outages import describe_outages
 from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.result import KillResult, result_of
+from chaosd.evidence.result import KillResult, result_of_intent, result_of_kill
 from chaosd.evidence.timeline.rows import Tone, whole_seconds
 from chaosd.evidence.witness import describe_writes
 from chaosd.evidence.wording.cost import describe_cost
@@ -54,7 +54,7 @@ _AVOID_OUTAGES = (
 
 
 class Word(StrEnum):
-    """An outcome, for people. Programs read :class:`Outcome`."""
+    """A result, for people. Programs read :class:`KillResult`."""
 
     SURVIVED = "survived"
     RECOVERED = "recovered"
@@ -78,6 +78,7 @@ WORDS: Mapping[KillResult, tuple[str, Tone]] = {
     KillResult.NOT_MEASURED: (Word.NOT_MEASURED, Tone.NEUTRAL),
     KillResult.INCONCLUSIVE: (Word.INCONCLUSIVE, Tone.NEUTRAL),
     KillResult.PENDING: (Word.PENDING, Tone.OPEN),
+    KillResult.NOT_KILLED: (Word.NOT_KILLED, Tone.NEUTRAL),
 }
 
 
@@ -151,21 +152,21 @@ def tell(
     if kill.shown.container and name == kill.workload:
         title += f" (container {kill.shown.container.name})"
     warnings, intro = tuple(_warnings(kill, assessment, name)), introduce(kill)
-    if is_measuring and _awaits_measurement(assessment):
-        cost = "It has recovered. chaosd is still measuring the effects."
-        return Account(Word.PENDING, title, cost, WAIT, Tone.OPEN, warnings, intro)
-    if is_measuring and kill.shown.awaits_api_reads and kill.verdict == Verdict.INCONCLUSIVE.word:
-        cost = "The Kubernetes API is still being measured."
-        return Account(Word.PENDING, title, cost, WAIT, Tone.OPEN, warnings, intro)
-    word, tone = WORDS[result_of(assessment)]
+    result = result_of_kill(kill, assessment, is_measuring=is_measuring)
+    word, tone = WORDS[result]
+    if result is KillResult.PENDING:
+        if kill.verdict:
+            return Account(word, title, _describe_measuring(kill), WAIT, tone, warnings, intro)
+        assessment = Assessment(Outcome.PENDING) if assessment.deciding else assessment
     cost = describe_cost(kill, assessment, name)
     step = describe_next_step(kill, assessment, name)
     return Account(word, title, cost, step, tone, warnings, intro)
 
 
-def _awaits_measurement(assessment: Assessment) -> bool:
-    is_disturbed = assessment.outcome is Outcome.INCONCLUSIVE and bool(assessment.interferences)
-    return is_disturbed or assessment.outcome is Outcome.UNMEASURED
+def _describe_measuring(kill: Kill) -> str:
+    if kill.shown.awaits_api_reads and kill.verdict == Verdict.INCONCLUSIVE.word:
+        return "The Kubernetes API is still being measured."
+    return "It has recovered. chaosd is still measuring the effects."
 
 
 def tell_intent(
@@ -173,9 +174,9 @@ def tell_intent(
 ) -> Account:
     """Give the account of an intent, which may have killed nothing."""
     if kill := whole_record(intent):
-        is_settled = intent.result not in (None, Result.KILLED)  # it gets no verdict that counts
         assessment = assess(kill)
-        if is_settled and assessment.outcome is Outcome.PENDING:
+        is_unjudged = assessment.outcome is Outcome.PENDING
+        if is_unjudged and result_of_intent(intent, assessment) is KillResult.INCONCLUSIVE:
             assessment = Assessment(Outcome.INCONCLUSIVE)
         return tell(kill, workload, is_measuring=is_measuring, assessment=assessment)
     subject = checks_of_intent(intent, intent.workload)[0].subject
@@ -216,7 +217,7 @@ def tell_loss(intent: Intent, workload: str, witnessed: Witnessed) -> Account:
 def _tell_abridged(intent: Intent, title: str) -> Account:
     dropped = "The measurements were dropped from chaosd's ConfigMap, which was full."
     step = f"Next: see the full result: chaosd history {intent.workload}"
-    if assess_intent(intent).outcome is Outcome.FAILED:
+    if result_of_intent(intent) is KillResult.NOT_RECOVERED:
         cost = f"It did not recover in time. {dropped}"
         return Account(Word.NOT_RECOVERED, title, cost, step, Tone.BAD, intro=WAS_A_TEST)
     if intent.recovery_seconds is not None:

@@ -53,24 +53,18 @@ def step_to_explain(target: str) -> str:
     return f"Next: see what blocks it: chaosd explain {target}"
 
 
-def describe_next_step(
-    kill: Kill, assessment: Assessment, workload: str, *, is_strict: bool = False
-) -> str:
+def describe_next_step(kill: Kill, assessment: Assessment, workload: str) -> str:
     """Say what to do next, in one step.
 
     It names any workload other than the headline's ``workload``.
-
-    ``is_strict``: a recovery alone doesn't pass.
     """
     step = _choose_step(kill, assessment, workload)
     # These two words alone leave a newcomer in doubt.
     if assessment.outcome.has_passed and assessment.caveats:
         return f"Not a pass. {step}"
-    if assessment.outcome is not Outcome.RECOVERED:
-        return step
-    if is_strict:
-        return f"Not a pass with --strict. {step}"
-    return step if assessment.weaknesses else f"Neither a pass nor a failure. {step}"
+    if assessment.outcome is Outcome.RECOVERED and not assessment.weaknesses:
+        return f"Neither a pass nor a failure. {step}"
+    return step
 
 
 def describe_step_briefly(kill: Kill, assessment: Assessment, workload: str) -> str | None:

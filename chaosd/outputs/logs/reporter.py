@@ -80,9 +80,9 @@ class Reporter:
             fields |= {"unknown": dict(intent.shown.unknown)} if intent.shown.unknown else {}
             is_warning = served is Served.NO
         elif what == IntentEvent.CONCLUDED:
-            outcome = Outcome(str(fields["outcome"]))
+            outcome = str(fields["outcome"])
             self._metrics.concluded(intent, outcome, is_revised="revised" in fields)
-            is_warning = outcome is Outcome.FAILED
+            is_warning = outcome == Outcome.FAILED
         log = self._logger.warning if is_warning else self._logger.info
         log(str(what), **_intent_fields(intent), **step, **_without_empty(fields), **repeated)
 

@@ -173,11 +173,10 @@ def _add_outcomes(series: Series, gauge: Declared, tallies: Iterable[Tally], tot
     """Count the workloads by their result for each kind of failure, the most tested first."""
     by_action: dict[str, Counter[str]] = {}
     for tally in tallies:
-        outcome = "failed" if tally.failed else "survived" if tally.measured else "unmeasured"
-        by_action.setdefault(tally.action, Counter())[outcome] += 1
+        by_action.setdefault(tally.action, Counter())[tally.status] += 1
     for action, counts in sorted(by_action.items(), key=lambda item: (-item[1].total(), item[0])):
         counts["untested"] = total - counts.total()
-        for outcome in ("survived", "failed", "unmeasured", "untested"):
+        for outcome in ("survived", "failed", "recovered", "unmeasured", "untested"):
             series.set(gauge, counts[outcome], {"failure": action, "outcome": outcome})
 
 
@@ -195,6 +194,7 @@ def _by_action(judged: Judgement) -> Iterable[Tally]:
                 survived=tally.survived + other.survived,
                 failed=tally.failed + other.failed,
                 unmeasured=tally.unmeasured + other.unmeasured,
+                only_recovered=tally.only_recovered + other.only_recovered,
             )
     return merged.values()
 
@@ -208,7 +208,8 @@ def _add_tested(series: Series, evidence: Evidence) -> None:
         labels = {**owned_labels(judged), "failure": tally.action}
         series.set(_KILLS, tally.survived, {**labels, "outcome": Outcome.SURVIVED})
         series.set(_KILLS, tally.failed, {**labels, "outcome": Outcome.FAILED})
-        series.set(_KILLS, tally.unmeasured, {**labels, "outcome": Outcome.UNMEASURED})
+        series.set(_KILLS, tally.only_recovered, {**labels, "outcome": Outcome.RECOVERED})
+        series.set(_KILLS, tally.missing, {**labels, "outcome": Outcome.UNMEASURED})
         series.set(_RECOVERY, tally.typical, labels)
         series.set(_TESTED_AT, tally.last.timestamp(), labels)
 
@@ -243,8 +244,9 @@ def _own_weaknesses(weak: Iterable[Judgement]) -> Iterator[tuple[Judgement, Weak
 
 def _add_week(series: Series, monday: date, week: Week) -> None:
     labels = {"week": monday.isoformat()}
-    for outcome in (Outcome.SURVIVED, Outcome.FAILED, Outcome.UNMEASURED, Outcome.INCONCLUSIVE):
-        series.set(_WEEK_KILLS, week.outcomes[outcome], {**labels, "outcome": outcome})
+    for outcome in Outcome:
+        if outcome is not Outcome.PENDING:
+            series.set(_WEEK_KILLS, week.outcomes[outcome], {**labels, "outcome": outcome})
     if seconds := week.recovery_seconds:
         series.set(_WEEK_RECOVERY, median_low(seconds), {**labels, "statistic": "median"})
         series.set(_WEEK_RECOVERY, max(seconds), {**labels, "statistic": "max"})

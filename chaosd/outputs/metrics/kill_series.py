@@ -16,7 +16,7 @@ from chaosd.evidence.codes import NOT_SERVED, PROBE_FAILED
 from chaosd.evidence.completeness import may_outcome_change
 from chaosd.evidence.fleet.weeks import request_checks
 from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.result import KillResult, result_of
+from chaosd.evidence.result import CODES, KillResult, result_of_kill
 from chaosd.evidence.witness import why_incomplete
 from chaosd.evidence.wording.cost import describe_cost
 from chaosd.evidence.wording.intro import introduce
@@ -46,7 +46,7 @@ from chaosd.text import listed
 
 UNCLEAR = "unclear"
 """In place of a verdict, if it is unknown whether chaosd caused it."""
-_PENDING = {"result": str(KillResult.PENDING), "cost": "", "next_step": ""}
+_PENDING = {"cost": "", "next_step": ""}
 """Without the progress, because each new text would be a new series."""
 _ROW = f"kill_id,{WORKLOAD}"
 _KILL = f"{_ROW},primary,policy,action,victim,victim_node"
@@ -174,12 +174,8 @@ def _kill_labels(intent: Intent, kill: Kill, workload: str) -> dict[str, str]:
 
 
 def _outcome_labels(intent: Intent, kill: Kill, workload: str, now: datetime) -> dict[str, str]:
-    """Build the labels that say how a workload came through a kill.
-
-    An outcome that is unmeasured so far is labelled pending while that may still change.
-    """
+    """Build the labels that say how a workload came through a kill."""
     assessment = assess(kill)
-    outcome = assessment.outcome
     assessed = assessment.workloads.get(workload)
     if workload == kill.workload:
         weakness = _with_failed_probe(_own_weakness(kill, assessment), kill, assessment)
@@ -193,25 +189,23 @@ def _outcome_labels(intent: Intent, kill: Kill, workload: str, now: datetime) ->
         if assessed and assessed.stayed_down and not assessed.has_lost_data:
             weakness = _missed_deadline(assessed)
         assessment = assessment.of_workload(workload)
-        outcome = assessment.outcome
-    if outcome is Outcome.UNMEASURED and may_outcome_change(intent, now):
-        outcome = Outcome.PENDING
+    result = result_of_kill(kill, assessment, is_measuring=may_outcome_change(intent, now))
     no_verdict = Outcome.INCONCLUSIVE if kill.ended else Outcome.PENDING
     return {
         "verdict": UNCLEAR if kill.unclear else kill.verdict_of(workload) or str(no_verdict),
         "state": str(_comeback(intent, kill, workload)),
-        "outcome": str(outcome.in_gauges),
+        "result": str(result),
+        "outcome": str(CODES[result].outcome),
         **weakness_labels(weakness, workload),
-        **(_PENDING if outcome is Outcome.PENDING else _result_labels(kill, assessment, workload)),
+        **(_PENDING if result is KillResult.PENDING else _text_labels(kill, assessment, workload)),
     }
 
 
-def _result_labels(kill: Kill, assessment: Assessment, workload: str) -> dict[str, str]:
-    """Build a label for each of the three lines of a result."""
+def _text_labels(kill: Kill, assessment: Assessment, workload: str) -> dict[str, str]:
+    """Build the labels for the second and third line of a result."""
     cost = describe_cost(kill, assessment, workload)
     introduced = f"{introduce(kill)} {cost}"  # the figures matter more, if both don't fit
     return {
-        "result": str(result_of(assessment)),
         "cost": as_label(introduced if len(introduced) <= MAX_TEXT_LENGTH else cost),
         "next_step": as_label(describe_step_briefly(kill, assessment, workload) or ""),
     }

@@ -33,9 +33,8 @@ from chaosd.actions import facts_of
 from chaosd.config.model import Action, Policy, TargetKind
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.checks.table import check_types, checks_of_intent
-from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.result import KillResult
-from chaosd.evidence.wording.conclusion import CONCLUDED_OUTCOMES, has_conclusion
+from chaosd.evidence.result import CODES, CONCLUDED_OUTCOMES
+from chaosd.evidence.wording.conclusion import has_conclusion
 from chaosd.history.kinds import intended_kind, kind_of_failure
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.context import Context
@@ -682,8 +681,8 @@ class Metrics(CollectorRegistry):
             self._instruments["chaosd_skips_total"].labels(policy.name, code)
         for verdict in Verdict:
             self._instruments["chaosd_verdicts_total"].labels(policy.name, verdict.word)
-        for kill_result in KillResult:
-            if kill_result is not KillResult.PENDING:
+        for kill_result, codes in CODES.items():
+            if codes.event:  # the others are no final result of a kill
                 self._instruments["chaosd_results_total"].labels(policy.name, kill_result)
         for result in (*_possible_results(policy), "skipped"):
             self._instruments["chaosd_attempts_total"].labels(policy.name, policy.target, result)
@@ -741,7 +740,7 @@ class Metrics(CollectorRegistry):
             if cost.reads:
                 self.observe_cost(name, cost)
 
-    def concluded(self, intent: Intent, outcome: Outcome, *, is_revised: bool = False) -> None:
+    def concluded(self, intent: Intent, outcome: str, *, is_revised: bool = False) -> None:
         """Count how a workload came through a kill, and what that cost."""
         policy = intent.policy
         self._count("chaosd_conclusions_total", policy, kind_of_failure(intent), outcome)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.completeness import complete_by
+from chaosd.evidence.completeness import is_complete
 from chaosd.evidence.result import FAILURES, KillResult, result_of
 from chaosd.ledger.ledger import Intent, Ledger
 from chaosd.outputs.metrics.kill_series import real_kill
@@ -31,7 +31,7 @@ class NewResults:
         new = []
         for intent in ledger.all_intents():
             judged, results = before.get(intent.id, (None, frozenset()))
-            if intent != judged and _is_complete(intent, now):
+            if intent != judged and is_complete(intent, now):
                 judged = intent
                 result = _result(intent)
                 if result and result not in results and (not results or result in FAILURES):
@@ -40,11 +40,6 @@ class NewResults:
             if judged:
                 self._counted[intent.id] = judged, results
         return new
-
-
-def _is_complete(intent: Intent, now: datetime) -> bool:
-    decided_at = intent.verdict_at or intent.closed_at
-    return decided_at is not None and now >= max(decided_at, complete_by(intent))
 
 
 def _result(intent: Intent) -> KillResult | None:

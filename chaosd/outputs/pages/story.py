@@ -11,6 +11,7 @@ from chaosd.evidence.checks.table import checks_of
 from chaosd.evidence.coverage import BlindSpot
 from chaosd.evidence.fixes.weaknesses import Fix, fixes_after
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.result import CODES, KillResult, result_of_kill
 from chaosd.evidence.timeline.rows import Row, Tone, Unmeasured
 from chaosd.evidence.wording.account import Account, tell
 from chaosd.evidence.wording.conclusion import conclude
@@ -30,8 +31,8 @@ class Story(Struct, frozen=True, rename="camel"):
     results may still come. While the workload has not recovered, ``look`` is a command that shows
     why, and ``command`` makes chaosd stop waiting.
 
-    ``outcome`` is what the kill proved. ``coverage`` says how it was measured, and ``blind_spots``
-    what that can't see.
+    ``kill_result`` is what the kill showed, and ``outcome`` is coarser. ``coverage`` says how it
+    was measured, and ``blind_spots`` what that can't see.
     """
 
     id: str
@@ -42,6 +43,7 @@ class Story(Struct, frozen=True, rename="camel"):
     account: Account
     summary: str
     tone: Tone
+    kill_result: KillResult
     is_final: bool = True
     kill: Kill | None = None
     notes: tuple[str, ...] = ()
@@ -92,6 +94,7 @@ def story_of_intent(intent: Intent, now: datetime) -> Story:
         account=account,
         summary=account.summary,
         tone=account.tone,
+        kill_result=conclusion.result,
         is_final=conclusion.is_final and intent.closed_at is not None,
     )
 
@@ -102,6 +105,7 @@ def story_of_kill(
     """Tell a kill from its record. ``view`` is what the ledger knows of it besides."""
     assessment = assess(kill)
     account = view.account if view else tell(kill)
+    result = view.kill_result if view else result_of_kill(kill, assessment)
     fixes = fixes_after(assessment)
     tone = account.tone
     if fixes and tone in (Tone.GOOD, Tone.NEUTRAL):
@@ -122,6 +126,7 @@ def story_of_kill(
         account=account,
         summary=account.summary,
         tone=tone,
+        kill_result=result,
         is_final=kill.ended is not None and not is_measuring,
         kill=kill,
         notes=tuple(as_sentence(note) for note in notes if note),
@@ -130,7 +135,7 @@ def story_of_kill(
         unmeasured=unmeasured,
         look=(view.look or None) if view else None,
         command=(view.command or None) if view else None,
-        outcome=assessment.outcome,
+        outcome=CODES[result].outcome,
         coverage=assessment.describe_coverage(),
         blind_spots=assessment.blind_spots,
     )

@@ -74,8 +74,9 @@ def test_every_output_has_the_account(name):
     assert all(parts)
     texts = {output: squeezed(text) for output, text in texts_of(KILLS[name]).items()}
     opening = re.compile(r"\.?".join(map(re.escape, parts)))
-    for output in ("pipeline", "event", "history"):
+    for output in ("pipeline", "history"):
         assert opening.match(texts[output]), output
+    assert not texts["event"] if name == "watched" else opening.match(texts["event"])
     assert opening.search(texts["page"])
     assert squeezed(account.word + account.cost) in texts["table"]
     if name == "loss in a drain":  # its owner hears of the workload, not of the node
@@ -231,10 +232,10 @@ def test_a_recovery_is_told_as_neither_a_pass_nor_a_failure():
     assert step.startswith("Neither a pass nor a failure. Not tested: whether it answered")
 
 
-def test_a_strict_pipeline_does_not_say_that_a_recovery_passed():
+def test_a_pipeline_says_why_a_recovery_does_not_pass():
     answer = answer_of(KILLS["endpoints"])
-    state = judge_answer(answer, NOW, has_service_check=True, is_strict=True)
-    assert state.account.next_step.startswith("Not a pass with --strict. Not tested: whether it")
+    state = judge_answer(answer, NOW, has_service_check=True).finish(is_strict=True)
+    assert state.account.warnings[-1].startswith("The exit code is 4, because no test proved")
 
 
 def test_a_fix_does_not_hide_an_unchecked_failover():

@@ -57,7 +57,7 @@ def test_a_short_stall_is_survived():
     assert set(plane.sent) == {("GET", lease, ())}
 
     metrics = Metrics("test")
-    metrics.concluded(intent, conclude(intent, plane.scene.now()).outcome)
+    metrics.concluded(intent, conclude(intent, plane.scene.now()).assessment.outcome)
     values = {sample.name: sample.value for each in metrics.collect() for sample in each.samples}
     assert values["chaosd_kubernetes_api_stall_seconds_sum"] == 2
 

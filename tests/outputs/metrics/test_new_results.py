@@ -67,7 +67,7 @@ def test_the_first_scrape_has_zeros_and_only_the_leader_counts() -> None:
     scene.attempt()
     scene.watch(3)
     scene.watch(150)  # until no measurement can come
-    zeros = dict.fromkeys(set(KillResult) - {KillResult.PENDING}, 0)
+    zeros = dict.fromkeys(set(KillResult) - {KillResult.PENDING, KillResult.NOT_KILLED}, 0)
     assert scrape(scene) == zeros
     entry, scene.context.leader.entry = scene.context.leader.entry, None
     scene.observer.step()

@@ -146,7 +146,7 @@ def test_kinds_stay_apart_and_report_and_metrics_agree() -> None:
     assert counted == {
         ("evict", "survived"): 5,
         ("crash", "failed"): 1,
-        ("evictAll", "unmeasured"): 1,
+        ("evictAll", "recovered"): 1,
     }
 
 

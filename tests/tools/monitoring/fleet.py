@@ -47,11 +47,14 @@ def minute(minutes: float) -> datetime:
 
 
 RECOVERY = timedelta(minutes=5)
-SURVIVED = {"state": "back", "outcome": "survived"}
+SURVIVED = {"state": "back", "outcome": "survived", "result": "survived"}
+RECOVERED = {"state": "back", "outcome": "recovered", "result": "recovered"}
 DROPPED = {"state": "back", "outcome": "failed", "problem": "it dropped calls", "fix": "preStop"}
+DROPPED |= {"result": "notSurvived", "cost": "17 requests failed.", "next_step": "Add a sleep."}
 CAVEAT = {**SURVIVED, "result": "survivedWithCaveat", "cost": "A probe failed."}
-"""The others have only the labels of an older release."""
 DOWN = {"state": "down", "outcome": "failed", "problem": "it did not recover"}
+DOWN |= {"result": "notRecovered"}
+PENDING = {"state": "recovering", "outcome": "pending", "result": "pending"}
 KILLS = {
     "eu": (
         Kill("old", minute(-3000), "shop/deployment/stuck", "stuck-1", DOWN),
@@ -63,7 +66,10 @@ KILLS = {
         Kill("drain", minute(80.25), "bank/deployment/pay", "n1", DROPPED, "false", "drain"),
         Kill("last", minute(118.5), "shop/deployment/web", "web-2", SURVIVED),
     ),
-    "us": (Kill("abroad", minute(20), "shop/deployment/mail", "mail-1", CAVEAT),),
+    "us": (
+        Kill("abroad", minute(20), "shop/deployment/mail", "mail-1", CAVEAT),
+        Kill("worker", minute(10), "jobs/deployment/queue", "queue-1", RECOVERED),
+    ),
     "lab": (Kill("lost", minute(48), "test/deployment/toy", "toy-1", SURVIVED),),
     "": (Kill("only", ALONE - timedelta(minutes=8), "shop/deployment/web", "web-9", SURVIVED),),
 }
@@ -82,7 +88,7 @@ def _kills(cluster: str, now: datetime) -> Iterator[Sample]:
         row = {"kill_id": kill.kill_id, **_workload(kill.workload)}
         labels = {**row, "primary": kill.primary, "policy": "all", "victim": kill.victim}
         has_ended = now >= kill.at + RECOVERY
-        ending = kill.ending if has_ended else {"state": "recovering", "outcome": "pending"}
+        ending = kill.ending if has_ended else PENDING
         outcome = {**labels, "failure": kill.failure, **ending}
         yield Sample("kill_timestamp_seconds", labels, kill.at.timestamp())
         yield Sample("kill_outcome_timestamp_seconds", outcome, now.timestamp())

@@ -76,8 +76,8 @@ def test_each_kill_has_one_row_with_its_last_outcome(prometheus: Prometheus) -> 
 
 @pytest.mark.parametrize(
     ("cluster", "namespace", "counts"),
-    [("eu", ".*", (1, 0, 2)), ("eu", "bank", (1, 0, 0)), ("us", ".*", (0, 1, 0))],
-    ids=["two leaders and a drain", "a team's part of a drain", "a caveat"],
+    [("eu", ".*", (1, 0, 2)), ("eu", "bank", (1, 0, 0)), ("us", ".*", (0, 2, 0))],
+    ids=["two leaders and a drain", "a team's part of a drain", "a caveat and a recovery"],
 )
 def test_the_tiles_count_each_kill_once(
     prometheus: Prometheus, cluster: str, namespace: str, counts: tuple[int, ...]
@@ -90,13 +90,15 @@ def test_the_tiles_count_each_kill_once(
         assert shown == [(count,)], tile
 
 
-def test_a_line_falls_back_on_the_labels_of_an_older_release(prometheus: Prometheus) -> None:
-    """Prometheus still has them after an upgrade."""
+def test_a_line_has_the_result_its_cost_and_the_next_step(prometheus: Prometheus) -> None:
     columns = "rank result cost next_step"
-    old = rows(prometheus, "Recent kills A", columns, namespace="bank")
-    assert old == [("1", "failed", "it dropped calls", "preStop")]
-    new = rows(prometheus, "Recent kills A", columns, cluster="us")
-    assert new == [("2", "survivedWithCaveat", "A probe failed.", "")]
+    failed = rows(prometheus, "Recent kills A", columns, namespace="bank")
+    assert failed == [("1", "notSurvived", "17 requests failed.", "Add a sleep.")]
+    others = rows(prometheus, "Recent kills A", columns, cluster="us")
+    assert others == [
+        ("2", "recovered", "", ""),
+        ("2", "survivedWithCaveat", "A probe failed.", ""),
+    ]
 
 
 def test_a_kill_says_what_to_fix(prometheus: Prometheus) -> None:
@@ -142,7 +144,8 @@ def test_a_kill_that_is_no_longer_reported_is_not_recovering(prometheus: Prometh
 )
 def test_the_link_is_optional(prometheus: Prometheus, page: str, link: str) -> None:
     """Without the page's address there is none, rather than a broken one."""
-    assert rows(prometheus, "Recent kills A", "link", cluster="us", page=page) == [(link,)]
+    links = rows(prometheus, "Recent kills A", "link", cluster="us", namespace="shop", page=page)
+    assert links == [(link,)]
 
 
 @pytest.mark.parametrize(

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.config.model import Action, NodeRules, Select, TargetKind
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.result import CODES
 from chaosd.evidence.wording.conclusion import conclude
 from chaosd.kill.executor import settle_without_leader
 from chaosd.kill.halt import Halting
@@ -174,7 +175,7 @@ def test_the_leading_scheduler_is_crashed_and_judged_by_its_failover(
     assert "(the leader)" in scene.events("ChaosCrashed")[0]["message"]
     assert intent.shown.failover is not None
     assert intent.shown.failover.seconds == pytest.approx(seconds, abs=2)
-    assert conclude(intent, scene.now()).outcome is outcome
+    assert CODES[conclude(intent, scene.now()).result].concluded == outcome
     led_by_first(scene)
     is_spared = "notSurvived" in str(process.attempt().reasons)
     assert is_spared is (outcome is Outcome.FAILED)
