@@ -22,8 +22,9 @@ def shown_so_far(intent: Intent) -> Shown:
         shown = replace(shown, partial_drain=PartialDrain())
     if intent.is_without_drain:
         shown = replace(shown, without_drain=True)
-    if awaited := dict.fromkeys(sorted(awaited_workloads(intent)), Witnessed()):
-        shown = replace(shown, witnesses=awaited | shown.witnesses)
+    if intent.witnesses and (awaited := awaited_workloads(intent)):
+        empty = dict.fromkeys(sorted(awaited), Witnessed())
+        shown = replace(shown, witnesses=empty | shown.witnesses)
     return shown
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -12,13 +13,16 @@ from chaosd.ledger.bounds import MAX_TEXT_BYTES, bound_node_pods, bound_pods, bo
 if TYPE_CHECKING:
     from chaosd.history.records import Kill
 
+# The same workloads come up in record after record.
+_is_workload_key = lru_cache(maxsize=1024)(is_workload_key)
+
 
 def bounded(kill: Kill, line: str) -> Kill:
     """Bound the record that was read from ``line``. Few need it, and it is slow."""
     bystanders = kill.shown.bystanders
     hurt = [hurt.workload for hurt in bystanders.hurt] if bystanders else ()
     keys = (*hurt, *kill.others, *kill.maybe, *(kill.node_pods.fates if kill.node_pods else ()))
-    if len(line) < 2 * MAX_TEXT_BYTES and all(map(is_workload_key, keys)):
+    if len(line) < 2 * MAX_TEXT_BYTES and all(map(_is_workload_key, keys)):
         return kill
     return replace(
         kill,
