@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime
+from functools import partial
 
 from msgspec import Struct
 
@@ -11,11 +12,14 @@ from chaosd.actions import facts_of
 from chaosd.calls import CallFailed
 from chaosd.cli.output import describe_error
 from chaosd.cli.session import Session, identify_user
+from chaosd.config.model import Helper
+from chaosd.k8s.pods import INTENT_LABEL, Pod
 from chaosd.kill.halt import put_back
 from chaosd.kill.stray_helpers import read_helper_owners
 from chaosd.ledger.ledger import Ledger
-from chaosd.text import local, one_line
-from chaosd.victims.pod.freeze_helpers import read_helpers
+from chaosd.text import clipped, local, one_line
+from chaosd.victims.pod.freeze_helpers import VICTIM, argument, read_helpers
+from chaosd.victims.pod.strays import end_stray_cut, find_stray_cuts
 from chaosd.victims.pod.thaw import find_strays, frozen_by, thaw_stray
 
 
@@ -30,6 +34,7 @@ class FrozenPod(Struct, frozen=True, rename="camel"):
     until: datetime | None = None
     """When the freeze should be over; None for a stray one, which the ledger doesn't know."""
     dependency: str | None = None
+    """The entry in the owner's annotation or, for a stray cut, its addresses."""
 
     @property
     def fault(self) -> str:
@@ -57,7 +62,7 @@ class FrozenPod(Struct, frozen=True, rename="camel"):
 
 
 def find_frozen(session: Session, ledger: Ledger) -> Sequence[FrozenPod]:
-    """List the pods that may be frozen, by the ledger and by the helper pods in the cluster."""
+    """List the pods that may be frozen or cut off, by the ledger and by the helper pods."""
     frozen = [
         FrozenPod(
             intent.victim.path,
@@ -79,21 +84,35 @@ def _find_strays(session: Session) -> Sequence[FrozenPod]:
     settings = configuration.helper if configuration else None
     if configuration and settings is None:
         return ()
+    namespace = settings.namespace if settings else None
+    read_owners = partial(read_helper_owners, session.store)
     try:
-        namespace = settings.namespace if settings else None
-        strays = find_strays(session.reads, namespace, lambda: read_helper_owners(session.store))
+        freezes = find_strays(session.reads, namespace, read_owners)
+        cuts = find_stray_cuts(session.reads, namespace, read_owners, session.clock.now())
     except CallFailed as error:
-        # Helper pods can only be listed where a policy freezes.
+        # Helper pods can only be listed where a policy freezes or cuts.
         policies = configuration.policies if configuration else ()
-        if any(facts_of(policy.action).needs_thaw for policy in policies):
-            why = describe_error(error)
-            session.note_once(f"can't check for pods that a lost ledger left frozen: {why}")
+        if any(facts_of(policy.action).lasts for policy in policies):
+            what = "pods that a lost ledger left frozen or cut off"
+            session.note_once(f"can't check for {what}: {describe_error(error)}")
         return ()
-    return [
+    frozen_pods = (
         FrozenPod(one_line(frozen.pod), frozen.node, helpers.intent_id, helpers.pods[0].namespace)
-        for helpers in strays
+        for helpers in freezes
         if (frozen := frozen_by(helpers)) and not helpers.has_ended
-    ]
+    )
+    return [*frozen_pods, *map(_cut_off_by, cuts)]
+
+
+def _cut_off_by(helper: Pod) -> FrozenPod:
+    """What the helper of a cut says of its victim."""
+    return FrozenPod(
+        one_line(helper.annotations.get(VICTIM, helper.name)),
+        helper.node,
+        helper.labels.get(INTENT_LABEL, ""),
+        helper.namespace,
+        dependency=clipped(argument(helper, "--peers") or "") or "a dependency",
+    )
 
 
 def thaw_now(session: Session, frozen: Sequence[FrozenPod]) -> Mapping[str, str]:
@@ -104,17 +123,23 @@ def thaw_now(session: Session, frozen: Sequence[FrozenPod]) -> Mapping[str, str]
     settings = configuration.helper if configuration else None
     obstacles = {}
     for stray in (entry for entry in frozen if entry.until is None):
-        helpers = read_helpers(session.reads, stray.helper_namespace, stray.intent)
-        # The leader removes the helper pods of a stray only after it has seen their proof.
-        if helpers.pods and (
-            why := thaw_stray(session.reads, helpers, settings, session.clock.now())
-        ):
+        if why := _end_stray(session, stray, settings):
             obstacles[stray.intent] = why
     if intent_ids := [entry.intent for entry in frozen if entry.until is not None]:
         targets = session.connection.targets
         who = identify_user()
         obstacles |= put_back(session.store, session.clock, targets, who, intent_ids, configuration)
     return obstacles
+
+
+def _end_stray(session: Session, stray: FrozenPod, settings: Helper | None) -> str | None:
+    """End a fault that the ledger doesn't know. Returns why its end isn't proven yet."""
+    now = session.clock.now()
+    if stray.dependency:
+        return end_stray_cut(session.reads, stray.helper_namespace, stray.intent, now)
+    helpers = read_helpers(session.reads, stray.helper_namespace, stray.intent)
+    # The leader removes the helper pods of a stray only after it has seen their proof.
+    return thaw_stray(session.reads, helpers, settings, now) if helpers.pods else None
 
 
 def describe_thawed(session: Session, entry: FrozenPod) -> str:

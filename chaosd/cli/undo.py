@@ -130,7 +130,7 @@ def _select_named(
     for name in sorted(wanted - {key for entry in held for key in (entry.node, entry.intent)}):
         is_intent = ledger.find(name) is not None
         if "/" in name and _is_pod(session, ledger, name):
-            note(f"{name}: neither the ledger nor a helper pod has a freeze of it")
+            note(f"{name}: neither the ledger nor a helper pod has a freeze or a cut of it")
             continue
         node = None if is_intent else session.reads.node(name)
         if node and node.drained_by:

@@ -20,6 +20,7 @@ from chaosd.ledger.store import LedgerStore
 from chaosd.outputs.pages.outlook import outlook
 from chaosd.reasons import Code, Reason, has_permanent
 from chaosd.victims.helper import describe_helper_readiness
+from chaosd.victims.pod.strays import find_helper_namespaces
 from chaosd.victims.rights import (
     find_missing_permissions,
     forbidden_namespace_reasons,
@@ -96,6 +97,9 @@ class Preflight:
         denied = find_missing_permissions(connection.api, connection.needs(configuration))
         # Make all requests first, so that a check that fails halfway changes nothing.
         self._may_list_nodes = may_list_nodes(connection.api)
+        is_configured = configuration is not _EMPTY_CONFIGURATION
+        helper_namespaces = () if is_configured else find_helper_namespaces(connection.api)
+        context.preflight.helper_namespaces = helper_namespaces
         account = connection.account
         missing_before = context.preflight.missing_permissions
         # Set this first: attempts can start as soon as `missing_permissions` is empty.

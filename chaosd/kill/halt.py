@@ -37,8 +37,6 @@ from chaosd.victims.target import Target
 
 _MAX_UNTAINT_TRIES = 3
 _MIN_SCAN_INTERVAL = 30.0
-_AFTER_LOSS = "chaosd"
-"""Who has halted a ledger that replaces a lost one: see ``LedgerStore.start_over``."""
 
 
 @dataclass
@@ -91,8 +89,7 @@ class Halting:
         """Stop the helper pods that the ledger doesn't know. Returns those that may still act."""
         configuration = self.read_configuration()
         settings = configuration.helper if configuration else None
-        stop = self.store.newest().ledger.halt
-        was_lost = stop is not None and stop.who == _AFTER_LOSS
+        was_lost = self.store.newest().follows_loss
         if configuration is not None and settings is None and not was_lost:
             return ()
         try:

@@ -175,6 +175,8 @@ class PreflightState:
     """The same for single namespaces."""
     strays: tuple[StrayTaint, ...] = ()
     """Nodes with a drain taint that the ledger doesn't know."""
+    helper_namespaces: tuple[str, ...] = ()
+    """Where this installation has helper pods. Only known while no configuration is valid."""
     candidate_namespaces: frozenset[str] = frozenset()
     """The namespaces in which a policy could kill when this process started."""
 

@@ -1,8 +1,9 @@
 """Helper pods that no intent owns. The leader and ``chaosd halt`` both stop them.
 
-While a live policy uses helpers, the leader searches at once, and then every 30 seconds. It ends
-their freezes, and deletes those that haven't acted. A halt does the same before it confirms. If
-the person who halts may not list helpers, it confirms anyway, unless the ledger was lost.
+The leader searches at once, and then every 30 seconds: while a live policy uses helpers, after the
+loss of a ledger, and while no configuration is valid. It ends their freezes and cuts, and deletes
+those that haven't acted. A halt does the same before it confirms. If the person who halts may not
+list helpers, it confirms anyway, unless the ledger was lost.
 """
 
 from __future__ import annotations

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from chaosd.actions import facts_of_policy
 from chaosd.calls import CallFailed, Forbidden
+from chaosd.config.model import Helper
 from chaosd.kill.admission import (
     as_configured,
     call_off_reason,
@@ -141,22 +142,27 @@ class Thawing:
         """Stop the helper pods that the ledger has lost, and remove those that were left over."""
         context = self._context
         configuration = context.loaded.configuration
-        if configuration is None or configuration.helper is None:
-            return
-        live = [facts_of_policy(policy) for policy in configuration.policies if not policy.dry_run]
-        has_helpers = any(facts.may_need_helper for facts in live)
+        policies = configuration.policies if configuration else ()
+        live = [facts_of_policy(policy) for policy in policies if not policy.dry_run]
         # A ledger that was lost is replaced by a halted one. A pending helper can't wait long.
         current = context.current
+        if configuration is None:
+            places = [Helper(namespace, "") for namespace in context.preflight.helper_namespaces]
+        elif any(facts.may_need_helper for facts in live) or (current and current.follows_loss):
+            places = [configuration.helper] if configuration.helper else []
+        else:
+            places = []
         state = (current.document.uid, current.ledger.halt) if current else None
         boot = context.clock.boot()
-        if not has_helpers or (boot < self._sweep_at and state == self._swept_state):
+        if not places or (boot < self._sweep_at and state == self._swept_state):
             return
         self._swept_state = state
         self._sweep_at = boot + _SWEEP_EVERY_SECONDS
         now = context.clock.now()
         try:
-            if end_stray_helpers(context.targets, context.store, configuration.helper, now):
-                self._sweep_at = boot + _SWEEP_AGAIN_SECONDS
+            for settings in places:
+                if end_stray_helpers(context.targets, context.store, settings, now):
+                    self._sweep_at = boot + _SWEEP_AGAIN_SECONDS
         except CallFailed as error:
             # Only a fault that lasts requires the permission to list helper pods.
             if any(facts.lasts for facts in live) or not isinstance(error, Forbidden):

@@ -33,6 +33,8 @@ LEDGER_UID = "chaosd.io/ledger-uid"
 HALT_ANNOTATION = "chaosd.io/halt"
 SET_ASIDE_ANNOTATION = "chaosd.io/set-aside"
 """Names the ConfigMap with the ledger that this one replaced, until a repair or a resume."""
+_AFTER_LOSS = "chaosd"
+"""Who has halted a ledger that replaces a lost one."""
 _MAX_LOST_ANSWERS = 3
 _MAX_TRIES = 10
 """Includes conflicts, which are cheap, and which a leader's own threads cause too."""
@@ -101,6 +103,11 @@ class LedgerVersion(Struct, frozen=True):
     def size(self) -> int:
         """The bytes of its text."""
         return len(self.document.text.encode())
+
+    @property
+    def follows_loss(self) -> bool:
+        """Whether it replaces a lost ledger, and nobody has resumed since."""
+        return self.ledger.halt is not None and self.ledger.halt.who == _AFTER_LOSS
 
     @property
     def annotation_halt(self) -> str | None:
@@ -243,7 +250,7 @@ class LedgerStore:
             )
         fresh = Ledger(
             revision=fresh_revision(revision, now),
-            halt=Halt("chaosd", why, now),
+            halt=Halt(_AFTER_LOSS, why, now),
             intents=open_intents(old.text) if old else {},
         )
         text = encode(fresh)

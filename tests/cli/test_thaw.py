@@ -1,4 +1,4 @@
-"""``chaosd undo`` and ``chaosd halt`` thaw a pod whose helper and daemon are both dead."""
+"""``chaosd undo`` and ``chaosd halt`` end freezes and cuts while the daemon is dead."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from chaosd.schedule.times import Slot
 from tests.cli.shop import WEB, Shop
 from tests.support import scenarios
 from tests.support.sandbox import Denial
+from tests.support.scenes.cuts import allow_cuts
 from tests.support.tape import Tape
 from tests.support.waiting import until
 
@@ -30,16 +31,20 @@ def is_frozen(shop: Shop) -> bool:
     return bool(shop.cluster.freezer.frozen(shop.cluster.now()))
 
 
-@pytest.fixture
-def pod(shop: Shop) -> str:
-    """The pod that stays frozen, as ``namespace/name``."""
+def attempt(shop: Shop, configuration: str) -> None:
     scenarios.namespace(shop.cluster, HELPERS)
-    shop.file.write_text(FILE)
+    shop.file.write_text(configuration)
     context = build_context(shop.connect(), FileSettings(shop.file, {}), Tape(), "chaosd-0.test")
     context.reload()
     Lead(context).step()
     slot = Slot("ice", WEB, context.clock.now())
     assert Attempts(context).run(slot, slot.action_id(0)).result == "unknown"
+
+
+@pytest.fixture
+def pod(shop: Shop) -> str:
+    """The pod that stays frozen, as ``namespace/name``."""
+    attempt(shop, FILE)
     until(lambda: is_frozen(shop))
     (intent,) = shop.ledger().intents.values()
     kill_helper(shop.cluster, HELPERS, f"chaosd-helper-{intent.id}", "OOMKilled")
@@ -75,6 +80,56 @@ def test_an_unconfirmed_thaw_fails_and_says_what_to_do(shop: Shop, pod: str) -> 
     assert (answer.code, is_frozen(shop)) == (1, True)
     assert f"kubectl delete pod -n {pod.replace('/', ' ')}" in answer.err
     assert shop.say("halt", "--timeout", "1").code == 1
+
+
+def is_cut(shop: Shop) -> bool:
+    return any(cut.holds(shop.cluster.now()) for cut in shop.cluster.cuts.values())
+
+
+@pytest.fixture
+def cut_pod(shop: Shop) -> str:
+    """The pod that is cut off from DNS, as ``namespace/name``."""
+    allow_cuts(shop.cluster, "dns")
+    attempt(shop, FILE.replace("freeze", "cut"))
+    until(lambda: is_cut(shop))
+    (intent,) = shop.ledger().intents.values()
+    return intent.victim.path
+
+
+@pytest.mark.parametrize("loss", ["deleted", "emptied", "replaced", "deleted, bad configuration"])
+def test_a_cut_is_found_and_ended_without_a_ledger(shop: Shop, cut_pod: str, loss: str) -> None:
+    if "deleted" in loss:
+        shop.cluster.remove("configmaps", "chaosd", "chaosd-ledger")
+    else:
+        shop.write("" if loss == "emptied" else Ledger())
+    if "bad configuration" in loss:
+        shop.file.write_text("nonsense: true")
+    assert f"To end it now: chaosd undo {cut_pod}" in shop.say("undo").out
+    assert [entry["pod"] for entry in shop.say("undo", "-o", "json").json["cut"]] == [cut_pod]
+    assert is_cut(shop)
+    answer = shop.say("undo", cut_pod)
+    assert (answer.code, is_cut(shop)) == (0, False)
+    assert f"pod {cut_pod} is not cut off from " in answer.out
+    assert "cut" not in shop.say("undo", "-o", "json").json
+
+
+def test_a_cut_that_the_ledger_knows_is_listed_once(shop: Shop, cut_pod: str) -> None:
+    (cut,) = shop.say("undo", "-o", "json").json["cut"]
+    assert (cut["pod"], cut["dependency"]) == (cut_pod, "dns")
+
+
+def test_a_pod_that_imitates_the_helper_of_a_cut_is_left_alone(shop: Shop) -> None:
+    shop.write(Ledger())
+    shop.file.write_text("nonsense: true")
+    container = {
+        "name": "x",
+        "image": "x:1",
+        "args": ["cut", "--not-after", "2999-01-01T00:00:00Z"],
+    }
+    labels = {"chaosd.io/helper": "cut", "chaosd.io/intent": "x"}
+    spec = {"containers": [container]}
+    scenarios.pod(shop.cluster, "shop", "chaosd-helper-x", pod_labels=labels, pod_spec=spec)
+    assert "found no node or pod to restore" in shop.say("undo", "--all").out
 
 
 def test_the_image_of_a_pod_that_imitates_a_helper_is_never_run(shop: Shop) -> None:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
 import pytest
 
 from chaosd.config.model import Action, Configuration
+from chaosd.interfaces import Loaded
 from chaosd.kill.halt import Halting
 from chaosd.ledger.ledger import Halt, Ledger
 from chaosd.sandbox.cluster import Cluster
@@ -92,6 +94,41 @@ def test_the_leader_stops_it_too(action: Action) -> None:
     on.ledger_deleted(scene, process)
     scene.run(60)
     assert (was_hit(scene), helpers(scene)) == (False, [])
+
+
+def left_frozen() -> Scene:
+    """The helper was killed, and so was chaosd. Then somebody deleted the ledger."""
+    scene, process = begun(Action.FREEZE)
+    process.die()
+    kill_helper(scene.cluster, HELPERS, helpers(scene)[0])
+    on.ledger_deleted(scene, process)
+    assert is_frozen(scene)
+    return scene
+
+
+@pytest.mark.parametrize("change", [{"dry_run": True}, {"action": Action.EVICT}])
+def test_the_next_leader_thaws_although_no_policy_freezes_any_more(change: dict[str, Any]) -> None:
+    scene = left_frozen()
+    (before,) = scene.configuration.policies
+    scene.file.write(configured(replace(before, **change), helper=HELPER), "second")
+    scene.process("b")
+    scene.run(60)
+    assert (is_frozen(scene), helpers(scene)) == (False, [])
+
+
+@pytest.mark.parametrize("is_ours", [True, False])
+def test_without_a_valid_configuration_it_thaws_only_where_it_may_have_helpers(
+    is_ours: bool,
+) -> None:
+    scene = left_frozen()
+    scene.file.loaded = Loaded(None, ("it is spoiled",), "spoiled")
+    if not is_ours:
+        scene.sandbox.api.access.deny(Denial("create", "", "pods", HELPERS))
+    scene.process("b").add_preflight()
+    scene.asked()
+    scene.run(60)
+    touched = [it for it in scene.asked() if f"/{HELPERS}/pods" in it.path]
+    assert (is_frozen(scene), bool(touched)) == (not is_ours, is_ours)
 
 
 def test_a_halt_is_not_confirmed_if_they_cannot_be_listed() -> None:

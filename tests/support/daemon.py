@@ -8,6 +8,7 @@ from typing import Any
 
 from chaosd.api_client.api import Observe, Transport
 from chaosd.api_client.clock import ServerClock
+from chaosd.daemon.preflight import Preflight
 from chaosd.daemon.process import Process
 from chaosd.daemon.wiring import Connection, ExternalClients, build_context, connect
 from chaosd.interfaces import Settings
@@ -45,6 +46,12 @@ class Daemon:
         self.context = build_context(connection, settings, report, name)
         self.process = Process(self.context, connection)
         self.wakes = {name: self.boot() for name in self.process.steps}
+
+    def add_preflight(self) -> None:
+        """Add the thread that checks permissions, and searches for what a lost ledger left."""
+        preflight = Preflight(self.connection, self.context)
+        self.process.steps = {**self.process.steps, "preflight": preflight.step}
+        self.wakes["preflight"] = self.boot()
 
     @property
     def jobs(self) -> dict[str, tuple[datetime, Slot | Request]]:

@@ -6,14 +6,19 @@ from collections.abc import Callable, Sequence
 from datetime import datetime, timedelta
 
 from chaosd.actions import facts_of_step
+from chaosd.api_client.api import Api
 from chaosd.api_client.cluster import ClusterClient
+from chaosd.calls import Forbidden
 from chaosd.config.model import Helper
 from chaosd.k8s.pods import HELPER_LABEL, INTENT_LABEL, Pod
+from chaosd.ledger.ledger import StepAction
 from chaosd.text import one_line
 from chaosd.victims import helper
 from chaosd.victims.helper_owners import HelperOwners
 from chaosd.victims.pod.freeze_helpers import argument, group_helpers, time_argument
 from chaosd.victims.pod.thaw import frozen_by, thaw_stray
+from chaosd.victims.rights import find_missing_permissions
+from chaosd.victims.target import Right
 
 
 def end_strays(
@@ -44,6 +49,52 @@ def end_strays(
     return pending
 
 
+def find_helper_namespaces(api: Api) -> tuple[str, ...]:
+    """Find the namespaces with helper pods of this installation, without a configuration.
+
+    Other installations have helpers too, but each may create pods only beside its own. Raises
+    CallFailed.
+    """
+    try:
+        pages = ClusterClient(api).pods(None, HELPER_LABEL)
+        namespaces = {pod.namespace for page in pages for pod in page if helper.order_of(pod)}
+    except Forbidden:
+        return ()
+    needed = [Right("pods", ("create",), "thawing pods", namespace=name) for name in namespaces]
+    denied = {permission.namespace for permission in find_missing_permissions(api, needed)}
+    return tuple(sorted(namespaces - denied))
+
+
+def find_stray_cuts(
+    reads: ClusterClient,
+    namespace: str | None,
+    read_owners: Callable[[], HelperOwners],
+    now: datetime,
+) -> Sequence[Pod]:
+    """Find the helpers that no intent owns, and whose cut may be in effect or may still begin.
+
+    A ``namespace`` of None means all namespaces. Raises CallFailed.
+    """
+    pages = reads.pods(namespace, f"{HELPER_LABEL}={StepAction.CUT}")
+    pods = [pod for page in pages for pod in page if _is_kill_helper(pod)]
+    # Read after the pods, because an intent is written before its helper is created.
+    owners = read_owners() if pods else HelperOwners()
+    return [pod for pod in pods if owners.is_stray(pod) and not _is_over(pod, now)]
+
+
+def end_stray_cut(
+    reads: ClusterClient, namespace: str, intent_id: str, now: datetime
+) -> str | None:
+    """End a cut that no intent owns. Returns what is being waited for, or None once it is over.
+
+    Raises CallFailed.
+    """
+    pod = reads.pod(namespace, helper.helper_name(intent_id))
+    if pod is None or not _is_kill_helper(pod) or _stop(reads, pod, now):
+        return None
+    return f"waiting for the helper on node {pod.node} to end"
+
+
 def _is_kill_helper(pod: Pod) -> bool:
     intent_id = pod.labels.get(INTENT_LABEL, "")
     facts = facts_of_step(helper.order_of(pod))
@@ -55,6 +106,10 @@ def _stop(reads: ClusterClient, pod: Pod, now: datetime) -> bool:
     """Delete a helper that kills or cuts. Returns whether it can't act any more."""
     if not pod.deleting:
         reads.remove_pod(pod.namespace, pod.name, pod.uid)
+    return _is_over(pod, now)
+
+
+def _is_over(pod: Pod, now: datetime) -> bool:
     # A node that is cut off doesn't learn of the deletion, but its helper refuses after this time.
     not_after = time_argument(pod, "--not-after")
     hold = argument(pod, "--hold") or "0"  # a cut that it has begun lasts so much longer
