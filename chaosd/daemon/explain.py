@@ -45,13 +45,12 @@ from chaosd.k8s.pods import Pod
 from chaosd.kill.candidate_checks import CandidateChecks
 from chaosd.kill.cooldown import impact_cooldown_reasons
 from chaosd.kill.executor import failed_call_reason
-from chaosd.kill.guards import examine
+from chaosd.kill.guards import VictimChecks
 from chaosd.kill.measurement_plan import Subject
 from chaosd.kill.partial_drain import PodScreen
 from chaosd.kill.spare import Sparing
 from chaosd.kill.survey import ELIGIBLE
 from chaosd.kill.track_record import TrackRecords
-from chaosd.kill.witness_check import WitnessCheck
 from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.measure.own_pod import read_why_blind
 from chaosd.measure.service.containers import ServingPod
@@ -60,11 +59,11 @@ from chaosd.victims.control_plane.instances import component_of
 from chaosd.victims.dependencies import parse_dependencies
 from chaosd.victims.etcd.health import ClusterHealth
 from chaosd.victims.etcd.placement import is_declared_member
+from chaosd.victims.guard import Guard
 from chaosd.victims.kinds import kind_of
 from chaosd.victims.opt_in import ignored_keys
 from chaosd.victims.pod.drawn import DrawnWorkload
-from chaosd.victims.target import Candidate, Examined, Guard, Scope, Target
-from chaosd.victims.witness.samples import NoWitnesses, WitnessSource
+from chaosd.victims.target import Candidate, Examined, Scope, Target
 from chaosd.victims.workloads import WorkloadPods, pods_on, read_workload, read_workload_key
 
 DEFAULT_DEPTH = 50
@@ -183,14 +182,13 @@ class Explainer:
 
     configuration: Configuration
     targets: Mapping[TargetKind, Target]
-    guard: Guard
+    guards: Sequence[Guard]
     ledger: Ledger
     against: Mapping[str, Reasons]
     clock: Clock
     deep: int = DEFAULT_DEPTH
     most: int | None = None
     closed: Mapping[str, Reason] = field(default_factory=dict)
-    witnesses: WitnessSource = field(default_factory=NoWitnesses)
     records: TrackRecords | None = None
     api: Api | None = None
     own_pod: str = ""
@@ -199,10 +197,10 @@ class Explainer:
     _killable: dict[str, tuple[Policy, Candidate]] = field(default_factory=dict)  # now or later
     _sparing: Sparing = field(default_factory=Sparing)  # of the policy that is being explained
     _with_data: set[str] = field(default_factory=set)  # as far as pods were examined
-    _witness_check: WitnessCheck = field(init=False)
+    _guard_checks: VictimChecks = field(init=False)
 
     def __post_init__(self) -> None:
-        self._witness_check = WitnessCheck(self.witnesses, self.clock)
+        self._guard_checks = VictimChecks(self.guards)
 
     def everything(self) -> Iterator[PolicyExplained]:
         """Explain each policy with all its candidates, checking the pods of the eligible ones."""
@@ -441,13 +439,11 @@ class Explainer:
         scope = self._scope(policy)
         if policy.node.partial:
             pods = self.targets[TargetKind.POD]
-            screen = PodScreen(
-                scope, self.ledger, pods, self.guard, self._sparing, self._witness_check
-            )
+            screen = PodScreen(scope, self.ledger, pods, self._guard_checks, self._sparing)
             scope = msgspec.structs.replace(scope, screen=screen)
-        examined = examine(self.targets[policy.target], self.guard, scope, pod)
+        examined = self.targets[policy.target].examine(scope, pod)
         self._with_data.update(examined.with_data)
-        examined = self._witness_check.apply(examined, self.ledger)
+        examined = self._guard_checks.apply(scope, examined, self.ledger)
         cooldowns = impact_cooldown_reasons(self.ledger, policy, pod, examined.impact, scope.now)
         spared = self._spare_reasons(scope, examined.impact.workloads)
         reasons = _unique(*pod.reasons, *examined.reasons, *cooldowns, *spared)
@@ -552,14 +548,13 @@ def explain(
     explainer = Explainer(
         configuration=configuration,
         targets=connection.targets,
-        guard=connection.guard,
+        guards=connection.guards,
         ledger=ledger,
         against=against,
         clock=connection.clock,
         deep=deep,
         most=most,
         closed=closed,
-        witnesses=connection.witnesses,
         records=TrackRecords(connection.history, connection.clock),
         api=connection.api,
         own_pod=connection.own_pod,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import os
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from threading import Thread
@@ -22,6 +22,7 @@ from chaosd.daemon.witness_reader import WitnessNetwork, WitnessReader
 from chaosd.history.store import HistoryStore
 from chaosd.interfaces import KubeEvent, Settings
 from chaosd.kill.context import Context, Report
+from chaosd.kill.guards import list_guards
 from chaosd.kill.state import ConfigState
 from chaosd.ledger.store import LedgerStore
 from chaosd.loading.kinds import Targets
@@ -32,11 +33,12 @@ from chaosd.victims.etcd.clusters import EtcdClusters, EtcdGuard
 from chaosd.victims.etcd.drill.record import DrillRecord
 from chaosd.victims.etcd.gateway import HttpGateway
 from chaosd.victims.etcd.target import EtcdTarget
+from chaosd.victims.guard import Guard
 from chaosd.victims.node.cloud import Ec2
 from chaosd.victims.node.target import NodeTarget
 from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.rights import needed_permissions
-from chaosd.victims.target import Guard, Right, Target
+from chaosd.victims.target import Right, Target
 
 _OUTSIDE_HINT = " (asked from outside the cluster, where pods may be out of reach)"
 
@@ -85,11 +87,16 @@ class Connection(Access):
         )
         self.targets: Mapping[TargetKind, Target]
         self.targets = Targets({target.kind: target for target in kinds}, reads, own_pod)
-        self.guard: Guard = BackupGuard(EtcdGuard(reads, etcd), backups)
+        self.etcd_guard: Guard = BackupGuard(EtcdGuard(reads, etcd), backups)
         hint = "" if self.in_cluster or is_remote else _OUTSIDE_HINT
         self.witnesses = WitnessReader(
             reads, api.clock, outside.witnesses, hint, is_remote=is_remote
         )
+
+    @property
+    def guards(self) -> Sequence[Guard]:
+        """The guards of this cluster."""
+        return list_guards(self.etcd_guard, self.witnesses, self.clock)
 
     def for_one_question(self, seconds: float = math.inf) -> Connection:
         """Return a connection that reads each object once, and gives up after real ``seconds``."""
@@ -163,7 +170,7 @@ def build_context(
         make_event=connection.events.make,
         report=report,
         targets=connection.targets,
-        guard=connection.guard,
+        guards=connection.guards,
         witnesses=connection.witnesses,
         config=ConfigState(loaded),
     )

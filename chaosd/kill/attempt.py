@@ -3,7 +3,8 @@
 These are stages 2 to 7 of docs/maintainers/architecture.md:
 
   2. Admit: may anything be killed now? (:mod:`chaosd.kill.admission`)
-  3. Draw and examine: choose a workload and one of its pods, and ask the guard.
+  3. Draw and examine: choose a workload and one of its pods, and ask the guards.
+     (:mod:`chaosd.kill.guards`)
   4. Measure: take the baseline of the Service check and the shutdown probe.
   5. Reserve: write the intent to the ledger. (:mod:`chaosd.ledger.rules`)
   6. Execute: send the request. (:mod:`chaosd.kill.executor`)
@@ -32,7 +33,7 @@ from chaosd.kill.cooldown import cooldown_reasons, impact_cooldown_reasons
 from chaosd.kill.events import EventPublisher
 from chaosd.kill.executor import MAX_TRIES, SEND_WITHIN, Executor, failed_call_reason
 from chaosd.kill.front_door import plan_front_door
-from chaosd.kill.guards import examine
+from chaosd.kill.guards import VictimChecks
 from chaosd.kill.lasting import with_lasting_fault
 from chaosd.kill.limits import Reservations, limit_reasons
 from chaosd.kill.log_events import IntentEvent, Operation
@@ -57,8 +58,6 @@ from chaosd.kill.sampling import describe_sampling
 from chaosd.kill.state import MeterBusy, NamespaceBusy, NotWatching
 from chaosd.kill.steps import Steps
 from chaosd.kill.track_record import TrackRecord, TrackRecords
-from chaosd.kill.witness_check import WitnessCheck
-from chaosd.kill.witness_losses import store_losses
 from chaosd.ledger.bounds import long_name_reasons
 from chaosd.ledger.ledger import Intent, Ledger, Request, Revision, Step, Undo
 from chaosd.ledger.rules import Refusal, action_id, answer_request, not_leading, reserve
@@ -71,7 +70,6 @@ from chaosd.schedule.windows import strikeable_until
 from chaosd.text import listed
 from chaosd.victims.draw import lowest
 from chaosd.victims.target import Candidate, Examined, Impact, Scope
-from chaosd.victims.witness.lost_counts import note_counts
 
 SKIPPED = "skipped"
 UNKNOWN = "unknown"
@@ -216,7 +214,7 @@ class Attempt:
         is_drawn = slot.workload == EVERY_WORKLOAD and not slot.placebo
         self._pretest = Pretest(context, policy, is_drawn=is_drawn)
         self._denials: Reasons = ()
-        self._witnesses = WitnessCheck(context.witnesses, context.clock)
+        self._guards = VictimChecks(context.guards)
 
     def run(self, records: TrackRecords) -> AttemptResult:
         """Check that a kill is allowed now, draw workloads, and kill a pod of one of them."""
@@ -424,24 +422,19 @@ class Attempt:
         ledger = context.store.newest().ledger
         if self._policy.node.partial:
             pods = context.targets[TargetKind.POD]
-            screen = PodScreen(
-                scope, ledger, pods, context.guard, self._record.sparing, self._witnesses, measured
-            )
+            screen = PodScreen(scope, ledger, pods, self._guards, self._record.sparing, measured)
             scope = replace(scope, screen=screen)
-        examined = examine(self._target, context.guard, scope, pod)
-        if scope.screen:  # it has asked witnesses, even if no pod moves
-            store_losses(context, ledger, self._witnesses.answers)
-        if examined.reasons:
-            return examined
-        # These may have changed since the survey.
-        current = replace(
-            workload.with_revision(examined.revision), annotations=examined.annotations
-        )
-        reasons = self._record.reasons(current) or self._spare_reasons(examined.impact.workloads)
-        examined = replace(examined, reasons=reasons)
-        ledger = self._context.store.newest().ledger
-        examined = self._witnesses.apply(examined, ledger)
-        store_losses(self._context, ledger, self._witnesses.answers)
+        examined = self._target.examine(scope, pod)
+        if not examined.reasons:
+            # These may have changed since the survey.
+            current = replace(
+                workload.with_revision(examined.revision), annotations=examined.annotations
+            )
+            hit = examined.impact.workloads
+            reasons = self._record.reasons(current) or self._spare_reasons(hit)
+            examined = replace(examined, reasons=reasons)
+        examined = self._guards.apply(scope, examined, context.store.newest().ledger)
+        self._guards.store_findings(context)
         return examined
 
     @property
@@ -545,7 +538,7 @@ class Attempt:
         for _ in range(MAX_TRIES):
             current = context.store.read()
             self._admit(current)
-            ledger = note_counts(current.ledger, self._witnesses.answers)
+            ledger = self._guards.with_findings(current.ledger)
             now = context.clock.now()
             if reasons := self._ledger_reasons(ledger, pod, examined):
                 return reasons

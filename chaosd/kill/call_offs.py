@@ -17,11 +17,11 @@ from chaosd.calls import CallFailed
 from chaosd.kill.admission import call_off_reason
 from chaosd.kill.context import Context
 from chaosd.kill.executor import Executor, failed_call_reason
+from chaosd.kill.guards import under_way_reasons
 from chaosd.kill.log_events import IntentEvent, Operation
-from chaosd.kill.witness_guard import harm_reasons
 from chaosd.ledger.ledger import AHEAD, Intent, Ledger, Step, StepAction, StepState
 from chaosd.ledger.rules import put_intent
-from chaosd.reasons import Code, Reason, Reasons
+from chaosd.reasons import Code, Reasons
 from chaosd.victims.helper_steps import acts_once, call_off_detail
 from chaosd.victims.target import Scope
 from chaosd.victims.timing import not_after
@@ -161,12 +161,7 @@ class CallOffs:
             reasons = context.targets[intent.target].recheck(scope, intent, intent.steps[0]).reasons
         except CallFailed as error:
             reasons = (failed_call_reason(error),)
-        reasons += harm_reasons(context.witnesses, intent)
-        etcd = context.guard.healed(scope.configuration, intent, scope.now)
-        # The victim itself is the one member that may be down.
-        if etcd and not etcd.whole and not 0 < etcd.desired <= etcd.ready + 1:
-            reasons += (Reason(Code.ETCD_QUORUM, etcd.detail),)
-        return reasons
+        return reasons + under_way_reasons(context.guards, scope.configuration, intent, scope.now)
 
     def _scope(self, intent: Intent) -> Scope | None:
         context = self._context

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Protocol
+
+from msgspec import to_builtins
 
 from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration, Policy, TargetKind
@@ -14,7 +16,7 @@ from chaosd.evidence.placebo import note_placebo
 from chaosd.history.store import HistoryStore
 from chaosd.interfaces import Clock, KubeEvent, Loaded, Settings
 from chaosd.kill.admission import Conditions
-from chaosd.kill.log_events import Operation, log_line_of
+from chaosd.kill.log_events import IntentEvent, Operation, log_line_of
 from chaosd.kill.recent_surveys import RecentSurveys
 from chaosd.kill.state import (
     ConfigState,
@@ -33,9 +35,11 @@ from chaosd.ledger.ledger import Intent, Ledger
 from chaosd.ledger.rules import Change, Refusal, by_leader, note_shown
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.store import LedgerStore, LedgerUnusable, LedgerVersion, Versioned
+from chaosd.ledger.witnessed import Witnessed
 from chaosd.probes.state import ProbeState
 from chaosd.reasons import Code, Reason, Reasons
-from chaosd.victims.target import Guard, Target
+from chaosd.victims.guard import Guard
+from chaosd.victims.target import Target
 from chaosd.victims.witness.samples import NoWitnesses, WitnessSource
 
 
@@ -84,7 +88,8 @@ class Context:
     make_event: Callable[[KubeEvent], None]
     report: Report
     targets: Mapping[TargetKind, Target]
-    guard: Guard
+    guards: Sequence[Guard]
+    """See :mod:`chaosd.kill.guards`."""
     witnesses: WitnessSource = field(default_factory=NoWitnesses)
 
     config: ConfigState = field(default_factory=lambda: ConfigState(Loaded(None)))
@@ -146,6 +151,12 @@ class Context:
         if changed is not None and (intent := changed.find(intent_id)):
             event, fields = log_line_of(shown)
             self.report.stepped(intent, event, **fields)
+
+    def witnessed(self, intent: Intent, results: Mapping[str, Witnessed], change: Change) -> None:
+        """Make the ``change`` that stores the results of a kill's witnesses, and log them."""
+        doing = Operation("write down what the witnesses of intent", intent.id, "showed")
+        if self.try_change(doing, change):
+            self.report.stepped(intent, IntentEvent.WITNESSED, witnesses=to_builtins(results))
 
     def reload(self) -> Loaded:
         """Read the configuration file now. It is parsed only if its content changed."""

@@ -15,12 +15,12 @@ from chaosd.calls import Answered, CallFailed, Forbidden, ServerFault, Unanswere
 from chaosd.interfaces import Clock
 from chaosd.kill.admission import as_configured, send_reasons
 from chaosd.kill.context import Context
+from chaosd.kill.guards import step_reasons
 from chaosd.kill.log_events import IntentEvent, Operation
-from chaosd.kill.witness_guard import step_reasons
 from chaosd.ledger.ledger import NOT_SENT, Intent, Ledger, Step, StepState
 from chaosd.ledger.rules import Refusal, settle
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
-from chaosd.reasons import Code, Reason
+from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.helper_steps import acts_once, call_off_detail, cool_down_if_called_off
 from chaosd.victims.target import Examined, Scope, Struck, Target
 
@@ -36,7 +36,7 @@ _MAX_RECHECKS = 2
 _MAX_RECHECK_SECONDS = 2.0
 """The result of a recheck that took longer is too old to act on.
 
-That can happen with thousands of pods. Time spent on guards and witnesses doesn't count.
+That can happen with thousands of pods. Time spent on guards doesn't count.
 """
 
 
@@ -104,33 +104,27 @@ class Executor:
     def last_check(self, intent: Intent, step: Step) -> Examined:
         """Return the victim as it is right now, or the reasons not to send the step.
 
-        The guard and witnesses may take seconds to answer, so the victim and the configuration file
-        are rechecked after them. If that recheck is slow too (this process may have been frozen),
-        it is repeated once.
+        The guards may take seconds to answer, so the victim and the configuration file are
+        rechecked after them. If that recheck is slow too (this process may have been frozen), it is
+        repeated once.
         """
         context = self._context
         clock = self._context.clock
+        objections: Reasons = ()
         try:
+            # Without a configuration, the recheck refuses the step.
             if configuration := context.reload().configuration:
                 impact = context.targets[intent.target].impact(intent, step)
-                guarded = context.guard.object_to(configuration, impact, clock.now())
-                reasons = list(guarded.reasons)
-                reasons += [
-                    Reason(Code.LOCKED, f"{lock} is not held by this action")
-                    for lock in guarded.locks
-                    if lock not in intent.locks
-                ]
-                if reasons:
-                    return Examined(tuple(reasons))
-            objections = step_reasons(context.witnesses, intent, step)
+                now = clock.now()
+                objections = step_reasons(context.guards, configuration, intent, step, impact, now)
             for _ in range(_MAX_RECHECKS):
                 began = clock.boot()
                 rechecked = self._recheck(intent, step)
-                rechecked = replace(rechecked, reasons=rechecked.reasons + objections)
+                rechecked = replace(rechecked, reasons=objections + rechecked.reasons)
                 if rechecked.reasons or clock.boot() - began < _MAX_RECHECK_SECONDS:
                     return rechecked
         except CallFailed as error:
-            return Examined((Reason(Code.UNREADABLE, str(error)),))
+            return Examined((*objections, Reason(Code.UNREADABLE, str(error))))
         detail = f"{_MAX_RECHECKS} rechecks of the victim took over {_MAX_RECHECK_SECONDS:g} s each"
         return Examined((Reason(Code.TOO_SLOW, detail),))
 

@@ -21,7 +21,7 @@ from chaosd.kill.call_offs import CallOffs
 from chaosd.kill.context import Context
 from chaosd.kill.events import EventPublisher
 from chaosd.kill.executor import Executor
-from chaosd.kill.guards import apply_guard_to_recovery
+from chaosd.kill.guards import apply_guards_to_recovery
 from chaosd.kill.healed_pods import forget_healed_pods
 from chaosd.kill.log_events import IntentEvent, Operation
 from chaosd.kill.node_verdict import find_recovered, is_held_for_etcd, judge_each
@@ -33,7 +33,6 @@ from chaosd.kill.sampling import note_lost_samples
 from chaosd.kill.steps import Steps
 from chaosd.kill.thawing import Thawing, is_settling
 from chaosd.kill.verdict import Decision, decide
-from chaosd.kill.witness_watch import WitnessWatch
 from chaosd.ledger.ledger import CHECKING_BALANCER, Halt, Intent, Ledger, Result, StepState, Verdict
 from chaosd.ledger.node_rules import note_fates, release
 from chaosd.ledger.rules import (
@@ -54,6 +53,7 @@ from chaosd.probes.judge import is_none_failing
 from chaosd.victims.kinds import kind_of
 from chaosd.victims.node.machine import boot_id_before_reboot
 from chaosd.victims.target import Recovery, Undone
+from chaosd.victims.witness.watch import WitnessWatch
 
 _STARTUP_POLL_SECONDS = 0.2  # until the Lease says which ledger is ours
 _BUSY_POLL_SECONDS = 1.0
@@ -78,7 +78,7 @@ class Observer:
         self._call_offs = CallOffs(context, self._executor)
         self._thawing = Thawing(context, self._steps, self._call_offs)
         self._rescue = Rescue(context)
-        self._witnesses = WitnessWatch(context)
+        self._witnesses = WitnessWatch(context.witnesses, context.clock, context)
         self._nodes = NodeWatch(context)
         self._pruned_at = float("-inf")
         self._pruned_by_survey = False
@@ -300,8 +300,8 @@ class Observer:
         except Forbidden as error:
             why = f"it can't be seen: {error}"
             return Recovery(whole=False, detail=why, disturbed=why if intent.only_pods else "")
-        recovery = apply_guard_to_recovery(
-            context.guard, context.loaded.configuration, intent, recovery, now
+        recovery = apply_guards_to_recovery(
+            context.guards, context.loaded.configuration, intent, recovery, now
         )
         if not recovery.whole:
             self._saw_down(intent, now)

@@ -1,4 +1,4 @@
-"""What the ledger, the history and witnesses say against one pod of a partial drain.
+"""What the ledger, the history and the guards say against one pod of a partial drain.
 
 In a full drain, each of these spares the whole node. Attempts and explanations share this.
 """
@@ -11,12 +11,13 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from chaosd.kill.cooldown import gap_reasons
+from chaosd.kill.guards import VictimChecks
 from chaosd.kill.spare import Sparing
-from chaosd.kill.witness_check import MAX_WITNESSES, WitnessCheck
 from chaosd.ledger.ledger import Ledger
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.node.eviction_scope import eviction_scope
-from chaosd.victims.target import Examined, Guard, Scope, Target
+from chaosd.victims.target import Examined, Scope, Target
+from chaosd.victims.witness.check import MAX_WITNESSES
 
 
 @dataclass
@@ -29,9 +30,8 @@ class PodScreen:
     scope: Scope
     ledger: Ledger
     pod_target: Target
-    guard: Guard
+    guards: VictimChecks
     sparing: Sparing
-    witnesses: WitnessCheck
     measured: Collection[str] | None = None
     _witness_uids: set[str] = field(default_factory=set)
 
@@ -39,9 +39,12 @@ class PodScreen:
         """Add the reasons against a pod's eviction, or its witness's answer. Raises CallFailed."""
         if reasons := self._read_reasons(eviction):
             return Examined(reasons)
-        eviction = self.witnesses.apply(eviction, self.ledger)
+        own_locks = eviction.impact.locks
+        eviction = self.guards.apply(self.scope, eviction, self.ledger)
         if eviction.reasons:
             return eviction
+        if clusters := [lock for lock in eviction.impact.locks if lock not in own_locks]:
+            return _stay(*(f"it may be a member of {cluster}" for cluster in clusters))
         uids = {baseline.uid for baseline in eviction.witnesses.values()}
         if uids & self._witness_uids:
             return _stay("another pod with the same witness moves")
@@ -61,10 +64,8 @@ class PodScreen:
         for asked in (eviction_scope(scope), scope):
             if known := self.sparing.reasons(self.pod_target, asked, [workload], eviction.revision):
                 return known
-        guarded = self.guard.object_to(scope.configuration, eviction.impact, scope.now)
-        of_members = (f"it may be a member of {cluster}" for cluster in guarded.locks)
-        return guarded.reasons or tuple(Reason(Code.PARTIAL_DRAIN, why) for why in of_members)
+        return ()
 
 
-def _stay(why: str) -> Examined:
-    return Examined((Reason(Code.PARTIAL_DRAIN, why),))
+def _stay(*details: str) -> Examined:
+    return Examined(tuple(Reason(Code.PARTIAL_DRAIN, detail) for detail in details))

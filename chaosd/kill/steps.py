@@ -9,8 +9,8 @@ from chaosd.kill.admission import as_configured, call_off_reason, next_step_reas
 from chaosd.kill.context import Context
 from chaosd.kill.events import EventPublisher, build_step_events
 from chaosd.kill.executor import SEND_WITHIN, Executor
+from chaosd.kill.guards import under_way_reasons
 from chaosd.kill.log_events import IntentEvent
-from chaosd.kill.witness_guard import harm_reasons, read_waits, with_fresh_baselines
 from chaosd.ledger.ledger import Intent, Step, StepState, Victim
 from chaosd.ledger.rules import (
     Refusal,
@@ -24,6 +24,7 @@ from chaosd.ledger.rules import (
 )
 from chaosd.ledger.store import LedgerVersion
 from chaosd.victims.target import Next, Scope
+from chaosd.victims.witness.guard import read_waits, with_fresh_baselines
 
 _MAX_STEPS_AT_ONCE = 10
 
@@ -98,8 +99,12 @@ class Steps:
             return "its deadline has passed"
         if intent.window_until and now >= intent.window_until:
             return "the window in which it began has closed"
-        why = call_off_reason(context.conditions(current), context.loaded.configuration, intent)
-        return why or next((harm.text for harm in harm_reasons(context.witnesses, intent)), None)
+        configuration = context.loaded.configuration
+        why = call_off_reason(context.conditions(current), configuration, intent)
+        if why or configuration is None:
+            return why
+        objections = under_way_reasons(context.guards, configuration, intent, now)
+        return objections[0].text if objections else None
 
     def take(self, current: LedgerVersion, intent: Intent, planned: Next, victim: Victim) -> bool:
         """Reserve and execute one step. Returns whether its outcome is known."""

@@ -9,7 +9,7 @@ from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration
 from chaosd.kill.context import Context
 from chaosd.kill.survey import survey_witnessed
-from chaosd.kill.witness_losses import store_counts
+from chaosd.victims.witness.losses import store_counts
 from chaosd.victims.witness.roll import Roll, call_roll
 from chaosd.victims.witness.samples import Answer
 

@@ -18,6 +18,7 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.attempt import SKIPPED, AttemptResult, Attempts
 from chaosd.kill.context import Context
 from chaosd.kill.executor import SEND_WITHIN
+from chaosd.kill.guards import list_guards
 from chaosd.kill.lead import Lead
 from chaosd.kill.observer import Observer
 from chaosd.kill.state import ConfigState
@@ -35,6 +36,7 @@ from chaosd.tryout.meter import OutsideMeter
 from chaosd.tryout.report import FailureReport
 from chaosd.tryout.settings import TrySettings
 from chaosd.tryout.target import INTERRUPTED, TryTarget
+from chaosd.victims.witness.samples import NoWitnesses
 
 _UNWATCHED = Bystanders(why="chaosd try doesn't watch them")
 
@@ -71,7 +73,7 @@ class Run:
             make_event=lambda _: None,
             report=FailureReport(warn),
             targets={TargetKind.POD: TryTarget(ClusterClient(api), confirmed, self._stopped)},
-            guard=connection.guard,
+            guards=list_guards(connection.etcd_guard, NoWitnesses(), api.clock),
             config=ConfigState(settings.load()),
         )
         self._meter = OutsideMeter(KillMeter(context, api, run_in_background), url)

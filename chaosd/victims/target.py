@@ -1,4 +1,4 @@
-"""The interfaces of a kind of victim and of a guard, with the types that they take and return.
+"""The interface of a kind of victim, with the types that it takes and returns.
 
 Plug-ins import most of these through ``base``. Their fields, and the order of fields, are public.
 """
@@ -405,35 +405,6 @@ class Right(Struct, frozen=True, omit_defaults=True):
             f"chaosd may not {', '.join(self.verbs)} {self.resource} {place}, which it needs for"
             f" {self.why}{optional}. To allow it: {self.command(account)}"
         )
-
-
-class Guarded(Struct, frozen=True):
-    """A guard's answer about an impact."""
-
-    reasons: Reasons = ()
-    """Every reason against the impact."""
-    locks: tuple[str, ...] = ()
-    """Locks that an intent with this impact must hold until what they protect is healthy again."""
-
-
-class Guard(Protocol):
-    """Can veto an impact, whichever policy it comes from.
-
-    It is asked before an intent is reserved, and right before each step. It never raises: whatever
-    it can't read becomes a reason.
-    """
-
-    def object_to(self, configuration: Configuration, impact: Impact, now: datetime) -> Guarded:
-        """Return the reasons against this impact, and the locks that it needs."""
-
-    def healed(
-        self, configuration: Configuration | None, intent: Intent, now: datetime
-    ) -> Recovery | None:
-        """Check whether what this guard's locks on ``intent`` protect is healthy again.
-
-        None if the intent holds none of them. Without a valid ``configuration``, nothing counts as
-        healthy.
-        """
 
 
 class Recovery(Struct, frozen=True):

@@ -33,7 +33,7 @@ def explained(
         TargetKind.ETCD: lab.target,
         TargetKind.POD: PodTarget(lab.reads),
     }
-    explainer = Explainer(configuration, targets, lab.guard, ledger, standing.against, lab.clock)
+    explainer = Explainer(configuration, targets, [lab.guard], ledger, standing.against, lab.clock)
     return list(explainer.workload(KEY, pod, clusters))
 
 

@@ -70,7 +70,7 @@ def asking(tmp_path: Path) -> Iterator[Asking]:
             TargetKind.NODE: NodeTarget(reads),
             TargetKind.ETCD: EtcdTarget(reads, clusters),
         }
-        connection.guard = EtcdGuard(reads, clusters)
+        connection.etcd_guard = EtcdGuard(reads, clusters)
         yield Asking(connection, etcd, shop)
 
 

@@ -14,8 +14,10 @@ from chaosd.loading.load import load_text
 from chaosd.outputs.status import status
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.sandbox.cluster import Cluster
+from chaosd.victims.etcd.guard import Guarded
+from chaosd.victims.guard import Guard
 from chaosd.victims.pod.target import PodTarget
-from chaosd.victims.target import Guard, Guarded, Impact
+from chaosd.victims.target import Impact
 from tests.support import scenarios
 from tests.support.guard import Silent
 from tests.support.lab import Lab
@@ -59,7 +61,7 @@ def explainer(
     store = ledger or Ledger()
     standing = status(store, configuration, Conditions(now))
     targets = {TargetKind.POD: PodTarget(lab.reads)}
-    return Explainer(configuration, targets, guard, store, standing.against, lab.clock, deep)
+    return Explainer(configuration, targets, [guard], store, standing.against, lab.clock, deep)
 
 
 def everything(lab: Lab, text: str = LIVE, **more: object) -> PolicyExplained:

@@ -14,7 +14,8 @@ from chaosd.kill.attempt import SKIPPED
 from chaosd.ledger.ledger import StepState
 from chaosd.ledger.rules import halt
 from chaosd.reasons import Code, Reason
-from chaosd.victims.target import Guarded, Impact
+from chaosd.victims.etcd.guard import Guarded
+from chaosd.victims.target import Impact
 from tests.support.guard import Silent
 from tests.support.scenes import troubles as on
 from tests.support.scenes.cluster_side import NAMESPACE

@@ -12,12 +12,14 @@ from chaosd.config.model import Action, NodeRules, Policy, Select, TargetKind
 from chaosd.config.take import Take
 from chaosd.daemon.explain import explain
 from chaosd.ledger.ledger import Result
-from chaosd.reasons import Code
+from chaosd.reasons import Code, Reasons
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import START
 from chaosd.sandbox.scenarios import witness
 from tests.support import scenarios
+from tests.support.context import swap
 from tests.support.etcd import EtcdOfPods
+from tests.support.guard import Silent
 from tests.support.scenes.cluster_side import cordon
 from tests.support.scenes.etcd_scene import CLAIM, MAIN, etcd, node_policy
 from tests.support.scenes.freezes import is_frozen
@@ -196,20 +198,19 @@ def test_at_the_last_check(case: Case) -> None:
     assert not was_hit(scene)
 
 
-@pytest.mark.parametrize(
-    ("name", "first"),
-    [("etcd while the witness allows", Code.ETCD_ALARM), ("an unreadable witness", Code.VETOED)],
-)
-def test_the_last_check_names_etcd_then_the_victim_then_the_witness(name: str, first: Code) -> None:
-    def opts_out(scene: Scene) -> None:
-        with scene.cluster.edit(SETS, "shop", "etcd") as item:
-            item["metadata"]["labels"]["chaosd.io/enabled"] = "false"
+def test_the_victim_is_rechecked_after_the_guards() -> None:
+    scene, process, _ = scene_of(Case(MEMBERS), PODS)
 
-    case = replace(VETOES[name], troubles=(*VETOES[name].troubles, opts_out))
-    scene, process, reservation = scene_of(case, PODS, f"PATCH {LEDGER}")
-    reservation.arm(on_request=1)
+    class OptsOut(Silent):
+        def before_step(self, *_: object) -> Reasons:
+            with scene.cluster.edit(SETS, "shop", "etcd") as item:
+                item["metadata"]["labels"]["chaosd.io/enabled"] = "false"
+            return ()
+
+    swap(process.context, guards=(*process.context.guards, OptsOut()))
     process.attempt()
-    assert only(scene).steps[0].detail.endswith(f"[{first}]")
+    assert only(scene).steps[0].detail.endswith(f"[{Code.VETOED}]")
+    assert not was_hit(scene)
 
 
 @each_veto
@@ -273,11 +274,16 @@ def test_while_a_helper_has_yet_to_start(chosen: Policy, case: Case) -> None:
         Case(MEMBERS, (etcd_loses_a_second_member,), Code.ETCD_QUORUM),
         Case(MEMBERS, (witness_finds_a_loss,), Code.DATA_LOST),
         Case(DB, (witness_finds_a_loss,), Code.DATA_LOST),
-        Case(
-            MEMBERS, (etcd_loses_a_second_member, witness_is_unreadable), Code.WITNESS_UNREACHABLE
-        ),
+        Case(MEMBERS, (etcd_loses_a_second_member, witness_is_unreadable), Code.ETCD_QUORUM),
+        Case(MEMBERS, (witness_is_unreadable,), Code.WITNESS_UNREACHABLE),
     ],
-    ids=["etcd", "the witness while etcd locks", "the witness while etcd allows", "both in doubt"],
+    ids=[
+        "etcd",
+        "the witness while etcd locks",
+        "the witness while etcd allows",
+        "both in doubt",
+        "an unreadable witness",
+    ],
 )
 def test_while_a_freeze_lasts(case: Case) -> None:
     scene, process, _ = scene_of(case, FREEZE)
@@ -308,4 +314,4 @@ def test_when_a_partial_drain_chooses_its_pods(case: Case) -> None:
     intent = process.attempt().intent
     assert intent
     is_free = case == Case(DB)
-    assert intent.to_move.keys() - {"front/Deployment/web"} == ({DB} if is_free else set())
+    assert intent.chosen.keys() - {"front/Deployment/web"} == ({DB} if is_free else set())

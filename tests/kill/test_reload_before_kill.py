@@ -14,7 +14,8 @@ from chaosd.config.model import Action, BudgetMode, Configuration, Limits
 from chaosd.ledger.ledger import Result, StepState, Verdict
 from chaosd.loading.load import FileSettings
 from chaosd.schedule.windows import Always, Windows
-from chaosd.victims.target import Guarded, Impact
+from chaosd.victims.etcd.guard import Guarded
+from chaosd.victims.target import Impact
 from tests.support.guard import Silent
 from tests.support.scenes import troubles as on
 from tests.support.scenes.drains import drains, ends, pods_on, taints

@@ -10,7 +10,6 @@ import pytest
 from chaosd.daemon.explain import explain
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.outcome import Outcome
-from chaosd.kill.witness_losses import follow_late_losses, store_counts, store_losses
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.witness_rules import awaited_workloads, forgive_loss, loss_reasons
 from chaosd.ledger.witnessed import Counters, WitnessFault
@@ -18,6 +17,7 @@ from chaosd.notify.notifications import SentLog, Situation, pending_notification
 from chaosd.notify.witnesses import WitnessRoll
 from chaosd.reasons import Code
 from chaosd.sandbox.witness import Witness
+from chaosd.victims.witness.losses import follow_late_losses, store_counts, store_losses
 from chaosd.victims.witness.lost_counts import newly_lost, note_counts
 from chaosd.victims.witness.samples import Answer
 from tests.support.scenes.helper_side import lost

@@ -31,7 +31,6 @@ from chaosd.schedule.times import Every, Slot
 from chaosd.schedule.week import parse_clock, parse_days
 from chaosd.schedule.windows import Weekly, Windows
 from chaosd.victims.target import Candidate, Examined, Impact, Recovery, Scope, Struck, Target
-from tests.support.guard import Silent
 
 START = datetime(2026, 11, 5, 10, tzinfo=UTC)
 WEB = WorkloadKey("shop", "Deployment", "web")
@@ -202,7 +201,7 @@ class Scene:
             make_event=self.conditions.make,
             report=self.reporter,
             targets={TargetKind.POD: self.pods},
-            guard=Silent(),
+            guards=(),
             config=ConfigState(loaded),
         )
         self.metrics.record_status(current_status(self.context))

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 
-from chaosd.kill.witness_losses import store_counts
 from chaosd.ledger.witnessed import Counters
 from chaosd.outputs.metrics.kill_series import list_kills
 from chaosd.outputs.metrics.owner_index import OwnerIndex
 from chaosd.outputs.pages.page import status_text
 from chaosd.outputs.status import current_status
+from chaosd.victims.witness.losses import store_counts
 from chaosd.victims.witness.samples import Answer
 from tests.outputs.rendering import home
 from tests.outputs.scene import START, Scene

@@ -27,9 +27,10 @@ from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.processes import Life, with_processes
 from chaosd.victims.etcd.clusters import EtcdClusters, EtcdGuard
 from chaosd.victims.etcd.gateway import HttpGateway
+from chaosd.victims.etcd.guard import Guarded
 from chaosd.victims.etcd.health import ClusterHealth, MemberReply
 from chaosd.victims.etcd.target import EtcdTarget
-from chaosd.victims.target import Candidate, Guarded, Impact, Scope
+from chaosd.victims.target import Candidate, Impact, Scope
 from tests.support import scenarios
 from tests.support.context import swap
 from tests.support.etcd_members import EtcdCluster, Member, Tls

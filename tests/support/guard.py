@@ -6,10 +6,11 @@ from datetime import datetime
 
 from chaosd.config.model import Configuration
 from chaosd.ledger.ledger import Intent
-from chaosd.victims.target import Guarded, Impact, Recovery
+from chaosd.victims.etcd.guard import Guarded, MemberGuard
+from chaosd.victims.target import Impact, Recovery
 
 
-class Silent:
+class Silent(MemberGuard):
     """Nothing speaks against any impact, and nothing is held."""
 
     def object_to(self, configuration: Configuration, impact: Impact, now: datetime) -> Guarded:

@@ -31,7 +31,6 @@ from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.changes import ChangedWorkloads
 from tests.support import scenarios
-from tests.support.guard import Silent
 from tests.support.scenes import troubles as on
 from tests.support.scenes.cluster_side import connection
 from tests.support.scenes.etcd_scene import MAIN, data
@@ -327,7 +326,7 @@ def test_it_is_explained() -> None:
     scene = Scene(struck(), fill=on.web(3, opt_in=True))
     process = installed(scene.leader())
     targets, ledger = process.context.targets, scene.ledger()
-    explainer = Explainer(struck(), targets, Silent(), ledger, {"web": ()}, scene.clock)
+    explainer = Explainer(struck(), targets, (), ledger, {"web": ()}, scene.clock)
     result = Explanation(None, tuple(explainer.everything()))
     output = text("explain.txt", scene.now(), "UTC", {"explanation": result, "etcd": ()})
     assert "1 workload checked: 1 is eligible" in output

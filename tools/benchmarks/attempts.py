@@ -38,7 +38,6 @@ from chaosd.schedule.times import Slot
 from chaosd.victims.node.target import NodeTarget
 from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.target import Scope
-from tests.support.guard import Silent
 from tools.benchmarks.children import until
 from tools.benchmarks.timing import HAS_PROC, cpu_seconds, memory_of
 
@@ -130,7 +129,7 @@ def engine(
         make_event=KubeEvents(api, "").make,
         report=Reporter(Metrics("benchmark"), logger, clock.now),
         targets={TargetKind.POD: PodTarget(reads), TargetKind.NODE: NodeTarget(reads)},
-        guard=Silent(),
+        guards=(),
         config=ConfigState(settings.load()),
     )
     lead = Lead(context)

@@ -22,8 +22,9 @@ from chaosd.victims.etcd.backups import (
 )
 from chaosd.victims.etcd.drill.record import DrillRecord
 from chaosd.victims.etcd.drill.status import DrillReading, judge_drill
+from chaosd.victims.etcd.guard import Guarded, MemberGuard
 from chaosd.victims.etcd.health import ClusterHealth
-from chaosd.victims.target import Guard, Guarded, Impact, Recovery
+from chaosd.victims.target import Impact, Recovery
 
 
 class BackupGate:
@@ -90,10 +91,10 @@ class BackupGate:
         return replace(health, against=(*health.against, *reasons))
 
 
-class BackupGuard:
+class BackupGuard(MemberGuard):
     """Adds the gate to the guard that knows which clusters an impact hits."""
 
-    def __init__(self, guard: Guard, gate: BackupGate) -> None:
+    def __init__(self, guard: MemberGuard, gate: BackupGate) -> None:
         self._guard = guard
         self._gate = gate
 

@@ -19,9 +19,10 @@ from chaosd.k8s.pods import Pod
 from chaosd.ledger.ledger import Intent
 from chaosd.reasons import Code, Reason, not_checked_here
 from chaosd.victims.etcd.gateway import HttpGateway
+from chaosd.victims.etcd.guard import Guarded, MemberGuard
 from chaosd.victims.etcd.health import ClusterHealth, Member, MemberReply, Place, read_health
 from chaosd.victims.etcd.placement import address_of, node_of
-from chaosd.victims.target import Guarded, Impact, Recovery
+from chaosd.victims.target import Impact, Recovery
 
 _MEMBER_TIMEOUT = 2.0
 """Seconds that a member may take to answer. All are asked at once."""
@@ -173,7 +174,7 @@ def _url(declared: EtcdPods, pod: Pod) -> str:
     return f"{declared.scheme}://{host}:{declared.port}"
 
 
-class EtcdGuard:
+class EtcdGuard(MemberGuard):
     """Protects declared clusters from every action. Without any, it sends no requests.
 
     An impact may only take a member down if the cluster is healthy and keeps its quorum and data,

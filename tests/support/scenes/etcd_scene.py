@@ -20,6 +20,7 @@ from chaosd.config.model import (
 )
 from chaosd.k8s.selector import Selector
 from chaosd.sandbox.cluster import Cluster
+from chaosd.victims.etcd.guard import MemberGuard
 from tests.support import scenarios
 from tests.support.context import swap
 from tests.support.etcd import EtcdOfPods
@@ -89,15 +90,15 @@ def reload(scene: Scene, process: Process, **fields: Any) -> None:
     process.step("reload")
 
 
-class Between:
+class Between(MemberGuard):
     """Has something done between the reservation of a step and its kill, when the guard is asked
     for the second time."""
 
     def __init__(self, process: Process, do: Any) -> None:
-        self._guard = process.context.guard
+        self._guard, *others = process.context.guards
         self._do = do
         self.asked = 0
-        swap(process.context, guard=self)
+        swap(process.context, guards=(self, *others))
 
     def object_to(self, configuration: Configuration, *args: Any) -> Any:
         self.asked += 1

@@ -14,8 +14,8 @@ from chaosd.interfaces import Settings
 from chaosd.ledger.ledger import Intent
 from chaosd.reasons import Reasons
 from chaosd.schedule.times import EVERY_WORKLOAD, Slot
+from chaosd.victims.guard import Guard
 from chaosd.victims.node.cloud import Ec2
-from chaosd.victims.target import Guard
 from tests.support.clock import VirtualClock
 from tests.support.daemon import Daemon, Died, connected
 from tests.support.etcd import FakeEtcd
@@ -138,7 +138,7 @@ class Process(Daemon):
         outside = ExternalClients(cloud, gateway, witnesses=self.network)
         connection = connected(transport, clock, outside, pod=pod)
         if guard is not None:
-            connection.guard = guard
+            connection.etcd_guard = guard
         super().__init__(name, connection, settings or scene.file, Told(self))
         self.wakes = {name: at for name, at in self.wakes.items() if name not in without}
 

@@ -8,7 +8,8 @@ from typing import Any
 from chaosd.config.model import Action, TargetKind
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Intent, Step, StepAction
-from chaosd.victims.target import Candidate, Examined, Guarded, Impact
+from chaosd.victims.etcd.guard import Guarded
+from chaosd.victims.target import Candidate, Examined, Impact
 from tests.support.sandbox import Rule
 from tests.victims.etcd.lab import HELPER, EtcdLab
 from tests.victims.helpers import order

@@ -9,9 +9,10 @@ import pytest
 
 from chaosd.config.model import NO_NODE, EtcdCluster
 from chaosd.ledger.ledger import StepAction
+from chaosd.victims.etcd.guard import Guarded
 from chaosd.victims.etcd.health import with_open_intents
 from chaosd.victims.etcd.placement import declared_pods
-from chaosd.victims.target import Examined, Guarded, Impact
+from chaosd.victims.target import Examined, Impact
 from tests.support import scenarios
 from tests.support.etcd import FakeEtcd, FakeMember
 from tests.victims.etcd.asked import LOCK, MEMBER, MOVE, asked, examined, reserved, veto

@@ -8,7 +8,8 @@ import msgspec
 import pytest
 
 from chaosd.config.model import NO_NODE, EtcdCluster
-from chaosd.victims.target import Guarded, Impact
+from chaosd.victims.etcd.guard import Guarded
+from chaosd.victims.target import Impact
 from tests.support import scenarios
 from tests.victims.etcd.asked import (
     LOCK,

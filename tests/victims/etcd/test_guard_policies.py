@@ -16,13 +16,13 @@ from chaosd.ledger.ledger import Result, Verdict
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from tests.support import scenarios
-from tests.support.context import swap
 from tests.support.etcd import EtcdOfPods
 from tests.support.scenes.etcd_scene import (
     CLAIM,
     MAIN,
     POLICIES,
     SELECT,
+    Between,
     data,
     etcd,
     node_policy,
@@ -126,22 +126,9 @@ def test_a_member_that_stays_down_blocks_all_kills_whichever_policy_killed_it() 
 def test_a_member_lost_between_reservation_and_kill() -> None:
     """The guard is asked once more at the very moment: nothing is sent."""
     scene, process = scene_of(POLICIES["evict"])
-    guard = process.context.guard
-    asked: list[object] = []
-
-    class Late:
-        def object_to(self, *args: Any) -> Any:
-            asked.append(args)
-            if len(asked) == 2:
-                down(scene)
-            return guard.object_to(*args)
-
-        def healed(self, *args: Any) -> Any:
-            return guard.healed(*args)
-
-    swap(process.context, guard=Late())
+    between = Between(process, lambda: down(scene))
     ended = process.attempt()
-    assert len(asked) == 2
+    assert between.asked == 2
     assert ended.result == str(Result.REFUSED)
     assert scene.victims() == []
     (intent,) = [*scene.ledger().all_intents()]

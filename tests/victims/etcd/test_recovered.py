@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from chaosd.config.model import Action
-from chaosd.kill.guards import apply_guard_to_recovery
+from chaosd.kill.guards import apply_guards_to_recovery
 from chaosd.ledger.ledger import Intent
 from chaosd.victims.target import Recovery
 from tests.support import scenarios
@@ -20,7 +20,7 @@ def seen(lab: EtcdLab, intent: Intent) -> Recovery:
 def judged(lab: EtcdLab, intent: Intent) -> Recovery:
     """What target and guard say together."""
     own, now = seen(lab, intent), lab.clock.now()
-    return apply_guard_to_recovery(lab.guard, lab.configuration(), intent, own, now)
+    return apply_guards_to_recovery([lab.guard], lab.configuration(), intent, own, now)
 
 
 def evicted() -> tuple[EtcdLab, Intent]:
@@ -44,8 +44,8 @@ def moved() -> tuple[EtcdLab, Intent]:
 def test_without_a_configuration_no_member_counts_as_recovered() -> None:
     """The member's pod is well, but nothing says how its cluster is asked."""
     lab, intent = evicted()
-    recovery = apply_guard_to_recovery(
-        lab.guard, None, intent, Recovery(whole=True), lab.clock.now()
+    recovery = apply_guards_to_recovery(
+        [lab.guard], None, intent, Recovery(whole=True), lab.clock.now()
     )
     assert (recovery.whole, recovery.closed) == (False, False)
     assert "etcd main can't be asked without a valid configuration" in recovery.detail

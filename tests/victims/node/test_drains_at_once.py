@@ -149,8 +149,8 @@ def explained(scene: Scene, process: Process, node: str) -> set[Code]:
     ledger, configuration = scene.ledger(), scene.configuration
     standing = status(ledger, configuration, Conditions(scene.now()))
     context = process.context
-    targets, guard = context.targets, context.guard
-    asked = Explainer(configuration, targets, guard, ledger, standing.against, scene.clock)
+    targets, guards = context.targets, context.guards
+    asked = Explainer(configuration, targets, guards, ledger, standing.against, scene.clock)
     (result,) = asked.workload(WorkloadKey("", "Node", node))
     (workload,) = result.workloads
     return {reason.code for reason in workload.reasons}

@@ -8,11 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from datetime import datetime
 
-from msgspec import to_builtins
-
-from chaosd.kill.context import Context
-from chaosd.kill.log_events import IntentEvent, Operation
-from chaosd.kill.witness_losses import follow_late_losses
+from chaosd.interfaces import Clock
 from chaosd.ledger.ledger import Intent, Ledger
 from chaosd.ledger.witness_rules import (
     awaited_workloads,
@@ -24,8 +20,10 @@ from chaosd.ledger.witness_rules import (
     revisable_workloads,
 )
 from chaosd.ledger.witnessed import Witnessed
+from chaosd.victims.recorder import Recorder
+from chaosd.victims.witness.losses import follow_late_losses
 from chaosd.victims.witness.lost_counts import note_tallied_counts
-from chaosd.victims.witness.samples import Sample
+from chaosd.victims.witness.samples import Sample, WitnessSource
 from chaosd.victims.witness.tally import Tally, add_sample, begin_tally, end_tally, with_stopping
 
 _WAIT_SECONDS = 0.2
@@ -35,19 +33,20 @@ _WAIT_SECONDS = 0.2
 class WitnessWatch:
     """The observer's work for witnesses."""
 
-    def __init__(self, context: Context) -> None:
-        self._context = context
+    def __init__(self, source: WitnessSource, clock: Clock, recorder: Recorder) -> None:
+        self._source = source
+        self._clock = clock
+        self._recorder = recorder
         self._tallies: dict[tuple[str, str], Tally] = {}  # by intent id and workload
 
     def step(self, ledger: Ledger) -> bool:
         """Take one sample of each witness, and store what is new. False if none is awaited."""
-        context = self._context
         followed = [
             (intent, names)
             for intent in ledger.all_intents()
             if intent.witnesses and (names := followed_workloads(intent))
         ]
-        now = context.clock.now()
+        now = self._clock.now()
         revisable = {
             name for intent in ledger.all_intents() for name in revisable_workloads(intent, now)
         }
@@ -57,7 +56,7 @@ class WitnessWatch:
         in_time = {
             name for intent, names in followed if now <= read_back_due(intent) for name in names
         }
-        samples = context.witnesses.read(in_time | revisable, _WAIT_SECONDS)
+        samples = self._source.read(in_time | revisable, _WAIT_SECONDS)
         self._tallies = {
             (intent.id, name): self._advance(intent, name, samples.get(name), now)
             for intent, names in followed
@@ -65,8 +64,8 @@ class WitnessWatch:
         }
         for intent, _ in followed:
             self._store(intent, now)
-        if not context.clock.doubt():
-            follow_late_losses(context, ledger, samples, now)
+        if not self._clock.doubt():
+            follow_late_losses(self._recorder, ledger, samples, now)
         return bool(followed)
 
     def note_stopping(self, intent: Intent) -> None:
@@ -84,12 +83,11 @@ class WitnessWatch:
         due = read_back_due(intent)
         if sample is not None and sample.at <= due:
             tally = add_sample(tally, sample, ended_at(intent))
-        is_over = now > due and not self._context.clock.doubt()
+        is_over = now > due and not self._clock.doubt()
         return end_tally(tally, due) if is_over and not tally.shown.is_final else tally
 
     def _store(self, intent: Intent, now: datetime) -> None:
         """Write what is new. If that fails, the next run tries again."""
-        context = self._context
         results: Mapping[str, Witnessed] = {
             name: doubt_switchover(intent, name, shown)
             for name in sorted(awaited_workloads(intent))
@@ -99,14 +97,12 @@ class WitnessWatch:
         }
         if not results:
             return
-        doing = Operation("write down what the witnesses of intent", intent.id, "showed")
         answers = {name: last for name in results if (last := self._tallies[intent.id, name].last)}
 
         def change(ledger: Ledger) -> Ledger:
             return note_witnessed(note_tallied_counts(ledger, answers), intent.id, results, now)
 
-        if context.try_change(doing, change):
-            context.report.stepped(intent, IntentEvent.WITNESSED, witnesses=to_builtins(results))
+        self._recorder.witnessed(intent, results, change)
 
 
 def _is_behind(shown: Witnessed, stored: Witnessed | None) -> bool:

@@ -11,8 +11,11 @@ from chaosd.interfaces import Clock
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.witness_rules import loss_reasons, pending_reasons, shared_pending_reasons
 from chaosd.reasons import Code, Reason, Reasons
-from chaosd.victims.target import Examined
+from chaosd.victims.guard import VictimCheck
+from chaosd.victims.recorder import Recorder
+from chaosd.victims.target import Examined, Scope
 from chaosd.victims.witness.claims import consent_reasons
+from chaosd.victims.witness.losses import store_losses
 from chaosd.victims.witness.lost_counts import note_counts
 from chaosd.victims.witness.samples import (
     Answer,
@@ -33,7 +36,7 @@ _MAX_SECONDS = 15.0
 """Half of the time by which an attempt may be late."""
 
 
-class WitnessCheck:
+class WitnessCheck(VictimCheck):
     """The witnesses that one attempt asks.
 
     Attempts run one at a time, so slow witnesses must not use up the time of other tenants. A
@@ -46,11 +49,11 @@ class WitnessCheck:
         self._objections: dict[str, Reason] = {}
         self._spent = defaultdict[str, float](float)  # real seconds, by namespace
         self._spared_asked: set[str] = set()
-        self.answers: dict[str, Answer] = {}
-        """The newest answer for each workload. An attempt stores their counts of lost writes."""
+        self._answers: dict[str, Answer] = {}  # the newest, by workload
 
-    def apply(self, examined: Examined, ledger: Ledger) -> Examined:
+    def apply(self, scope: Scope, examined: Examined, ledger: Ledger) -> Examined:
         """Add the objections of the victim's witnesses, or else their baselines."""
+        del scope
         claims = examined.claims
         if examined.reasons or not claims:
             return examined
@@ -59,8 +62,8 @@ class WitnessCheck:
             return replace(examined, reasons=reasons)
         samples = self._read(names)
         answers = answers_among(samples)
-        self.answers |= answers | self._read_spared(answers, ledger)
-        ledger = note_counts(ledger, self.answers)
+        self._answers |= answers | self._read_spared(answers, ledger)
+        ledger = self.with_findings(ledger)
         reasons = ()
         for name, answer in answers.items():
             reasons += loss_reasons(ledger, name)
@@ -77,6 +80,15 @@ class WitnessCheck:
                     is_abrupt=claim.is_abrupt, is_evicted=claim.is_evicted
                 )
         return replace(examined, reasons=reasons, witnesses=baselines)
+
+    def store_findings(self, recorder: Recorder) -> None:
+        """Store the counts of lost writes that have changed."""
+        if self._answers:
+            store_losses(recorder, recorder.store.newest().ledger, self._answers)
+
+    def with_findings(self, ledger: Ledger) -> Ledger:
+        """Add the counts of lost writes."""
+        return note_counts(ledger, self._answers)
 
     def _read_spared(self, answers: Mapping[str, Answer], ledger: Ledger) -> dict[str, Answer]:
         """Read the witnesses of neighbors that lost data. A new pod may answer for both."""

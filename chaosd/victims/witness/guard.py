@@ -1,17 +1,23 @@
-"""What the witnesses of an intent say against its next step, and against going on."""
+"""The witness as a guard: what it says against a victim, a step, and going on."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from datetime import datetime
 
 from msgspec.structs import replace
 
+from chaosd.config.model import Configuration
+from chaosd.interfaces import Clock
 from chaosd.ledger.ledger import Intent, Ledger, Step
 from chaosd.ledger.rules import put_intent
 from chaosd.ledger.witness_rules import hit_workloads, witnessed_by_step
 from chaosd.ledger.witnessed import Baseline, Witnessed
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import several
+from chaosd.victims.guard import Guard, VictimCheck
+from chaosd.victims.target import Impact
+from chaosd.victims.witness.check import WitnessCheck
 from chaosd.victims.witness.claims import may_be_primary
 from chaosd.victims.witness.samples import (
     Answer,
@@ -26,7 +32,33 @@ from chaosd.victims.witness.samples import (
 from chaosd.victims.witness.tally import add_sample, begin_tally
 
 
-def step_reasons(source: WitnessSource, intent: Intent, step: Step) -> Reasons:
+class WitnessGuard(Guard):
+    """Spares a workload, and the nodes under it, while its witness objects. It takes no locks."""
+
+    def __init__(self, source: WitnessSource, clock: Clock) -> None:
+        self._source = source
+        self._clock = clock
+
+    def new_check(self) -> VictimCheck:
+        return WitnessCheck(self._source, self._clock)
+
+    def before_step(
+        self,
+        configuration: Configuration,
+        intent: Intent,
+        step: Step,
+        impact: Impact,
+        now: datetime,
+    ) -> Reasons:
+        del configuration, impact, now
+        return _step_reasons(self._source, intent, step)
+
+    def under_way(self, configuration: Configuration, intent: Intent, now: datetime) -> Reasons:
+        del configuration, now
+        return _harm_reasons(self._source, intent)
+
+
+def _step_reasons(source: WitnessSource, intent: Intent, step: Step) -> Reasons:
     """Why a step must not be sent, or its helper must not act.
 
     The later pods of a ``take`` or a drill are not asked for, since the first has made it unsafe.
@@ -99,7 +131,7 @@ def with_fresh_baselines(
     return put_intent(ledger, replace(stored, witnesses=stored.witnesses | fresh))
 
 
-def harm_reasons(source: WitnessSource, intent: Intent) -> Reasons:
+def _harm_reasons(source: WitnessSource, intent: Intent) -> Reasons:
     """Why an action that has begun must end: a loss, or too long an outage.
 
     A ``take`` of all pods has asked for an outage. A drain waits for the end of one. A fault that

@@ -10,10 +10,9 @@ from collections.abc import Mapping
 from datetime import datetime, timedelta
 from functools import partial
 
-from chaosd.kill.context import Context
-from chaosd.kill.log_events import Operation
 from chaosd.ledger.ledger import Intent, Ledger
 from chaosd.ledger.witness_rules import READ_BACK_TIME, loss_reasons, revisable_workloads
+from chaosd.victims.recorder import Recorder
 from chaosd.victims.witness.lost_counts import has_changed, note_counts, note_last_reading
 from chaosd.victims.witness.samples import Answer, Sample, answers_among
 
@@ -21,29 +20,29 @@ _REWRITE_AFTER = timedelta(seconds=10)
 """A count that keeps rising must not cost a write of the ledger every second."""
 
 
-def store_counts(context: Context, answers: Mapping[str, Answer]) -> bool:
+def store_counts(recorder: Recorder, answers: Mapping[str, Answer]) -> bool:
     """Write readings to the ledger, and warn of a loss without a kill. False if that failed."""
-    last = context.store.last
+    last = recorder.store.last
     known = last.ledger.unblamed_losses if last else {}
     change = partial(note_counts, answers=answers)
-    changed = context.try_change("write down what witnesses have lost", change)
+    changed = recorder.try_change("write down what witnesses have lost", change)
     if changed is None:
         return False
     for workload in answers:
         if workload in changed.unblamed_losses and workload not in known:
             problems = [reason.detail for reason in loss_reasons(changed, workload)]
-            context.report.noted("data lost, no kill blamed", workload=workload, problems=problems)
+            recorder.report.noted("data lost, no kill blamed", workload=workload, problems=problems)
     return True
 
 
-def store_losses(context: Context, ledger: Ledger, answers: Mapping[str, Answer]) -> bool:
+def store_losses(recorder: Recorder, ledger: Ledger, answers: Mapping[str, Answer]) -> bool:
     """Like :func:`store_counts`, but without any request unless a count has changed."""
     news = {name: answer for name, answer in answers.items() if has_changed(ledger, name, answer)}
-    return not news or note_counts(ledger, news) == ledger or store_counts(context, news)
+    return not news or note_counts(ledger, news) == ledger or store_counts(recorder, news)
 
 
 def follow_late_losses(
-    context: Context, ledger: Ledger, samples: Mapping[str, Sample], now: datetime
+    recorder: Recorder, ledger: Ledger, samples: Mapping[str, Sample], now: datetime
 ) -> None:
     """Store what has risen, and stop following the kills that were read to their deadline."""
     finished = [
@@ -58,12 +57,11 @@ def follow_late_losses(
         for name, answer in answers_among(samples).items()
         if name in last_read or not _can_wait(ledger, name, answer)
     }
-    if not store_losses(context, ledger, due):
+    if not store_losses(recorder, ledger, due):
         return
     for intent_id, name in finished:
-        doing = Operation("stop reading a witness of intent", intent_id)
-        context.try_change(
-            doing,
+        recorder.try_change(
+            "stop reading a witness",
             partial(note_last_reading, intent_id=intent_id, workload=name, sample=samples[name]),
         )
 
