@@ -126,7 +126,7 @@ def check_holidays(country: str, subdivision: str | None) -> None:
         advice = "a two-letter code such as DE, FR or US"
         raise ValueError(f"unknown country {country[:32]!r}: write {advice}")
     known = getattr(holidays, country).subdivisions
-    if subdivision not in (None, NATIONAL, *known):
+    if subdivision is not None and subdivision not in (NATIONAL, *known):
         choices = f"one of {', '.join(known)}, or {NATIONAL} for the national holidays alone"
         raise ValueError(
             f"{country} has no subdivision {subdivision[:32]!r}: "
