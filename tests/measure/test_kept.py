@@ -14,6 +14,7 @@ from chaosd.evidence.assessment import assess
 from chaosd.evidence.codes import DROPS_CONNECTIONS, PROXY_KEEPS_CONNECTIONS, STOPS_BEFORE_PROXY
 from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.wording.account import tell
+from chaosd.history.old_records import upgrade_kill
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Burst, Method, Moments, Served, Shown, Weakness
 from chaosd.measure.service.application_port import ApplicationPort
@@ -88,8 +89,10 @@ def crashed(calls):
         "in a mesh": (evicted(calls(OF_PROXY, 9), in_mesh=True), "survived", "doesn't count"),
         "only its hooks show it": (evicted(Calls(), STOPS_BEFORE_PROXY), "recovered", "can fail"),
         "a record of 0.2.0": (
-            evicted(
-                Calls(), STOPS_BEFORE_PROXY, moments={WEB: Moments(stranded=Burst(0, 9.4, 47))}
+            upgrade_kill(
+                evicted(
+                    Calls(), STOPS_BEFORE_PROXY, moments={WEB: Moments(stranded=Burst(0, 9.4, 47))}
+                )
             ),
             "failed",
             "9.4 s",
