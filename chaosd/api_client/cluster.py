@@ -17,6 +17,7 @@ from chaosd.calls import Answered, Conflict, Invalid, NotFound
 from chaosd.history.revision import FULL_WORKLOAD_TYPES, as_rollout_part
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.custom import CustomObject, with_template_source
+from chaosd.k8s.drain_mark import DRAIN_MARK, DrainMark
 from chaosd.k8s.endpoints import EndpointSlice
 from chaosd.k8s.leases import Lease
 from chaosd.k8s.meta import LONG_AGO, Event, Object, ObjectMeta, Owner, Record, WorkloadKey
@@ -37,8 +38,7 @@ Json = dict[str, Any]
 FENCED = "chaosd.io/fenced"
 """The pod condition, or the node annotation, that a fence writes."""
 _TAINTS = "/spec/taints"
-_FENCE = "/metadata/annotations/" + FENCED.replace("/", "~1")
-"""A JSON pointer (RFC 6901)."""
+_ANNOTATIONS = "/metadata/annotations"
 
 _FEW_SLICES = 10
 
@@ -50,6 +50,11 @@ class _Name(Record, frozen=True):
 class _Tainted(Record, frozen=True):
     metadata: _Name
     spec: NodeSpec = NodeSpec()
+
+
+def _annotation_path(key: str) -> str:
+    """A JSON pointer (RFC 6901)."""
+    return f"{_ANNOTATIONS}/{key.replace('/', '~1')}"
 
 
 class ClusterClient:
@@ -426,9 +431,16 @@ class ClusterClient:
         with suppress(NotFound, Conflict):  # a conflict: another pod has its name now
             self._api.delete(resources.PODS, namespace, name, options)
 
-    def taint(self, victim: Victim, value: str, timeout: float, effect: str = "NoSchedule") -> None:
+    def taint(
+        self,
+        victim: Victim,
+        value: str,
+        timeout: float,
+        effect: str = "NoSchedule",
+        mark: DrainMark | None = None,
+    ) -> None:
         """Add the taint ``<key>=<value>:<effect>`` to the node. The key is the victim's
-        ``identity``, or else ``chaosd.io/drain``.
+        ``identity``, or else ``chaosd.io/drain``. The same request writes the ``mark``.
 
         Raises Conflict if its UID or resourceVersion no longer matches ``victim``.
         """
@@ -444,7 +456,14 @@ class ClusterClient:
             if node.taints
             else {"op": "add", "path": _TAINTS, "value": [taint]}
         )
-        self._patch_node(node, [add], timeout / 2)
+        changes: list[Json] = [add]
+        if mark and not node.annotations:
+            changes.append({"op": "add", "path": _ANNOTATIONS, "value": {}})
+        if mark:
+            changes.append(
+                {"op": "add", "path": _annotation_path(DRAIN_MARK), "value": mark.text()}
+            )
+        self._patch_node(node, changes, timeout / 2)
 
     def fence_node(self, victim: Victim, mark: str) -> Node:
         """Write ``mark`` to an annotation of the node, so that a late taint fails.
@@ -455,7 +474,7 @@ class ClusterClient:
         return self._api.patch(resources.NODES, None, victim.name, body, Node)
 
     def untaint(self, node: Node, value: str) -> None:
-        """Remove our taint with ``value``, and the fence annotation.
+        """Remove our taint with ``value``, its mark, and the fence annotation.
 
         Raises Conflict if the node has changed since it was read.
         """
@@ -465,8 +484,10 @@ class ClusterClient:
             if taint.key in DRAIN_TAINTS and taint.value == value
         ]
         changes.reverse()  # removing an element shifts the indexes after it
-        if FENCED in node.annotations:
-            changes.append({"op": "remove", "path": _FENCE})
+        is_tainted_by_another = node.drained_by not in ("", value)
+        keys = (FENCED,) if is_tainted_by_another else (FENCED, DRAIN_MARK)
+        present = (key for key in keys if key in node.annotations)
+        changes += [{"op": "remove", "path": _annotation_path(key)} for key in present]
         if changes:
             self._patch_node(node, changes, None)
 

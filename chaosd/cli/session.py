@@ -177,12 +177,13 @@ class Session:
 
         Returns none if nodes can't be listed, or listing them isn't permitted.
         """
-        from chaosd.kill.halt import find_strays  # noqa: PLC0415
+        from chaosd.kill.stray_taints import find_strays  # noqa: PLC0415
         from chaosd.victims.rights import may_list_nodes  # noqa: PLC0415
 
         try:
             if may_list_nodes(self.access.api):
-                return tuple(find_strays(self.reads, self.store, self.clock.stamp()))
+                namespace = self.access.namespace
+                return tuple(find_strays(self.reads, self.store, namespace, self.clock.stamp()))
         except CallFailed as error:
             self.note_once(
                 f"can't check for nodes that a lost ledger left tainted: {describe_error(error)}"

@@ -17,10 +17,13 @@ from chaosd.cli.session import NotStarted, Session, command, identify_user, poll
 from chaosd.cli.thaw import FrozenPod, describe_still_frozen, describe_thawed, find_frozen, thaw_now
 from chaosd.k8s.meta import NODE
 from chaosd.k8s.names import POD, parse_name
-from chaosd.kill.halt import put_back, remove_stray
+from chaosd.kill.halt import put_back
+from chaosd.kill.state import StrayTaint
+from chaosd.kill.stray_taints import remove_stray
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import LedgerUnusable
-from chaosd.outputs.status import NodeHeld, Phase, nodes_held
+from chaosd.outputs.status import NodeHeld, nodes_held
+from chaosd.text import local
 
 Names = Annotated[
     list[str] | None,
@@ -46,8 +49,8 @@ def undo(
     """List what chaosd has drained, frozen or cut off, or return it to service now.
 
     This ends the action on those nodes or pods, and needs no running chaosd. Exits 0 when all of
-    them are in service again. If a node has chaosd's taint but this chaosd has no record of it, you
-    must name the node, because another chaosd may have tainted it.
+    them are in service again. If neither the ledger nor the node says that this chaosd tainted it,
+    you must name the node, because another chaosd may have tainted it.
     """
     if named and everything:
         raise UsageError("give either names or --all, not both")
@@ -68,16 +71,18 @@ def _undo_or_list(
     """Undo what is named, or everything. With neither, list what could be undone."""
     ledger, failure = _read_ledger(session)
     frozen = find_frozen(session, ledger)
+    strays = session.find_stray_taints()
+    if everything:
+        if not all(stray.is_ours for stray in strays):
+            note("stray nodes may be another chaosd's, so they stay: chaosd undo lists them")
+        strays = tuple(stray for stray in strays if stray.is_ours)
+    held = nodes_held(ledger.intents.values(), session.clock.stamp(), strays)
     if everything and failure and not isinstance(failure, NotStarted):
-        if frozen:  # their helper pods still identify them
-            _put_back(session, (), frozen, timeout)
+        if held or frozen:  # their marks and helper pods still identify them
+            _put_back(session, held, frozen, timeout, _keep_rebooting(session, strays))
         raise Failed(f"{failure}; to see which nodes chaosd has tainted: chaosd undo")
     if failure:
-        note(f"{failure}; so every chaosd taint counts as stray")
-    if everything:
-        note("stray nodes, which the ledger doesn't know, stay as they are: chaosd undo lists them")
-    strays = () if everything else session.find_stray_taints()
-    held = nodes_held(ledger.intents.values(), session.clock.stamp(), strays)
+        note(f"{failure}; so every chaosd taint counts as stray, unless this chaosd marked it")
     if named:
         names = {_respell(session, ledger, frozen, name.strip()) for name in named}
         frozen = [entry for entry in frozen if entry.is_named(names)]
@@ -86,7 +91,17 @@ def _undo_or_list(
     elif (held or frozen) and not everything:
         _list(session, held, frozen)
         return
-    _put_back(session, held, frozen, timeout)
+    _put_back(session, held, frozen, timeout, {} if named else _keep_rebooting(session, strays))
+
+
+def _keep_rebooting(session: Session, strays: Iterable[StrayTaint]) -> dict[str, str]:
+    """Why these nodes stay out of service, by intent: without a ledger, nothing stops a reboot."""
+    return {
+        stray.value: f"its machine may still go down until {local(until, session.zone)}."
+        f" To return it anyway: chaosd undo {stray.node}"
+        for stray in strays
+        if (until := stray.kept_until(session.clock.now()))
+    }
 
 
 def _respell(session: Session, ledger: Ledger, frozen: Sequence[FrozenPod], text: str) -> str:
@@ -153,12 +168,21 @@ def _is_pod(session: Session, ledger: Ledger, path: str) -> bool:
 
 
 def _put_back(
-    session: Session, held: Sequence[NodeHeld], frozen: Sequence[FrozenPod], timeout: float
+    session: Session,
+    held: Sequence[NodeHeld],
+    frozen: Sequence[FrozenPod],
+    timeout: float,
+    kept: Mapping[str, str],
 ) -> None:
-    """Thaw the pods, return the nodes, and print the result. Raises Failed if one isn't back."""
-    strays = [entry for entry in held if entry.phase is Phase.STRAY]
-    intent_ids = [entry.intent for entry in held if entry.phase is not Phase.STRAY]
-    obstacles = {stray.intent: _remove_taint(session, stray) for stray in strays}
+    """Thaw the pods, return the nodes, and print the result. Raises Failed if one isn't back.
+
+    ``kept`` says why a stray's taint must stay, by its value.
+    """
+    strays = [entry for entry in held if entry.is_unrecorded]
+    intent_ids = [entry.intent for entry in held if not entry.is_unrecorded]
+    obstacles = {
+        stray.intent: kept.get(stray.intent) or _remove_taint(session, stray) for stray in strays
+    }
     if intent_ids or frozen:
         obstacles |= poll(partial(_undo, session, intent_ids, frozen), _describe_obstacles, timeout)
     undone = []
@@ -215,7 +239,7 @@ def _remove_taint(session: Session, stray: NodeHeld) -> str | None:
 
 def _describe_undone(session: Session, entry: NodeHeld) -> str:
     """Describe how a node was returned to service."""
-    if entry.phase is Phase.STRAY:
+    if entry.is_unrecorded:
         return f"removed the drain taint {entry.intent} from node {entry.node}"
     intent = session.store.read().ledger.find(entry.intent)
     if intent and intent.undo and intent.undo.detail:

@@ -14,7 +14,7 @@ from chaosd.config.placeholder import placeholder_warnings
 from chaosd.daemon.loop import RETRY_DELAY
 from chaosd.daemon.wiring import Connection
 from chaosd.kill.context import Context
-from chaosd.kill.halt import StrayWatch
+from chaosd.kill.stray_taints import StrayWatch
 from chaosd.kill.track_record import TrackRecords
 from chaosd.ledger.store import LedgerStore
 from chaosd.outputs.pages.outlook import outlook
@@ -60,7 +60,7 @@ class Preflight:
         self._recheck_at = 0.0
         self._has_logged_outlook = False
         self._may_list_nodes = False
-        self._strays = StrayWatch(context, ClusterClient(connection.api))
+        self._strays = StrayWatch(context, ClusterClient(connection.api), connection.namespace)
 
     def step(self) -> datetime:
         """Check again if that is due, and return the time of the next call. Raises CallFailed."""
@@ -80,7 +80,7 @@ class Preflight:
                 return context.after(RETRY_DELAY)
         self._log_outlook()
         if self._may_list_nodes:
-            self._strays.scan()
+            self._strays.step()
         return context.after(_STEP_INTERVAL)
 
     def _is_check_due(self, configuration: Configuration) -> bool:

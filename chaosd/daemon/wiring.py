@@ -81,7 +81,7 @@ class Connection(Access):
         self.own_pod = own_pod = f"{namespace}/{pod}" if pod else ""
         kinds = (
             PodTarget(reads, own_pod),
-            NodeTarget(reads, own_pod, outside.cloud),
+            NodeTarget(reads, own_pod, outside.cloud, namespace),
             EtcdTarget(reads, etcd),
             ControlPlaneTarget(reads, etcd),
         )

@@ -6,6 +6,7 @@ from datetime import datetime
 
 from msgspec import field
 
+from chaosd.k8s.drain_mark import DRAIN_MARK, DrainMark
 from chaosd.k8s.meta import Condition, Object, Record, find_condition, unique_addresses
 from chaosd.k8s.pods import Taint
 from chaosd.k8s.quantity import Quantities, Resources, amount
@@ -130,3 +131,9 @@ class Node(Object, frozen=True):
     def drained_by(self) -> str:
         """The ID of the intent in its drain taint; empty if there is none."""
         return next((taint.value for taint in self.taints if taint.key in DRAIN_TAINTS), "")
+
+    @property
+    def drain_mark(self) -> DrainMark | None:
+        """Whose its drain taint is; None if there is no mark, or only that of an earlier taint."""
+        mark = DrainMark.parse(self.annotations.get(DRAIN_MARK, ""))
+        return mark if mark and mark.intent == self.drained_by else None

@@ -37,6 +37,7 @@ OWN_KEYS = frozenset(
     {
         "chaosd.io/activity",
         "chaosd.io/drain",
+        "chaosd.io/drained-by",
         "chaosd.io/fenced",
         "chaosd.io/halt",
         "chaosd.io/helper",

@@ -1,4 +1,4 @@
-"""Halt, resume and undo, as people request them, and stray taints. None of it needs a leader.
+"""Halt, resume and undo, as people request them. None of it needs a leader.
 
 A halt is confirmed once nothing in progress can still act. docs/operations.md has the usual times.
 These are the finer ones:
@@ -15,28 +15,19 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from datetime import datetime
 from functools import partial
-from typing import Protocol
 
-from chaosd.calls import CallFailed, Conflict, Forbidden
+from chaosd.calls import CallFailed, Forbidden
 from chaosd.config.model import Configuration, TargetKind
 from chaosd.interfaces import Clock
-from chaosd.k8s.nodes import Node
 from chaosd.kill.admission import for_undo
 from chaosd.kill.call_offs import call_off_helper, pending_helper_step
-from chaosd.kill.context import Context
 from chaosd.kill.executor import settle_without_leader
-from chaosd.kill.state import StrayTaint
 from chaosd.kill.stray_helpers import end_stray_helpers
 from chaosd.ledger.ledger import Halt, Intent
 from chaosd.ledger.rules import Refusal, call_off, halt, note_freeze, record_undo, resume
-from chaosd.ledger.store import LedgerStore, LedgerUnusable
-from chaosd.victims.kinds import kind_of
+from chaosd.ledger.store import LedgerStore
 from chaosd.victims.target import Target
-
-_MAX_UNTAINT_TRIES = 3
-_MIN_SCAN_INTERVAL = 30.0
 
 
 @dataclass
@@ -188,93 +179,3 @@ def _put_back(store: LedgerStore, clock: Clock, target: Target, intent: Intent) 
     except CallFailed as error:
         return str(error)
     return undo.detail or "it isn't back yet"
-
-
-class Nodes(Protocol):
-    """Reads nodes, and removes chaosd's taint from them."""
-
-    def drained_nodes(self) -> Mapping[str, str]:
-        """The intent ID in each node's drain taint, by the node's name."""
-
-    def node(self, name: str) -> Node | None:
-        """One node; None when it does not exist."""
-
-    def untaint(self, node: Node, value: str) -> None:
-        """Remove chaosd's taint with that ``value``. After a Conflict, read the node again."""
-
-
-def find_strays(nodes: Nodes, store: LedgerStore, now: datetime) -> list[StrayTaint]:
-    """Find the nodes with a chaosd taint that no open intent will remove. Raises CallFailed.
-
-    If the ledger is unusable, every node with such a taint is a stray.
-    """
-    tainted = nodes.drained_nodes()
-    if not tainted:
-        return []
-    owed: set[str] = set()
-    with suppress(LedgerUnusable):
-        # Read after the nodes, because an intent is written before its taint.
-        owed = {key for key, intent in store.read().ledger.intents.items() if intent.owes_undo}
-    strays = []
-    for name, intent_id in tainted.items():
-        if intent_id in owed:
-            continue
-        # It may have been put back between the two reads above.
-        fresh = nodes.node(name)
-        if fresh is not None and fresh.drained_by == intent_id:
-            strays.append(StrayTaint(name, intent_id, now, fresh.drain_taint_key))
-    return strays
-
-
-class StrayWatch:
-    """Scans for stray taints, and keeps them in the context.
-
-    A scan reads all nodes, so the pause after it is a thousand times as long as it took, and at
-    least 30 seconds. While no policy takes anything out of service, one clean scan is enough.
-    """
-
-    def __init__(self, context: Context, nodes: Nodes) -> None:
-        self._context = context
-        self._nodes = nodes
-        self._again_at = float("-inf")
-        self._found_none = False
-
-    def scan(self) -> None:
-        """Scan if it is time. Raises CallFailed."""
-        context = self._context
-        began = context.clock.boot()
-        configuration = context.loaded.configuration
-        harmless = configuration and not any(
-            kind_of(policy.target).returns for policy in configuration.policies
-        )
-        if began < self._again_at or context.current is None or (harmless and self._found_none):
-            return
-        self._again_at = began + _MIN_SCAN_INTERVAL
-        strays = find_strays(self._nodes, context.store, context.clock.now())
-        known = {(stray.node, stray.value): stray for stray in context.preflight.strays}
-        context.preflight.strays = tuple(
-            known.get((stray.node, stray.value), stray) for stray in strays
-        )
-        self._found_none = not strays
-        for stray in context.preflight.strays:
-            if (stray.node, stray.value) not in known:
-                problem = f"{stray.description}; put it back: chaosd undo {stray.node}"
-                context.report.noted(
-                    "a node is out of service", node=stray.node, problems=[problem]
-                )
-        boot = context.clock.boot()
-        self._again_at = boot + max(_MIN_SCAN_INTERVAL, 1000 * (boot - began))
-
-
-def remove_stray(nodes: Nodes, name: str, value: str) -> str | None:
-    """Remove a stray taint. Returns None once it is gone, or else why not. Raises CallFailed."""
-    for _ in range(_MAX_UNTAINT_TRIES):
-        node = nodes.node(name)
-        if node is None or node.drained_by != value:
-            return None
-        try:
-            nodes.untaint(node, value)
-        except Conflict:
-            continue
-        return None
-    return "the node kept changing: gave up after three tries"

@@ -17,6 +17,7 @@ from msgspec import Struct
 
 from chaosd.findings import Risks
 from chaosd.interfaces import Loaded
+from chaosd.k8s.drain_mark import DrainMark
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.measurement_plan import MeasurementPlan
 from chaosd.ledger.api_reads import ApiReads
@@ -116,12 +117,26 @@ class StrayTaint(Struct, frozen=True):
     value: str
     since: datetime
     key: str = "chaosd.io/drain"
+    mark: DrainMark | None = None
+    """Whose it is; None if the node doesn't say."""
+    is_ours: bool = False
+    """Whether the mark names this installation, whose leader then removes the taint."""
+
+    def kept_until(self, now: datetime) -> datetime | None:
+        """Until when its machine may still go down; None if no mark says that it can."""
+        until = self.mark.keep_until if self.mark else None
+        return until if until and now < until else None
 
     @property
     def description(self) -> str:
         """Why it is out of service."""
-        taint = f"{self.key}={self.value}"
-        return f"the ledger doesn't know its taint {taint}: it was lost, or another chaosd drains"
+        unknown = f"the ledger doesn't know its taint {self.key}={self.value}"
+        if self.mark is None:
+            return f"{unknown}: it was lost, or another chaosd drains"
+        if not self.is_ours:
+            return f"{unknown}: the chaosd in namespace {self.mark.namespace} set it"
+        when = " once no reboot or termination can still happen" if self.mark.keep_until else ""
+        return f"{unknown}: this chaosd set it, and its leader removes it{when}"
 
 
 NOT_READ = "the ledger has not been read yet"

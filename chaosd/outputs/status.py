@@ -244,7 +244,8 @@ class Phase(StrEnum):
 
     It is ``draining`` until its pods are gone, then ``held``. It is ``puttingBack`` when the action
     was cancelled, has failed or is past its deadline. A ``stray`` node has a chaosd taint that the
-    ledger does not know, so it stays out of service until somebody runs the command.
+    ledger does not know, and that isn't marked as this installation's. It stays out of service
+    until somebody runs the command.
     """
 
     DRAINING = "draining"
@@ -275,6 +276,11 @@ class NodeHeld(Struct, frozen=True, rename="camel"):
     seen: str
     command: str
 
+    @property
+    def is_unrecorded(self) -> bool:
+        """Whether the ledger doesn't know its taint."""
+        return not self.policy
+
 
 def nodes_held(
     intents: Iterable[Intent], now: datetime, strays: Iterable[StrayTaint] = ()
@@ -282,19 +288,21 @@ def nodes_held(
     """List the nodes that are out of service, including ``strays``, the longest held first."""
     nodes = [_held_node(intent, now) for intent in intents if intent.undo and intent.owes_undo]
     intent_ids = {held.intent for held in nodes}
-    nodes += [_stray_node(stray) for stray in strays if stray.value not in intent_ids]
+    nodes += [_stray_node(stray, now) for stray in strays if stray.value not in intent_ids]
     return tuple(sorted(nodes, key=lambda held: (held.since, held.node)))
 
 
-def _stray_node(stray: StrayTaint) -> NodeHeld:
+def _stray_node(stray: StrayTaint, now: datetime) -> NodeHeld:
+    until = stray.kept_until(now) if stray.is_ours else None
+    own_phase = Phase.HELD if until else Phase.PUTTING_BACK
     return NodeHeld(
         node=stray.node,
         intent=stray.value,
         policy="",
         action=Action.DRAIN,
-        phase=Phase.STRAY,
+        phase=own_phase if stray.is_ours else Phase.STRAY,
         since=stray.since,
-        until=stray.since,
+        until=until or stray.since,
         left=None,
         seen=stray.description,
         command=f"chaosd undo {stray.node}",

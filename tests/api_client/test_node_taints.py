@@ -9,6 +9,7 @@ import pytest
 
 from chaosd.api_client.cluster import FENCED, ClusterClient
 from chaosd.calls import Conflict, Forbidden, NotFound, Unanswered
+from chaosd.k8s.drain_mark import DrainMark
 from chaosd.k8s.nodes import DRAIN_TAINT, Node
 from chaosd.k8s.pods import Taint
 from chaosd.ledger.ledger import Victim
@@ -86,6 +87,21 @@ def test_untainting_removes_only_chaosds_taint(lab: Lab, reads: ClusterClient) -
     assert FENCED not in kept.annotations
     reads.untaint(kept, "intent-a")
     assert stored(lab, "node-c")["spec"]["taints"] == [OTHERS]
+
+
+@pytest.mark.parametrize("others", [None, {"team": "x"}])
+def test_a_mark_comes_and_goes_with_its_taint(
+    lab: Lab, reads: ClusterClient, others: dict[str, str] | None
+) -> None:
+    with lab.cluster.edit("nodes", "", "node-a") as item:
+        item["metadata"].pop("annotations", None)
+        item["metadata"] |= {"annotations": others} if others else {}
+    mark = DrainMark("chaosd", "intent-a")
+    reads.taint(victim(node(reads)), "intent-a", 5.0, mark=mark)
+    reads.untaint(node(reads), "intent-b")
+    assert node(reads).drain_mark == mark
+    reads.untaint(node(reads), "intent-a")
+    assert node(reads).annotations == (others or {})
 
 
 def test_untainting_what_is_not_tainted_sends_nothing(lab: Lab, reads: ClusterClient) -> None:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import re
+from datetime import timedelta
 
 import pytest
 
+from chaosd.k8s.drain_mark import DRAIN_MARK
 from chaosd.ledger.ledger import Ledger
 from tests.cli.held_nodes import ID, drain, holding, taint, taints
 from tests.cli.shop import Shop
@@ -135,6 +138,39 @@ def test_a_stray_is_put_back_by_name(shop: Shop, fresh: bool) -> None:
     assert (answer.code, taints(shop, "node-b")) == (0, ["team"])
     assert "removed the drain taint lost from node node-b" in answer.out
     assert "found no node or pod to restore" in shop.say("undo").out
+
+
+def marked(shop: Shop, node: str, **fields: str) -> None:
+    """Taint a node as a drain does, for an intent that is named after it."""
+    taint(shop, node, node)
+    mark = json.dumps({"namespace": "chaosd", "intent": node} | fields)
+    with shop.cluster.edit("nodes", "", node) as item:
+        item["metadata"].setdefault("annotations", {})[DRAIN_MARK] = mark
+
+
+@pytest.mark.parametrize("ledger", [Ledger(), ""], ids=["new ledger", "empty ledger"])
+def test_all_includes_the_marked_nodes_of_this_installation(
+    shop: Shop, ledger: Ledger | str
+) -> None:
+    shop.write(ledger)
+    marked(shop, "node-a")
+    marked(shop, "node-b", namespace="other")
+    listed = shop.say("undo").out
+    assert re.search(r"node-a .* at once", listed)
+    assert "the chaosd in namespace other set it" in " ".join(listed.split())
+    answer = shop.say("undo", "--all")
+    assert (taints(shop), taints(shop, "node-b")) == (["team"], ["team", "chaosd.io/drain"])
+    assert "removed the drain taint node-a" in answer.out
+    assert answer.code == (1 if ledger == "" else 0)
+
+
+def test_a_node_that_may_still_reboot_is_returned_only_by_name(shop: Shop) -> None:
+    shop.write(Ledger())
+    marked(shop, "node-a", keepUntil=(shop.now + timedelta(hours=1)).isoformat())
+    answer = shop.say("undo", "--all")
+    assert (answer.code, taints(shop)) == (1, ["team", "chaosd.io/drain"])
+    assert "To return it anyway: chaosd undo node-a" in " ".join(answer.err.split())
+    assert (shop.say("undo", "node-a").code, taints(shop)) == (0, ["team"])
 
 
 def test_status_shows_strays(shop: Shop) -> None:

@@ -12,6 +12,7 @@ import pytest
 from chaosd.api_client.cluster import FENCED, ClusterClient
 from chaosd.calls import Conflict, Invalid, NotFound
 from chaosd.k8s.meta import LONG_AGO, ObjectMeta
+from chaosd.k8s.drain_mark import DRAIN_MARK, DrainMark
 from chaosd.k8s.nodes import DRAIN_TAINT, Node
 from chaosd.k8s.pods import Pod, PodSpec, Volume
 from chaosd.k8s.quantity import Resources
@@ -80,7 +81,7 @@ def tainted(place: Place, name: str, value: str = "intent-a") -> Node:
 
     def once() -> bool:
         try:
-            reads.taint(victim(facts(place, name)), value, 10.0)
+            reads.taint(victim(facts(place, name)), value, 10.0, mark=DrainMark("chaosd", value))
         except Conflict:
             return False
         return True
@@ -143,6 +144,13 @@ def test_the_first_taint_and_the_last(place: Place, name: str) -> None:
     place.admin.ok("PATCH", f"/api/v1/nodes/{name}", body, kind=MERGE)
     assert len(tainted(place, name).taints) == 1
     assert untainted(place, name).taints == ()
+
+
+def test_the_mark_of_a_node_without_annotations(place: Place, name: str) -> None:
+    body = {"metadata": {"annotations": None}}
+    place.admin.ok("PATCH", f"/api/v1/nodes/{name}", body, kind=MERGE)
+    assert tainted(place, name).drain_mark == DrainMark("chaosd", "intent-a")
+    assert DRAIN_MARK not in untainted(place, name).annotations
 
 
 def test_the_fence_of_a_node(place: Place, name: str, reads: ClusterClient) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 
 import pytest
@@ -28,6 +29,26 @@ def test_an_uninstall_during_a_drain_returns_the_node(
 
     assert not cluster.is_drained(spare_node)
     assert "helm uninstall" in chaosd.kubectl("get", "configmap/chaosd-ledger", "-o", "yaml")
+
+
+def test_a_node_is_returned_although_its_ledger_was_deleted(
+    cluster: Cluster, spare_node: str, chaosd: Release
+) -> None:
+    chaosd.install(chaosd.live(chaosd.policy("drain", deadline="30m", hold="10m")))
+    cluster.deploy(chaosd.shop, WEB, first_pod_on(spare_node, WEB))
+    assert spare_node in nodes_of(cluster, chaosd.shop)
+    intent = chaosd.ask("attempt", "drain")["intent"]
+    until(lambda: spare_node not in nodes_of(cluster, chaosd.shop), "the eviction", PATIENCE)
+    assert cluster.is_drained(spare_node)
+    mark = cluster.node(spare_node)["metadata"]["annotations"]["chaosd.io/drained-by"]
+    assert json.loads(mark) == {"namespace": chaosd.namespace, "intent": intent}
+
+    chaosd.kubectl("delete", "configmap/chaosd-ledger")
+
+    chaosd.wait_for_log("returned a node that the ledger had lost", node=spare_node)
+    assert not cluster.is_drained(spare_node)
+    assert "chaosd.io/drained-by" not in cluster.node(spare_node)["metadata"]["annotations"]
+    assert "the ledger is gone" in chaosd.kubectl("get", "configmap/chaosd-ledger", "-o", "json")
 
 
 @pytest.mark.full

@@ -9,14 +9,13 @@ from functools import partial
 import pytest
 
 from chaosd.api_client.cluster import ClusterClient
-from chaosd.config.model import Configuration, TargetKind
-from chaosd.kill.halt import StrayWatch, find_strays, put_back, remove_stray
+from chaosd.config.model import TargetKind
+from chaosd.kill.halt import put_back
 from chaosd.ledger.ledger import Result
 from chaosd.victims.node.target import NodeTarget
 from tests.support.scenes.cluster_side import connection
-from tests.support.scenes.drains import begun, drains, held, pods_on, taints
-from tests.support.scenes.process import Hook
-from tests.support.scenes.scene import Scene, configured, only
+from tests.support.scenes.drains import begun, held, pods_on, taints
+from tests.support.scenes.scene import Scene, only
 
 
 def reads(scene: Scene) -> ClusterClient:
@@ -76,69 +75,3 @@ def test_a_taint_under_way_is_fenced_first(when: str) -> None:
     item = scene.cluster.get("nodes", "", "n1")
     assert item is not None
     assert item["metadata"]["resourceVersion"] != step.victim.resource_version
-
-
-# ------------------------------------------------------------------ strays
-
-
-def stray(scene: Scene, node: str, value: str) -> None:
-    """A taint that a chaosd of another ledger left."""
-    with scene.cluster.edit("nodes", "", node) as item:
-        taint = {"key": "chaosd.io/drain", "value": value, "effect": "NoSchedule"}
-        other = {"key": "team", "value": "a", "effect": "NoSchedule"}
-        item["spec"]["taints"] = [*item["spec"].get("taints", ()), other, taint]
-
-
-def test_strays_are_seen_by_the_daemon() -> None:
-    """They count as held nodes, so that the page, the metrics and their alert show them; not the
-    node of a drain under way, and no more once the taint is gone."""
-    scene, process = held()
-    stray(scene, "n2", "lost")
-    watch = StrayWatch(process.context, reads(scene))
-    watch.scan()
-    process.step("observe")
-    _, lost = process.tape.last_status.nodes_held
-    assert (lost.policy, lost.since) == ("", scene.now())
-    (result,) = process.context.preflight.strays
-    assert (result.node, f"chaosd undo {result.node}") == ("n2", "chaosd undo n2")
-    remove_stray(reads(scene), "n2", "lost")
-    scene.run(31)
-    watch.scan()
-    assert process.context.preflight.strays == ()
-
-
-@pytest.mark.parametrize(("configuration", "looks"), [(configured(), 1), (configured(drains()), 3)])
-def test_nodes_are_read_again_only_where_chaosd_taints_any(
-    configuration: Configuration, looks: int
-) -> None:
-    """All nodes of a large cluster are over 100 MiB."""
-    scene = Scene(configuration)
-    watch = StrayWatch(scene.leader(without=("plan",)).context, reads(scene))
-    for _ in range(3):
-        watch.scan()
-        scene.run(31)
-    assert [request.path for request in scene.asked()].count("/api/v1/nodes") == looks
-
-
-def test_a_stray_that_is_gone_meanwhile_is_fine() -> None:
-    """Somebody else removed it, or the node."""
-    scene, _ = begun()
-    stray(scene, "n2", "lost")
-    (result,) = find_strays(reads(scene), scene.store(), scene.now())
-    assert remove_stray(reads(scene), result.node, result.value) is None
-    assert remove_stray(reads(scene), result.node, result.value) is None
-
-
-def test_a_node_that_changes_meanwhile_is_read_again() -> None:
-    """Somebody labels it between the check and the removal."""
-    scene, _ = begun()
-    stray(scene, "n2", "lost")
-
-    def label() -> None:
-        with scene.cluster.edit("nodes", "", "n2") as item:
-            item["metadata"]["labels"]["touched"] = "yes"
-
-    hook = Hook("PATCH /api/v1/nodes/n2", label)
-    nodes = ClusterClient(connection(scene.sandbox, scene.clock, hook).api)
-    assert remove_stray(nodes, "n2", "lost") is None
-    assert (taints(scene, "n2"), hook.left) == ([], 0)

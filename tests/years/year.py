@@ -17,7 +17,8 @@ from chaosd.calls import CallFailed
 from chaosd.daemon.wiring import Connection, ExternalClients
 from chaosd.history.store import NAMES
 from chaosd.interfaces import Clock
-from chaosd.kill.halt import Halting, find_strays, remove_stray, resume_now
+from chaosd.kill.halt import Halting, resume_now
+from chaosd.kill.stray_taints import find_strays, remove_stray
 from chaosd.ledger.ledger import Halt
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
 from chaosd.probes.judge import ALERTS, Answer, State
@@ -501,7 +502,7 @@ class Year(World):
         try:
             store = LedgerStore(connection.ledger, self._named())
             lost = store.read().ledger.halt
-            for node in find_strays(reads, store, now):
+            for node in find_strays(reads, store, connection.namespace, now):
                 remove_stray(reads, node.node, node.value)
         except (CallFailed, LedgerUnusable, Died):
             self.after(5, self._mend)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from msgspec.structs import replace
 
@@ -20,7 +20,7 @@ from chaosd.victims.node.drain import Drain
 from chaosd.victims.node.drawn import DrawnNode, read_fleet
 from chaosd.victims.node.eligibility import NodeFilter, claim_reasons
 from chaosd.victims.node.fates import read_fates
-from chaosd.victims.node.machine import FINAL_ACTIONS, hold_reason
+from chaosd.victims.node.machine import FINAL_ACTIONS, drain_mark, hold_reason
 from chaosd.victims.node.moves import primary_reasons, recheck_move
 from chaosd.victims.node.partial import examine_partial_drain
 from chaosd.victims.node.recovery import read_node_recovery
@@ -41,7 +41,7 @@ class NodeTarget(Target):
     """Nodes. Each is its own workload, ``Node/name``.
 
     ``own`` is the pod that this process runs in; the nodes of chaosd's own pods are spared.
-    ``cloud`` terminates machines.
+    ``cloud`` terminates machines. Taints are marked with the installation's ``namespace``, if any.
     """
 
     kind = TargetKind.NODE
@@ -51,10 +51,12 @@ class NodeTarget(Target):
         reads: ClusterClient,
         own: str = "",
         cloud: Ec2 = Ec2(),  # noqa: B008 - it holds no state and opens no connection
+        namespace: str = "",
     ) -> None:
         self._reads = reads
         self._own = own
         self._cloud = cloud
+        self._namespace = namespace
 
     def candidates(self, scope: Scope, only: WorkloadKey | None) -> Iterable[Candidate]:
         """Judge each node by its own object first and, if that passes, against all nodes."""
@@ -124,8 +126,10 @@ class NodeTarget(Target):
                 # Not a cordon: `unschedulable` has no owner, so ours would look like a person's.
                 # A descheduler evicts all pods that don't tolerate a NoSchedule taint.
                 effect = "PreferNoSchedule" if intent.is_partial_drain else "NoSchedule"
+                cloud_delay = timedelta(seconds=self._cloud.settles_after)
+                mark = drain_mark(intent, self._namespace, cloud_delay) if self._namespace else None
                 try:
-                    self._reads.taint(step.victim, intent.id, timeout, effect)
+                    self._reads.taint(step.victim, intent.id, timeout, effect, mark)
                 except (NotFound, Conflict) as error:
                     return result_after_conflict(error, self.fence(intent, step, step.reserved_at))
                 return Struck(StepState.DONE)
