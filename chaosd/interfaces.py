@@ -29,6 +29,13 @@ class Clock(Protocol):
         """Read CLOCK_BOOTTIME: seconds that never jump, and go on while the machine sleeps."""
 
 
+class MountedFile(Struct, frozen=True):
+    """A file that the kubelet keeps up to date, and what was read from it."""
+
+    path: str
+    content: bytes
+
+
 class Loaded(Struct, frozen=True):
     """The state of the configuration file."""
 
@@ -37,6 +44,8 @@ class Loaded(Struct, frozen=True):
     problems: tuple[str, ...] = ()
     """The errors in the file as it is now. While there are any, nothing new is killed."""
     fingerprint: str = ""
+    mounted: MountedFile | None = None
+    """None unless the file was read from a volume such as a ConfigMap's."""
 
 
 class Settings(Protocol):

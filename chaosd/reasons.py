@@ -240,10 +240,12 @@ class Code(OpenEnum):
     )
     CONFIGURATION_CHANGED = ReasonFacts(
         code="configurationChanged",
-        step="try again with a policy that the configuration has now",
+        step="try again once chaosd has the new configuration, with one of its policies",
         meanings={
             Table.ATTEMPT: (
                 "The configuration has no policy of that name, or it changed during the attempt."
+                " Or its ConfigMap has a change that has not reached chaosd's pod, which takes up"
+                " to two minutes."
             ),
         },
     )

@@ -38,7 +38,7 @@ from chaosd.text import local, several
 from chaosd.victims.etcd.health import ClusterHealth
 from chaosd.victims.helper import describe_helper_readiness
 from chaosd.victims.node.owner_kinds import find_unreadable_kinds, read_owner_kinds
-from chaosd.victims.rights import find_missing_permissions
+from chaosd.victims.rights import config_map_permission, find_missing_permissions
 from chaosd.victims.target import Right
 from chaosd.victims.witness.roll import Roll, call_roll
 
@@ -117,6 +117,8 @@ def _check_cluster(
     session: Session, configuration: Configuration, connection: Connection, summary: str
 ) -> None:
     needed = connection.needs(configuration)
+    if config_map := session.access.config_map:  # only chaosd's pod knows its name
+        needed.append(config_map_permission(config_map, connection.namespace))
     absent = find_missing_permissions(connection.api, needed)
     at = session.clock.stamp()
     lacks_required = any(need.required for need in absent)

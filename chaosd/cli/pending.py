@@ -1,30 +1,27 @@
 """Whether a change of the configuration is still on its way from the ConfigMap to the daemon.
 
-The kubelet updates a mounted file late. Until then, the ConfigMap and the daemon disagree on
-whether anything is killed.
+The kubelet updates a mounted file late. The daemon kills nothing meanwhile, and says so itself.
+This note adds what the change will do.
 """
 
 from __future__ import annotations
 
 import os
-from pathlib import Path
 
 from chaosd.api_client.installation import Installed, NotInstalled, read_installed
 from chaosd.calls import CallFailed
 from chaosd.cli.session import Session
-from chaosd.loading.load import fingerprint, load_text, read_file
+from chaosd.loading.load import find_in_volume, fingerprint, load_text, read_file
 
 _DELAY = "pods get a new configuration within about two minutes"
-_LEADER_DIFFERS = (
-    f"the leader uses a different configuration from this one, and may act on it: {_DELAY}"
-)
+_LEADER_DIFFERS = f"the leader uses a different configuration from this one: {_DELAY}"
 
 
 def describe_pending_change(session: Session, leader_fingerprint: str | None) -> str:
     """A sentence for `chaosd status`, or "" if no change is on its way. ``leader_fingerprint`` is
     that of the leader's configuration, if there is a leader."""
     file = session.file
-    if file and not _is_mounted(file):
+    if file and not find_in_volume(file):
         return ""  # a local file, not the mounted ConfigMap
     try:
         installed = read_installed(session.access.api, session.access.namespace)
@@ -42,11 +39,6 @@ def describe_pending_change(session: Session, leader_fingerprint: str | None) ->
     if leader_fingerprint and leader_fingerprint != shown:
         return _LEADER_DIFFERS
     return "" if installed else f"a recent change of the ConfigMap may not be here yet: {_DELAY}"
-
-
-def _is_mounted(file: Path) -> bool:
-    """Whether the kubelet writes it: its volumes have a link ``..data`` to the newest files."""
-    return (file.parent / "..data").is_symlink()
 
 
 def _summarize(installed: Installed) -> str:

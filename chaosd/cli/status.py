@@ -70,13 +70,13 @@ def read_status(session: Session, find_strays: FindStrays | None = None) -> tupl
     if config_error and not isinstance(config_error, InvalidConfigError):
         session.note_once(str(config_error))
     activity = Activity.read(annotations.get(ACTIVITY))
+    problems = config_error.problems if isinstance(config_error, InvalidConfigError) else ()
     conditions = Conditions(
         session.clock.stamp(),
-        problems=tuple(map(str, config_error.problems))
-        if isinstance(config_error, InvalidConfigError)
-        else (),
+        problems=tuple(map(str, problems)),
         annotation_halt=version.annotation_halt if version else None,
         probes=activity.probes,
+        lag=activity.lag,
     )
     inputs = StatusInputs(
         lease=read_spec(lease.text) if lease else None,
@@ -92,8 +92,8 @@ def read_status(session: Session, find_strays: FindStrays | None = None) -> tupl
     if find_strays:
         renewed = current.leader.renewed if current.leader else None
         has_leader = renewed is not None and current.now - renewed <= LEASE_LOST
-        pending = describe_pending_change(session, activity.configuration if has_leader else None)
-        current = replace(current, pending_change=pending)
+        loaded = activity.configuration if has_leader else None
+        current = replace(current, pending_change=describe_pending_change(session, loaded))
     return current, ledger or Ledger()
 
 

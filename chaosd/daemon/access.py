@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from chaosd.api_client.api import Api, Observe, Transport
 from chaosd.api_client.clock import ServerClock
+from chaosd.api_client.config_map import NAME_VARIABLE
 from chaosd.api_client.documents import LeaseDocument, LedgerDocument
 from chaosd.api_client.retries import RetryPolicy
 from chaosd.api_client.transport import ApiServer, ClusterAddress
@@ -23,9 +24,15 @@ DEFAULT_NAMESPACE = "chaosd"
 
 
 class Access:
-    """``namespace`` is chaosd's own. ``pod`` is this process's pod, or empty outside of one."""
+    """``namespace`` is chaosd's own. ``pod`` is this process's pod, or empty outside of one.
 
-    def __init__(self, api: Api, server: ApiServer, namespace: str, pod: str) -> None:
+    ``config_map`` is the name that the environment gives to the ConfigMap with the configuration.
+    """
+
+    def __init__(
+        self, api: Api, server: ApiServer, namespace: str, pod: str, config_map: str | None = None
+    ) -> None:
+        self.config_map = config_map
         self.api = api
         self.server = server
         self.clock = api.clock
@@ -82,7 +89,8 @@ def open_access(
     in_cluster = server.in_cluster
     pod = environ.get("POD_NAME") or (socket.gethostname() if in_cluster else "")
     api = Api(transport or server, clock, observe, replace(retry, pace=clock.real(1)))
-    return Access(api, server, namespace or _default_namespace(server, environ), pod)
+    namespace = namespace or _default_namespace(server, environ)
+    return Access(api, server, namespace, pod, environ.get(NAME_VARIABLE))
 
 
 def _default_namespace(server: ApiServer, environ: Mapping[str, str]) -> str:

@@ -10,6 +10,7 @@ from threading import Lock, Thread
 from types import MappingProxyType
 
 from chaosd.api_client.cluster import ClusterClient
+from chaosd.daemon.config_lag import LagWatch
 from chaosd.daemon.etcd_meter import EtcdMeter
 from chaosd.daemon.etcd_watch import EtcdWatch
 from chaosd.daemon.evidence_watch import EvidenceWatch
@@ -206,6 +207,7 @@ def make_process(
     if sandbox:
         context.probes.answers = None
     else:
+        watchers["configmap"] = LagWatch(context).step
         watchers["risks"] = partial(_in_turn, large_read, night.step)
         recorder = StatusRecorder(context, api, namespace)
         watchers["statuses"] = partial(_in_turn, large_read, recorder.step)

@@ -7,17 +7,20 @@ import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
+from functools import partial
 from threading import Thread
 from typing import Any
 
 from chaosd.api_client.api import Observe, Transport
 from chaosd.api_client.clock import ServerClock
 from chaosd.api_client.cluster import ClusterClient
+from chaosd.api_client.config_map import MountedConfigMap
 from chaosd.api_client.documents import history_documents
 from chaosd.api_client.events import KubeEvents
 from chaosd.api_client.retries import RetryPolicy
 from chaosd.config.model import Configuration, TargetKind
 from chaosd.daemon.access import Access, open_access
+from chaosd.daemon.config_lag import read_lag
 from chaosd.daemon.witness_reader import WitnessNetwork, WitnessReader
 from chaosd.history.store import HistoryStore
 from chaosd.interfaces import KubeEvent, Settings
@@ -71,7 +74,7 @@ class Connection(Access):
         api = access.api
         namespace = access.namespace
         pod = access.pod
-        super().__init__(api, access.server, namespace, pod)
+        super().__init__(api, access.server, namespace, pod, access.config_map)
         self.backups = backups
         self.etcd = etcd
         self._outside = outside
@@ -159,6 +162,9 @@ def build_context(
     loaded = settings.load()
     if loaded.configuration is not None:
         connection.etcd.learn(loaded.configuration)
+    config_map = MountedConfigMap(
+        connection.api, connection.namespace, connection.pod, connection.config_map
+    )
     return Context(
         holder=holder,
         clock=connection.clock,
@@ -172,6 +178,7 @@ def build_context(
         targets=connection.targets,
         guards=connection.guards,
         witnesses=connection.witnesses,
+        read_lag=partial(read_lag, connection, config_map),
         config=ConfigState(loaded),
     )
 

@@ -37,6 +37,8 @@ class Conditions(Struct, frozen=True):
     """Why ``now`` can't be trusted; "" if it can."""
     problems: tuple[str, ...] = ()
     """The errors in the configuration file as it is now."""
+    lag: Reason | None = None
+    """Why the file may lag behind its ConfigMap. That holds up kills, and nothing else."""
     changed: bool = False
     """Whether the configuration has changed since the slot began."""
     annotation_halt: str | None = None
@@ -183,6 +185,8 @@ def _process_reasons(conditions: Conditions) -> Reasons:
         reasons.append(Reason(Code.NOT_LEADING, "this process does not hold the lease"))
     if conditions.problems:
         reasons.append(Reason(Code.CONFIGURATION_INVALID, conditions.problems[0]))
+    if conditions.lag:
+        reasons.append(conditions.lag)
     if conditions.changed:
         reasons.append(_changed_reason("the configuration changed during the attempt"))
     return (*reasons, *conditions.lacking)

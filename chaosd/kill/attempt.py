@@ -224,6 +224,7 @@ class Attempt:
         current = context.store.read()
         if self._executor.settle_left_over(current.ledger):
             current = context.store.read()
+        context.compare_config_map(context.loaded)
         self._admit(current)
         self._record = records.of(policy, current.ledger, self._configuration)
         self._with_refuted = records.refutations(current.ledger, self._configuration.windows.zone)

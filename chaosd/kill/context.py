@@ -14,7 +14,7 @@ from chaosd.config.model import Configuration, Policy, TargetKind
 from chaosd.evidence.broken_pods import note_broken_pods
 from chaosd.evidence.placebo import note_placebo
 from chaosd.history.store import HistoryStore
-from chaosd.interfaces import Clock, KubeEvent, Loaded, Settings
+from chaosd.interfaces import Clock, KubeEvent, Loaded, MountedFile, Settings
 from chaosd.kill.admission import Conditions
 from chaosd.kill.log_events import IntentEvent, Operation, log_line_of
 from chaosd.kill.recent_surveys import RecentSurveys
@@ -91,6 +91,8 @@ class Context:
     guards: Sequence[Guard]
     """See :mod:`chaosd.kill.guards`."""
     witnesses: WitnessSource = field(default_factory=NoWitnesses)
+    read_lag: Callable[[MountedFile], Reason | None] | None = None
+    """Why a file may lag behind its ConfigMap. It never raises."""
 
     config: ConfigState = field(default_factory=lambda: ConfigState(Loaded(None)))
     leader: LeaderState = field(default_factory=LeaderState)
@@ -163,6 +165,18 @@ class Context:
         self.config.loaded = self.settings.load()
         return self.loaded
 
+    def compare_config_map(self, loaded: Loaded) -> Reason | None:
+        """Read the mounted ConfigMap, and say why ``loaded`` may lag behind it."""
+        lag = self.read_lag(loaded.mounted) if self.read_lag and loaded.mounted else None
+        self.config.lag = (loaded.fingerprint, lag)
+        return lag
+
+    @property
+    def lag(self) -> Reason | None:
+        """What the last comparison with the ConfigMap found, unless the file has changed since."""
+        fingerprint, lag = self.config.lag
+        return lag if fingerprint == self.loaded.fingerprint else None
+
     def policy(self, name: str) -> Policy | None:
         """The policy of that name, if the newest valid configuration has it."""
         configuration = self.loaded.configuration
@@ -195,6 +209,7 @@ class Context:
             stopping=self.stopping,
             doubt=self.clock.doubt(),
             problems=self.loaded.problems,
+            lag=self.lag,
             changed=began not in (None, self.loaded.configuration),
             annotation_halt=current.annotation_halt if current else None,
             lacking=(

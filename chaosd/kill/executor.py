@@ -104,19 +104,22 @@ class Executor:
     def last_check(self, intent: Intent, step: Step) -> Examined:
         """Return the victim as it is right now, or the reasons not to send the step.
 
-        The guards may take seconds to answer, so the victim and the configuration file are
-        rechecked after them. If that recheck is slow too (this process may have been frozen), it is
-        repeated once.
+        The guards may take seconds to answer. So only then is the configuration that they went by
+        compared with its ConfigMap, and the victim and the file are rechecked last. If that recheck
+        is slow too (this process may have been frozen), it is repeated once.
         """
         context = self._context
         clock = self._context.clock
         objections: Reasons = ()
         try:
             # Without a configuration, the recheck refuses the step.
-            if configuration := context.reload().configuration:
+            loaded = context.reload()
+            if configuration := loaded.configuration:
                 impact = context.targets[intent.target].impact(intent, step)
                 now = clock.now()
                 objections = step_reasons(context.guards, configuration, intent, step, impact, now)
+            if lag := context.compare_config_map(loaded):
+                objections += (lag,)
             for _ in range(_MAX_RECHECKS):
                 began = clock.boot()
                 rechecked = self._recheck(intent, step)

@@ -23,7 +23,7 @@ The stages, with what an objection does:
 These vetoes aren't guards:
 
 - halts, windows, probes, alerts, limits, missing permissions, a wrong clock, and a configuration
-  that is invalid or has changed: :mod:`chaosd.kill.admission`
+  that is invalid, has changed, or lags behind its ConfigMap: :mod:`chaosd.kill.admission`
 - cooldowns, locks and earlier failures: :mod:`chaosd.kill.candidate_checks`
 - the victim's opt-in, its owner's veto, its health, its budgets and what still serves: ``examine``
   and ``recheck`` of its :class:`~chaosd.victims.target.Target`

@@ -165,6 +165,7 @@ class Lead:
             context.probes.answers,
             fingerprint,
             names,
+            context.lag,
         )
         return activity.text()
 
@@ -342,6 +343,8 @@ class Activity(Struct, frozen=True, rename="camel"):
     """The fingerprint of the leader's configuration."""
     policies: tuple[str, ...] | None = None
     """The names of all its policies; None if they are unknown or too many."""
+    lag: Reason | None = None
+    """Why its configuration may lag behind the ConfigMap."""
 
     def text(self) -> str:
         """Encode as JSON of a few KiB: the newest attempts, with their reasons cut short."""

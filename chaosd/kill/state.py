@@ -148,6 +148,8 @@ class ConfigState:
 
     loaded: Loaded
     """The configuration file as it was last read."""
+    lag: tuple[str, Reason | None] = ("", None)
+    """The fingerprint that was last compared with the ConfigMap, and why it may be out of date."""
     cluster_seed: str | None = None
     """The UID of the namespace kube-system, once it was needed."""
 

@@ -85,6 +85,7 @@ class Steps:
             if stop_reason := self._stop_reason(intent, current):
                 self._finish(intent, stop_reason)
                 return
+            context.compare_config_map(context.loaded)  # a step that is refused may end the action
             if reasons := next_step_reasons(context.conditions(current), configuration, intent):
                 context.report.stepped(intent, IntentEvent.WAITING, why=str(reasons[0]))
                 return

@@ -20,7 +20,7 @@ from pydantic import TypeAdapter, ValidationError
 from chaosd.actions import facts_of
 from chaosd.config.model import EMPTY_ALLOW, Configuration, Policy, TargetKind
 from chaosd.config.types import KeyPath, Mistakes, clean_pasted, describe_value
-from chaosd.interfaces import Loaded
+from chaosd.interfaces import Loaded, MountedFile
 from chaosd.loading.checks import check
 from chaosd.loading.document import MAX_FILE_BYTES, Document, Problem, read, render_path
 from chaosd.loading.kinds import NotInstalled, describe_kind, read_options
@@ -223,6 +223,20 @@ def fingerprint(content: bytes | Problem, environ: Mapping[str, str]) -> str:
     return hashlib.sha256(repr((content, variables)).encode()).hexdigest()
 
 
+def find_in_volume(path: Path) -> str | None:
+    """Return the path at which the kubelet provides this file; None if it doesn't.
+
+    The kubelet writes each version of a volume into a folder such as ``..2027_01_05``, and points
+    the link ``..data`` at it. Where the file leads counts, since a link may lead out of the volume.
+    """
+    resolved = Path(os.path.realpath(path))
+    for version in resolved.parents:
+        # Not by comparing with the link's target, which may change at this very moment.
+        if version.name.startswith("..") and (version.parent / "..data").is_symlink():
+            return str(version.parent / resolved.relative_to(version))
+    return None
+
+
 class FileSettings:
     """A configuration file that may change at any time. The environment is read once.
 
@@ -252,10 +266,14 @@ class FileSettings:
             return last_loaded
         last_valid = last_loaded.configuration if last_loaded else None
         result = load_text(content, self._environ, self._now())
+        in_volume = find_in_volume(self._path)
         loaded = Loaded(
             configuration=result.configuration or last_valid,
             problems=tuple(map(str, result.problems)),
             fingerprint=fingerprint(content, self._environ),
+            mounted=MountedFile(in_volume, content)
+            if in_volume and isinstance(content, bytes)
+            else None,
         )
         # One assignment, so that another thread sees either the old state or the new one.
         self._cached = content, loaded

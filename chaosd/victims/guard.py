@@ -20,6 +20,7 @@ class VictimCheck(Protocol):
 
     def store_findings(self, recorder: Recorder) -> None:
         """Store what must outlast the attempt even if nothing is killed, such as a lost write."""
+        del recorder
 
     def with_findings(self, ledger: Ledger) -> Ledger:
         """Add what the check has read to the ledger in which the kill is reserved."""

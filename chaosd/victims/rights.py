@@ -2,7 +2,7 @@
 
 What it reads is always the same. What it may change depends on the policies. ``Right.where`` is:
 
-- ``own``: chaosd's own namespace. So is ``config``, which the daemon doesn't check.
+- ``own``: chaosd's own namespace. So is ``config``, whose name depends on the installation.
 - ``cluster``: cluster-wide, and not needed in namespaced mode.
 - ``named``: each configured namespace, in namespaced mode only.
 - ``read``: cluster-wide, or each configured namespace in namespaced mode.
@@ -25,6 +25,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from chaosd.api_client.api import Api
+from chaosd.api_client.config_map import DEFAULT_NAME
 from chaosd.api_client.documents import LEASE_NAME, LEDGER_NAME, MESSAGES_NAME, RISKS_NAME
 from chaosd.api_client.resources import (
     ACCESS_REVIEWS,
@@ -79,6 +80,13 @@ _MEASURED = tuple(
 """For pods, a dry run counts too: ``chaosd explain`` says what its kills would show."""
 _AT_DOOR = "live evict shutdownProbe frontDoor"
 _WITNESSED = ("node", "etcd", *(f"pod {action}" for action in KINDS[TargetKind.POD].actions))
+_CONFIG_MAP = _permission(
+    "config",
+    "configmaps",
+    "get",
+    "checking that its configuration is up to date",
+    name=DEFAULT_NAME,
+)
 
 TABLE = (
     _permission("own", "configmaps", "get patch", "the ledger", name=LEDGER_NAME),
@@ -95,14 +103,7 @@ TABLE = (
         name=", ".join((*HISTORY_NAMES, RISKS_NAME, MESSAGES_NAME)),
         required=False,
     ),
-    # The chart gives it the release's name. Only a command uses it, so the daemon doesn't check it.
-    _optional(
-        "config",
-        "configmaps",
-        "get",
-        "seeing that a new configuration is pending",
-        name="chaosd-config",
-    ),
+    _CONFIG_MAP,
     _optional("own", "events", "create", "saying that the configuration is invalid"),
     _permission("cluster", "namespaces", "get list", "opt-in and veto by namespace"),
     _permission("cluster", "nodes", "get list", "sparing pods on nodes that are not Ready"),
@@ -308,6 +309,11 @@ def needed_permissions(
         if policy.target not in KINDS and not policy.dry_run:
             needed += _plugin_permissions(targets[policy.target], policy)
     return _resolve_namespaces(needed, configuration, home)
+
+
+def config_map_permission(name: str, home: str) -> Right:
+    """The permission to read the ConfigMap that chaosd mounts. The daemon checks it by using it."""
+    return replace(_CONFIG_MAP, name=name, namespace=home)
 
 
 def permissions_for_risks(configuration: Configuration) -> list[Right]:

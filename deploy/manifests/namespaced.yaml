@@ -85,7 +85,7 @@ rules:
     resources: [configmaps]
     resourceNames: [chaosd-history-0, chaosd-history-1, chaosd-history-2, chaosd-history-3, chaosd-history-4, chaosd-history-5, chaosd-history-6, chaosd-history-sums, chaosd-risks, chaosd-messages]
     verbs: [get, patch]
-  # For seeing that a new configuration is pending.
+  # For checking that its configuration is up to date.
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [chaosd-config]
@@ -283,6 +283,9 @@ spec:
             - --listen=0.0.0.0:8080
             - --page-port=8081
           env:
+            # Nothing is killed while the file differs from this ConfigMap.
+            - name: POD_CONFIG_MAP
+              value: chaosd-config
             - name: POD_NAME
               valueFrom:
                 fieldRef:

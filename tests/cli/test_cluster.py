@@ -25,6 +25,13 @@ def test_check_describes_what_the_configuration_would_do(shop: Shop) -> None:
     assert "mean: DRY RUN, would kill one pod" in answer.out
 
 
+def test_check_in_the_pod_asks_for_its_config_map(shop: Shop) -> None:
+    shop.server.api.access.deny(Denial("get", "", "configmaps", "chaosd"))
+    answer = shop.say("check", shop.file, "--cluster", "-o", "json", POD_CONFIG_MAP="mine")
+    missing = {need["name"]: need["required"] for need in answer.json["missing"]}
+    assert (answer.code, missing["mine"]) == (1, True)
+
+
 def test_check_prints_json(shop: Shop) -> None:
     """The numbers behind the words."""
     answer = shop.say("check", shop.file, "--cluster", "-o", "json").json

@@ -10,6 +10,7 @@ from chaosd.ledger.ledger import Ledger
 from tests.cli.installation import install
 from tests.cli.shop import FILE, Shop, leading
 from tests.support.sandbox import Denial
+from tests.support.waiting import until
 
 DRY_RUN = FILE.replace("dryRun: false", "dryRun: true")
 
@@ -61,6 +62,16 @@ def test_on_a_laptop_it_says_that_the_leader_is_behind(shop: Shop) -> None:
         status = shop.say("status", "-o", "json").json
     assert status["whyNot"] == "dryRun"
     assert status["pendingChange"].startswith("the leader uses a different configuration")
+
+
+@pytest.mark.slow
+def test_it_says_that_the_leader_kills_nothing_while_its_file_lags(shop: Shop) -> None:
+    install(shop, FILE + "# reviewed\n")
+    shop.file = Path(mount(shop, FILE))
+    with leading(shop):
+        assert shop.say("attempt", "web", CHAOSD_FILE=str(shop.file)).code == 1
+        until(lambda: shop.say("status", "-o", "json").json["whyNot"] == "configurationChanged")
+        assert "has not reached chaosd's pod" in " ".join(shop.say("status").out.split())
 
 
 def test_without_the_permission_it_says_that_it_cannot_know(shop: Shop) -> None:

@@ -66,6 +66,37 @@ def test_a_file_whose_permissions_cannot_be_derived(helm: Helm, text: str, says:
     assert says in str(refused.value)
 
 
+@pytest.mark.parametrize(
+    ("text", "key"),
+    [
+        ("dryrun: false", "dryrun"),
+        ("windows: {denny: []}", "windows.denny"),
+        ("windows: {allow: [always, {weekly: {day: Mon}}]}", "windows.allow[1].weekly.day"),
+        ("policies: [{name: a}, {select: {namespace: [shop]}}]", "policies[1].select.namespace"),
+    ],
+)
+def test_an_unknown_key_in_a_file_is_refused(helm: Helm, text: str, key: str) -> None:
+    with pytest.raises(Refused) as refused:
+        helm.text({"configFile": text})
+    assert f"configFile: unknown key {key}. The keys there are: " in str(refused.value)
+
+
+def test_the_options_of_a_plug_in_and_merged_keys_are_accepted(helm: Helm) -> None:
+    text = "policies: [&a {name: a, options: {any: {key: 1}}}, {<<: *a, name: b}]\n"
+    assert written(helm, {"configFile": text}) == text
+
+
+@pytest.mark.parametrize(
+    ("mounts", "name"),
+    [([], "other-config"), ([{"name": "mine", "mountPath": "/etc/chaosd/chaosd.yaml"}], "")],
+    ids=["the chart's file", "the user's file"],
+)
+def test_the_pod_is_told_its_config_map(helm: Helm, mounts: list[Json], name: str) -> None:
+    values = {"fullnameOverride": "other", "extraVolumeMounts": mounts}
+    (container,) = helm.one("Deployment", values)["spec"]["template"]["spec"]["containers"]
+    assert {"name": "POD_CONFIG_MAP", "value": name} in container["env"]
+
+
 # ---------------------------------------------------------------- stopping it
 
 LIVE = """---

@@ -72,7 +72,7 @@ def test_the_pod_gets_its_identity_and_no_service_links(helm: Helm) -> None:
     spec = helm.pod()
     (container,) = spec["containers"]
     assert {
-        item["name"]: item["valueFrom"]["fieldRef"]["fieldPath"] for item in container["env"]
+        item["name"]: item["valueFrom"]["fieldRef"]["fieldPath"] for item in container["env"][1:]
     } == {
         "POD_NAME": "metadata.name",
         "POD_NAMESPACE": "metadata.namespace",
@@ -154,7 +154,7 @@ def test_what_can_be_added_to_the_pod(helm: Helm) -> None:
         assert spec[key] == values[key]
     assert template["metadata"]["annotations"] == {"note": "yes"}
     assert template["metadata"]["labels"]["team"] == "platform"
-    assert container["env"][2:] == [variable, secret]
+    assert container["env"][3:] == [variable, secret]
     assert volume in spec["volumes"]
     assert mount in container["volumeMounts"]
     assert len(container["volumeMounts"]) == 2

@@ -153,7 +153,7 @@ def test_status_reports_a_pending_configuration_change(chaosd: Release) -> None:
         text = " ".join((done.stdout + done.stderr).split())
         if "dry run" in text:
             assert "a change is pending" in text
-        return "dry run" not in text
+        return "dry run" not in text and "has not reached" not in text
 
     until(is_live, "the new configuration", PATIENCE)
     until(lambda: not chaosd.ask("status").get("pendingChange"), "the end of the note")

@@ -27,9 +27,11 @@ def connected(
     outside: ExternalClients | None = None,
     observe: Observe = lambda *_: None,
     pod: str = "",
+    config_map: str | None = None,
 ) -> Connection:
     """The product's own adapters, over this transport, for a process that runs in ``pod``."""
     environ = {"POD_NAME": pod} if pod else {}
+    environ |= {} if config_map is None else {"POD_CONFIG_MAP": config_map}
     outside = replace(outside or ExternalClients(), transport=transport)
     return connect(None, None, "chaosd", clock, observe, environ, NO_RETRIES, outside)
 

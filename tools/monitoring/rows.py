@@ -172,6 +172,7 @@ REASON_LABELS: Mapping[str, tuple[str, str]] = {
     Code.LOCKED: ("waiting for recovery", PURPLE),
     Code.UNSETTLED_INTENT: ("killing", PURPLE),
     Code.UNRECOVERED: ("not recovered", RED),
+    Code.CONFIGURATION_CHANGED: ("new configuration", PURPLE),
     Code.CONFIGURATION_INVALID: ("invalid configuration", RED),
     Code.FORBIDDEN: ("missing permissions", RED),
     Code.NOT_LEADING: ("no leader", RED),

@@ -58,6 +58,24 @@ def values_schema() -> Json:
     return titled(schema, "Values of the chaosd chart")
 
 
+def configuration_keys() -> Json:
+    """The keys of the configuration, nested, with which the chart checks a `configFile`.
+
+    A list has the keys of its items. A value that has no fixed keys is `{}`.
+    """
+    schema = json_schema()
+
+    def keys_of(node: Json) -> Json:
+        if reference := node.get("$ref"):
+            return keys_of(schema["$defs"][reference.rpartition("/")[2]])
+        if node.get("additionalProperties") is False:
+            return {key: keys_of(value) for key, value in node["properties"].items()}
+        parts = [node["items"]] if "items" in node else node.get("anyOf", [])
+        return {key: keys for part in parts for key, keys in keys_of(part).items()}
+
+    return keys_of(schema)
+
+
 def _group(path: str, values: Json, comments: dict[str, str]) -> Json:
     keys = {key: _value(f"{path}{key}", value, comments) for key, value in values.items()}
     return {"type": "object", "additionalProperties": False, "properties": keys}

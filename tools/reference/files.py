@@ -11,7 +11,7 @@ import msgspec
 from chaosd.loading.schema import json_schema
 from chaosd.victims.rights import TABLE
 from tools.reference import configuration, metrics, owner_keys, platforms, reasons, weaknesses
-from tools.reference.chart import values_schema
+from tools.reference.chart import configuration_keys, values_schema
 
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
@@ -30,6 +30,7 @@ def wanted() -> dict[Path, str]:
         DOCS / "reasons.md": reasons.markdown(),
         DOCS / "weaknesses.md": weaknesses.markdown(),
         CHART / "values.schema.json": _json(values_schema()),
+        CHART / "files" / "keys.json": _json(configuration_keys()),
         CHART / "files" / "rights.json": f"[\n{permissions}\n]\n",
     }
 

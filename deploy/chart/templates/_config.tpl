@@ -25,6 +25,36 @@ apply. Any other key would be ignored, so it is rejected.
 {{- $text -}}
 {{- end -}}
 
+{{/* Whether a file of the user's is mounted over the chart's. */}}
+{{- define "chaosd.hasOwnFile" -}}
+{{- range .Values.extraVolumeMounts -}}
+  {{- if eq (clean (toString .mountPath)) "/etc/chaosd/chaosd.yaml" -}}yes{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+Fails on an unknown key, since values.schema.json sees a configFile only as text. Called with a list: a
+value, its part of files/keys.json, and its path.
+*/}}
+{{- define "chaosd.checkKeys" -}}
+{{- $value := index . 0 -}}
+{{- $known := index . 1 -}}
+{{- $path := index . 2 -}}
+{{- if and $known (kindIs "slice" $value) -}}
+  {{- range $number, $item := $value -}}
+    {{- include "chaosd.checkKeys" (list $item $known (printf "%s[%d]" $path $number)) -}}
+  {{- end -}}
+{{- else if and $known (kindIs "map" $value) -}}
+  {{- range $key, $item := $value -}}
+    {{- $here := printf "%s.%s" $path $key | trimPrefix "." -}}
+    {{- if not (hasKey $known $key) -}}
+      {{- fail (printf "configFile: unknown key %s. The keys there are: %s. Run `chaosd check FILE` to list every error" $here (keys $known | sortAlpha | join ", ")) -}}
+    {{- end -}}
+    {{- include "chaosd.checkKeys" (list $item (get $known $key) $here) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{/*
 Everything that the RBAC rules depend on, as JSON. A policy's `facts` and `victimsIn` (the namespaces
 that it names without globs, or none) match chaosd/victims/rights.py. `absent` lists the namespaces that
@@ -103,10 +133,7 @@ policies come from somewhere that the chart can't read, they may need any order.
 {{- $config := include "chaosd.config" . | fromYaml -}}
 {{- $env := dict -}}
 {{- range .Values.extraEnv -}}{{- $_ := set $env .name (toString .value) -}}{{- end -}}
-{{- $unseen := hasKey $env "CHAOSD_POLICIES" -}}
-{{- range .Values.extraVolumeMounts -}}
-  {{- $unseen = or $unseen (eq (clean (toString .mountPath)) "/etc/chaosd/chaosd.yaml") -}}
-{{- end -}}
+{{- $unseen := or (hasKey $env "CHAOSD_POLICIES") (not (empty (include "chaosd.hasOwnFile" .))) -}}
 {{- $live := eq (toString $config.dryRun) "false" -}}
 {{- if and (hasKey $env "CHAOSD_DRY_RUN") (ne (toString $config.dryRun) "true") -}}
   {{- $live = or $live (ne (get $env "CHAOSD_DRY_RUN") "true") -}}

@@ -2,6 +2,10 @@
 {{- if eq (toString .Values.enabled) "false" }}
 {{- fail "enabled=false does nothing here: it is for the `condition` of a chart that depends on this one. To stop chaosd, use --set config.halted=true" }}
 {{- end }}
+{{- $file := .Values.configFile | default "" | fromYaml }}
+{{- if not $file.Error }}
+{{- include "chaosd.checkKeys" (list $file (.Files.Get "files/keys.json" | fromJson) "") }}
+{{- end }}
 {{- if and (.Values.podMonitor).enabled (.Values.serviceMonitor).enabled }}
 {{- fail "podMonitor.enabled and serviceMonitor.enabled would read each metric twice: choose one" }}
 {{- end }}

@@ -42,6 +42,9 @@ spec:
             - --page-name={{ . }}
             {{- end }}
           env:
+            # Nothing is killed while the file differs from this ConfigMap.
+            - name: POD_CONFIG_MAP
+              value: {{ if include "chaosd.hasOwnFile" . }}""{{ else }}{{ include "chaosd.name" . }}-config{{ end }}
             {{- include "chaosd.env" . | nindent 12 }}
           ports:
             - name: http

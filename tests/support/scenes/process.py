@@ -120,6 +120,7 @@ class Process(Daemon):
         *,
         off: timedelta = timedelta(0),
         pod: str = "",
+        config_map: str | None = None,
         through: Callable[[Any], Any] = lambda transport: transport,
         guard: Guard | None = None,
         cloud: Ec2 = Ec2(),  # noqa: B008 - asks nobody
@@ -136,7 +137,7 @@ class Process(Daemon):
         gateway: Any = scene.sandbox.etcd or FakeEtcd()
         self.network = SimulatedNetwork(scene.cluster, scene.clock.advance)
         outside = ExternalClients(cloud, gateway, witnesses=self.network)
-        connection = connected(transport, clock, outside, pod=pod)
+        connection = connected(transport, clock, outside, pod=pod, config_map=config_map)
         if guard is not None:
             connection.etcd_guard = guard
         super().__init__(name, connection, settings or scene.file, Told(self))

@@ -48,6 +48,20 @@ def silent(about: int) -> Fires:
     )
 
 
+def unable(reason: str, minutes: int, pod: str = "a") -> dict[str, str]:
+    """A process that can't kill for some minutes, and has never counted candidates."""
+    can_kill = f'can_kill{{pod="{pod}", reason="{reason}"}}'
+    return {**PAIR, 'dry_run{policy="web"}': "0x60", can_kill: f"0x{minutes} stale"}
+
+
+UNABLE = Fires(
+    "Policy web of chaosd kills nothing",
+    "Policy web has been unable to run for 15 minutes: chaosd's configuration differs from its"
+    " ConfigMap, or chaosd lacks a permission or can't read something. `chaosd status` says which.",
+    {"policy": "web"},
+)
+
+
 def budget(about: int) -> Fires:
     return Fires(
         "Disruption budgets refuse every kill of policy web",
@@ -212,6 +226,10 @@ CASES = (
     ),
     Case("an hour", "ChaosdPausedLong", {'paused{policy="web"}': "1x30"}, "1h"),
     Case("not once", "ChaosdSilent", live(1), "11h", silent(11), "5m"),
+    Case("a lasting lag", "ChaosdSilent", unable("configurationChanged", 60), "20m", UNABLE),
+    Case("ConfigMap forbidden", "ChaosdSilent", unable("forbidden", 60), "20m", UNABLE),
+    Case("a usual lag", "ChaosdSilent", unable("configurationChanged", 2), "20m"),
+    Case("a standby's lag", "ChaosdSilent", unable("configurationChanged", 60, "b"), "20m"),
     Case("not ten yet", "ChaosdSilent", live(1), "9h", None, "5m"),
     Case(
         "one an hour ago",
