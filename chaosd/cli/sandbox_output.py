@@ -28,7 +28,7 @@ def print_account(account: Account, *, with_step: bool = True) -> None:
     """Print an account, as wide as the report."""
     cost, _, *warnings = account.body
     body = account.body if with_step else (cost, *warnings)
-    write("\n".join(wrap(account.headline, WIDTH)), color=_COLORS.get(account.shown_tone, "yellow"))
+    write("\n".join(wrap(account.headline, WIDTH)), color=_COLORS.get(account.tone, "yellow"))
     write("\n".join(part for line in body for part in wrap(f"  {line}", WIDTH)))
 
 

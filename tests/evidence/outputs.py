@@ -50,7 +50,7 @@ UNMEASURED = Outputs(
     "inconclusive", "ChaosUndecided", "unmeasured", "none", "none", "unmeasured", False, False
 )
 RECOVERED = Outputs(
-    "inconclusive", "ChaosNoFailureSeen", "recovered", "good", "none", "recovered", False, False
+    "inconclusive", "ChaosNoFailureSeen", "recovered", "none", "none", "recovered", False, False
 )
 NO_WORKLOAD = RECOVERED._replace(report="untested")
 NO_RESULT = UNMEASURED._replace(gauge="inconclusive", report="untested")

@@ -93,10 +93,8 @@ def test_all_outputs_agree(name: str) -> None:
 def test_only_a_survival_is_green(name: str) -> None:
     story = story_of_intent(KILLS[name], NOW)
     has_survived = story.account.word == "survived"
-    assert (story.account.shown_tone == "good") is has_survived
-    assert (story.shown_tone == "good") is (has_survived and not story.fixes)
-    if story.account.word == "recovered":
-        assert story.account.tone == "good"  # as released in JSON
+    assert (story.account.tone == "good") is has_survived
+    assert (story.tone == "good") is (has_survived and not story.fixes)
 
 
 def test_no_workload_recovers_before_its_freeze_ends() -> None:

@@ -69,7 +69,7 @@ class Word(StrEnum):
 
 WORDS: Mapping[KillResult, tuple[str, Tone]] = {
     KillResult.SURVIVED: (Word.SURVIVED, Tone.GOOD),
-    KillResult.RECOVERED: (Word.RECOVERED, Tone.GOOD),
+    KillResult.RECOVERED: (Word.RECOVERED, Tone.NEUTRAL),  # only a survival is green
     KillResult.SURVIVED_WITH_CAVEAT: (f"{Word.SURVIVED}, with a caveat", Tone.OPEN),
     KillResult.RECOVERED_WITH_CAVEAT: (f"{Word.RECOVERED}, with a caveat", Tone.OPEN),
     KillResult.NOT_SURVIVED: (Word.NOT_SURVIVED, Tone.BAD),
@@ -96,11 +96,6 @@ class Account(Struct, frozen=True, rename="camel"):
     tone: Tone = Tone.NEUTRAL
     warnings: tuple[str, ...] = ()
     intro: str = ""
-
-    @property
-    def shown_tone(self) -> Tone:
-        """The tone to draw: only a survival is green. In JSON, a recovery was released as good."""
-        return Tone.NEUTRAL if self.word == Word.RECOVERED else self.tone
 
     @property
     def headline(self) -> str:

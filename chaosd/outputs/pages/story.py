@@ -57,11 +57,6 @@ class Story(Struct, frozen=True, rename="camel"):
     blind_spots: tuple[BlindSpot, ...] = ()
 
     @property
-    def shown_tone(self) -> Tone:
-        """The tone to draw: only a survival is green."""
-        return self.account.shown_tone if self.tone is Tone.GOOD else self.tone
-
-    @property
     def did(self) -> str:
         """What chaosd did, to follow the name of the policy."""
         kill = self.kill

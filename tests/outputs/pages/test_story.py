@@ -63,8 +63,8 @@ def unmeasured(story: Story) -> str:
         ("leader", Tone.GOOD, "SURVIVED", "eviction of the leader", "It had no leader for 17 s"),
         ("take", Tone.GOOD, "SURVIVED", "eviction of several pods", "It was Ready again in 12 s."),
         ("drain", Tone.BAD, "NOT SURVIVED", "drain", f"{CART}: 140 of 160 test connections failed"),
-        ("reboot", Tone.GOOD, "RECOVERED", "reboot", "The node was in service again in 95 s."),
-        ("etcd", Tone.GOOD, "RECOVERED", "kill of the member", "were healthy after 14 s."),
+        ("reboot", Tone.NEUTRAL, "RECOVERED", "reboot", "The node was in service again in 95 s."),
+        ("etcd", Tone.NEUTRAL, "RECOVERED", "kill of the member", "were healthy after 14 s."),
         (
             "unclear",
             Tone.NEUTRAL,

@@ -1,4 +1,4 @@
-"""Metrics, Events and log lines that users of release 8e440519 rely on."""
+"""Metrics of verdicts, missed slots, drains and reloads."""
 
 from __future__ import annotations
 
