@@ -11,8 +11,8 @@ import pytest
 
 from chaosd.api_client.cluster import FENCED, ClusterClient
 from chaosd.calls import Conflict, Invalid, NotFound
-from chaosd.k8s.meta import LONG_AGO, ObjectMeta
 from chaosd.k8s.drain_mark import DRAIN_MARK, DrainMark
+from chaosd.k8s.meta import LONG_AGO, ObjectMeta
 from chaosd.k8s.nodes import DRAIN_TAINT, Node
 from chaosd.k8s.pods import Pod, PodSpec, Volume
 from chaosd.k8s.quantity import Resources
