@@ -31,6 +31,7 @@ class Spared(StrEnum):
     PROTECTED = "protected"
     TOO_FEW_REPLICAS = "tooFewReplicas"
     UNSUITED = "unsuited"
+    NO_CONSENT = "noConsent"
     DISRUPTION_BUDGET = "disruptionBudget"
     CHECK_FAILS = "checkFails"
 
@@ -865,12 +866,29 @@ class Code(OpenEnum):
     OUTAGE_NOT_ALLOWED = ReasonFacts(
         code="outageNotAllowed",
         predicate="has no consent to an outage",
-        step="ask its owner for that consent, or take fewer pods",
+        step="ask the workload's owner for that consent",
         meanings={
             Table.WORKLOAD: (
                 "The owner hasn't set `chaosd.io/allow-outage` to accept"
                 " [losing](pods.md#take-several-pods) all pods, more than the budget"
                 " allows, or a StatefulSet's majority."
+            ),
+            Table.NODE: (
+                "A workload would be [left without a Ready pod](nodes.md#outages), or a StatefulSet"
+                " without its majority. Its owner can allow that with `chaosd.io/allow-outage:"
+                ' "true"`. `node.allowOutage` allows only the first.'
+            ),
+        },
+    )
+    JOB_LOSS_NOT_ALLOWED = ReasonFacts(
+        code="jobLossNotAllowed",
+        predicate="could lose jobs",
+        step="ask its owner for that consent (docs/databases.md#workers)",
+        permanent=Spared.NO_CONSENT,
+        meanings={
+            Table.WORKLOAD: (
+                "A crash or a freeze could lose a [worker's](databases.md#workers) jobs. List the"
+                " action in its `chaosd.io/actions`, or run a witness."
             ),
         },
     )
@@ -985,9 +1003,18 @@ class Code(OpenEnum):
     )
     DATA_LOSS_NOT_ALLOWED = ReasonFacts(
         code="dataLossNotAllowed",
-        predicate="could lose writes",
-        step="ask its owner for that consent, or kill only followers",
+        predicate="could lose data",
+        step="ask the workload's owner for that consent (docs/databases.md#consent)",
+        permanent=Spared.NO_CONSENT,
         meanings={
+            Table.WORKLOAD: (
+                "It [keeps data](databases.md#consent), and a pod wouldn't get its full grace"
+                ' period. Run a witness, or accept a loss with `chaosd.io/allow-data-loss: "true"`.'
+            ),
+            Table.NODE: (
+                "A workload that [keeps data](databases.md#consent) would die with the node, or get"
+                " a shortened grace period. It needs a witness, or `chaosd.io/allow-data-loss`."
+            ),
             Table.WITNESS: (
                 "Replication is asynchronous, and a possible primary wouldn't get its full grace"
                 " period. Set `member: follower`, or accept lost writes with"
@@ -1258,6 +1285,18 @@ class Code(OpenEnum):
         meanings={
             Table.WORKLOAD: (
                 "The control plane component isn't a static pod, as in managed clusters."
+            ),
+        },
+    )
+    ETCD_UNDECLARED = ReasonFacts(
+        code="etcdUndeclared",
+        predicate="has an etcd that isn't declared",
+        step="declare that etcd cluster (docs/etcd.md#declare-a-cluster)",
+        permanent=Spared.UNSUITED,
+        meanings={
+            Table.WORKLOAD: (
+                "The control plane has pods of etcd, whose health chaosd can't read."
+                " [Declare the cluster](etcd.md#declare-a-cluster)."
             ),
         },
     )

@@ -5,6 +5,9 @@
 # The components must run as static pods, on two or more nodes. A node opts in with:
 #
 #   kubectl label node NAME chaosd.io/enabled=true
+#
+# Where etcd runs in pods, nothing is crashed until it is declared. The key `etcd` below does that for
+# kubeadm, with the Secret of docs/etcd.md#get-a-first-result.
 
 dryRun: true                # false is live
 timezone: Europe/Berlin     # the time zone of all times below
@@ -21,6 +24,14 @@ helper:                     # the helper pod sends the SIGKILL, as root on the n
   namespace: chaosd-helper  # it must allow privileged pods
   # chaosd's own image, by its digest. With the chart, remove this line and set image.digest.
   image: registry.example.com/chaosd@sha256:0000000000000000000000000000000000000000000000000000000000000000
+
+etcd:                       # a member can hang while its pod is Ready, so chaosd asks etcd itself
+  - name: main
+    pods: {namespace: kube-system, labels: component=etcd}
+    tls:                    # in the chart: etcdSecrets: [etcd-client]
+      ca: /etc/chaosd/etcd/etcd-client/ca.crt
+      cert: /etc/chaosd/etcd/etcd-client/tls.crt
+      key: /etc/chaosd/etcd/etcd-client/tls.key
 
 policies:
   - name: api-server        # shows the clients that don't cope without their API server

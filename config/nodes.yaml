@@ -7,7 +7,8 @@
 #   kubectl label namespace shop chaosd.io/enabled=true
 #
 # Any other value on a pod, workload or namespace is a veto. Without `partial`, a drain evicts pods
-# that have not opted in too, and one veto spares the whole node.
+# that have not opted in too, and one veto spares the whole node. So does a workload that has all
+# its pods there, unless it has the annotation chaosd.io/allow-outage: "true".
 
 dryRun: true                # false is live; a dry run still returns nodes drained earlier
 timezone: Europe/Berlin     # the time zone of all times below

@@ -36,6 +36,7 @@ policies:
     draw: evidence          # prefer workloads that this failure hasn't tested yet
 
   # Step 2: one pod hangs. It accepts connections and answers nothing, until its probe notices.
+  # A worker, and a workload that keeps data, need their owner's consent: see docs/databases.md.
   - name: freeze
     dryRun: true            # remove this to take the step
     target: pod

@@ -274,6 +274,11 @@ class ClusterClient:
         services = self._list_unique(resources.SERVICES, namespace, SelectingService, fields=fields)
         return next(iter(services), None)
 
+    def services(self, namespace: str | None) -> Iterator[SelectingService]:
+        """List a namespace's Services, or all. A list that is restarted yields some twice."""
+        for page in self._api.pages(resources.SERVICES, namespace, SelectingService):
+            yield from page
+
     def pods_beside(self, pod: Pod) -> Sequence[Pod]:
         """List the other pods of ``pod``'s namespace that run on its node."""
         fields = f"spec.nodeName={pod.node}"

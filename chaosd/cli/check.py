@@ -23,6 +23,7 @@ from chaosd.cli.times import TIME_HELP, parse_time
 from chaosd.config.model import Configuration
 from chaosd.config.placeholder import placeholder_warnings
 from chaosd.daemon.explain import check_etcd_clusters
+from chaosd.daemon.missing_consent import find_missing_consent
 from chaosd.daemon.wiring import Connection
 from chaosd.kill.expectation import limit_warnings
 from chaosd.kill.survey import survey_witnessed
@@ -54,8 +55,8 @@ def check(session: Session, bare: BareFile = None, cluster: Cluster = False) -> 
     `helm template`.
 
     With --cluster (or a kubeconfig or context), also describes what the configuration would do
-    there and what works on that platform, and lists missing permissions. Exits 1 if a required one
-    is missing.
+    there, what it spares for want of consent, and what works on that platform. It lists missing
+    permissions, and exits 1 if a required one is missing.
     """
     session.use_file(bare)
     uses_cluster = cluster or session.names_cluster
@@ -116,31 +117,30 @@ def _add_chart_hint(problem: Problem) -> Problem:
 def _check_cluster(
     session: Session, configuration: Configuration, connection: Connection, summary: str
 ) -> None:
-    needed = connection.needs(configuration)
-    if config_map := session.access.config_map:  # only chaosd's pod knows its name
-        needed.append(config_map_permission(config_map, connection.namespace))
-    absent = find_missing_permissions(connection.api, needed)
+    absent = _find_absent_permissions(session, configuration, connection)
     at = session.clock.stamp()
     lacks_required = any(need.required for need in absent)
     kinds = {} if lacks_required else read_owner_kinds(session.reads, configuration, at)
     unreadable_kinds = find_unreadable_kinds(connection.api, kinds)
     absent += unreadable_kinds
+    targets, account = connection.targets, connection.account
     survey = TrackRecords(connection.history, connection.clock).with_after(session.store)
-    forecast = None if lacks_required else outlook(configuration, connection.targets, at, survey)
+    forecast = None if lacks_required else outlook(configuration, targets, at, survey)
     describe_helper = partial(describe_helper_readiness, is_chaosd=connection.in_cluster)
     helper = () if lacks_required else describe_helper(session.reads, configuration)
     etcd = () if lacks_required else check_etcd_clusters(connection, configuration, at)
     api = [] if lacks_required else _check_api_servers(session, configuration, etcd)
-    witnessed = set() if lacks_required else survey_witnessed(configuration, connection.targets, at)
+    witnessed = set() if lacks_required else survey_witnessed(configuration, targets, at)
     roll = call_roll(connection.witnesses, witnessed, at, {})
+    consent = None if lacks_required else find_missing_consent(configuration, targets, at)
     platform = recognize_platform(connection.api)
-    account = connection.account
     session.print_result(
         {
             "mistakes": [],
             "missing": [_describe_permission(need, account) for need in absent],
             "platform": platform,
             "outlook": forecast,
+            "missingConsent": consent,
             "helper": helper,
             "etcd": etcd,
             "kubernetesApi": api,
@@ -152,6 +152,7 @@ def _check_cluster(
         # Outside the cluster, the account that asked is not that of chaosd.
         *_describe_owner_kinds(kinds if unreadable_kinds or not connection.in_cluster else ()),
         *(forecast.says if forecast else ()),
+        *(consent.describe() if consent else ()),
         *helper,
         *api,
         *_describe_witnesses(roll, len(witnessed)),
@@ -163,6 +164,15 @@ def _check_cluster(
         session.point_to_pod("check", "--cluster")
     if lacks_required:
         raise Failed("can't tell what it would do without these permissions")
+
+
+def _find_absent_permissions(
+    session: Session, configuration: Configuration, connection: Connection
+) -> list[Right]:
+    needed = connection.needs(configuration)
+    if config_map := session.access.config_map:  # only chaosd's pod knows its name
+        needed.append(config_map_permission(config_map, connection.namespace))
+    return find_missing_permissions(connection.api, needed)
 
 
 def _has_unchecked(etcd: Iterable[ClusterHealth], roll: Roll) -> bool:

@@ -318,6 +318,9 @@ class NodeRules(Keys):
     """Allow taking down control plane nodes. They are never terminated."""
     empty_dir: types.Flag = False
     """Allow evicting pods whose `emptyDir` volumes are lost with them."""
+    allow_outage: types.Flag = False
+    """Allow taking down a node that has [all Ready pods of a workload](nodes.md#outages), without
+    that workload's `chaosd.io/allow-outage`. It never allows a loss of data."""
     status_taint: types.Flag = False
     """Drain with a taint that [cluster-autoscaler](nodes.md#with-cluster-autoscaler) ignores, in
     place of `chaosd.io/drain`."""

@@ -29,6 +29,7 @@ from chaosd.kill.guards import list_guards
 from chaosd.kill.state import ConfigState
 from chaosd.ledger.store import LedgerStore
 from chaosd.loading.kinds import Targets
+from chaosd.measure.front_door.listing import has_route
 from chaosd.measure.kubernetes_api.reader import ApiReader
 from chaosd.victims.control_plane.target import ControlPlaneTarget
 from chaosd.victims.etcd.backup_gate import BackupGate, BackupGuard
@@ -83,7 +84,7 @@ class Connection(Access):
         reads = ClusterClient(api)
         self.own_pod = own_pod = f"{namespace}/{pod}" if pod else ""
         kinds = (
-            PodTarget(reads, own_pod),
+            PodTarget(reads, own_pod, partial(has_route, api)),
             NodeTarget(reads, own_pod, outside.cloud, namespace),
             EtcdTarget(reads, etcd),
             ControlPlaneTarget(reads, etcd),

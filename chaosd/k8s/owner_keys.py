@@ -115,15 +115,16 @@ TABLE: Mapping[str, Row] = {
         (Place.ANNOTATION,),
         "true",
         "Lets a policy [take](pods.md#take-several-pods) all pods, more than a budget"
-        " allows, or a StatefulSet's majority.",
+        " allows, or a StatefulSet's majority. Lets a drain, reboot or termination"
+        " [leave it without a Ready pod](nodes.md#outages).",
         is_exact=True,
     ),
     ALLOW_DATA_LOSS: Row(
         Effect.PERMITS,
         (Place.ANNOTATION,),
         "true",
-        "Allows the abrupt kill of a primary that [replicates"
-        " asynchronously](witness.md#how-it-guards-a-kill).",
+        "Allows the [abrupt kill](databases.md#consent) of a workload that keeps data, if it has no"
+        " witness or replicates asynchronously.",
         is_exact=True,
     ),
     CUT: Row(
@@ -139,7 +140,8 @@ TABLE: Mapping[str, Row] = {
         ANNOTATIONS,
         "evict, crash",
         "The only [actions on pods](production.md#the-owners-limit) that its owner accepts. Full"
-        " drains ignore it.",
+        " drains ignore it. A [worker](databases.md#workers) without a witness is crashed or frozen"
+        " only if its own list has that action.",
         is_cumulative=True,
         is_for_namespaces=True,
     ),

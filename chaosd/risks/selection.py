@@ -19,8 +19,10 @@ from chaosd.ledger.failure_kind import FailureKind
 from chaosd.reasons import Reasons, Spared
 from chaosd.risks.cluster import SelectorIndex
 from chaosd.risks.scan import Reader
+from chaosd.victims.consent import template_reasons
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.opt_in import NO_LABELS, OptInState
+from chaosd.victims.service_selectors import ServiceSelectors
 from chaosd.victims.target import Scope
 from chaosd.victims.workloads import namespace_state
 
@@ -49,6 +51,9 @@ class Selection:
         self._taken: dict[str, set[str]] = {rules.policy.name: set() for rules in self._filters}
         self._has_queue = any(rules.policy.draw == "evidence" for rules in self._filters)
         self._deciding = _first_steps([rules.policy for rules in self._filters])
+        self._services = ServiceSelectors(
+            reader.client(), may_list_all=configuration.namespaces is None
+        )
         self._closed_budgets = SelectorIndex[bool]()
         self.has_all_budgets = self._read_budgets(reader) if self._filters else True
         self.has_all_namespaces = True
@@ -118,6 +123,7 @@ class Selection:
             yield from _lasting(rules.key_reasons(workload, state, pods_opted_in=False))
             return
         yield from _lasting(rules.reasons(workload, state))
+        yield from _lasting(template_reasons(rules.scope, workload, self._services.may_select))
         # The filter counts Ready pods, and that may pass.
         if (workload.desired or 0) < policy.select.min_replicas:
             yield Spared.TOO_FEW_REPLICAS

@@ -168,6 +168,8 @@ def nodes(cluster: Cluster) -> Cluster:
         pinned = {"nodeName": "general-3", "volumes": [disk]}
         small("deployments.apps", "shop", "search", replicas=1, pod=pinned)
         small("deployments.apps", "shop", "web", replicas=6, labels=_OPTED_IN)
+        with cluster.edit("deployments.apps", "shop", "web") as item:  # it has no Service
+            item["metadata"]["annotations"] = {"chaosd.io/actions": "evict, crash, freeze"}
         pdb(cluster, "shop", "web", min_available=4)
         small("deployments.apps", "shop", "api", replicas=4)
         pdb(cluster, "shop", "api", max_unavailable=1)

@@ -127,6 +127,7 @@ def witness(cluster: Cluster, kind: str, ns: str, name: str, pod: Json | None = 
     container = {"ports": [HTTP]}
     workload(cluster, "deployments.apps", ns, own, container=container, pod=pod, replicas=1)
     with cluster.edit("deployments.apps", ns, own) as item:
+        item["metadata"].setdefault("annotations", {})["chaosd.io/allow-outage"] = "true"
         item["spec"]["template"]["metadata"]["annotations"] = {WITNESS_FOR: served}
     service(cluster, ns, own)
     with cluster.edit(kind, ns, name) as item:
@@ -179,6 +180,7 @@ class WorkloadOptions(TemplateOptions, total=False):
     """The options for a workload, besides its size."""
 
     labels: Labels
+    annotations: Labels
     opt_in: bool | None
     """Labels the workload itself `chaosd.io/enabled: "true"` or "false"."""
     min_ready_seconds: int
@@ -214,7 +216,10 @@ def _workload(
     if "min_ready_seconds" in options:
         spec["minReadySeconds"] = options["min_ready_seconds"]
     labels = with_opt_in(options.get("labels"), options.get("opt_in"))
-    return add(cluster, kind, ns, name, {"spec": spec}, labels)
+    item: Json = {"spec": spec}
+    if annotations := options.get("annotations"):
+        item["metadata"] = {"annotations": dict(annotations)}
+    return add(cluster, kind, ns, name, item, labels)
 
 
 def deployment(

@@ -20,8 +20,9 @@ from chaosd.k8s.pods import Pod
 from chaosd.k8s.seen import Seen
 from chaosd.k8s.selector import MAX_SENT_SELECTOR
 from chaosd.k8s.workloads import Workload, current_part, known_by_name, template_of
-from chaosd.reasons import Code, Reason, Reasons
+from chaosd.reasons import Code, Reason, Reasons, has_permanent
 from chaosd.text import listed
+from chaosd.victims.consent import may_stop_abruptly, template_reasons
 from chaosd.victims.custom_revisions import CustomRevisions
 from chaosd.victims.eligibility import Filter, label_left_to_pods
 from chaosd.victims.opt_in import (
@@ -32,6 +33,7 @@ from chaosd.victims.opt_in import (
     truncate_annotation,
 )
 from chaosd.victims.rate import rate_settings
+from chaosd.victims.service_selectors import ServiceSelectors
 from chaosd.victims.target import Candidate, Scope
 from chaosd.victims.unlisted import UnlistedKind
 
@@ -319,9 +321,11 @@ class Survey:
         self._namespaces = rules.scope.configuration.namespaces
         self._rules = rules
         self._select = rules.select
-        self._list_workloads = partial(reads.workloads, with_setup=rules.policy.goes_by_results)
+        with_setup = rules.policy.goes_by_results or may_stop_abruptly(rules.policy)
+        self._list_workloads = partial(reads.workloads, with_setup=with_setup)
         self._seen = Seen()
         self._custom_revisions = CustomRevisions(reads)
+        self._services = ServiceSelectors(reads, may_list_all=None in _namespaces_to_search(rules))
         self._namespace_states: dict[str, OptInState | None] = {}
         self._pod_labels: dict[tuple[str | None, str], dict[WorkloadKey, list[Texts]]] = {}
 
@@ -399,6 +403,10 @@ class Survey:
                 reasons = judge()
                 if pod_labels := self._read_pod_labels(workload, reasons):
                     reasons = judge(pod_labels=pod_labels)
+                if not has_permanent(reasons):
+                    reasons += template_reasons(
+                        self._rules.scope, workload, self._services.may_select
+                    )
                 yield candidate_of(self._rules, workload, namespace, reasons)
 
     def _read_pod_labels(self, workload: Workload, reasons: Reasons) -> Sequence[Texts]:

@@ -7,6 +7,8 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: redis-witness
+  annotations:
+    chaosd.io/allow-outage: "true" # nobody calls it, so a drain may move its only pod
 spec:
   # chaosd reads a witness only if it has exactly one Ready pod.
   replicas: 1

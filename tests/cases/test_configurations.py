@@ -14,6 +14,7 @@ from chaosd.outputs.metrics.metrics import Metrics
 from chaosd.reasons import Code
 from tests.cases import case_path
 from tests.cli.support import chaosd
+from tests.support.consent import TO_OUTAGE, consent
 from tests.support.etcd import EtcdOfPods
 from tests.support.scenes import neighbors
 from tests.support.scenes.cluster_side import cordon
@@ -88,6 +89,8 @@ def test_the_first_kill_of_a_namespace_is_an_increase():
 
 def test_a_node_that_is_cordoned_during_its_drain_is_not_rebooted():
     scene, process = begun(yard, load("claimed-before-reboot"))
+    for name in ("Deployment/web", "StatefulSet/db"):
+        consent(scene.cluster, name, TO_OUTAGE)
     seen = boots(scene)
     scene.fault(do="status", status=429, path="/pods/db-0/eviction$", count=2)
     assert process.attempt(policy="reboot", workload=NODE).result == "begun"
@@ -100,6 +103,8 @@ def test_a_node_that_is_cordoned_during_its_drain_is_not_rebooted():
 
 def test_a_removed_node_does_not_hide_a_stuck_workload():
     scene = Scene(load("drained-node-removed"), on_n1(runs(WEB), runs(API)))
+    for name in (WEB, API):
+        consent(scene.cluster, name, TO_OUTAGE)
     process = scene.leader(without=("plan",))
     neighbors.keep_unready(scene, API)
     assert process.attempt(policy="drain", workload=NODE).result == "begun"

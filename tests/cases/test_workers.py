@@ -17,6 +17,7 @@ from tests.evidence.outputs import judgement_of
 from tests.measure.front_door.routes import ingress, install
 from tests.measure.kills import EVICT, FREEZE, PATH, PROBED, Kills, web
 from tests.support import scenarios
+from tests.support.consent import consent
 from tests.support.scenes.helper_side import HELPER, HELPERS
 from tests.support.scenes.scene import Scene, configured, policy
 from tests.support.tables import named_rows
@@ -76,6 +77,8 @@ def witnessed(cluster):
 def test_explain_promises_a_worker_no_pass(fill, best, keys):
     def filled(cluster):
         fill(cluster)
+        if best == ONLY_RECOVERS:
+            consent(cluster, "Deployment/web")
         scenarios.namespace(cluster, HELPERS)
         scenarios.settle(cluster)
 

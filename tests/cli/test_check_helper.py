@@ -42,6 +42,7 @@ def test_a_permission_that_helper_pods_need(shop: Shop) -> None:
 
 def test_a_workload_that_has_not_earned_a_crash_is_no_candidate(shop):
     shop.file.write_text(CRASH.replace("action: crash", "action: crash, after: [evict]"))
+    scenarios.service(shop.cluster, "shop", "web")
     answer = shop.say("check", shop.file, "--cluster")
     assert "Candidates now: 0 of" in answer.out
     assert "notEarned" in answer.out

@@ -15,6 +15,7 @@ windows: {allow: always}
 policies:
   - {name: drain, target: node, action: drain, schedule: {every: 1d}, pdb: bypass}
 """
+WITH_OUTAGES = DRAINS.replace("bypass}", "bypass, node: {allowOutage: true}}")
 SINGLE = "shop/Deployment/single"
 
 
@@ -38,11 +39,21 @@ def words(shop: Shop, *args: object) -> str:
 
 
 def test_explain_and_the_dry_run_name_whom_it_takes_down(shop: Shop, node: str) -> None:
+    shop.file.write_text(WITH_OUTAGES)
     line = f"would take down {SINGLE}: its only Ready pod is on this node"
     assert words(shop, "explain", "--file", shop.file).count(line) == 1
     assert line in words(shop, "explain", node, "--file", shop.file)
     with leading(shop):
         assert f"no Ready pod of {SINGLE}" in words(shop, "attempt", "drain", "--target", node)
+
+
+def test_check_names_the_nodes_that_lack_consent(shop: Shop, node: str) -> None:
+    answer = words(shop, "check", shop.file, "--cluster")
+    assert f"drain: {node}: a drain would leave {SINGLE} without a Ready pod" in answer
+    missing = shop.say("check", shop.file, "--cluster", "-o", "json").json["missingConsent"]
+    assert node in [each["workload"] for each in missing["spared"]]
+    shop.file.write_text(WITH_OUTAGES)
+    assert "consent" not in words(shop, "check", shop.file, "--cluster").lower()
 
 
 @pytest.mark.usefixtures("node")

@@ -11,6 +11,7 @@ from chaosd.sandbox.access import Denial
 from chaosd.sandbox.faults import Rule
 from tests.cli.shop import FILE
 from tests.cli.support import config
+from tests.support.consent import TO_LOST_DATA
 
 FLEET = (Path(__file__).parents[2] / "config/fleet.yaml").read_text()
 LIVE = FLEET.replace("dryRun: true", "dryRun: false")
@@ -58,6 +59,18 @@ def test_it_says_why_a_service_is_never_killed(shop, ask):
     assert "1 whose disruption budget allows no eviction: shop/Deployment/api" in words(ask("shop"))
     bypassing = LIVE.replace("    action: evict", "    pdb: bypass\n    action: evict")
     assert spared(ask("-o", "json", file=bypassing))["api"] is None
+
+
+def test_it_says_what_no_policy_may_kill_without_consent(shop, ask):
+    for name in ("web", "api"):
+        scenarios.service(shop.cluster, "shop", name)
+    scenarios.deployment(shop.cluster, "shop", "jobs", 2, opt_in=True)
+    scenarios.stateful_set(shop.cluster, "shop", "db", 3, opt_in=True)
+    scenarios.stateful_set(shop.cluster, "shop", "cache", 3, opt_in=True, annotations=TO_LOST_DATA)
+    only_crashes = LIVE.replace("    action: evict", "    action: crash")
+    why = spared(ask("-o", "json", file=only_crashes))
+    assert [name for name in sorted(why) if why[name] == "noConsent"] == ["db", "jobs"]
+    assert "noConsent" not in spared(ask("-o", "json")).values()
 
 
 @pytest.mark.parametrize(

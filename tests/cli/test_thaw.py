@@ -13,6 +13,7 @@ from chaosd.sandbox.freeze_helpers import kill_helper
 from chaosd.schedule.times import Slot
 from tests.cli.shop import WEB, Shop
 from tests.support import scenarios
+from tests.support.consent import consent
 from tests.support.sandbox import Denial
 from tests.support.scenes.cuts import allow_cuts
 from tests.support.tape import Tape
@@ -34,6 +35,7 @@ def is_frozen(shop: Shop) -> bool:
 def attempt(shop: Shop, configuration: str) -> None:
     scenarios.namespace(shop.cluster, HELPERS)
     shop.file.write_text(configuration)
+    consent(shop.cluster, str(WEB))
     context = build_context(shop.connect(), FileSettings(shop.file, {}), Tape(), "chaosd-0.test")
     context.reload()
     Lead(context).step()

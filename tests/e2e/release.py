@@ -8,6 +8,7 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from typing import Any
 
 import yaml
 
@@ -33,9 +34,13 @@ class Release:
         self.helpers = f"{name}-helper"
         self._file = folder / "chaosd.yaml"
 
-    def policy(self, action: str, **keys: object) -> Json:
-        """A policy, named after its action, that can't touch the victims of other tests."""
+    def policy(self, action: str, **keys: Any) -> Json:
+        """A policy, named after its action, that can't touch the victims of other tests.
+
+        One for nodes allows outages: many tests measure one, and a cluster has its own single pods.
+        """
         if action in ("drain", "reboot", "terminate"):
+            keys["node"] = {"allowOutage": True, **keys.get("node", {})}
             target = "node"
             select = {"names": f"^{self.cluster.spare_node}$", "minAge": "0s"}
         else:

@@ -148,6 +148,9 @@ def deploy_electors(chaosd: Release, name: str) -> Workload:
     command = ("python3", "elector.py", name, "15")
     workload = Workload(name, command, probe=None, has_service=False, service_account=name)
     chaosd.cluster.deploy(chaosd.shop, workload)
+    # Without a Service, it counts as a worker.
+    consent = "chaosd.io/actions=evict,crash,freeze"
+    chaosd.cluster.kubectl("-n", chaosd.shop, "annotate", f"deployment/{name}", consent)
     return workload
 
 

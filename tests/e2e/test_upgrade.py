@@ -46,7 +46,8 @@ def configuration_of(chaosd, tenant):
             {**evict, "name": "once", "limits": {"perDay": 1}},
             {**evict, "name": "paused"},
             {**scheduled, "name": "scheduled", "limits": {"perDay": 1}},
-            chaosd.policy("drain", deadline="45m", hold="15m"),
+            # The older release must know each key.
+            chaosd.policy("drain", deadline="45m", hold="15m") | {"node": {}},
         ],
     }
 

@@ -31,6 +31,7 @@ FREEZE = policy(
 def shop(cluster):
     scenarios.namespace(cluster, HELPERS)
     scenarios.deployment(cluster, "shop", "web", 3, opt_in=True)
+    scenarios.service(cluster, "shop", "web")
     scenarios.settle(cluster)
 
 

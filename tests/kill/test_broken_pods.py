@@ -15,6 +15,7 @@ from chaosd.ledger.store import decode, encode
 from chaosd.reasons import Code
 from tests.stored import stored
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_JOBS
 from tests.support.failing import stayed_broken
 from tests.support.scenes.cuts import CUT, allow_cuts
 from tests.support.scenes.drains import drains
@@ -39,7 +40,7 @@ def fill(cluster):
         with cluster.edit("nodes", "", f"node-{number}") as node:
             labels = {"chaosd.io/enabled": "true", "topology.kubernetes.io/zone": "a"}
             node["metadata"]["labels"] |= labels
-    scenarios.deployment(cluster, "shop", "web", 2, opt_in=True)
+    scenarios.deployment(cluster, "shop", "web", 2, opt_in=True, annotations=TO_LOST_JOBS)
     scenarios.pdb(cluster, "shop", "web", max_unavailable=1)
     allow_cuts(cluster, "dns")
 

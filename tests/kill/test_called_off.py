@@ -28,6 +28,7 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.freeze_helpers import exit_helper, kill_helper
 from chaosd.sandbox.pods import NEVER_READY, START
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_JOBS
 from tests.support.etcd import EtcdOfPods, FakeEtcd, FakeMember
 from tests.support.sandbox import Denial
 from tests.support.scenes import troubles as on
@@ -49,7 +50,9 @@ Change = Callable[[Scene], None]
 def shop(chosen: Policy, replicas: int = 3, needed: int = 2, **options: Any) -> Scene:
     def fill(cluster: Cluster) -> None:
         scenarios.namespace(cluster, HELPERS)
-        scenarios.deployment(cluster, "shop", "web", replicas, opt_in=True, **options)
+        scenarios.deployment(
+            cluster, "shop", "web", replicas, opt_in=True, annotations=TO_LOST_JOBS, **options
+        )
         scenarios.pdb(cluster, "shop", "web", min_available=needed)
 
     return Scene(configured(chosen, helper=HELPER), fill)

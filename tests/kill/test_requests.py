@@ -14,6 +14,7 @@ from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_JOBS
 from tests.support.daemon import Died
 from tests.support.scenes import troubles as on
 from tests.support.scenes.helper_side import HELPER, HELPERS
@@ -222,7 +223,7 @@ def test_a_crash_is_answered_once_its_helper_pod_has_done_it() -> None:
 
     def fill(cluster: Cluster) -> None:
         scenarios.namespace(cluster, HELPERS)
-        scenarios.deployment(cluster, "shop", "web", 3, opt_in=True)
+        scenarios.deployment(cluster, "shop", "web", 3, opt_in=True, annotations=TO_LOST_JOBS)
 
     scene = Scene(configured(policy(action=Action.CRASH), helper=HELPER), fill)
     scene.process()

@@ -14,6 +14,7 @@ from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from chaosd.ledger.worker import Worker
 from chaosd.reasons import Code
 from chaosd.schedule.times import Every
+from tests.support.consent import consent
 from tests.support.scenes import drains
 from tests.support.scenes import troubles as on
 from tests.support.scenes.cluster_side import connection
@@ -60,6 +61,7 @@ def test_others_are_killed_again(check: ServiceCheck, keys: dict[str, Any]) -> N
 @pytest.mark.parametrize("check", [FAILED, CUT_OFF])
 def test_another_kind_of_failure_is_still_tried(check: ServiceCheck) -> None:
     scene, process = killed_once(check)
+    consent(scene.cluster, "Deployment/web")
     crashes = policy(schedule=SELDOM, spare_failed=True, action=Action.CRASH, dry_run=True)
     scene.file.write(configured(crashes), "second")
     process.step("reload")

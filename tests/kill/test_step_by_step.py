@@ -33,6 +33,7 @@ def fill(cluster: Cluster) -> None:
     scenarios.namespace(cluster, "chaosd-helper")
     lease = {elections.LEASE: "web"}
     scenarios.deployment(cluster, "shop", "web", 4, opt_in=True, pod_annotations=lease)
+    scenarios.service(cluster, "shop", "web")
     with cluster.edit("deployments.apps", "shop", "web") as web:
         web["metadata"]["annotations"] = {ALLOW_OUTAGE: "true", "chaosd.io/cut": "dns"}
 

@@ -16,6 +16,7 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.freeze_helpers import EXIT_REFUSED, kill_helper
 from chaosd.sandbox.pods import START
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_JOBS
 from tests.support.sandbox import Denial
 from tests.support.scenes import troubles as on
 from tests.support.scenes.helper_side import HELPER, HELPERS, helpers
@@ -26,7 +27,7 @@ from tests.support.scenes.scene import Scene, configured, only, policy
 def begun(action: Action, starts_after: int = 0) -> tuple[Scene, Process]:
     def fill(cluster: Cluster) -> None:
         scenarios.namespace(cluster, HELPERS)
-        scenarios.deployment(cluster, "shop", "web", 3, opt_in=True)
+        scenarios.deployment(cluster, "shop", "web", 3, opt_in=True, annotations=TO_LOST_JOBS)
 
     chosen = policy(action=action, hold=timedelta(seconds=100), deadline=timedelta(minutes=5))
     scene = Scene(configured(chosen, helper=HELPER), fill)

@@ -21,6 +21,7 @@ from chaosd.schedule.times import MeanTime
 from tests.history.kills import over
 from tests.measure.aftermath import SELDOM
 from tests.support import scenarios
+from tests.support.consent import consent
 from tests.support.scenes import drains
 from tests.support.scenes.helper_side import HELPER, HELPERS
 from tests.support.scenes.scene import Scene, codes, configured, only, policy
@@ -68,6 +69,8 @@ def test_thousands_of_finalizers_are_not_copied_to_the_ledger() -> None:
 def test_a_container_with_a_forged_id_is_not_crashed() -> None:
     crashes = policy(schedule=SELDOM, action=Action.CRASH)
     scene = Scene(configured(crashes, helper=HELPER), two_tenants)
+    for name in (WEB, OTHER):
+        consent(scene.cluster, name)
     process = scene.leader()
     for name in pods_of_shop(scene):
         with scene.cluster.edit("pods", "shop", name) as pod:

@@ -19,6 +19,7 @@ from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.scenarios import add
 from tests.measure.aftermath import SELDOM, measuring
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_DATA
 from tests.support.scenes.helper_side import HELPER, HELPERS, helpers, lost
 from tests.support.scenes.process import Hook
 from tests.support.scenes.scene import Scene, configured, only, policy
@@ -38,6 +39,7 @@ def electing(annotations: dict[str, str], replicas: int = 3, **keys: Any) -> Sce
             "shop",
             "db",
             replicas,
+            annotations=TO_LOST_DATA,
             opt_in=True,
             pod_annotations=annotations,
             stop_seconds=0,

@@ -18,6 +18,8 @@ from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.scenarios import add
 from tests.measure.aftermath import SELDOM, measuring
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_DATA
+from tests.support.scenes.etcd_scene import CLAIM
 from tests.support.scenes.helper_side import HELPER, HELPERS
 from tests.support.scenes.process import Process
 from tests.support.scenes.scene import Scene, configured, only, policy
@@ -61,16 +63,22 @@ def failover(scene: Scene) -> Failover:
 def cloudnative_pg(cluster: Cluster) -> None:
     kind = scenarios.custom_kind(cluster, "Cluster", "postgresql.cnpg.io")
     owner = kind, scenarios.custom(cluster, kind, "shop", "pg", opt_in=True)
+    with cluster.edit(kind.id, "shop", "pg") as item:
+        item["metadata"]["annotations"] = dict(TO_LOST_DATA)
     labels = {"cnpg.io/cluster": "pg"}
     for name in ("pg-1", "pg-2"):
-        scenarios.pod(cluster, "shop", name, owner=owner, pod_labels=labels, pod_opt_in=True)
+        scenarios.pod(
+            cluster, "shop", name, owner=owner, pod_labels=labels, pod_opt_in=True, pod_spec=CLAIM
+        )
     primary = labels | {"cnpg.io/instanceRole": "primary"}
     scenarios.pdb(cluster, "shop", "pg-primary", match=primary, min_available=1)
 
 
 def zalando(cluster: Cluster) -> None:
     labels = {"application": "spilo", "cluster-name": "pg"}
-    scenarios.stateful_set(cluster, "shop", "pg", 2, opt_in=True, pod_labels=labels)
+    scenarios.stateful_set(
+        cluster, "shop", "pg", 2, opt_in=True, pod_labels=labels, annotations=TO_LOST_DATA
+    )
     primary = labels | {"spilo-role": "master"}
     scenarios.pdb(cluster, "shop", "postgres-pg-pdb", match=primary, min_available=1)
 
@@ -110,7 +118,13 @@ def crunchy(*, is_standby_down: bool = False, more: int = 0, **keys: Any) -> Sce
 
         def instance(name: str, container: str = "database", **options: Any) -> None:
             scenarios.stateful_set(
-                cluster, "shop", name, container={"name": container}, stop_seconds=0, **options
+                cluster,
+                "shop",
+                name,
+                container={"name": container},
+                stop_seconds=0,
+                annotations=TO_LOST_DATA,
+                **options,
             )
             owner = owner_reference(kind.api_version, kind.kind, owners[name.partition("-")[0]])
             with cluster.edit("statefulsets.apps", "shop", name) as item:

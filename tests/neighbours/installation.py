@@ -21,9 +21,15 @@ _NAMESPACE = "chaosd"
 _MAX_COMMAND_SECONDS = 420
 
 
-def drain_policy(*, partial: bool, hold: str, deadline: str = "15m") -> Json:
-    """The policy "drain"."""
-    more = {"node": {"partial": partial}, "hold": hold, "deadline": deadline}
+def drain_policy(
+    *, partial: bool, hold: str, deadline: str = "15m", allows_outage: bool = True
+) -> Json:
+    """The policy "drain". The scheduler may put all pods of a workload on one node."""
+    more = {
+        "node": {"partial": partial, "allowOutage": allows_outage},
+        "hold": hold,
+        "deadline": deadline,
+    }
     return _policy("drain", "node", "drain", {}) | more
 
 

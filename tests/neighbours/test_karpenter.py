@@ -88,6 +88,17 @@ def test_the_result_names_what_karpenter_evicts_after_a_partial_drain(cluster, k
     assert pod.node in history.text
 
 
+def test_without_consent_no_last_pod_is_left_to_karpenter(cluster, karpenter):
+    mail = App("mail", 1)
+    karpenter.start(3, WEB, mail)
+    chaosd = Installation(cluster, drain_policy(partial=True, hold="5m", allows_outage=False))
+    with chaosd.daemon():
+        result = chaosd.drain(cluster.node_of(mail))
+    assert not cluster.evicted_by(CHAOSD)
+    assert result.code == 1
+    assert "outageNotAllowed" in result.text
+
+
 def test_a_veto_spares_its_node_from_a_partial_drain(cluster, karpenter):
     """Otherwise Karpenter would evict the vetoed pod next, as in the test above."""
     mail = App("mail", 1)

@@ -15,6 +15,7 @@ from chaosd.probes.judge import State
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_JOBS
 from tests.support.scenes.cuts import CUT, allow_cuts
 from tests.support.scenes.freezes import FREEZE
 from tests.support.scenes.helper_side import HELPER, HELPERS
@@ -38,7 +39,7 @@ def after_kills(
     def fill(cluster: Cluster) -> None:
         scenarios.namespace(cluster, HELPERS)
         for name in ("web", "api", "cart"):
-            scenarios.deployment(cluster, "shop", name, 3, opt_in=True)
+            scenarios.deployment(cluster, "shop", name, 3, opt_in=True, annotations=TO_LOST_JOBS)
         allow_cuts(cluster, "dns")
 
     probe = Probe(name="shop", url="http://shop", on_failure=on_failure, when=when)

@@ -23,7 +23,11 @@ PATIENCE = 120.0
 
 
 def node_policy(**more: Any) -> Json:
-    """A policy that drains; its schedule is for people who wait, tests ask for attempts."""
+    """A policy that drains; its schedule is for people who wait, tests ask for attempts.
+
+    It allows outages, since a fleet begins with all its pods on one node.
+    """
+    more["node"] = {"allowOutage": True, **more.get("node", {})}
     return {
         "name": "nodes",
         "target": "node",

@@ -23,6 +23,7 @@ from tests.real.fleet import PATIENCE, Fleet, node_policy
 from tests.real.machines import KEYS, PRIVILEGED, REGION, Machines, helper_pod, runs
 from tests.real.proxy import EVICTION, Fault
 from tests.real.scene import at_once
+from tests.support.consent import TO_LOST_DATA, TO_LOST_JOBS
 from tests.support.waiting import until
 
 LIMITS = {"perHour": 1000, "perDay": 1000, "concurrent": 1}
@@ -161,8 +162,12 @@ def crashed(real: Site, plane: ControlPlane, folder: Path) -> None:
     folder.mkdir()
     with Fleet(real, plane, folder / "fleet") as fleet:
         place, home = fleet.place, real.namespace(**PRIVILEGED)
-        place.workload("deployments", manifests.deployment("web", 2, labels=OPT_IN))
-        place.workload("statefulsets", manifests.stateful_set("db", 2, labels=OPT_IN))
+        web = manifests.deployment("web", 2, labels=OPT_IN)
+        web["metadata"]["annotations"] = TO_LOST_JOBS
+        place.workload("deployments", web)
+        db = manifests.stateful_set("db", 2, labels=OPT_IN)
+        db["metadata"]["annotations"] = TO_LOST_DATA
+        place.workload("statefulsets", db)
         for number, pod in enumerate([*place.pods("web"), *place.pods("db")]):
             runs(place, pod, f"{number}" * 64, 0)
         crash = policy(place.name, action="crash", deadline="300s", schedule={"every": "26w"})

@@ -21,6 +21,7 @@ from tests.real.deployed import Deployed, live, policy
 from tests.real.fleet import PATIENCE, Fleet, node_policy, path
 from tests.real.machines import KEYS, PRIVILEGED, REGION, Machines, helper_pod, runs
 from tests.real.scene import at_once
+from tests.support.consent import TO_LOST_JOBS
 from tests.support.loopback import Exchange, serving
 from tests.support.waiting import until
 
@@ -92,7 +93,9 @@ def crashed(real: Site, plane: ControlPlane, folder: Path, *, happens: bool) -> 
     """The helper is told one container of one pod; another container ID is a crash."""
     folder.mkdir()
     place, home = real.namespace(), real.namespace(**PRIVILEGED)
-    place.workload("deployments", deployment("web", 2, labels=OPT_IN))
+    web = deployment("web", 2, labels=OPT_IN)
+    web["metadata"]["annotations"] = TO_LOST_JOBS
+    place.workload("deployments", web)
     ids = {}
     for pod in place.pods():  # unique, since other scenes share the nodes
         ids[pod["metadata"]["name"]] = pod["metadata"]["uid"].replace("-", "") * 2

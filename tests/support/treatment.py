@@ -16,7 +16,9 @@ from chaosd.victims.opt_in import UNMARKED
 from chaosd.victims.workloads import candidate_of
 from tests.victims.subjects import NOW, meta, sift
 
-_NO_BUDGETS = SimpleNamespace(pages=lambda *_: (), cluster=SimpleNamespace(unread=()))
+_NO_BUDGETS = SimpleNamespace(
+    client=lambda: None, pages=lambda *_: (), cluster=SimpleNamespace(unread=())
+)
 
 
 class Treatment(NamedTuple):

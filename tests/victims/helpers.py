@@ -34,6 +34,7 @@ def helper_lab() -> Lab:
     lab = Lab()
     with lab.filled() as cluster:
         scenarios.namespace(cluster, HELPER.namespace)
+        scenarios.service(cluster, "shop", "web")
         scenarios.deployment(
             cluster,
             "shop",

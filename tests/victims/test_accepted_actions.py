@@ -104,6 +104,7 @@ def test_a_freeze_ends_when_its_owner_no_longer_accepts_it():
     hold, deadline = timedelta(seconds=100), timedelta(minutes=5)
     freeze = policy(action=Action.FREEZE, hold=hold, deadline=deadline)
     scene, process = started(freeze, {"namespace": "freeze"})
+    scenarios.service(scene.cluster, "shop", "web")
     process.attempt()
     scene.run(20)
     assert (bool(only(scene).fault.frozen_at), only(scene).fault.thawed_at) == (True, None)

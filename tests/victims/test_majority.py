@@ -14,6 +14,7 @@ from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_DATA
 from tests.support.scenes.cluster_side import cordon
 from tests.support.scenes.drains import drains
 from tests.support.scenes.helper_side import HELPER
@@ -34,7 +35,9 @@ def nats(replicas: int, allowed: int | None = None, on_n1: int = 0) -> Callable[
     def fill(cluster: Cluster) -> None:
         cordon(cluster)
         scenarios.node(cluster, "n1", opt_in=True)
-        scenarios.stateful_set(cluster, "shop", "nats", on_n1, opt_in=True)
+        scenarios.stateful_set(
+            cluster, "shop", "nats", on_n1, opt_in=True, annotations=TO_LOST_DATA
+        )
         scenarios.settle(cluster)
         cordon(cluster, "n1")
         scenarios.node(cluster, "n2")

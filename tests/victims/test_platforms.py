@@ -10,6 +10,7 @@ from chaosd.config.model import Action
 from chaosd.reasons import Code
 from chaosd.sandbox.objects import Resource, set_condition
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_JOBS
 from tests.support.platforms import turn_into
 from tests.support.sandbox import Denial
 from tests.support.scenes.cuts import allow_cuts
@@ -26,7 +27,9 @@ IN_A_POD = [Action.CRASH, Action.FREEZE, Action.CUT]
 def shop(action: Action, **options) -> Scene:
     def fill(cluster) -> None:
         scenarios.namespace(cluster, HELPERS)
-        scenarios.deployment(cluster, "shop", "web", 2, opt_in=True, **options)
+        scenarios.deployment(
+            cluster, "shop", "web", 2, opt_in=True, annotations=TO_LOST_JOBS, **options
+        )
         allow_cuts(cluster, "dns")
 
     return Scene(configured(policy(action=action, hold=timedelta(seconds=20)), helper=HELPER), fill)

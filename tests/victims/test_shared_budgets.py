@@ -14,6 +14,7 @@ from chaosd.ledger.ledger import Result, Verdict
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_JOBS
 from tests.support.scenes.cluster_side import cordon
 from tests.support.scenes.drains import drains
 from tests.support.scenes.helper_side import HELPER, HELPERS, helpers, lost
@@ -40,7 +41,15 @@ def shop(allowed: int) -> Callable[[Cluster], None]:
             cordon(cluster)
             scenarios.node(cluster, name, opt_in=True)
             labels = {"team": "shop"}
-            scenarios.deployment(cluster, "shop", name, replicas, opt_in=True, pod_labels=labels)
+            scenarios.deployment(
+                cluster,
+                "shop",
+                name,
+                replicas,
+                opt_in=True,
+                pod_labels=labels,
+                annotations=TO_LOST_JOBS,
+            )
             scenarios.settle(cluster)
         with cluster.edit("nodes", "", "web") as node:
             node["spec"]["unschedulable"] = False

@@ -18,6 +18,7 @@ from chaosd.victims.serving import count_serving, outage_reasons
 from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.workloads import read_workload
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_DATA, TO_LOST_JOBS
 from tests.support.lab import Lab
 from tests.support.scenes.cluster_side import DISRUPTED, add_taint, cordon
 from tests.support.scenes.cuts import CUT, allow_cuts, is_cut
@@ -51,7 +52,15 @@ def scene_of(chosen, pods=(1, 1), kind=DEPLOYMENT, allowed=None, **options):
     def fill(cluster):
         scenarios.namespace(cluster, HELPERS)
         make = scenarios.deployment if kind == DEPLOYMENT else scenarios.stateful_set
-        make(cluster, "shop", "web", 0, opt_in=True, **options)
+        make(
+            cluster,
+            "shop",
+            "web",
+            0,
+            opt_in=True,
+            annotations=TO_LOST_JOBS | TO_LOST_DATA,
+            **options,
+        )
         for number, count in enumerate(pods, 1):
             cordon(cluster)
             scenarios.node(cluster, f"n{number}", opt_in=number == 1)

@@ -33,8 +33,8 @@ from tests.years.world import TAINT, going, serves, tainted
 from tests.years.year import FILE, OPT_IN, START, Year
 
 _ALWAYS = "deadline: 2m, cooldown: 0s, spareFailed: false"
-_POOLS = f"pool: {KARPENTER}"
-"""There are two, or the lock on the pool would hide whether a stuck workload stops drains."""
+_POOLS = f"allowOutage: true, pool: {KARPENTER}"
+"""There are two pools, or the lock on the pool would hide whether a stuck workload stops drains."""
 POLICIES = """policies:
   - {{name: full, target: node, action: drain, node: {{POOLS}}, hold: 10s,
      schedule: {{cron: "0 9-16 * * *"}}, ALWAYS, select: {{minAge: 0s}}}}

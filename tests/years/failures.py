@@ -14,6 +14,7 @@ from chaosd.sandbox import elections
 from chaosd.sandbox.cluster import Change
 from chaosd.sandbox.freeze_helpers import kill_helper
 from tests.support import scenarios
+from tests.support.consent import consent
 from tests.support.scenes.cuts import allow_cuts
 from tests.years.checks import Schedule, wished
 from tests.years.victims import HELPERS
@@ -66,6 +67,7 @@ class YearOfFailures(Year):
             marks = {elections.LEADER_LABEL: "role=primary"} if space == "vote" else {}
             self._opted[f"{space}/web"] = [(START, "true")]
             scenarios.deployment(cluster, space, "web", 3, opt_in=True, pod_annotations=marks)
+            consent(cluster, f"{space}/Deployment/web")
             scenarios.pdb(cluster, space, "web", max_unavailable=1)
         allow_cuts(cluster, "dns, *:5432", "wire")
         scenarios.settle(cluster)

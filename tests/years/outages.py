@@ -16,6 +16,7 @@ from chaosd.sandbox.freeze_helpers import order_of
 from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.scenarios import witness
 from tests.support import scenarios
+from tests.support.consent import consent
 from tests.support.failing import fail_pod, stayed_broken
 from tests.support.scenes.cuts import allow_cuts
 from tests.years.checks import Schedule
@@ -88,6 +89,8 @@ class YearOfOutages(Year):
             self._opted[f"{space}/web"] = [(START, "true")]
             make = scenarios.stateful_set if space == "store" else scenarios.deployment
             make(cluster, space, "web", 1 if space == "single" else 2, opt_in=True, start_seconds=2)
+            if space != "store":
+                consent(cluster, f"{space}/Deployment/web")
         allow_cuts(cluster, "dns", "cut")
         witness(cluster, "statefulsets.apps", "store", "web").synchronous = False
         scenarios.settle(cluster)

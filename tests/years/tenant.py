@@ -46,6 +46,7 @@ POLICIES = """policies:
      deadline: 1m, cooldown: 0s, spareFailed: false,
      select: {{minAge: 0s, kinds: [Deployment, StatefulSet, Job]}}}}
   - {{name: nodes, target: node, action: drain, hold: 10s, schedule: {{cron: "5,10 10 * * *"}},
+     node: {{allowOutage: true}},
      deadline: 1m, cooldown: 0s, spareFailed: false, select: {{minAge: 0s}}}}
   - {{name: some, target: node, action: drain, node: {{partial: true}}, dryRun: true,
      schedule: {{cron: "5 10 * * *"}}, deadline: 1m, cooldown: 0s, select: {{minAge: 0s}}}}

@@ -13,6 +13,7 @@ from chaosd.sandbox import elections, static_pods
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.node.cloud import Ec2
 from tests.support import scenarios
+from tests.support.consent import consent
 from tests.support.etcd import EtcdOfPods
 
 HELPERS = "chaosd-helper"
@@ -85,6 +86,7 @@ def fill(cluster: Cluster, *, etcd: bool, elects: bool = False, plane: bool = Fa
     with cluster.edit("deployments.apps", "shop", "web") as web:
         web["metadata"].setdefault("annotations", {})["chaosd.io/allow-outage"] = "true"
         web["metadata"]["annotations"]["chaosd.io/cut"] = "dns"
+    consent(cluster, "Deployment/web")
     scenarios.deployment(cluster, "shop", "other", 2)
     for name in ("web", "other"):
         scenarios.pdb(cluster, "shop", name, max_unavailable=1)

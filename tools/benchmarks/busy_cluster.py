@@ -42,7 +42,7 @@ policies:
   - {{<<: *pods, name: cut, action: cut, schedule: {{every: 6s}}, limits: {{perDay: 2}},
      hold: 10s, after: []}}
   - {{name: drain, target: node, action: drain, schedule: {{every: 6s}}, limits: {{perDay: 1}},
-     hold: 0s, cooldown: 0s}}
+     hold: 0s, cooldown: 0s, node: {{allowOutage: true}}}}
 """
 _TEAMS = 12
 _TIMINGS = Timings(schedule=(0.05, 0.05), start=(0.2, 0.2), stop=(0.2, 0.2), proxy=(0.1, 0.1))

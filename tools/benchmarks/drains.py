@@ -51,6 +51,7 @@ policies:
     target: node
     action: drain
     schedule: {every: 1h}
+    node: {allowOutage: true}
     hold: 1s
     deadline: 30m
 """

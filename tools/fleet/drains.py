@@ -79,10 +79,10 @@ class MixedFleet(Fleet):
         self.cluster.subscribe(self._note_outage)
 
     def add_drain_policy(self, *, is_partial: bool = True) -> None:
-        """Add the policy of config/nodes.yaml, or a full drain that accepts emptyDirs."""
+        """Add the policy of config/nodes.yaml, or a full drain despite emptyDirs and outages."""
         (policy,) = yaml.safe_load(_FILE.read_text(encoding="utf-8"))["policies"]
         if not is_partial:
-            policy["node"] |= {"partial": False, "emptyDir": True}
+            policy["node"] |= {"partial": False, "emptyDir": True, "allowOutage": True}
             policy |= {"spareFailed": False, "cooldown": "0s"}
         document = yaml.safe_load(read_live_file())
         document["policies"].append(policy)

@@ -57,6 +57,7 @@ PHRASES: dict[Unjudged | Spared, str] = {
     Spared.PROTECTED: "marked as critical or not to be disrupted",
     Spared.TOO_FEW_REPLICAS: "with too few replicas",
     Spared.UNSUITED: "unsuited to the policy's action or deadline",
+    Spared.NO_CONSENT: "that could lose data or jobs (run a witness, or ask for consent)",
     Spared.DISRUPTION_BUDGET: "whose disruption budget allows no eviction",
     Spared.CHECK_FAILS: "whose test requests fail even without a kill",
 }

@@ -7,6 +7,7 @@ looks at all Services that lead to the pod, whichever one it calls.
 
 from __future__ import annotations
 
+from chaosd.k8s.balancers import has_balancer
 from chaosd.k8s.pods import Pod
 from chaosd.measure.service.services import Service
 
@@ -27,3 +28,11 @@ def is_node_local(service: Service) -> bool:
 def has_sessions(service: Service) -> bool:
     """Whether each caller stays with one pod."""
     return service.spec.session_affinity != "None"
+
+
+def balances(service: Service, pod: Pod, *, lists_pod: bool) -> bool:
+    """Whether a Service has a load balancer, and leads to the pod."""
+    if not has_balancer(service, service.spec.type):
+        return False
+    selector = service.spec.selector
+    return lists_pod or bool(selector and selector.items() <= pod.labels.items())

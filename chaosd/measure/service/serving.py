@@ -19,6 +19,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
+from chaosd.k8s.balancers import has_balancer_gate
 from chaosd.k8s.endpoints import EndpointPort
 from chaosd.k8s.mesh import mesh_proxy, mesh_sidecars, service_proxy
 from chaosd.k8s.owner_keys import CHECK_SERVICE
@@ -29,7 +30,6 @@ from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.shown import MAX_UNCHECKED, Routing
 from chaosd.ledger.worker import Worker
 from chaosd.measure.service.application import role_in
-from chaosd.measure.service.balancers import balances, has_balancer_gate
 from chaosd.measure.service.containers import (
     HTTP2_ONLY,
     Container,
@@ -38,7 +38,7 @@ from chaosd.measure.service.containers import (
     parse_last_word,
     parse_protocol,
 )
-from chaosd.measure.service.routing import has_sessions, is_node_local, leads_callers_to
+from chaosd.measure.service.routing import balances, has_sessions, is_node_local, leads_callers_to
 from chaosd.measure.service.services import Service, ServicePort, ServiceSlice
 from chaosd.measure.service.shape import Shape, shape_of
 from chaosd.measure.service.worker import describe_worker

@@ -15,6 +15,7 @@ from chaosd.text import clipped, listed
 from chaosd.victims.control_plane.instances import ETCD, ControlPlane, Instance
 from chaosd.victims.eligibility import describe_mismatch, etcd_signs
 from chaosd.victims.etcd.health import ClusterHealth
+from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.node.eligibility import is_in_service
 from chaosd.victims.opt_in import eviction_opt_outs, label_state, vetoes
 from chaosd.victims.target import Scope
@@ -88,6 +89,24 @@ def stacked_etcd_reasons(
     for health in clusters:
         if any(member.node in plane.nodes for member in health.members):
             yield from (reason for reason in health.against if reason.code in _ETCD_FAULTS)
+
+
+def undeclared_etcd_reasons(
+    plane: ControlPlane, clusters: Sequence[ClusterHealth], scope: Scope
+) -> Reasons:
+    """A reason if etcd has pods here whose health chaosd can't read, since nobody declared them."""
+    pods = [instance.pod for instance in plane.of(ETCD)]
+    declared = declared_pods(scope.configuration, pods)
+    hosts = {member.node for health in clusters for member in health.members}
+    undeclared = [str(pod) for pod in pods if str(pod) not in declared and pod.node not in hosts]
+    # From outside the cluster, a command may not learn where the declared members run.
+    if not undeclared or any(health.has_unchecked for health in clusters):
+        return ()
+    detail = (
+        f"etcd runs in {listed(undeclared)}, and a crash beside a member that hangs could take the"
+        " API down. chaosd checks that once the cluster is declared under the key etcd"
+    )
+    return (Reason(Code.ETCD_UNDECLARED, detail),)
 
 
 def _node_reasons(node: Node, heartbeat: Lease | None, now: datetime) -> Iterator[Reason]:

@@ -20,6 +20,7 @@ from chaosd.victims.control_plane.eligibility import (
     opt_in_reasons,
     redundancy_reasons,
     stacked_etcd_reasons,
+    undeclared_etcd_reasons,
 )
 from chaosd.victims.control_plane.instances import (
     ELECTED,
@@ -139,6 +140,7 @@ class _Reading:
         # etcd comes first: a member that hangs also silences its node's API server and kubelet.
         reasons = (
             *stacked_etcd_reasons(self.plane, clusters),
+            *undeclared_etcd_reasons(self.plane, clusters, scope),
             *health_reasons(self.plane, heartbeats, scope),
         )
         if namespace := self._reads.namespace(SYSTEM_NAMESPACE):

@@ -17,6 +17,7 @@ from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.ledger.ledger import StepAction
 from chaosd.reasons import Code, Reason, Reasons
+from chaosd.victims.consent import data_loss_reasons, node_outage_reasons
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.helper_reach import room_reasons
 from chaosd.victims.majority import STATEFUL_SET
@@ -33,12 +34,17 @@ from chaosd.victims.node.cloud import Ec2
 from chaosd.victims.node.eligibility import Fleet, NodeFilter, is_in_service, opt_out_reasons
 from chaosd.victims.node.fates import note_pods
 from chaosd.victims.node.machine import final_step
-from chaosd.victims.node.outages import foresee_outages, foresee_sudden_loss
+from chaosd.victims.node.outages import (
+    find_last_pods,
+    foresee_outages,
+    foresee_sudden_loss,
+    serves_workload,
+)
 from chaosd.victims.node.quorum import control_plane_reasons
 from chaosd.victims.node.recovery import pool_lock
 from chaosd.victims.node.switchover import standby_reasons, unplanned_reasons
 from chaosd.victims.opt_in import opt_in_state
-from chaosd.victims.serving import lost_majority_reasons
+from chaosd.victims.serving import list_serving, lost_majority_reasons
 from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Examined, Impact, Scope, node_victim
 from chaosd.victims.timing import CONTROL_PLANE_LOCK
@@ -56,6 +62,7 @@ from chaosd.victims.workloads import (
 
 _VETOES = (Code.VETOED, Code.WINDOW_CLOSED, Code.BAD_ANNOTATION, Code.UNREADABLE, Code.FORBIDDEN)
 """What can't be read may hold a veto."""
+_KEEPS_KARPENTER_OFF = ("karpenter.sh/do-not-disrupt", "true")
 
 
 def read_fleet(reads: ClusterClient, scope: Scope, rules: NodeFilter) -> Fleet:
@@ -103,8 +110,8 @@ class DrawnNode:
         pod_reasons = self._read_pod_reasons(pods, owned, budgets)
         claims: tuple[Claim, ...] = ()
         if not pod_reasons:
-            hits = self.hits(owned, are_evicted=self._drains)
-            claims, pod_reasons = WitnessSearch(self._reads).claims(hits)
+            claims, pod_reasons = self._read_consent(owned, budgets)
+            pod_reasons = pod_reasons or self._capacity_reasons(pods)
         node = self._reads.node(self._name)
         if node is None:
             return Examined((Reason(Code.GONE, f"there is no node {self._name}"),))
@@ -136,6 +143,16 @@ class DrawnNode:
             node_pods=note_pods(node, pods, owned),
         )
 
+    def _read_consent(
+        self, owned: Sequence[Owned], budgets: Sequence[Budget]
+    ) -> tuple[tuple[Claim, ...], Reasons]:
+        """Return the witnesses to ask, and the reasons for a missing witness or consent."""
+        hits = self.hits(owned, are_evicted=self._drains)
+        claims, unguarded = WitnessSearch(self._reads).claims(hits)
+        witnessed = {claim.workload for claim in claims}
+        losses = data_loss_reasons(self._scope, hits, witnessed)
+        return claims, unguarded or (*self.outage_reasons(owned, budgets), *losses)
+
     def recheck_drained(self, node: Node, pods: Sequence[Pod], intent_id: str) -> Reasons:
         """Return what would spare a drained node's machine, if the node were drawn now.
 
@@ -157,19 +174,48 @@ class DrawnNode:
         return ()
 
     def read_karpenter_vetoes(self, node: Node, pods: Sequence[Pod]) -> Reasons:
-        """Return the vetoes of all pods that Karpenter could evict after a partial drain.
+        """Return the vetoes and outages among the pods that a partial drain leaves to Karpenter.
 
         It empties a node as soon as the remaining pods fit elsewhere, and knows no veto of chaosd.
         """
         if not node.is_of_karpenter:
             return ()
-        reasons = self.pod_blockers(self.with_workloads(pods))
+        owned = self.with_workloads(pods)
         why = "Karpenter may evict all other pods after a partial drain"
-        return tuple(
+        vetoes = tuple(
             Reason(reason.code, f"{reason.detail}; {why}")
-            for reason in reasons
+            for reason in self.pod_blockers(owned)
             if reason.code in _VETOES
         )
+        staying = (pod for pod in pods if not (pod.finished or pod.deleting))
+        if vetoes or any(_KEEPS_KARPENTER_OFF in pod.annotations.items() for pod in staying):
+            return vetoes
+        last_pods = find_last_pods(owned, self._workloads, ())
+        budgets = self._respected_budgets([own[0] for own in last_pods.values()])
+        return self.outage_reasons(owned, budgets, f"{why}, and that")
+
+    def outage_reasons(
+        self, owned: Sequence[Owned], budgets: Sequence[Budget], cause: str | None = None
+    ) -> Reasons:
+        """Why the workloads that ``pod_blockers`` has read may not lose all these pods."""
+        stops_machine = facts_of(self._policy.action).stops_machine
+        last_pods = find_last_pods(owned, self._workloads, budgets, stops_machine=stops_machine)
+        return node_outage_reasons(self._scope, last_pods, self._workloads, cause)
+
+    def read_last_pod_reasons(self, uid: str, key: WorkloadKey | None) -> Reasons:
+        """Why a drain may not evict this pod now: its workload has no other that serves.
+
+        Its pods are counted, since its status may not show the last eviction yet.
+        """
+        if key is None or self._policy.node.allow_outage:
+            return ()
+        members = read_workload(self._reads, key)
+        if members is None or members.uncounted:
+            return ()
+        serving = list(filter(serves_workload, list_serving(self._scope, members)))
+        if [pod.uid for pod in serving] != [uid]:
+            return ()
+        return node_outage_reasons(self._scope, {key: serving}, {key: members.workload})
 
     def _read_pod_reasons(
         self, pods: Sequence[Pod], owned: Sequence[Owned], budgets: Sequence[Budget]
@@ -184,7 +230,6 @@ class DrawnNode:
             or majority_reasons(owned, self._workloads, budgets)
             or self.read_majority_reasons(self._first_victims(owned))
             or self._read_standby_reasons(self._primaries(pods))
-            or self._capacity_reasons(pods)
         )
 
     def recheck_switchovers(self, planned: Sequence[str]) -> Reasons:

@@ -1,7 +1,7 @@
 """Foresee which workloads would have no Ready pod if a node lost all its pods. Pure.
 
-This leaves out Jobs, DaemonSets, custom kinds whose spec has no count of pods, and workloads whose
-budget keeps a pod Ready.
+This leaves out Jobs, custom kinds whose spec has no count of pods, and workloads whose budget keeps
+a pod Ready. A DaemonSet loses its pod only with the machine.
 """
 
 from __future__ import annotations
@@ -31,12 +31,29 @@ def foresee_outages(
 
     ``owned`` are the node's pods, and ``budgets`` those that its drain respects.
     """
-    outages = {
-        str(key): len(pods)
-        for key, pods in _ready_pods(owned).items()
+    last_pods = find_last_pods(owned, workloads, budgets)
+    return dict(sorted((str(key), len(pods)) for key, pods in last_pods.items()))
+
+
+def find_last_pods(
+    owned: Iterable[Owned],
+    workloads: Mapping[WorkloadKey, Workload | None],
+    budgets: Sequence[Budget],
+    *,
+    stops_machine: bool = False,
+) -> dict[WorkloadKey, list[Pod]]:
+    """Return the pods of :func:`foresee_outages`. With ``stops_machine``, DaemonSets count too."""
+    return {
+        key: pods
+        for key, pods in _ready_pods(owned, stops_machine=stops_machine).items()
         if _are_all_ready_pods(pods, workloads.get(key)) and _may_go_at_once(pods, budgets)
     }
-    return dict(sorted(outages.items()))
+
+
+def serves_workload(pod: Pod) -> bool:
+    """Whether a pod is Ready, stays, and has a workload that is meant to be up at all times."""
+    is_job = pod.owner is not None and pod.owner.kind == "Job"
+    return pod.ready and not (pod.deleting or pod.finished or is_job)
 
 
 def foresee_sudden_loss(owned: Iterable[Owned], outages: Container[str]) -> SuddenLoss:
@@ -67,11 +84,13 @@ def _tolerated_seconds(pod: Pod) -> int | None:
     return max(0, seconds) if isinstance(seconds, int) and seconds < _NEVER_SECONDS else None
 
 
-def _ready_pods(owned: Iterable[Owned]) -> dict[WorkloadKey, list[Pod]]:
+def _ready_pods(
+    owned: Iterable[Owned], *, stops_machine: bool = False
+) -> dict[WorkloadKey, list[Pod]]:
     ready: dict[WorkloadKey, list[Pod]] = {}
     for pod, key in owned:
-        is_job = pod.owner is not None and pod.owner.kind == "Job"
-        if key and pod.ready and not (pod.deleting or is_job or is_left_by_drain(pod)):
+        goes_down = not is_left_by_drain(pod) or (stops_machine and pod.of_daemon_set)
+        if key and goes_down and serves_workload(pod):
             ready.setdefault(key, []).append(pod)
     return ready
 

@@ -14,6 +14,7 @@ from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
 from chaosd.ledger.node_pods import NodePods
 from chaosd.reasons import Code, Reason
+from chaosd.victims.consent import data_loss_reasons
 from chaosd.victims.helper import read_admission_reasons
 from chaosd.victims.node.cloud import Ec2, fence_machine
 from chaosd.victims.node.drain import Drain
@@ -107,7 +108,10 @@ class NodeTarget(Target):
             owned = drawn.with_workloads(pods_on(self._reads, node.name))
             reasons += claim_reasons(node)
             reasons += drawn.pod_blockers(owned)
-            reasons += recheck_claims(intent, drawn.hits(owned, are_evicted=False))
+            hits = drawn.hits(owned, are_evicted=False)
+            reasons += recheck_claims(intent, hits)
+            reasons += data_loss_reasons(scope, hits, intent.witnesses)
+            reasons += drawn.outage_reasons(owned, ())
             reasons += drawn.read_majority_reasons({pod.uid: key for pod, key in owned})
             reasons += drawn.read_quorum_reasons(node)
         if reasons or step.victim.kind == NODE:
@@ -118,7 +122,8 @@ class NodeTarget(Target):
         key = WorkloadKey.parse(step.workload) if step.workload else None
         reasons = recheck_pod(self._reads, scope, intent, step)
         reasons = reasons or drawn.read_majority_reasons({step.victim.uid: key})
-        return Examined(reasons or recheck_budgets(self._reads, scope, intent, step), step.victim)
+        reasons = reasons or recheck_budgets(self._reads, scope, intent, step)
+        return Examined(reasons or drawn.read_last_pod_reasons(step.victim.uid, key), step.victim)
 
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
         match step.action:

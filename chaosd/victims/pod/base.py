@@ -18,6 +18,7 @@ from chaosd.k8s.pods import Pod
 from chaosd.ledger.action_state import Freeze
 from chaosd.ledger.ledger import Intent, Step, StepAction
 from chaosd.reasons import Reasons
+from chaosd.victims.consent import data_loss_reasons
 from chaosd.victims.eligibility import job_reasons
 from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.target import Examined, Impact, Next, Struck, Undone, pod_victim
@@ -96,9 +97,11 @@ def plan_kill(chosen: Chosen, first: StepAction, pods: Sequence[Pod] = ()) -> Ex
         return Examined(would_fail)
     is_evicted = facts_of_step(first).is_graceful
     is_sudden = any(is_abrupt(drawn.rules.policy, pod, is_evicted=is_evicted) for pod in pods)
-    claims, unguarded = chosen.witnesses.claims([Hit(workload, drawn.pods, is_sudden)])
-    if unguarded:
-        return Examined(unguarded)
+    hit = Hit(workload, drawn.pods, is_sudden)
+    claims, unguarded = chosen.witnesses.claims([hit])
+    witnessed = {claim.workload for claim in claims}
+    if reasons := unguarded or data_loss_reasons(drawn.rules.scope, [hit], witnessed):
+        return Examined(reasons)
     paths = tuple(map(str, pods))
     keys = (str(chosen.key),)
     held = (*keys, *(str(sibling.workload.key) for sibling in chosen.siblings))

@@ -28,6 +28,7 @@ from chaosd.k8s.workloads import Workload
 from chaosd.ledger.ledger import AHEAD, NOT_SENT, Intent, Step, StepAction, StepState, Victim
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims import helper
+from chaosd.victims.consent import data_loss_reasons
 from chaosd.victims.eligibility import etcd_signs, unhealthy_reasons
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.opt_in import (
@@ -106,6 +107,8 @@ def recheck_pod(
     objections = _read_vetoes(reads, scope, pod, workload)
     if is_last_resort(intent, step):  # whoever accepted the freeze has accepted this
         objections = tuple(it for it in objections if it.code is not Code.ACTION_NOT_ACCEPTED)
+    elif not is_member:
+        objections += data_loss_reasons(scope, hits, intent.witnesses)
     return (
         *objections,
         *(() if is_last_resort(intent, step) else recheck_claims(intent, hits)),

@@ -14,14 +14,18 @@ from chaosd.victims.pod.roles import Roles, read_roles, recheck_role
 from chaosd.victims.pod.rollout import recheck_spec
 from chaosd.victims.pod.siblings import read_standbys
 from chaosd.victims.pod.take import recheck_consent
+from chaosd.victims.pod.workers import HasRoute, read_worker_reasons
 from chaosd.victims.serving import outage_reasons
 from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Scope
 from chaosd.victims.unseen import recheck_budgets
+from chaosd.victims.witness.claims import Hit
 from chaosd.victims.workloads import WorkloadPods, read_workload
 
 
-def recheck_step(reads: ClusterClient, scope: Scope, intent: Intent, step: Step) -> Reasons:
+def recheck_step(
+    reads: ClusterClient, has_route: HasRoute, scope: Scope, intent: Intent, step: Step
+) -> Reasons:
     """Why a step must not begin, or its fault must end. All checks share one read of the pods."""
     if is_last_resort(intent, step):  # that pod is down already
         return recheck_pod(reads, scope, intent, step)
@@ -31,8 +35,11 @@ def recheck_step(reads: ClusterClient, scope: Scope, intent: Intent, step: Step)
         return own_reasons
     if facts_of_step(step.action).lasts and step.state is not StepState.RESERVED:
         return recheck_hold(reads, scope, intent, step, current)
+    hit = Hit(current.workload, current.pods, is_abrupt=True) if current else None
+    container = step.victim.container
     return (
         recheck_pod(reads, scope, intent, step, current)
+        or (hit and read_worker_reasons(reads, has_route, scope, hit, container, intent.witnesses))
         or recheck_budgets(reads, scope, intent, step)
         or _recheck_workload(reads, scope, intent, step, current)
     )

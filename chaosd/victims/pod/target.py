@@ -19,7 +19,7 @@ from chaosd.victims.eligibility import Filter
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.helper_owners import HelperOwners
 from chaosd.victims.pod.actions import lasting_action, pod_action
-from chaosd.victims.pod.base import Chosen
+from chaosd.victims.pod.base import Chosen, PodAction
 from chaosd.victims.pod.drawn import (
     DrawnWorkload,
     container_of,
@@ -34,11 +34,13 @@ from chaosd.victims.pod.roles import read_roles
 from chaosd.victims.pod.siblings import read_standbys
 from chaosd.victims.pod.strays import end_strays
 from chaosd.victims.pod.take import next_pod
+from chaosd.victims.pod.workers import HasRoute, read_worker_reasons
 from chaosd.victims.recovery import read_recovery
 from chaosd.victims.serving import outage_reasons
 from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Candidate, Examined, Next, Recovery, Scope, Struck, Target, Undone
 from chaosd.victims.unseen import read_budgets
+from chaosd.victims.witness.claims import Hit
 from chaosd.victims.witness.identity import read_witness_pod_reasons
 from chaosd.victims.witness.search import WitnessSearch
 from chaosd.victims.workloads import (
@@ -54,11 +56,15 @@ class PodTarget(Target):
     """Pods of the workloads that opted in.
 
     ``own`` is the pod that this process runs in, as ``namespace/name``; empty outside the cluster.
+    ``has_route`` helps to tell a server from a worker.
     """
 
     kind = TargetKind.POD
 
-    def __init__(self, reads: ClusterClient, own: str = "") -> None:
+    def __init__(
+        self, reads: ClusterClient, own: str = "", has_route: HasRoute = lambda *_: False
+    ) -> None:
+        self._has_route = has_route
         self._reads = reads
         self._own = own
 
@@ -148,7 +154,20 @@ class PodTarget(Target):
         if container and (reasons := read_helper_reasons(self._reads, drawn, pod, node, container)):
             return Examined(reasons)
         witnesses = drawn.witnesses or WitnessSearch(self._reads)
-        planned = action.plan(Chosen(drawn, key, pod, container, budgets, siblings, witnesses))
+        chosen = Chosen(drawn, key, pod, container, budgets, siblings, witnesses)
+        return self._plan(scope, action, chosen)
+
+    def _plan(self, scope: Scope, action: PodAction, chosen: Chosen) -> Examined:
+        """Plan the action, which finds any witness. Without one, a worker needs consent."""
+        drawn = chosen.drawn
+        planned = action.plan(chosen)
+        hit = Hit(drawn.workload, drawn.pods, is_abrupt=True)
+        witnessed = {claim.workload for claim in planned.claims}
+        reasons = planned.reasons or read_worker_reasons(
+            self._reads, self._has_route, scope, hit, chosen.container, witnessed
+        )
+        if reasons:
+            return Examined(reasons)
         return replace(planned, annotations=read_keys(drawn.workload))
 
     def next(self, scope: Scope, intent: Intent) -> Next:
@@ -163,7 +182,9 @@ class PodTarget(Target):
         return next_pod(self._reads, scope, intent, drawn)
 
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
-        return Examined(recheck_step(self._reads, scope, intent, step), step.victim)
+        return Examined(
+            recheck_step(self._reads, self._has_route, scope, intent, step), step.victim
+        )
 
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
         # By the step's action, not the intent's: a freeze can end with an eviction.

@@ -155,6 +155,7 @@ def flushed(rows, seconds):
     def fill(cluster):
         scenarios.namespace(cluster, HELPERS)
         scenarios.deployment(cluster, "shop", "web", 3, opt_in=True)
+        scenarios.service(cluster, "shop", "web")
         scenarios.settle(cluster)
 
     flushes = policy(

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
-from chaosd.config.model import Action, Configuration, Policy, Select, TargetKind
+from chaosd.config.model import Action, Configuration, NodeRules, Policy, Select, TargetKind
 from chaosd.ledger.ledger import Result
 from chaosd.sandbox.cluster import Cluster
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_DATA
 from tests.support.scenes.cluster_side import cordon
 from tests.support.scenes.helper_side import HELPER, HELPERS
 from tests.support.scenes.process import Process
@@ -19,7 +21,11 @@ HOLD = 30
 
 
 def drains(**fields: Any) -> Policy:
-    """A live policy that drains nodes with the opt-in label, and holds them for half a minute."""
+    """A live policy that drains nodes with the opt-in label, and holds them for half a minute.
+
+    It allows outages, since most scenes begin with all their pods on one node.
+    """
+    fields["node"] = replace(fields.get("node", NodeRules()), allow_outage=True)
     usual: dict[str, Any] = {
         "target": TargetKind.NODE,
         "action": Action.DRAIN,
@@ -45,7 +51,7 @@ def shop(cluster: Cluster) -> None:
     cordon(cluster)
     scenarios.node(cluster, "n1", zone="a", opt_in=True)
     scenarios.deployment(cluster, "shop", "web", 2)
-    scenarios.stateful_set(cluster, "shop", "db", 1)
+    scenarios.stateful_set(cluster, "shop", "db", 1, annotations=TO_LOST_DATA)
     scenarios.daemon_set(cluster, "shop", "agent")
     scenarios.settle(cluster)
     for name in ("n2", "n3", "n4"):

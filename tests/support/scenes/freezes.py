@@ -13,6 +13,7 @@ from chaosd.ledger.ledger import Result
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.freeze_helpers import kill_helper
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_JOBS
 from tests.support.scenes import troubles as on
 from tests.support.scenes.cluster_side import connection
 from tests.support.scenes.helper_side import HELPER, HELPERS
@@ -32,7 +33,15 @@ def scene_of(
 ) -> tuple[Scene, Process]:
     def fill(cluster: Cluster) -> None:
         scenarios.namespace(cluster, HELPERS)
-        scenarios.deployment(cluster, "shop", "web", 3, opt_in=True, container=container or {})
+        scenarios.deployment(
+            cluster,
+            "shop",
+            "web",
+            3,
+            opt_in=True,
+            container=container or {},
+            annotations=TO_LOST_JOBS,
+        )
 
     scene = Scene(configured(*others or (FREEZE,), helper=HELPER), fill)
     return scene, scene.leader(**options)

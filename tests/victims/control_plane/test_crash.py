@@ -38,7 +38,7 @@ DRAINS = policy(
     target=TargetKind.NODE,
     action=Action.DRAIN,
     schedule=SELDOM,
-    node=NodeRules(last_of_zone=True),
+    node=NodeRules(last_of_zone=True, allow_outage=True),
 )
 
 

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import pytest
 
+from chaosd.config.model import EtcdCluster
 from chaosd.ledger.ledger import Verdict
 from chaosd.sandbox.objects import set_condition
 from chaosd.sandbox.static_pods import ROLE, control_plane_node, static_pod
 from tests.support import scenarios
+from tests.support.etcd import FakeEtcd, FakeMember
 from tests.support.sandbox import Denial
 from tests.support.scenes.control_plane import SYSTEM, plane, restarts
-from tests.support.scenes.scene import Scene, only
+from tests.support.scenes.scene import Scene, changed, only
 
 
 def is_spared(scene: Scene, code: str = "notAllReady") -> bool:
@@ -18,6 +20,17 @@ def is_spared(scene: Scene, code: str = "notAllReady") -> bool:
     scene.run(10)
     assert restarts(scene) or code in str(ended.reasons[0])
     return not restarts(scene)
+
+
+def declare_etcd(scene: Scene, *nodes: str) -> None:
+    """Declare a healthy cluster with a member on each of these nodes."""
+    members = {
+        node: FakeMember(f"a{number}", node, f"http://192.0.2.{number}:2379")
+        for number, node in enumerate(nodes)
+    }
+    scene.sandbox.etcd = FakeEtcd(members)
+    cluster = EtcdCluster("main", tuple(each.client for each in members.values()), nodes=nodes)
+    scene.file.write(changed(scene.configuration, etcd=(cluster,)), "with etcd")
 
 
 def without_probes(*serving: str) -> Scene:
@@ -88,9 +101,24 @@ def test_nodes_that_run_only_etcd_must_be_healthy(fault: str | None) -> None:
                 node["metadata"]["labels"]["node-role.kubernetes.io/etcd"] = "true"
 
     scene = plane(more=add_etcd_nodes)
+    declare_etcd(scene, "e0", "e1", "e2")
     if fault == "unready pod":
         scenarios.set_pod_ready(scene.cluster, SYSTEM, "etcd-e0", False)
     elif fault in ("Ready", "EtcdIsVoter"):
         with scene.cluster.edit("nodes", "", "e0") as node:
             set_condition(node, fault, "False", scene.now())
     assert is_spared(scene) is bool(fault)
+
+
+@pytest.mark.parametrize(("declared", "is_crashed"), [(0, False), (2, False), (3, True)])
+def test_each_pod_of_etcd_must_be_declared(declared: int, is_crashed: bool) -> None:
+    nodes = ("cp-0", "cp-1", "cp-2")
+
+    def add_etcd(cluster) -> None:
+        for name in nodes:
+            static_pod(cluster, cluster.get("nodes", "", name), "etcd")
+
+    scene = plane(nodes=3, more=add_etcd)
+    if declared:
+        declare_etcd(scene, *nodes[:declared])
+    assert is_spared(scene, "etcdUndeclared") is not is_crashed

@@ -12,6 +12,7 @@ from chaosd.ledger.ledger import Result
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_DATA, consent
 from tests.support.etcd import EtcdOfPods
 from tests.support.scenes.etcd_scene import (
     CLAIM,
@@ -36,6 +37,7 @@ def test_a_name_that_was_given_to_another_cluster(name: str) -> None:
     scene, process = scene_of(dataclasses.replace(POLICIES[name], dry_run=True))
     assert process.attempt().result == "dryRun"
     scene.run(5)
+    consent(scene.cluster, "StatefulSet/etcd", TO_LOST_DATA)
     reload(scene, process, etcd=(OTHERS,), policies=(POLICIES[name],))
     members = {pod["spec"]["nodeName"] for pod in scene.cluster.all("pods", "shop")}
     ended = process.attempt()

@@ -16,6 +16,7 @@ from chaosd.ledger.ledger import Result, Verdict
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_DATA
 from tests.support.etcd import EtcdOfPods
 from tests.support.scenes.etcd_scene import (
     CLAIM,
@@ -87,7 +88,7 @@ def test_an_unhealthy_cluster_loses_no_member(
 @pytest.mark.parametrize("name", ["evict", "delete", "crash", "drain", "reboot"])
 def test_an_undeclared_member_is_never_a_victim(name: str) -> None:
     """It looks like etcd, and nobody says whose it is."""
-    scene, process = scene_of(POLICIES[name], declared=False)
+    scene, process = scene_of(POLICIES[name], declared=False, annotations=TO_LOST_DATA)
     ended = process.attempt()
     if ended.intent is None:
         assert Code.LOOKS_LIKE_ETCD in codes(ended)

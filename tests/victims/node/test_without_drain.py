@@ -14,6 +14,7 @@ from chaosd.sandbox.objects import for_status
 from chaosd.sandbox.pods import Kubelet
 from chaosd.victims.target import Candidate, Scope
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_DATA
 from tests.support.sandbox import Denial
 from tests.support.scenes.cluster_side import cordon
 from tests.support.scenes.drains import begun, reboots
@@ -37,7 +38,7 @@ def crowded(cluster):
     scenarios.node(cluster, "n1", zone="a", opt_in=True)
     for name, seconds in {"usual": 300, "quick": 10, "patient": None, "spread": 300}.items():
         scenarios.deployment(cluster, "shop", name, pod_spec=tolerating(seconds))
-    scenarios.stateful_set(cluster, "shop", "db", pod_spec=tolerating(10))
+    scenarios.stateful_set(cluster, "shop", "db", pod_spec=tolerating(10), annotations=TO_LOST_DATA)
     scenarios.settle(cluster)
     for name in ("n2", "n3"):
         scenarios.node(cluster, name, zone="a")

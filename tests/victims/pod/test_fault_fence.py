@@ -10,6 +10,7 @@ from chaosd.ledger.ledger import StepState
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.pod.fault_fence import fence_fault
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_DATA
 from tests.support.scenes.helper_side import HELPER, HELPERS
 from tests.support.scenes.scene import Scene, configured, only, policy
 
@@ -19,7 +20,7 @@ def test_a_ready_replacement_does_not_prove_that_nothing_happened() -> None:
 
     def fill(cluster: Cluster) -> None:
         scenarios.namespace(cluster, HELPERS)
-        scenarios.stateful_set(cluster, "shop", "db", 3, opt_in=True)
+        scenarios.stateful_set(cluster, "shop", "db", 3, opt_in=True, annotations=TO_LOST_DATA)
 
     freeze = policy(action=Action.FREEZE, hold=timedelta(seconds=30))
     scene = Scene(configured(freeze, helper=HELPER), fill)

@@ -27,6 +27,7 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.freeze_helpers import EXIT_REFUSED
 from chaosd.sandbox.pods import IMAGE_MISSING
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_JOBS
 from tests.support.daemon import Died
 from tests.support.sandbox import Denial
 from tests.support.scenes import troubles as on
@@ -377,7 +378,7 @@ def test_it_counts_in_limits_until_it_is_judged() -> None:
 def test_a_failing_probe_ends_it() -> None:
     def fill(cluster: Cluster) -> None:
         scenarios.namespace(cluster, HELPERS)
-        scenarios.deployment(cluster, "shop", "web", 3, opt_in=True)
+        scenarios.deployment(cluster, "shop", "web", 3, opt_in=True, annotations=TO_LOST_JOBS)
 
     long = replace(FREEZE, hold=timedelta(seconds=100))
     scene = Scene(configured(long, helper=HELPER, probes=probed().probes), fill)

@@ -125,6 +125,7 @@ def shop(action: Action) -> tuple[Scene, Process]:
         labels = {"team": "shop"}
         for name in ("web", "cart"):
             scenarios.deployment(cluster, "shop", name, 3, opt_in=True, pod_labels=labels)
+            scenarios.service(cluster, "shop", name)
         scenarios.settle(cluster)
         scenarios.pdb(cluster, "shop", "both", match=labels, min_available=5)
 

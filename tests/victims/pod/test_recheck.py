@@ -11,6 +11,7 @@ from chaosd.config.model import Action, BudgetMode, Policy
 from chaosd.ledger.ledger import Result
 from chaosd.sandbox.cluster import Cluster
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_JOBS
 from tests.support.scenes.drains import drains, pods_on, shop, taints, with_helpers
 from tests.support.scenes.helper_side import HELPER, HELPERS, helpers
 from tests.support.scenes.process import Hook
@@ -53,7 +54,7 @@ def on_pods(scene: Scene, value: str) -> None:
 
 def web(cluster: Cluster) -> None:
     """A Deployment that opted in, and a place for helpers."""
-    scenarios.deployment(cluster, "shop", "web", 3, opt_in=True)
+    scenarios.deployment(cluster, "shop", "web", 3, opt_in=True, annotations=TO_LOST_JOBS)
     scenarios.namespace(cluster, HELPERS)
 
 
@@ -91,7 +92,7 @@ def test_the_label_of_one_pod_does_not_opt_in_another() -> None:
     """The only pod that had opted in opts out again, and another one in."""
 
     def fill(cluster: Cluster) -> None:
-        scenarios.deployment(cluster, "shop", "web", 2)
+        scenarios.deployment(cluster, "shop", "web", 2, annotations=TO_LOST_JOBS)
         scenarios.namespace(cluster, HELPERS)
 
     scene = Scene(configured(policy(action=Action.CRASH), helper=HELPER), fill)

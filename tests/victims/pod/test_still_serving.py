@@ -13,6 +13,7 @@ from chaosd.ledger.ledger import Result
 from chaosd.reasons import Code
 from chaosd.sandbox.pods import Timings
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_DATA, TO_LOST_JOBS, consent
 from tests.support.failing import fail_pod
 from tests.support.scenes.cuts import CUT, allow_cuts, is_cut
 from tests.support.scenes.freezes import FREEZE, is_frozen
@@ -35,7 +36,15 @@ SLOW_HELPER = replace(Timings.instant(), start=(8, 8))
 def scene_of(chosen, replicas=2, kind=scenarios.deployment, **options):
     def fill(cluster):
         scenarios.namespace(cluster, HELPERS)
-        kind(cluster, "shop", "web", replicas, opt_in=True, **options)
+        kind(
+            cluster,
+            "shop",
+            "web",
+            replicas,
+            opt_in=True,
+            annotations=TO_LOST_JOBS | TO_LOST_DATA,
+            **options,
+        )
         if chosen.action is Action.CUT:
             allow_cuts(cluster, "dns")
 
@@ -129,6 +138,7 @@ def test_siblings_count_together_also_without_a_role():
     freezes = replace(FREEZE, select=replace(ONE_IS_ENOUGH, names="^db$"), spare_failed=False)
     evicts = policy("second", select=replace(ONE_IS_ENOUGH, names="^second$"))
     scene = Scene(configured(freezes, evicts, helper=HELPER), instances)
+    consent(scene.cluster, "StatefulSet/db", TO_LOST_DATA)
     begin(scene, 10)
     (process,) = scene.processes
     assert is_frozen(scene)

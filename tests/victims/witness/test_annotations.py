@@ -13,6 +13,7 @@ from chaosd.k8s.pods import Pod
 from chaosd.reasons import Code
 from chaosd.sandbox.scenarios import witness
 from chaosd.victims.witness.served import is_witness_for
+from tests.support.consent import TO_LOST_DATA, consent
 from tests.support.scenes.process import Hook
 from tests.support.scenes.scene import LEDGER, codes, only
 from tests.support.scenes.witnesses import (
@@ -60,6 +61,7 @@ def test_a_witness_counts_on_the_pod_template_and_a_consent_does_not():
 def test_a_database_that_lost_its_annotation_is_spared(action):
     scene, process, _ = scene_of(POLICIES[action])
     annotate(scene, WITNESS, None)
+    consent(scene.cluster, DB, TO_LOST_DATA)
     reason = attempt(scene, process).reasons[-1]
     assert reason.code is Code.WITNESS_MISSING
     assert f"{DB} lacks the annotation chaosd.io/witness." in reason.detail

@@ -5,8 +5,8 @@ A balancer can go on using a pod long after it has left its Service.
 
 from __future__ import annotations
 
+from chaosd.k8s.meta import Object
 from chaosd.k8s.pods import Pod
-from chaosd.measure.service.services import Service
 
 _GATES = ("target-health.elbv2.k8s.aws/", "cloud.google.com/load-balancer-neg-ready")
 """How the readiness gates of AWS and GKE begin. A Ready pod has a condition for each gate."""
@@ -23,10 +23,6 @@ def has_balancer_gate(pod: Pod) -> bool:
     return any(condition.type.startswith(_GATES) for condition in pod.status.conditions or ())
 
 
-def balances(service: Service, pod: Pod, *, lists_pod: bool) -> bool:
-    """Whether a Service has a load balancer, and leads to the pod."""
-    is_annotated = any(key in service.annotations for key in _ANNOTATIONS)
-    if service.spec.type != "LoadBalancer" and not is_annotated:
-        return False
-    selector = service.spec.selector
-    return lists_pod or bool(selector and selector.items() <= pod.labels.items())
+def has_balancer(service: Object, service_type: str) -> bool:
+    """Whether a Service of this ``spec.type`` has a load balancer."""
+    return service_type == "LoadBalancer" or any(key in service.annotations for key in _ANNOTATIONS)

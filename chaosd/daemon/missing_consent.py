@@ -1,0 +1,84 @@
+"""Find what the policies spare for want of consent, for ``chaosd check --cluster``.
+
+It asks the targets as an attempt does, and needs no ledger. So it works before an upgrade.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from datetime import datetime
+
+from msgspec import Struct
+
+from chaosd.config.model import Configuration, Policy, TargetKind
+from chaosd.reasons import Reason, Reasons, has_permanent
+from chaosd.text import several
+from chaosd.victims.consent import CONSENT_CODES, may_stop_abruptly
+from chaosd.victims.target import Candidate, Scope, Target
+
+_MAX_EXAMINED = 300
+"""Each candidate costs several requests."""
+_MAX_LINES = 10
+
+
+class Unconsented(Struct, frozen=True):
+    """A workload, node or component that a policy spares, with the consent that it lacks."""
+
+    policy: str
+    workload: str
+    reason: Reason
+
+
+class MissingConsent(Struct, frozen=True):
+    """What is ``spared``. ``unchecked`` counts the candidates that were too many, or not ready."""
+
+    spared: tuple[Unconsented, ...] = ()
+    unchecked: int = 0
+
+    def describe(self) -> Iterator[str]:
+        """Yield a few lines, however many are spared."""
+        if self.spared:
+            yield f"Spared until somebody consents: {len(self.spared):,}"
+        for each in self.spared[:_MAX_LINES]:
+            yield f"  {each.policy}: {each.workload}: {each.reason.text}"
+        if more := len(self.spared[_MAX_LINES:]):
+            yield f"  and {more:,} more. To see all, add: --output json"
+        if self.unchecked:
+            yield (
+                f"Consent wasn't checked for {several(self.unchecked, 'candidate')}."
+                " To check one: chaosd explain NAME"
+            )
+
+
+def find_missing_consent(
+    configuration: Configuration, targets: Mapping[TargetKind, Target], now: datetime
+) -> MissingConsent:
+    """Examine the candidates of the policies that may need consent. Raises CallFailed."""
+    spared: list[Unconsented] = []
+    examined = unchecked = 0
+    for policy in filter(_may_need_consent, configuration.policies):
+        scope = Scope(configuration, policy, now)
+        target = targets[policy.target]
+        for candidate in {each.key: each for each in target.candidates(scope, None)}.values():
+            others = tuple(it for it in candidate.reasons if it.code not in CONSENT_CODES)
+            if has_permanent(others):
+                continue
+            reasons = candidate.reasons
+            if not reasons and examined < _MAX_EXAMINED:
+                examined += 1
+                reasons = _examine(target, scope, candidate)
+            elif others == reasons:
+                unchecked += 1
+            missing = (reason for reason in reasons if reason.code in CONSENT_CODES)
+            spared += (Unconsented(policy.name, candidate.key, reason) for reason in missing)
+    return MissingConsent(tuple(spared), unchecked)
+
+
+def _may_need_consent(policy: Policy) -> bool:
+    return policy.target in (TargetKind.NODE, TargetKind.CONTROL_PLANE) or may_stop_abruptly(policy)
+
+
+def _examine(target: Target, scope: Scope, candidate: Candidate) -> Reasons:
+    """Return the reasons against its first victim that isn't ruled out already."""
+    victim = next((each for each in target.victims(scope, candidate) if not each.reasons), None)
+    return target.examine(scope, victim).reasons if victim else ()
