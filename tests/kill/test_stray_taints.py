@@ -18,7 +18,7 @@ from chaosd.kill.stray_taints import StrayWatch, find_strays, remove_stray
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import encode
 from chaosd.outputs.status import Phase
-from chaosd.victims.node.machine import drain_mark
+from chaosd.victims.node.mark import drain_mark
 from tests.support.scenes import partial_drains
 from tests.support.scenes import troubles as on
 from tests.support.scenes.cluster_side import NAMESPACE, connection

@@ -6,18 +6,13 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta
 
 from chaosd.config.model import Action
-from chaosd.k8s.drain_mark import DrainMark
 from chaosd.k8s.nodes import Node
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState, Victim
 from chaosd.text import listed
-from chaosd.victims.helper import MARGIN
 from chaosd.victims.target import hold_detail, node_victim
-from chaosd.victims.timing import GRACE
 
 FINAL_ACTIONS = (StepAction.REBOOT, StepAction.TERMINATE)
 _MAX_PLACEMENT_WAIT = timedelta(seconds=60)
-_NOTICED_WITHIN = timedelta(seconds=60)
-"""How soon Kubernetes itself keeps pods off a dead node: `node-monitor-grace-period` is 50 s."""
 
 
 def final_step(node: Node, action: Action) -> tuple[Victim, StepAction]:
@@ -25,20 +20,6 @@ def final_step(node: Node, action: Action) -> tuple[Victim, StepAction]:
     if action is Action.REBOOT:
         return node_victim(node, node.boot_id), StepAction.REBOOT
     return node_victim(node, node.spec.provider_id), StepAction.TERMINATE
-
-
-def drain_mark(intent: Intent, namespace: str, cloud_delay: timedelta) -> DrainMark:
-    """What an intent of the installation in ``namespace`` records beside its taint.
-
-    No step is reserved after the deadline. A helper may act a little later than its step, and the
-    cloud up to ``cloud_delay``.
-    """
-    delay = {Action.REBOOT: GRACE + MARGIN, Action.TERMINATE: cloud_delay}.get(intent.action)
-    if delay is None:
-        return DrainMark(namespace, intent.id)
-    time_to_send = intent.steps[0].strike_by - intent.steps[0].reserved_at
-    keep_until = intent.recover_by + time_to_send + delay + _NOTICED_WITHIN
-    return DrainMark(namespace, intent.id, keep_until.replace(microsecond=0))
 
 
 def hold_reason(intent: Intent, node: Node, now: datetime) -> str | None:

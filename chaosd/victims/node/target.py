@@ -21,7 +21,8 @@ from chaosd.victims.node.drain import Drain
 from chaosd.victims.node.drawn import DrawnNode, read_fleet
 from chaosd.victims.node.eligibility import NodeFilter, claim_reasons
 from chaosd.victims.node.fates import read_fates
-from chaosd.victims.node.machine import FINAL_ACTIONS, drain_mark, hold_reason
+from chaosd.victims.node.machine import FINAL_ACTIONS, hold_reason
+from chaosd.victims.node.mark import drain_mark
 from chaosd.victims.node.moves import primary_reasons, recheck_move
 from chaosd.victims.node.partial import examine_partial_drain
 from chaosd.victims.node.recovery import read_node_recovery
