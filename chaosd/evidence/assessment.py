@@ -226,7 +226,7 @@ def _assess_if_recovered(kill: Kill, workload: str, shown: Shown) -> WorkloadAss
         revision=kill.revision if is_own else Revision("", check.setup, check.stable_setup),
         seconds=kill.seconds if is_own else None,
         why=why,
-        shown=shown if is_own else Shown(),
+        shown=measurement.checks.main.shown if is_own else Shown(),
         policy=kill.policy,
         kill_id=kill.id,
         has_failed_probe=bool(kill.failed_probes),

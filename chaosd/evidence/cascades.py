@@ -27,16 +27,13 @@ from chaosd.evidence.figures import in_seconds
 from chaosd.history.kinds import nouns
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import NODE
+from chaosd.ledger import traffic
 from chaosd.ledger.cascades import CascadePlacebos
 from chaosd.ledger.dead_node import HungCallers
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.ledger.shown import Bystanders, Hurt, Shown, Weakness
 from chaosd.text import as_sentence, several
 
-TRAFFIC_SECONDS = 240.0
-"""For how long after a kill real requests are counted."""
-CALM_TRAFFIC_SECONDS = 600.0
-"""For how long before a kill they are counted. No longer calm speaks against chance."""
 _MAX_KILLS = 10
 """How many of the newest kills of one victim and kind are evidence."""
 _CLEARING_KILLS = 5
@@ -57,7 +54,7 @@ _READINESS_TIMEOUT = 2.0
 def may_traffic_come(intent: Intent, now: datetime) -> bool:
     """Whether the counts of real requests may yet be added to a kill. The queries take a while."""
     killed_at = intent.settled_at if intent.result is Result.KILLED else None
-    wait = timedelta(seconds=TRAFFIC_SECONDS, minutes=2)
+    wait = timedelta(seconds=traffic.AFTER, minutes=2)
     return killed_at is not None and killed_at <= now < killed_at + wait
 
 
@@ -105,7 +102,7 @@ def _with_hung_callers(
     bystanders = bystanders or Bystanders()
     hurt = {fall.workload: fall for fall in bystanders.hurt}
     for caller in callers.hung:
-        calm = min(caller.calm, int(CALM_TRAFFIC_SECONDS))
+        calm = min(caller.calm, int(traffic.BEFORE))
         fall = hurt.get(caller.workload) or Hurt(caller.workload, calm=calm)
         hurt[caller.workload] = replace(fall, errors=caller.failed, has_hung=True)
     watched = max(bystanders.watched, callers.judged)
@@ -133,7 +130,7 @@ def find_falls(kills: Sequence[Bystanders]) -> list[Falls]:
     chances: dict[str, float] = {}
     for age, bystanders in enumerate(kills):
         for hurt in bystanders.hurt:
-            seconds = TRAFFIC_SECONDS if _has_only_errors(hurt) else max(1, bystanders.seconds)
+            seconds = traffic.AFTER if _has_only_errors(hurt) else max(1, bystanders.seconds)
             name = hurt.workload
             if age < _CLEARING_KILLS or name in hurt_by_name:
                 calm = min(max(0, hurt.calm), _MAX_CALM_SECONDS)

@@ -133,6 +133,7 @@ def _drop_details(record: _Record) -> None:
             fate["why"] = NOT_KEPT
     if shown.get("blind"):
         shown["blind"] = NOT_KEPT
-    for check in (*shown.get("checks", {}).values(), shown.get("frontDoor", {})):
+    counts = (each for it in shown.get("traffic", {}).values() for each in it.get("sources", ()))
+    for check in (*shown.get("checks", {}).values(), shown.get("frontDoor", {}), *counts):
         if check.get("why"):
             check["why"] = NOT_KEPT

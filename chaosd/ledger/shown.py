@@ -14,6 +14,7 @@ from chaosd.ledger.dead_node import DeadPods, HungCaller, HungCallers
 from chaosd.ledger.partial_drain import PartialDrain
 from chaosd.ledger.proxied import Alternative, HitContainer, Proxied
 from chaosd.ledger.sampling import Sampling
+from chaosd.ledger.traffic import Counted, RealErrors
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.ledger.worker import Worker
 from chaosd.text import OpenEnum
@@ -162,7 +163,7 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     drain."""
     port: str = ""
     """The port of the Service that got the tries: its name, or else its number. Empty if nothing
-    was sent, and for a kill of an earlier release."""
+    was sent, or if it wasn't recorded."""
     unchecked: tuple[str, ...] = ()
     """The first :data:`MAX_UNCHECKED` other ports of the Service, named likewise. Metrics ports are
     left out. Empty if ``port`` is."""
@@ -174,7 +175,7 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     """Whether it is not measured only because a primary was hit by chance, and was soon replaced.
     ``why`` has the length of the gap."""
     cause: CheckCause | None = None
-    """``why`` for programs. An earlier release stored none."""
+    """``why`` for programs."""
     has_balancer: bool = False
     """Whether the workload showed a sign of a load balancer, which the check doesn't go through."""
     bypasses_balancer: bool = False
@@ -184,7 +185,7 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     in_mesh: bool = False
     """Whether the tries may have gone through a mesh's proxy, at the pod or in front of chaosd."""
     proxied: Proxied | None = None
-    """None without a proxy, and for a kill of an earlier release."""
+    """None without a proxy, or if that wasn't recorded."""
     is_unproxied: bool = False
     """Whether the pod has several containers, and none is in front of the application."""
     stable_setup: str = ""
@@ -202,18 +203,17 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     unexplained: int = 0
     """How many more tries than ``failed`` went wrong, for a reason that may not be the kill."""
     worker: Worker | None = None
-    """None for a server, and for a kill of an earlier release."""
+    """None for a server, or if that wasn't recorded."""
     routing: tuple[Routing, ...] = ()
-    """Such settings of the pod's Services. An earlier release stored none."""
+    """Such settings of the pod's Services, as far as they were recorded."""
     pods: int = 0
-    """How many Ready pods shared the load before the kill. 0 if no request was sent, and for a
-    kill of an earlier release."""
+    """How many Ready pods shared the load before the kill. 0 if no request was sent, or if
+    that wasn't recorded."""
     path: str | None = None
     """The start of the path that was requested, without its query. None for gRPC, for a path with
-    unusual characters, and for a kill of an earlier release."""
+    unusual characters, or if it wasn't recorded."""
     is_mixed: bool = False
-    """Whether only some ``tries`` were requests, and the others connected. An earlier release
-    didn't store that."""
+    """Whether it is known that only some ``tries`` were requests, and the others connected."""
     dead: DeadPods | None = None
     """None unless a node went down without a drain."""
 
@@ -364,7 +364,7 @@ class Moments(Struct, frozen=True, omit_defaults=True):
     stranded: Burst | None = None
     """The requests that the victim's proxy failed after its application had stopped."""
     over_limit: float | None = field(default=None, name="overLimit")
-    """When the Service check had seen enough to fail. An earlier release stored none."""
+    """When the Service check had seen enough to fail. A failed check may lack it."""
 
     def failing_from(self, at: float) -> float | None:
         """Return the first time from ``at`` on at which tries failed, or no pod served."""
@@ -394,13 +394,6 @@ class KeptConnection(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Whether chaosd gave up on a request, so that the end of the failures is unknown."""
     may_be_unready: bool = False
     """Whether all failures were 503s of the readiness path, from an unknown sender."""
-
-
-class RealErrors(Struct, frozen=True, omit_defaults=True):
-    """A gateway or mesh counted more errors than a kill and its witness's outage explain."""
-
-    why: str = ""
-    """What was counted, in a few words."""
 
 
 class DoorCause(OpenEnum):
@@ -451,8 +444,8 @@ class DoorResult(Struct, frozen=True, rename="camel", omit_defaults=True):
     is_url: bool = False
     """Whether a person gave the URL, so that nothing ties it to the workload."""
     together: int | None = None
-    """How many failed in groups of three or more. None if nothing failed, and for a kill of an
-    earlier release."""
+    """How many failed in groups of three or more. None if nothing failed, or if that wasn't
+    recorded."""
     status: int | None = None
     """The status of most of the victim's failures, unless it is a balancer's 502, 503 or 504."""
 
@@ -497,19 +490,21 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     front_door: DoorResult | None = field(default=None, name="frontDoor")
     """None unless ``frontDoor`` is configured, and an evicted pod may have a load balancer."""
     callers: RealCallers | None = None
-    """None unless a pod was frozen, and for a kill of an earlier release."""
+    """None unless a pod was frozen and its callers were recorded."""
     container: HitContainer | None = None
     """None unless one of several containers was crashed or frozen, and the kill was measured."""
     alternative: Alternative | None = None
     """None unless another of the pod's containers may be the application."""
     kept: KeptConnection | None = None
-    """None unless a pod of several containers got such requests, and for an earlier release."""
+    """None unless a pod of several containers got such requests, and they were recorded."""
     real_errors: dict[str, RealErrors] = field(default_factory=dict, name="realErrors")
-    """By ``namespace/Kind/name``. An earlier release stored only the weakness."""
+    """By ``namespace/Kind/name``. Only a record without ``traffic`` stores it."""
+    traffic: dict[str, Counted] = {}
+    """What gateways and meshes counted of each workload, by ``namespace/Kind/name``."""
     changes: dict[str, tuple[Change, ...]] = {}
     """What somebody else did to each workload while it was measured, by ``namespace/Kind/name``."""
     sampling: Sampling | None = None
-    """Why a check is missing, if one is. None for a kill of an earlier release."""
+    """Why a check is missing, if one is. None if that wasn't recorded."""
     check_settings: str | None = field(default=None, name="checkSettings")
     """For a crash or freeze, a hash of the policy's keys and the annotations that set its check."""
 
@@ -519,7 +514,7 @@ class Shown(Struct, frozen=True, omit_defaults=True):
         return self.sampling is Sampling.STARTED and not self.has_service_check
 
     kubernetes_api: ApiReads | None = field(default=None, name="kubernetesApi")
-    """None unless the cluster's own etcd or an API server was hit, and for an earlier release."""
+    """None unless the cluster's own etcd or an API server was hit, and reads were recorded."""
 
     @property
     def awaits_api_reads(self) -> bool:
@@ -535,7 +530,7 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     hung_callers: HungCallers | None = field(default=None, name="hungCallers")
     """None unless workloads without a pod on that machine got test requests too."""
     worker_freeze: FrozenPod | None = field(default=None, name="workerFreeze")
-    """How long the freeze of a pod without callers lasted. An earlier release didn't store that."""
+    """How long the freeze of a pod without callers lasted, if that was recorded."""
 
     @property
     def frozen_pod(self) -> FrozenPod | None:

@@ -30,6 +30,7 @@ from chaosd.evidence.stuck_callers import (
     find_stays,
     summarize_freeze,
 )
+from chaosd.evidence.traffic_findings import with_traffic_findings
 from chaosd.evidence.witness import witness_weaknesses
 from chaosd.evidence.wording.account import Account, tell, tell_intent, tell_loss
 from chaosd.evidence.wording.checks.table import wording_of
@@ -41,7 +42,7 @@ from chaosd.history.records import MAX_DOCUMENT_BYTES, Kill, pack, unpack, whole
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Halt, Intent, Ledger, Result, Verdict
-from chaosd.ledger.shown import Weakness
+from chaosd.ledger.shown import Shown, Weakness
 from chaosd.ledger.unrecovered import all_stuck, blocking_everything, stuck_in
 from chaosd.ledger.verbs import from_dependency, verb
 from chaosd.notify.send import PLATFORM
@@ -527,8 +528,9 @@ def _notify_weaknesses(situation: Situation, sent: SentLog) -> Iterator[Notifica
     measured = [
         intent
         for intent in situation.ledger.all_intents()
-        if has_probed_pods(intent.shown) and intent.verdict not in (None, Verdict.INCONCLUSIVE)
+        if intent.verdict not in (None, Verdict.INCONCLUSIVE)
         if situation.now - intent.reserved_at >= _MEASUREMENT_TIME
+        if has_probed_pods(with_traffic_findings(intent.shown, intent.workload))
         if not may_outcome_change(intent, situation.now)
     ]
     measured.sort(key=lambda intent: intent.reserved_at)
@@ -540,7 +542,8 @@ def _notify_weaknesses(situation: Situation, sent: SentLog) -> Iterator[Notifica
         assessed = assess_intent(intent).workloads.get(workload)
         withdrawn = max(situation.ledger.withdrawals(workload), default=0)
         is_withdrawn = assessed and assessed.has_own_failure and assessed.at.timestamp() < withdrawn
-        for weakness in assessed.stored_weaknesses if assessed else read_shown(intent).weaknesses:
+        weaknesses = assessed.stored_weaknesses if assessed else _findings_of(intent).weaknesses
+        for weakness in weaknesses:
             if is_withdrawn or weakness_prefix + weakness.key in sent.notifications:
                 continue
             text = f"The test showed that {weakness.said}."
@@ -560,9 +563,13 @@ def _notify_weaknesses(situation: Situation, sent: SentLog) -> Iterator[Notifica
                 yield replace(gone, ends=weakness_prefix + key, note=note)
 
 
+def _findings_of(intent: Intent) -> Shown:
+    return with_traffic_findings(read_shown(intent), intent.workload)
+
+
 def _list_retested(intent: Intent, assessed: WorkloadAssessment | None) -> Mapping[str, str]:
     """List the keys of the weaknesses that a kill may have cleared, each with what it saw."""
-    retested = dict((assessed or intent).shown.passed)
+    retested = dict((assessed.shown if assessed else _findings_of(intent)).passed)
     for row in WEAKNESSES.values():
         if row.ruled_out_with and row.ruled_out_with in retested:
             retested[row.code] = retested[row.ruled_out_with]

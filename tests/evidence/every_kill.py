@@ -7,26 +7,17 @@ from datetime import timedelta
 from msgspec.structs import replace
 
 from chaosd.config.model import Action, TargetKind
-from chaosd.evidence.codes import KEEPS_FAILING
 from chaosd.ledger.action_state import Group, Thaw
 from chaosd.ledger.callers import Caller, Conduct, Protocol, RealCallers
 from chaosd.ledger.ledger import Intent, StepAction, StepState, Verdict
-from chaosd.ledger.shown import (
-    Burst,
-    DoorResult,
-    Failover,
-    Method,
-    Served,
-    ServiceCheck,
-    Shown,
-    Weakness,
-)
+from chaosd.ledger.shown import Burst, DoorResult, Failover, Method, Served, ServiceCheck, Shown
 from chaosd.ledger.witnessed import WitnessFault
 from tests.evidence.dead_nodes import DEATHS
 from tests.outputs.stories import CART, INTENTS, NODE, SERVED, START, killed, step
 from tests.outputs.witness_stories import LOST, SLOW, SOUND, witnessed
 from tests.support.intents import WEB
 from tests.support.scenes.cuts import as_cut
+from tests.support.traffic import counted
 
 NOW = START + timedelta(minutes=30)
 GOOD, DRAIN, TAKE = INTENTS["good"], INTENTS["drain"], INTENTS["take"]
@@ -34,7 +25,7 @@ PROBE_FAILED = replace(GOOD, probes={"errors": "3% of requests fail"})
 UNCLEAR_EVICTION = replace(DRAIN.steps[2], state=StepState.UNCLEAR)
 REQUESTS = replace(SERVED, method=Method.PATH)
 ENDPOINTS = ServiceCheck(Served.YES, "web", Method.ENDPOINTS)
-ERRORS = Weakness(KEEPS_FAILING, "users got 900 errors")
+ERRORS = {WEB: counted(900, unavoidable=10)}
 DOOR = DoorResult("Ingress web", Served.YES, pods=2, tries=550, tried=55.0, ended=5.0)
 LAGGING = replace(DOOR, served=Served.NO, failed=104, failures=(Burst(4.1, 24.9, 104),))
 STUCK = Caller(
@@ -107,10 +98,10 @@ KILLS = INTENTS | {
         INTENTS["crashedLeader"], shown=Shown(failover=Failover(2, is_label_stale=True))
     ),
     "errors after a crash": replace(
-        INTENTS["crash"], shown=Shown((ERRORS,), checks={WEB: REQUESTS})
+        INTENTS["crash"], shown=Shown(checks={WEB: REQUESTS}, traffic=ERRORS)
     ),
     "errors after a failover": replace(
-        INTENTS["leader"], shown=replace(INTENTS["leader"].shown, weaknesses=(ERRORS,))
+        INTENTS["leader"], shown=replace(INTENTS["leader"].shown, traffic=ERRORS)
     ),
     "mixed drain": replace(DRAIN, shown=Shown(checks={WEB: SERVED, CART: SERVED})),
     "unclear store in a drain": replace(

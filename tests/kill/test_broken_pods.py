@@ -6,9 +6,13 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
+from msgspec import structs
 
 from chaosd.config.model import Action
+from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.broken_pods import note_broken_pods
+from chaosd.evidence.outcome import Outcome
+from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.rules import note_forgiven, prune
 from chaosd.ledger.salvage import salvage
 from chaosd.ledger.store import decode, encode
@@ -124,6 +128,14 @@ def test_the_ledger_keeps_it_only_until_it_is_replaced(is_replaced):
         delete(scene, "shop", broken.name)
     scene.run(600)
     assert (WEB in scene.ledger().broken) is not is_replaced
+
+
+@pytest.mark.parametrize("packets", [0, None])
+def test_a_failing_pod_does_not_serve_although_the_cut_gets_no_blame(packets):
+    intent = only(broken_scene()[0])
+    intent = structs.replace(intent, cut=structs.replace(intent.cut, packets=packets))
+    assert assess_intent(intent).outcome is Outcome.UNMEASURED
+    assert WEB in note_broken_pods(Ledger(outcomes={intent.id: intent})).broken
 
 
 def test_a_pod_that_broke_before_the_upgrade_is_known():

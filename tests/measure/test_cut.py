@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.outcome import Outcome
@@ -156,7 +157,9 @@ def test_a_whole_cut(tmp_path, behaviour, outcome, codes, most_requests):
     assessment = assess_intent(intent)
     assert assessment.outcome is outcome, shown
     assert [weakness.code for _, weakness in assessment.weaknesses] == codes
-    assert shown.checks[intent.workload] == assessment.workloads[intent.workload].checks.result
+    stored, judged = shown.checks[intent.workload], assessment.workloads[intent.workload].checks
+    assert stored.served is (Served.NO if outcome is Outcome.FAILED else Served.YES)
+    assert replace(stored, served=judged.result.served).with_why("") == judged.result.with_why("")
     assert 0 < shown.cut_pod.requests <= most_requests
 
 

@@ -6,7 +6,6 @@ import random
 import re
 import time
 from collections.abc import Iterator
-from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -14,17 +13,19 @@ import pytest
 
 from chaosd.config.model import Prometheus as Server
 from chaosd.daemon.wiring import run_in_background
+from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.codes import FAILS
-from chaosd.http import Client
 from chaosd.ledger.shown import Shown
+from chaosd.ledger.traffic import AFTER, Counted, Requests, SourceCounts
 from chaosd.measure.sampler import KillMeter
-from chaosd.measure.traffic.compare import AFTER, SOURCES, Counts, ask, evaluate_counts
+from chaosd.measure.traffic.sources import SOURCES
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.server import AcceleratedClock
 from tests.daemon.bell import PATIENCE
 from tests.daemon.inside import Inside
 from tests.daemon.site import FILE, Site
 from tests.support import scenarios
+from tests.support.traffic import ask, findings_of
 from tests.tools.monitoring.prometheus import Prometheus
 
 SERIES = {
@@ -100,10 +101,9 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
 def test_errors_that_begin_with_the_kill(server: Server, number: int) -> None:
     """Are counted from the first one on; those that were always there blame nobody."""
     name = SOURCES[number].name
-    with closing(Client()) as client:
-        (shown,) = ask(client, server, "shop", f"web-{number}").weaknesses
-        fine = ask(client, server, "shop", f"sick-{number}")
-        assert ask(client, server, "shop", "unknown") == Shown()
+    (shown,) = ask(server, f"web-{number}").weaknesses
+    fine = ask(server, f"sick-{number}")
+    assert ask(server, "unknown") == Shown()
     assert shown.code == FAILS
     assert re.match(r"(users|callers) got 37 errors in 2,\d{3} requests in", shown.said)
     assert shown.said.endswith(f"as {name} counts them; there were none before")
@@ -113,8 +113,7 @@ def test_errors_that_begin_with_the_kill(server: Server, number: int) -> None:
 
 def test_a_late_query_covers_the_minutes_after_the_kill(server: Server) -> None:
     """Here about a kill that came 5 minutes before the errors."""
-    with closing(Client()) as client:
-        assert FAILS in ask(client, server, "shop", "web-0", late=300).passed
+    assert FAILS in ask(server, "web-0", late=300).passed
 
 
 def served(cluster: Cluster) -> None:
@@ -139,30 +138,37 @@ def test_a_kill_records_the_errors_that_users_saw(server: Server, tmp_path: Path
 
         def shown() -> set[str]:
             kills = context.current.ledger.all_intents() if context.current else ()
-            return {weakness.code for kill in kills for weakness in kill.shown.weaknesses}
+            return {each.code for kill in kills for _, each in assess_intent(kill).weaknesses}
 
         site.bell.until(lambda: FAILS in shown(), "what users met", AFTER / speed + PATIENCE)
+
+
+def counts_of(after: int, errors_after: int, before: int, errors_before: int) -> Counted:
+    spans = Requests(before, errors_before), Requests(after, errors_after)
+    return Counted((SourceCounts("Traefik", *spans),))
 
 
 @pytest.mark.parametrize(
     ("counts", "blames"),
     [
-        (Counts(1000, 4, 5000, 0), False),
-        (Counts(1000, 5, 5000, 0), True),
-        (Counts(1000, 20, 5000, 50), False),
-        (Counts(1000, 50, 5000, 50), True),
-        (Counts(1000, 50, 0, 0), True),
+        (counts_of(1000, 4, 5000, 0), False),
+        (counts_of(1000, 5, 5000, 0), True),
+        (counts_of(1000, 20, 5000, 50), False),
+        (counts_of(1000, 50, 5000, 50), True),
+        (counts_of(1000, 50, 0, 0), True),
     ],
 )
-def test_only_clearly_more_errors_blame_a_kill(counts: Counts, blames: bool) -> None:
+def test_only_clearly_more_errors_blame_a_kill(counts: Counted, blames: bool) -> None:
     """Than the share of requests that failed before lets expect."""
-    assert bool(evaluate_counts(SOURCES[0], counts).weaknesses) is blames
+    assert bool(findings_of(counts).weaknesses) is blames
 
 
-@pytest.mark.parametrize("counts", [Counts(20, 0, 5000, 0), Counts(1000, 4, 5000, 0)])
-def test_few_requests_or_a_few_new_errors_clear_no_workload(counts: Counts) -> None:
+@pytest.mark.parametrize("counts", [counts_of(20, 0, 5000, 0), counts_of(1000, 4, 5000, 0)])
+def test_few_requests_or_a_few_new_errors_clear_no_workload(counts: Counted) -> None:
     """Or a kill at a quiet hour would tell a team that its fix works."""
-    assert evaluate_counts(SOURCES[0], counts) == Shown()
+    findings = findings_of(counts)
+    assert not findings.passed
+    assert not findings.weaknesses
 
 
 @pytest.mark.slow
@@ -180,6 +186,6 @@ def test_usual_errors_seldom_blame_a_kill() -> None:
     blamed = 0
     for _ in range(5000):
         rate = 10 ** dice.uniform(-3, 2)  # errors in a minute
-        counts = Counts(4000, happened(4 * rate), 10_000, happened(10 * rate))
-        blamed += bool(evaluate_counts(SOURCES[0], counts).weaknesses)
+        counts = counts_of(4000, happened(4 * rate), 10_000, happened(10 * rate))
+        blamed += bool(findings_of(counts).weaknesses)
     assert blamed < 50

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing
 from datetime import timedelta
 from typing import Any
 
@@ -17,22 +16,24 @@ from chaosd.config.model import Prometheus as Server
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.cascades import describe_bystanders, find_falls
 from chaosd.evidence.codes import FAILS, KEEPS_FAILING
-from chaosd.http import Client
+from chaosd.evidence.judged_figures import judge_figures
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, Shown
+from chaosd.ledger.traffic import AFTER
 from chaosd.measure.aftermath.watch import Aftermath
-from chaosd.measure.traffic.compare import AFTER, ask
 from chaosd.measure.traffic.cost import is_mixed_with_another_kill, unavoidable_seconds
 from chaosd.measure.traffic.watch import MAX_SERVICES, HitService, RealTraffic
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
+from tests.evidence.outputs import record_of
 from tests.measure.aftermath import SELDOM
 from tests.outputs.witness_stories import SOUND
 from tests.support import scenarios
 from tests.support.scenes.helper_side import HELPER, HELPERS
 from tests.support.scenes.scene import Scene, configured, only, policy
+from tests.support.traffic import ask
 from tests.tools.monitoring.prometheus import Prometheus
 
 pytestmark = pytest.mark.slow
@@ -115,9 +116,7 @@ def server(tmp_path_factory: pytest.TempPathFactory, killed: float) -> Iterator[
 def test_only_errors_beyond_the_cost_of_a_kill_are_a_weakness(
     server: Server, killed: float, service: str, unavoidable: float, found_in: str
 ) -> None:
-    with closing(Client()) as client:
-        late = time.time() - killed - AFTER
-        shown = ask(client, server, "shop", service, late, unavoidable=unavoidable)
+    shown = ask(server, service, time.time() - killed - AFTER, unavoidable=unavoidable)
     weaknesses = [weakness.code for weakness in shown.weaknesses]
     codes = {"weaknesses": weaknesses, "passed": [*shown.passed], "unknown": [*shown.unknown]}
     assert {name: found for name, found in codes.items() if found} == {found_in: [KEEPS_FAILING]}
@@ -125,8 +124,7 @@ def test_only_errors_beyond_the_cost_of_a_kill_are_a_weakness(
 
 @pytest.mark.parametrize("service", ["for.good", 'x"} or vector(1) #', ".*"])
 def test_a_name_that_no_service_can_have_finds_nothing(server: Server, service: str) -> None:
-    with closing(Client()) as client:
-        assert ask(client, server, "shop", service) == Shown()
+    assert ask(server, service) == Shown()
 
 
 class Shop:
@@ -230,7 +228,9 @@ def test_seconds_of_errors_are_a_weakness_only_after_an_eviction(
 ) -> None:
     shop = Shop(server, killed, "brief", action=action)
     shop.hit("brief")
-    shown = shop.count()
+    stored = shop.count()
+    assert (stored.weaknesses, stored.passed, stored.real_errors) == ((), {}, {})
+    shown = judge_figures(record_of(only(shop.scene)))
     assert [weakness.code for weakness in shown.weaknesses] == codes
     assert [*shown.passed] == ([] if codes else [KEEPS_FAILING])
 
@@ -242,7 +242,8 @@ def test_real_errors_withdraw_the_pass_of_a_drained_workload(server: Server, kil
     shop.process.context.showed(only(shop.scene).id, Shown(checks=checks))
     for name in names:
         shop.hit(name)
-    shown = shop.count()
+    assert shop.count().checks == checks
+    shown = judge_figures(record_of(only(shop.scene)))
     brief, sick = shown.checks.values()
     assert (brief.served, sick.served, shown.weaknesses) == (Served.NOT_MEASURED, Served.YES, ())
     assert "users got 30 errors" in brief.why

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing
 from dataclasses import replace
 from typing import Any
 
@@ -12,9 +11,9 @@ import pytest
 
 from chaosd.config.model import Prometheus as Server
 from chaosd.evidence.codes import FAILS, KEEPS_FAILING
-from chaosd.http import Client
 from chaosd.ledger.shown import Shown
-from chaosd.measure.traffic.compare import AFTER, ask
+from chaosd.ledger.traffic import AFTER
+from tests.support.traffic import ask
 from tests.tools.monitoring.prometheus import Prometheus
 from tests.victims.etcd.stub import Stub, http
 
@@ -130,8 +129,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
 
 
 def shown(server: Server, service: str, **known: Any) -> Shown:
-    with closing(Client()) as client:
-        return ask(client, server, "shop", service, time.time() - KILLED - AFTER, **known)
+    return ask(server, service, time.time() - KILLED - AFTER, **known)
 
 
 @pytest.mark.parametrize(

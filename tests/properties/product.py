@@ -34,6 +34,7 @@ from chaosd.ledger.ledger import Intent, Ledger, StepAction, Victim
 from chaosd.ledger.rules import note_shown
 from chaosd.ledger.shown import DoorResult, Shown
 from chaosd.ledger.store import decode, encode
+from chaosd.ledger.traffic import AFTER
 from chaosd.ledger.witnessed import Baseline, Counters
 from chaosd.loading.load import load_text
 from chaosd.measure.callers.watch import CallerWatch
@@ -41,7 +42,6 @@ from chaosd.measure.client.dial import Dialer
 from chaosd.measure.front_door import check as front_door
 from chaosd.measure.sampler import SAMPLERS, KillMeter
 from chaosd.measure.shutdown.check import Sample
-from chaosd.measure.traffic.compare import AFTER
 from chaosd.measure.traffic.watch import HitService, RealTraffic
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.victims.pod.target import PodTarget

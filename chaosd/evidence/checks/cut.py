@@ -120,7 +120,7 @@ def check_cut(shown: Shown, workload: str) -> ServiceCheck:
     unwatched = explain_missing_check(FailureKind.CUT, shown).why
     check = shown.checks.get(workload, ServiceCheck(why=unwatched, cause=CheckCause.UNWATCHED))
     cut = shown.cut
-    if cut is None:  # an older chaosd has stored the record again
+    if cut is None:  # a pass needs the dropped packets
         is_doubted = check.served is Served.YES
         return not_measured(check, "the cut's result is no longer known") if is_doubted else check
     due = shown.cut_pod.well_by if shown.cut_pod else cut.well_by

@@ -22,6 +22,7 @@ from chaosd.evidence.checks.kept import KeptConnectionCheck
 from chaosd.evidence.checks.kubernetes_api import KubernetesApiCheck
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.checks.traffic import RealTrafficCheck
+from chaosd.evidence.traffic_findings import doubt_drained_checks, with_traffic_findings
 from chaosd.history.kinds import kind_of_failure
 from chaosd.history.old_records import read_shown
 from chaosd.history.records import Kill
@@ -68,15 +69,18 @@ def build_checks(
     outages: Mapping[str, int | None] | None = None,
 ) -> tuple[Check, ...]:
     """Build the checks of one workload. ``is_own``: the kill was aimed at it."""
-    if not is_own:
+    if is_own:
+        shown = with_traffic_findings(shown, workload)
+    else:
         shown = Shown(
-            checks=shown.checks,
+            checks=doubt_drained_checks(shown) if shown.traffic else shown.checks,
             failover=shown.failover,
             moments=shown.moments,
             sampling=shown.sampling,
             changes=shown.changes,
             witnesses=shown.witnesses,
             real_errors=shown.real_errors,
+            traffic=shown.traffic,
             partial_drain=shown.partial_drain,
             without_drain=shown.without_drain,
             cluster_dns=shown.cluster_dns,

@@ -11,8 +11,10 @@ from functools import cached_property
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.codes import FAILS, KEEPS_FAILING
+from chaosd.evidence.traffic_findings import find_real_errors
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.shown import Served
+from chaosd.ledger.traffic import RealErrors
 from chaosd.ledger.witnessed import Witnessed
 
 
@@ -24,35 +26,35 @@ class RealTrafficCheck(AdditionalCheck):
 
     @classmethod
     def applies_to(cls, main: Check) -> bool:
-        if _describe_errors(main) is None:
+        if find_real_errors(main.shown, main.workload) is None:
             return False
         # Without a witness, these kills have no pass to doubt.
-        is_outage_expected = main.kind.extent is Extent.ALL or main.result.is_failover
-        return main.workload in main.shown.witnesses or not is_outage_expected
+        return main.workload in main.shown.witnesses or not _is_outage_expected(main)
+
+    @cached_property
+    def _errors(self) -> RealErrors:
+        return find_real_errors(self.main.shown, self.main.workload) or RealErrors()
 
     @cached_property
     def result(self) -> AdditionalResult:
-        return AdditionalResult(Effect.DOUBTS, why=_describe_errors(self.main) or "")
+        why = f"real traffic had errors that this kill may have caused ({self._errors.why})"
+        if self.main.has_weakness(KEEPS_FAILING):
+            why = "real traffic had more errors than this kill explains"
+        elif self.main.has_weakness(FAILS):
+            why = "real traffic had errors, and the metrics don't show for how long"
+        return AdditionalResult(Effect.DOUBTS, why=why)
 
     def is_excused_by(self, witnessed: Witnessed | None) -> bool:
-        """Whether an earlier release counted the errors, and an outage may explain them all.
+        """Whether the outage that a store's witness saw may explain all errors.
 
-        Those releases made no allowance for the outage that a store's witness saw.
+        It can't explain those that were found beyond ``Counted.unavoidable``, which includes it.
         """
         main = self.main
-        if main.workload in main.shown.real_errors or not (witnessed and witnessed.outage):
+        if not (self._errors.may_include_outage and main.keeps_data):
             return False
-        if main.kind.extent is Extent.ALL or main.result.is_failover:
-            return main.keeps_data
-        return main.keeps_data and main.result.served is Served.NO
+        was_down = _is_outage_expected(main) or main.result.served is Served.NO
+        return bool(was_down and witnessed and witnessed.outage)
 
 
-def _describe_errors(main: Check) -> str | None:
-    if main.has_weakness(KEEPS_FAILING):
-        return "real traffic had more errors than this kill explains"
-    if main.has_weakness(FAILS):
-        return "real traffic had errors, and the metrics don't show for how long"
-    errors = main.shown.real_errors.get(main.workload)
-    return (
-        f"real traffic had errors that this kill may have caused ({errors.why})" if errors else None
-    )
+def _is_outage_expected(main: Check) -> bool:
+    return main.kind.extent is Extent.ALL or main.result.is_failover

@@ -17,6 +17,7 @@ from zoneinfo import ZoneInfo
 from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess
+from chaosd.evidence.judged_figures import judge_figures
 from chaosd.evidence.outcome import EVIDENCE_SPAN, Outcome
 from chaosd.history.kinds import TAINT
 from chaosd.history.records import Kill
@@ -29,7 +30,7 @@ def request_checks(kill: Kill, workloads: Sequence[str]) -> list[ServiceCheck]:
     A workload that somebody else changed is left out: its failures may not be the kill's.
     """
     workloads = [name for name in workloads if name not in kill.shown.changes]
-    checks = [kill.shown.checks.get(workload) for workload in workloads]
+    checks = [*map(judge_figures(kill).checks.get, workloads)]
     if kill.workload in workloads:
         checks.append(kill.shown.outage)
     measured = (Served.YES, Served.NO)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from chaosd.evidence.judged_figures import judge_figures
 from chaosd.evidence.missing_check import explain_missing_check
 from chaosd.evidence.timeline.rows import Tone, Unmeasured
 from chaosd.history.records import Kill
@@ -53,7 +54,7 @@ class TimelineContext(Struct, frozen=True):
         if self.kill.times is None:
             return NOT_RECORDED
         if self.kill.shown.has_service_check:
-            checks = (self.kill.shown.outage, *self.kill.shown.checks.values())
+            checks = (self.kill.shown.outage, *judge_figures(self.kill).checks.values())
             why = next((check.why for check in checks if check and not check.tries), None)
             return why or "no times were recorded"
         if self.is_measuring:

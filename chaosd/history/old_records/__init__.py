@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from chaosd.history.old_records import callers, fixes, front_door, nodes, proxies, reasons
+from chaosd.history.old_records import callers, fixes, front_door, nodes, proxies, reasons, traffic
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.so_far import shown_so_far
@@ -53,13 +53,13 @@ def upgrade_kill(kill: Kill) -> Kill:
 
 def with_upgraded_shown(kill: Kill) -> Kill:
     """Upgrade only a record's measurements: all that one just made from an intent needs."""
-    shown = upgrade_shown(kill.shown)
+    shown = traffic.with_real_errors(upgrade_shown(kill.shown), kill.workload)
     return kill if shown is kill.shown else replace(kill, shown=shown)
 
 
 def read_shown(intent: Intent) -> Shown:
     """Return all that an intent has shown so far, upgraded."""
-    return upgrade_shown(shown_so_far(intent))
+    return traffic.with_real_errors(upgrade_shown(shown_so_far(intent)), intent.workload)
 
 
 def upgrade_shown(shown: Shown) -> Shown:

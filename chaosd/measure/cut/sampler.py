@@ -11,7 +11,6 @@ from msgspec.structs import replace
 from chaosd.api_client.api import Api
 from chaosd.api_client.resources import EVENTS, PODS
 from chaosd.calls import CallFailed, Unanswered
-from chaosd.evidence.checks.cut import with_effect
 from chaosd.k8s.meta import Event
 from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.k8s.pods import Pod
@@ -19,7 +18,6 @@ from chaosd.kill.measurement_plan import MeasurementPlan, allows_measuring
 from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import CheckCause, Moments, ServiceCheck, Shown
-from chaosd.ledger.so_far import cut_off
 from chaosd.measure.client.dial import Start
 from chaosd.measure.cut.check import (
     PodState,
@@ -242,9 +240,7 @@ class CutSampler:
             return Shown(checks={intent.workload: ServiceCheck().with_why(*why)})
         watched = self._watched()
         check, pod = check_cut_pod(self._span, watched)
-        check = with_reach_in_cut(check, pod, self._front)
-        # Stored as it counts, because an older chaosd knows nothing of packets.
-        check = with_effect(replace(check, lacks_http=self._lacks_http), cut_off(intent, cut))
+        check = replace(with_reach_in_cut(check, pod, self._front), lacks_http=self._lacks_http)
         shown = Shown()
         if cut.packets != 0:  # otherwise the cut caused nothing that happened
             is_complete = bool(cut.packets) and cut.thaw is Thaw.HELD

@@ -6,12 +6,12 @@ from collections.abc import Iterable
 from datetime import timedelta
 
 from chaosd.actions import facts_of
-from chaosd.evidence.cascades import TRAFFIC_SECONDS
 from chaosd.evidence.checks.failover import failover_limit
 from chaosd.history.kinds import kind_of_failure
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.ledger.shown import Failover
+from chaosd.ledger.traffic import AFTER
 
 _SUDDEN_LOSS = 10.0
 """Seconds: the requests in flight, and those that are sent until each gateway has dropped a pod."""
@@ -52,22 +52,22 @@ def unavoidable_seconds_of_callers(intent: Intent) -> float:
 
 
 def _seconds_down(intent: Intent) -> float:
-    return TRAFFIC_SECONDS if intent.recovery_seconds is None else intent.recovery_seconds
+    return AFTER if intent.recovery_seconds is None else intent.recovery_seconds
 
 
 def seconds_until_next_kill(intent: Intent, others: Iterable[Intent]) -> float:
-    """For how long no later kill could cause errors, up to ``TRAFFIC_SECONDS``."""
+    """For how long no later kill could cause errors, up to ``AFTER``."""
     delays = (
         (other.reserved_at - intent.reserved_at).total_seconds()
         for other in others
         if not other.dry_run and other.result in (None, Result.KILLED, Result.UNCLEAR)
     )
-    return min((delay for delay in delays if 0 < delay < TRAFFIC_SECONDS), default=TRAFFIC_SECONDS)
+    return min((delay for delay in delays if 0 < delay < AFTER), default=AFTER)
 
 
 def is_mixed_with_another_kill(intent: Intent, workload: str, others: Iterable[Intent]) -> bool:
     """Whether the workload's errors may be those of a kill of another cost, at about that time."""
-    span = timedelta(seconds=TRAFFIC_SECONDS)
+    span = timedelta(seconds=AFTER)
     return any(
         other.id != intent.id
         and other.result in (None, Result.KILLED, Result.UNCLEAR)

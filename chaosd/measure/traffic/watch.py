@@ -22,25 +22,24 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.api_client.resources import ENDPOINT_SLICES
 from chaosd.calls import CallFailed
 from chaosd.config.model import Prometheus
-from chaosd.evidence.checks.base import not_measured
 from chaosd.http import Client, Deadline
 from chaosd.interfaces import Loaded
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import CheckCause, Hurt, RealErrors, Served, Shown
+from chaosd.ledger.shown import Hurt, Shown
 from chaosd.ledger.store import LedgerStore
+from chaosd.ledger.traffic import AFTER, BEFORE, Counted
 from chaosd.measure.aftermath.bystanders import Calm, Victims, with_errors, with_owners
 from chaosd.measure.client.dial import Start
-from chaosd.measure.results import merge
 from chaosd.measure.service.services import ServiceSlice
 from chaosd.measure.timing import to_boot
-from chaosd.measure.traffic.compare import AFTER, BEFORE, Survey, ask, code_for
 from chaosd.measure.traffic.cost import (
     excused_seconds,
     is_mixed_with_another_kill,
     seconds_until_next_kill,
     unavoidable_seconds_of_callers,
 )
+from chaosd.measure.traffic.count import Survey, count_service
 
 MAX_SERVICES = 50
 """Of how many Services of other workloads the requests are counted after one kill."""
@@ -51,7 +50,6 @@ _MAX_SLICES = 500
 _MAX_PORTS = 20
 _MAX_SECONDS = 60.0
 """Real seconds after which no further Service is asked about."""
-_ANOTHER_KILL = "another kill hit the workload in the same minutes"
 
 
 class Process(Protocol):
@@ -133,31 +131,22 @@ class RealTraffic:
             return
         name = str(service.workload)
         unavoidable = excused_seconds(intent, name)
-        traffic = ask(
+        sources = count_service(
             client,
             server,
             service.workload.namespace,
             service.name,
             self._late(service.since),
             ports=service.ports,
-            emptied=service.emptied,
-            unavoidable=unavoidable,
+            is_costly=bool(unavoidable),
         )
-        errors = traffic.real_errors.get(service.name)
-        if traffic.weaknesses:
-            errors = RealErrors(traffic.weaknesses[0].said)
-        if traffic.weaknesses and is_mixed_with_another_kill(intent, name, intents.values()):
-            traffic = Shown(unknown={code_for(unavoidable): _ANOTHER_KILL})
+        if not sources:
+            return
+        has_other_kill = is_mixed_with_another_kill(intent, name, intents.values())
+        counted = Counted(sources, unavoidable, service.emptied, has_other_kill)
         with self._writing:
-            shown = self._read_intents().get(intent_id, intent).shown
-            if name == intent.workload:
-                update = merge(_findings(shown), traffic) if traffic != Shown() else Shown()
-            else:
-                update = _doubt_check(shown, name, traffic)
-            if errors:
-                update = replace(update, real_errors=shown.real_errors | {name: errors})
-            if update != Shown():
-                self._process.showed(intent_id, update)
+            stored = self._read_intents().get(intent_id, intent).shown.traffic
+            self._process.showed(intent_id, Shown(traffic=stored | {name: counted}))
 
     def _count_bystanders(
         self,
@@ -232,20 +221,3 @@ class RealTraffic:
             if part.service:
                 by_service.setdefault(part.service, []).append(part)
         return by_service
-
-
-def _findings(shown: Shown) -> Shown:
-    """The parts of a result that real traffic adds to."""
-    return Shown(shown.weaknesses, shown.passed, shown.blind, shown.unknown)
-
-
-def _doubt_check(shown: Shown, workload: str, traffic: Shown) -> Shown:
-    """Withdraw the pass of a drained workload whose real callers failed, also for older releases.
-
-    That is no weakness of it: the drain may also have taken its gateway, or its database.
-    """
-    check = shown.checks.get(workload)
-    if not traffic.weaknesses or check is None or check.served is not Served.YES:
-        return Shown()
-    doubted = not_measured(check, traffic.weaknesses[0].said, CheckCause.REAL_ERRORS)
-    return Shown(checks=shown.checks | {workload: doubted})

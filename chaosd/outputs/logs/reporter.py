@@ -10,6 +10,7 @@ from structlog.types import FilteringBoundLogger
 
 from chaosd.evidence.outages import describe_outages
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.traffic_findings import with_traffic_findings
 from chaosd.evidence.wording.overall import serving_of
 from chaosd.kill.context import Context
 from chaosd.kill.log_events import IntentEvent, Operation
@@ -77,7 +78,8 @@ class Reporter:
         if what == IntentEvent.SHOWED:
             served, serving = serving_of(intent)
             fields |= {"served": str(served), "serving": serving}
-            fields |= {"unknown": dict(intent.shown.unknown)} if intent.shown.unknown else {}
+            unknown = with_traffic_findings(intent.shown, intent.workload).unknown
+            fields |= {"unknown": dict(unknown)} if unknown else {}
             is_warning = served is Served.NO
         elif what == IntentEvent.CONCLUDED:
             outcome = str(fields["outcome"])

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from chaosd.actions import facts_of
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.cascades import TRAFFIC_SECONDS, describe_counted, explain_hurt
+from chaosd.evidence.cascades import describe_counted, explain_hurt
 from chaosd.evidence.checks.table import additional_checks, checks_of
 from chaosd.evidence.figures import describe_failed, in_seconds
 from chaosd.evidence.interference import first_cause
@@ -36,6 +36,7 @@ from chaosd.evidence.wording.interference import describe_change
 from chaosd.history.kinds import TAINT, nouns
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import NODE, WorkloadKey
+from chaosd.ledger import traffic
 from chaosd.ledger.ledger import Verdict
 from chaosd.ledger.shown import Served
 from chaosd.ledger.verbs import verb
@@ -267,7 +268,7 @@ class _Timeline:
             symptoms += [several(hurt.restarts, "restart")] if hurt.restarts else []
             if hurt.errors:
                 failed = several(hurt.errors, "real request")
-                symptoms.append(f"{failed} failed within {whole_seconds(TRAFFIC_SECONDS)}")
+                symptoms.append(f"{failed} failed within {whole_seconds(traffic.AFTER)}")
             note = f"{', '.join(symptoms)}. That may be a coincidence."
             note = explain_hurt(hurt, self._shown) or note
             title = f"{hurt.workload} was affected"

@@ -19,6 +19,7 @@ from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from tests.evidence.kills import API, DOWN, KEPT, NEW, NOW, WEB, checked, kill
 from tests.support.tables import named_rows
+from tests.support.traffic import counted
 
 DROPS = Weakness("dropsConnections", "stopped accepting connections too soon", "preStop: ...")
 
@@ -46,7 +47,7 @@ def test_kills_are_counted_by_outcome() -> None:
 
 
 OUTAGE = Weakness("noReadyEndpoint", "no pod of Service web was ready for 20 s")
-ERRORS = Weakness("failsRequests", "users got 90 errors in 900 requests")
+ERRORS = {WEB: counted(90)}
 BY_PATH = ServiceCheck(Served.YES, "web", Method.PATH, 140)
 
 
@@ -56,9 +57,9 @@ BY_PATH = ServiceCheck(Served.YES, "web", Method.PATH, 140)
         "kept serving": (Shown(checks={WEB: KEPT}), 1, 0),
         "no Service": (Shown(checks={WEB: ServiceCheck(Served.NO_SERVICE)}), 0, 0),
         "drops connections": (Shown((DROPS,), checks={WEB: KEPT}), 1, 0),
-        "user errors, path served": (Shown((ERRORS,), checks={WEB: BY_PATH}), 0, 0),
+        "user errors, path served": (Shown(traffic=ERRORS, checks={WEB: BY_PATH}), 0, 0),
         "down": (Shown(checks={WEB: DOWN}), 0, 1),
-        "user errors and down": (Shown((ERRORS,), checks={WEB: DOWN}), 0, 1),
+        "user errors and down": (Shown(traffic=ERRORS, checks={WEB: DOWN}), 0, 1),
         "outage without a check": (Shown((OUTAGE,)), 0, 1),
         "outage, not measured": (
             Shown((OUTAGE,), checks={WEB: ServiceCheck(why="too slow")}),
@@ -69,8 +70,8 @@ BY_PATH = ServiceCheck(Served.YES, "web", Method.PATH, 140)
         "only no outage": (Shown(passed={OUTAGE.code: "its Service always had a ready pod"}), 0, 0),
         "another workload served": (Shown(checks={API: KEPT}), 0, 0),
         "control failed": (Shown(checks={WEB: ServiceCheck(why="the control failed too")}), 0, 0),
-        "user errors without a check": (Shown((ERRORS,)), 0, 0),
-        "user errors, no path checked": (Shown((ERRORS,), checks={WEB: KEPT}), 0, 0),
+        "user errors without a check": (Shown(traffic=ERRORS), 0, 0),
+        "user errors, no path checked": (Shown(traffic=ERRORS, checks={WEB: KEPT}), 0, 0),
     },
 )
 def test_survived_means_recovered_and_kept_serving(

@@ -10,6 +10,7 @@ from chaosd.config.model import Action
 from chaosd.evidence.codes import WEAKNESSES
 from chaosd.evidence.fixes.patches import patch_settings
 from chaosd.evidence.fleet.obstacles import PHRASES, Unjudged
+from chaosd.history.old_records import upgrade_kill
 from chaosd.ledger.shown import Method, Weakness
 from chaosd.measure.freeze.readiness import suggest_probe
 from chaosd.measure.service.containers import Container
@@ -114,7 +115,8 @@ def test_every_code_has_its_words():
 
 def test_many_causes_fit_a_screen_and_the_rest_can_be_listed():
     weaknesses = [replace(drops(), code=code) for code in WEAKNESSES]
-    evidence = fleet_of(*(each for chart in "abcd" for each in of_chart(chart, 75, *weaknesses)))
+    kills = (each for chart in "abcd" for each in of_chart(chart, 75, *weaknesses))
+    evidence = fleet_of(*map(upgrade_kill, kills))  # as read: two codes need their real errors
     assert len(report(evidence).splitlines()) <= 30  # the other lines need room too
     assert f"And {len(WEAKNESSES) - 5} more causes: chaosd report --verbose" in report(evidence)
     assert report(evidence, with_names=True).count("Example:") == len(WEAKNESSES)

@@ -1,0 +1,110 @@
+"""Puts the reading of real traffic into findings, such as a weakness. None of them is stored.
+
+For example: "users got 37 errors in 2,400 requests in the 4 minutes after the kill, as Traefik
+counts them; there were none before".
+"""
+
+from __future__ import annotations
+
+import math
+
+from msgspec.structs import replace
+
+from chaosd.evidence.checks.base import not_measured
+from chaosd.evidence.codes import FAILS, KEEPS_FAILING
+from chaosd.evidence.traffic_rule import Doubt, Level, Reading, judge_traffic
+from chaosd.ledger.shown import CheckCause, Served, ServiceCheck, Shown, Weakness
+from chaosd.ledger.traffic import AFTER, Counted, RealErrors, SourceCounts
+
+_FIXES = {
+    FAILS: "Let pods finish their requests: exit gracefully on SIGTERM, after a preStop sleep of"
+    " 10 s in each container. Raise terminationGracePeriodSeconds by as much. That also delays"
+    " liveness restarts.",
+    KEEPS_FAILING: "Check whether a restarted pod is Ready before it can serve, and whether callers"
+    " reconnect.",
+}
+_DOUBTS = {
+    Doubt.UNREAD: "{why}",
+    Doubt.UNCLEAR: "no clear result: {figures}",
+    Doubt.COSTS_TOO_LONG: "this kill must cost errors for too long to tell them from others",
+    Doubt.FAILED_BEFORE: "its requests had begun to fail before the kill",
+    Doubt.EMPTIED: "the Service had no ready pod for a while, and {source} doesn't count the"
+    " requests that failed for that reason",
+    Doubt.UNROUTED: "{source} failed {extra:,} more requests than usual, and doesn't say for which"
+    " Service",
+    Doubt.UNANSWERED: "{source} counted no response to {extra:,} requests, so callers may have"
+    " timed out",
+    Doubt.OTHER_KILL: "another kill hit the workload in the same minutes",
+}
+
+
+def find_real_errors(shown: Shown, workload: str) -> RealErrors | None:
+    """Return the errors of a workload that the kill doesn't explain; None if there are none."""
+    if (counted := shown.traffic.get(workload)) is None:
+        return shown.real_errors.get(workload)
+    reading = judge_traffic(counted)
+    if reading and reading.level in (Level.SUSPECT, Level.HARM):
+        return RealErrors(_describe_errors(reading, counted))
+    return None
+
+
+def doubt_drained_checks(shown: Shown) -> dict[str, ServiceCheck]:
+    """Return the checks of a drain, as not measured where a workload failed its real callers.
+
+    Such a check has missed the harm, so it covers nothing.
+    """
+    checks = dict(shown.checks)
+    for workload, counted in shown.traffic.items():
+        check, reading = checks.get(workload), judge_traffic(counted)
+        if check and check.served is Served.YES and reading and reading.level is Level.HARM:
+            why = _describe_errors(reading, counted)
+            checks[workload] = not_measured(check, why, CheckCause.REAL_ERRORS)
+    return checks
+
+
+def with_traffic_findings(shown: Shown, workload: str) -> Shown:
+    """Add the weakness that real traffic found, ruled out or left open.
+
+    ``workload`` is the one that the kill was aimed at. A drained one gets no weakness: the drain
+    may also have taken its gateway, or its database.
+    """
+    counted = shown.traffic.get(workload)
+    reading = judge_traffic(counted) if counted else None
+    if counted is None or reading is None or reading.level is Level.NOTHING:
+        return shown
+    # A kill that must cost errors says nothing about a graceful stop.
+    code = KEEPS_FAILING if counted.unavoidable else FAILS
+    if reading.doubt:
+        return replace(shown, unknown=shown.unknown | {code: _describe_doubt(reading)})
+    if reading.level is Level.CALM:
+        limit = "this kill may cost" if counted.unavoidable else "before"
+        seen = f"{reading.counts.who} got no more errors than {limit}: {_describe(reading.counts)}"
+        return replace(shown, passed=shown.passed | {code: seen})
+    others = (weakness for weakness in shown.weaknesses if weakness.code != code)
+    found = Weakness(code, _describe_errors(reading, counted), _FIXES[code])
+    return replace(shown, weaknesses=(*others, found))
+
+
+def _describe_errors(reading: Reading, counted: Counted) -> str:
+    """Give the figures of a reading that speaks against the workload."""
+    if reading.doubt not in (None, Doubt.OTHER_KILL):
+        return _describe_doubt(reading)
+    counts, share = reading.counts, reading.counts.before.share
+    usual = f"{share:.2%} of requests failed before" if share else "there were none before"
+    if counted.unavoidable:
+        allowance = f"the {counted.unavoidable:.0f} s of errors that this kill may cost"
+        usual = f"that is more than {allowance}, and {usual}"
+    return f"{counts.who} got {_describe(counts)}; {usual}"
+
+
+def _describe_doubt(reading: Reading) -> str:
+    counts, extra = reading.counts, math.ceil(reading.extra)
+    text = _DOUBTS[reading.doubt or Doubt.UNCLEAR]
+    return text.format(source=counts.source, why=counts.why, figures=_describe(counts), extra=extra)
+
+
+def _describe(counts: SourceCounts) -> str:
+    return (
+        f"{counts.after.errors:,.0f} errors in {counts.after.total:,.0f} requests"
+        f" in the {AFTER / 60:.0f} minutes after the kill, as {counts.source} counts them"
+    )

@@ -1,0 +1,82 @@
+"""What gateways and meshes counted of a workload's real requests, before and after a kill."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from msgspec import Meta, Struct
+
+AFTER = 240.0
+"""For how many seconds after a kill requests are counted."""
+BEFORE = 600.0
+"""For how many seconds before a kill they are counted. No longer calm speaks against chance."""
+JUST_BEFORE = 60.0
+"""Seconds before a kill in which errors show that a workload was failing anyway."""
+TAIL = 60.0
+"""The last seconds of ``AFTER``. By then, the errors that a kill must cost have been counted."""
+MAX_SOURCES = 10
+"""Of how many gateways and meshes the record of one workload has counts."""
+
+_Count = Annotated[float, Meta(ge=0)]
+
+
+class Requests(Struct, frozen=True, array_like=True):
+    """The requests of some time, and the errors among them."""
+
+    total: _Count = 0.0
+    errors: _Count = 0.0
+
+    @property
+    def share(self) -> float:
+        """The share of requests that failed."""
+        return self.errors / self.total if self.total else 0.0
+
+
+class Growth(Struct, frozen=True, omit_defaults=True):
+    """By how much a counter grew in the times ``BEFORE``, ``AFTER`` and ``TAIL``."""
+
+    before: _Count = 0.0
+    after: _Count = 0.0
+    tail: _Count = 0.0
+
+
+class SourceCounts(Struct, frozen=True, rename="camel", omit_defaults=True):
+    """What one gateway or mesh counted of a Service."""
+
+    source: str
+    """Its name, such as "Traefik"."""
+    before: Requests = Requests()
+    after: Requests = Requests()
+    just_before: Requests | None = None
+    """This and ``tail`` are only counted if the kill must cost errors, and there may be some."""
+    tail: Requests | None = None
+    started: Growth | None = None
+    """The requests that began, if the others leave out those that their callers gave up on."""
+    unrouted: Growth | None = None
+    """The errors of all Services without a Ready pod, if the others leave those out."""
+    who: str = "users"
+    """Whose requests it sees."""
+    why: str | None = None
+    """In a few words, why some or all of its figures are missing."""
+
+
+class RealErrors(Struct, frozen=True, rename="camel", omit_defaults=True):
+    """A gateway or mesh counted more errors than a kill explains."""
+
+    why: str = ""
+    """What was counted, in a few words."""
+    may_include_outage: bool = False
+    """Whether they may all belong to the outage that a store's witness saw."""
+
+
+class Counted(Struct, frozen=True, rename="camel", omit_defaults=True):
+    """The real traffic of one workload in one kill."""
+
+    sources: tuple[SourceCounts, ...] = ()
+    """Each source that counts its requests, or can't be read."""
+    unavoidable: float = 0.0
+    """For how many seconds the kill costs even a sound workload all its requests."""
+    was_emptied: bool = False
+    """Whether its Service was seen without a Ready pod."""
+    has_other_kill: bool = False
+    """Whether a kill of another cost hit the workload in the same minutes."""

@@ -1,0 +1,80 @@
+"""Figures that are judged as they are read give what the stored conclusions of 0.4.0 give."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from chaosd.evidence.assessment import assess, assess_intent
+from chaosd.evidence.codes import FAILS
+from chaosd.evidence.fleet.weeks import request_checks
+from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.wording.account import tell
+from chaosd.evidence.wording.history_answer import judge_kill
+from chaosd.ledger.bounds import MAX_TEXT_BYTES, bound_shown
+from chaosd.ledger.ledger import Intent
+from chaosd.ledger.shown import Served, Shown
+from chaosd.ledger.store import decode, encode
+from chaosd.ledger.traffic import MAX_SOURCES, Counted, SourceCounts
+from tests.evidence.every_kill import KILLS
+from tests.evidence.outputs import gauge_labels, ledger_of, record_of, texts_of
+from tests.stored import stored
+from tests.support.intents import WEB
+from tests.support.traffic import counted
+
+
+def of_last_release(name: str) -> Intent:
+    (intent,) = decode(stored(f"ledger-4-c90c51eb-{name}.json")).all_intents()
+    return intent
+
+
+def with_figures(intent: Intent) -> Intent:
+    """The same kill, with nothing but what its samplers saw."""
+    checks = {
+        name: replace(check, served=Served.YES, why="", cause=None)
+        for name, check in intent.shown.checks.items()
+    }
+    traffic = dict.fromkeys(intent.shown.real_errors, counted(30))
+    shown = replace(intent.shown, weaknesses=(), real_errors={}, checks=checks, traffic=traffic)
+    (read,) = decode(encode(ledger_of(replace(intent, shown=shown)))).all_intents()
+    return read
+
+
+@pytest.mark.parametrize("name", ["errors", "doubted", "unused"])
+def test_figures_give_the_same_outputs_as_stored_conclusions(name: str) -> None:
+    old = of_last_release(name)
+    new = with_figures(old)
+    assert new.shown != old.shown
+    assert texts_of(new) == texts_of(old)
+    assert gauge_labels(new) == gauge_labels(old)
+    was, now = record_of(old), record_of(new)
+    assert assess(now).weaknesses == assess(was).weaknesses
+    assert request_checks(now, now.workloads) == request_checks(was, was.workloads)
+    for workload in was.workloads:
+        assert tell(now, workload) == tell(was, workload)
+    listed = judge_kill(now)
+    assert replace(listed, shown=replace(listed.shown, traffic={})) == judge_kill(was)
+
+
+def test_a_weakness_without_figures_still_doubts_the_kill() -> None:
+    kill = KILLS["good"]
+    (weakness,) = of_last_release("errors").shown.weaknesses
+    intent = replace(kill, shown=replace(kill.shown, weaknesses=(weakness,)))
+    assert assess_intent(kill).outcome is not Outcome.UNMEASURED
+    assert assess_intent(intent).outcome is Outcome.UNMEASURED
+    assert assess(record_of(intent)).outcome is Outcome.UNMEASURED
+
+
+def test_errors_beside_another_kill_doubt_a_pass_but_are_no_weakness() -> None:
+    kill = KILLS["good"]
+    traffic = {WEB: replace(counted(90), has_other_kill=True)}
+    assessed = assess_intent(replace(kill, shown=replace(kill.shown, traffic=traffic)))
+    assert (assessed.outcome, assessed.weaknesses) == (Outcome.UNMEASURED, [])
+    assert "another kill" in assessed.workloads[WEB].shown.unknown[FAILS]
+
+
+def test_the_figures_are_bounded() -> None:
+    figures = Counted((SourceCounts("Traefik", why="x" * 100_000),) * 100)
+    bounded = bound_shown(Shown(traffic={WEB: figures, "odd": figures}), WEB).traffic
+    assert [*bounded] == [WEB]
+    assert [len(each.why or "") for each in bounded[WEB].sources] == [MAX_TEXT_BYTES] * MAX_SOURCES
