@@ -47,7 +47,10 @@ class Step(Enum):
     NAME_PROTOCOL = (
         f"set the Service port's appProtocol if it is http, https or grpc, or else run {_WITNESS}"
     )
-    NAME_PORT = "set the annotation chaosd.io/check-service to {port} if it speaks HTTP or gRPC"
+    NAME_PORT = (
+        "set the annotation chaosd.io/check-service to {port}, and that port's appProtocol, if it"
+        " speaks HTTP or gRPC"
+    )
     NAME_APPLICATION = (
         "name the application ({guess}) in the pod annotation"
         " kubectl.kubernetes.io/default-container"

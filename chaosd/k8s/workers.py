@@ -3,8 +3,8 @@
 The checks and ``chaosd risks`` both ask here. Requests to a worker show nothing about its jobs.
 
 A workload without a Service is a worker. Otherwise, ``check-path``, a load balancer, an Ingress or
-an HTTPRoute makes it a server, whatever its ports and its command are. The chart lets chaosd read
-routes only with ``frontDoor``. An image's own entrypoint can't be seen.
+an HTTPRoute makes it a server, whatever its ports and its command are. An image's own entrypoint
+can't be seen.
 """
 
 from __future__ import annotations

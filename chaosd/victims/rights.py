@@ -246,12 +246,11 @@ TABLE = (
         "live evict shutdownProbe",
     ),
     *(
-        _optional(where, resource.full_name, verb, "finding a load balancer (frontDoor)", _AT_DOOR)
-        for where, resource, verb in (
-            ("read", INGRESSES, "list"),
-            ("read", HTTP_ROUTES, "list"),
-            ("cluster", GATEWAYS, "get"),
-        )
+        _optional("read", routes.full_name, "list", "finding the port that users call", *_MEASURED)
+        for routes in (INGRESSES, HTTP_ROUTES)
+    ),
+    _optional(
+        "cluster", GATEWAYS.full_name, "get", "finding a load balancer (frontDoor)", _AT_DOOR
     ),
     _permission(
         "helper",

@@ -171,6 +171,14 @@ rules:
   - apiGroups: [""]
     resources: [services]
     verbs: [list]
+  # For finding the port that users call.
+  - apiGroups: ["networking.k8s.io"]
+    resources: [ingresses]
+    verbs: [list]
+  # For finding the port that users call.
+  - apiGroups: ["gateway.networking.k8s.io"]
+    resources: [httproutes]
+    verbs: [list]
 
 ---
 # Source: chaosd/templates/rbac.yaml

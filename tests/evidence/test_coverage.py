@@ -36,7 +36,8 @@ def test_the_step_for_a_port_can_be_pasted() -> None:
     check = replace(PATH, port="http", unchecked=("grpc", "8443"))
     assert said(check, kind="crash").endswith(
         "ports grpc, 8443 not checked. To check ports grpc, 8443, set the annotation"
-        " chaosd.io/check-service to web:grpc if it speaks HTTP or gRPC."
+        " chaosd.io/check-service to web:grpc, and that port's appProtocol, if it speaks HTTP or"
+        " gRPC."
     )
 
 

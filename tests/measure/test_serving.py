@@ -59,6 +59,10 @@ def chosen(*services: Exposed, is_readable: bool = True, **owner: Any) -> Servin
     ("ports", "owner", "port", "others"),
     [
         ("http grpc http-admin", {}, "http", ("grpc", "http-admin")),
+        ("http-admin http", {}, "http", ("http-admin",)),
+        ("http-health menu-http", {}, "menu-http", ("http-health",)),
+        ("http-admin grpc", {"path": "/"}, "grpc", ("http-admin",)),
+        ("redis http-admin", {}, "http-admin", ("redis",)),
         ("grpc http", {}, "grpc", ("http",)),
         ("redis menu-https", {}, "menu-https", ("redis",)),
         ("menu-grpc menu-http", {"path": "/"}, "menu-http", ("menu-grpc",)),
@@ -109,6 +113,7 @@ POD_INDEX = {"app": "web", "apps.kubernetes.io/pod-index": "1"}
         (exposed("z", "redis", **HEADLESS), exposed("a", "http", "1", selector=POD_NAME)),
         (exposed("z", "redis"), exposed("a", "redis", "1", selector=POD_INDEX)),
         (exposed("z", "redis", **HEADLESS), exposed("a", "http-metrics")),
+        (exposed("z", "http"), exposed("a", "http-admin")),
         (exposed("z", "http"), exposed("a", "http", publishNotReadyAddresses=True)),
     ],
     ids=[
@@ -119,6 +124,7 @@ POD_INDEX = {"app": "web", "apps.kubernetes.io/pod-index": "1"}
         "pod name",
         "pod index",
         "metrics",
+        "operators",
         "unready pods",
     ],
 )

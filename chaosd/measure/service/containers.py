@@ -19,7 +19,7 @@ _HTTP = frozenset({"http", "ws"}) | TLS | HTTP2_ONLY
 _FOR_METRICS = frozenset({"metric", "metrics", "exporter", "prom", "prometheus", "telemetry"})
 _FOR_OPERATORS = frozenset(
     {"admin", "debug", "health", "healthz", "management", "mgmt", "pprof", "probe", "stats"}
-    | {"monitor", "monitoring", "status"}
+    | {"actuator", "monitor", "monitoring", "status"}
 )
 _HOST = re.compile(r"[\w-]{1,63}(\.[\w-]{1,63}){0,9}(:[0-9]{1,5})?", re.ASCII)
 _SAFE_HEADERS = {"host": _HOST, "x-forwarded-proto": re.compile("https?", re.ASCII | re.IGNORECASE)}
@@ -223,12 +223,18 @@ def parse_protocol(name: str) -> str | None:
     return word if word in _HTTP else None
 
 
+def is_for_operators(*names: str) -> bool:
+    """Whether one of a port's names suggests that callers don't use it, as ``admin-http`` does."""
+    split = (name.lower().split("-") for name in names)
+    return any(_FOR_METRICS & {*words} or _FOR_OPERATORS & {*words[-2:]} for words in split)
+
+
 def parse_last_word(*names: str) -> str | None:
     """The kind of HTTP that ends one of a port's names, as in ``menu-https``.
 
-    None if any of them suggests that callers don't use the port, as ``admin-http`` does.
+    None if the port is for operators.
     """
-    split = [name.lower().split("-") for name in names]
-    if any(_FOR_METRICS & {*words} or _FOR_OPERATORS & {*words[-2:]} for words in split):
+    if is_for_operators(*names):
         return None
-    return next((words[-1] for words in split if words[-1] in _HTTP), None)
+    last_words = (name.lower().rpartition("-")[2] for name in names)
+    return next((word for word in last_words if word in _HTTP), None)

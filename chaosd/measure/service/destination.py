@@ -20,7 +20,7 @@ from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SHUTDOWN_PROBE, SLO
 from chaosd.k8s.pods import Pod
 from chaosd.kill.measurement_plan import Subject, allows_measuring
 from chaosd.ledger.shown import CheckCause, Method
-from chaosd.measure.front_door.listing import has_route
+from chaosd.measure.front_door.listing import read_routed_ports
 from chaosd.measure.service.barrier import Barrier, Callee, read_barrier
 from chaosd.measure.service.containers import ServingPod
 from chaosd.measure.service.routes import Route, describe_change, route_of, why_not_dialed
@@ -60,9 +60,9 @@ class Destination:
         self._namespace = pod.namespace
         self._pod = pod
         self.siblings = Siblings(api, subject)
-        is_routed = partial(has_route, api, pod.namespace)
+        read_routes = partial(read_routed_ports, api, pod.namespace)
         self.serving = serving(
-            pod, self._list_slices(""), self._list_services(), subject, is_routed
+            pod, self._list_slices(""), self._list_services(), subject, read_routes
         )
         if subject.is_remote:
             self.serving = replace(self.serving, blind=REMOTE.text)

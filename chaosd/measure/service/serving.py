@@ -5,10 +5,13 @@ Among the Services that list the victim, it prefers, in order, one that:
 1. isn't only for metrics or for one StatefulSet pod
 2. isn't headless
 3. selects the victim by its role, such as primary
-4. has an HTTP or gRPC port
-5. has the most pods
+4. has an HTTP or gRPC port, and not only one for operators
+5. is named by an Ingress or an HTTPRoute
+6. has the most pods
 
-It takes the first HTTP or gRPC port, and prefers HTTP/1 if the owner has set a path.
+Of its HTTP and gRPC ports, it takes the one that a route names, or else the first. Ports for
+operators come last, though the probe is often there. The owner's path needs HTTP/1, and goes to the
+port whose route matches it best.
 """
 
 from __future__ import annotations
@@ -35,9 +38,11 @@ from chaosd.measure.service.containers import (
     Container,
     ProbeHeaders,
     ServingPod,
+    is_for_operators,
     parse_last_word,
     parse_protocol,
 )
+from chaosd.measure.service.routed import RoutedPort, shortest_path
 from chaosd.measure.service.routing import balances, has_sessions, is_node_local, leads_callers_to
 from chaosd.measure.service.services import Service, ServicePort, ServiceSlice
 from chaosd.measure.service.shape import Shape, shape_of
@@ -107,6 +112,8 @@ class Serving(Struct, frozen=True):
     """The first of the pod's Services that has ``internalTrafficPolicy: Local``, if any."""
     has_sessions: bool = False
     """Whether any of the pod's Services has a session affinity."""
+    routed_path: str | None = None
+    """A path that an Ingress or an HTTPRoute sends to the port. It is only for advice."""
 
     @property
     def routing(self) -> tuple[Routing, ...]:
@@ -143,6 +150,13 @@ class _Port(Struct, frozen=True):
     """Whether only a startup probe, or the end of a name, gives its protocol."""
     is_said_grpc: bool = False
     """Whether a name or a probe says gRPC. An HTTP probe at the same port sets ``protocol``."""
+    is_for_operators: bool = False
+    routes: tuple[RoutedPort, ...] = ()
+
+    def rank_by_route(self, path: str | None) -> int:
+        """Lower if a route leads here, and lowest for the closest match of ``path``."""
+        matches = (len(each.path or "") for each in self.routes if path and each.covers(path))
+        return -bool(self.routes) - max(matches, default=0)
 
     @property
     def takes_path(self) -> bool:
@@ -156,8 +170,12 @@ class _Port(Struct, frozen=True):
 class _PodPorts:
     """An index of a pod's ports. A pod and a slice can each have thousands."""
 
-    def __init__(self, pod: ServingPod, workload: str) -> None:
+    def __init__(self, pod: ServingPod, workload: str, routes: Iterable[RoutedPort]) -> None:
         self._workload = workload
+        self._routes: dict[tuple[str, str], tuple[RoutedPort, ...]] = {}
+        for route in routes:
+            key = route.service, route.port
+            self._routes[key] = (*self._routes.get(key, ()), route)
         containers = pod.own_containers
         self._first = containers[0] if containers else Container()
         self._protocols: dict[int, str] = {}
@@ -186,9 +204,9 @@ class _PodPorts:
         proxies = (container for container in pod.containers if container.name in sidecars)
         self._of_mesh = {port.container_port for proxy in proxies for port in proxy.ports or ()}
 
-    def behind(self, ports: Sequence[EndpointPort], service: Service | None) -> list[_Port]:
+    def behind(self, listing: _Listing, service: Service | None) -> list[_Port]:
         """Describe a slice's ports in the order of its Service. Its own order is by a hash."""
-        targets = {port.name or "": port for port in ports}
+        targets = {port.name or "": port for port in listing.ports}
         listed: Iterable[ServicePort] = (
             service.spec.ports or ()
             if service
@@ -196,8 +214,14 @@ class _PodPorts:
         )
         # In "order-status-https", "status" is no sign of a port for operators.
         prefix = f"{self._workload}-" if len(targets) == 1 else ""
+
+        def routes_to(port: ServicePort) -> tuple[RoutedPort, ...]:
+            # A slice doesn't have the Service's number.
+            keys = (port.name, str(port.port)) if service else (port.name,)
+            return tuple(each for key in keys for each in self._routes.get((listing.name, key), ()))
+
         return [
-            self._describe(port, targets[port.name], prefix)
+            self._describe(port, targets[port.name], prefix, routes_to(port))
             for port in listed
             if port.name in targets
         ]
@@ -209,7 +233,9 @@ class _PodPorts:
             if port.port not in self._of_mesh:
                 yield port.name or "", self._names.get(port.port or 0, "")
 
-    def _describe(self, port: ServicePort, target: EndpointPort, prefix: str) -> _Port:
+    def _describe(
+        self, port: ServicePort, target: EndpointPort, prefix: str, routes: tuple[RoutedPort, ...]
+    ) -> _Port:
         # Others may write EndpointSlices, with any number.
         number = target.port if target.port and 0 < target.port <= 65535 else 0
         protocol = self._protocols.get(number) or parse_protocol(target.app_protocol or port.name)
@@ -217,6 +243,9 @@ class _PodPorts:
         hint = None
         if not (protocol or target.app_protocol or number in self._of_helpers):
             protocol = hint = self._at_startup.get(number) or parse_last_word(*own_names)
+        is_internal = is_for_operators(*own_names)
+        if routes and not (protocol or target.app_protocol or is_internal):
+            protocol = routes[0].protocol
         names = (target.app_protocol or port.name, self._names.get(number, ""))
         return _Port(
             port,
@@ -224,8 +253,10 @@ class _PodPorts:
             self._containers.get(number, self._first),
             protocol if number and target.protocol == "TCP" else None,
             is_for_callers="metrics" not in own_names[0] and number not in self._of_mesh,
-            is_second_choice=hint is not None,
+            is_second_choice=hint is not None and not routes,
             is_said_grpc=number in self._probed_by_grpc or any(map(_is_grpc_name, names)),
+            is_for_operators=is_internal,
+            routes=routes,
         )
 
 
@@ -256,13 +287,13 @@ def serving(
     slices: Iterable[ServiceSlice],
     services: Iterable[Service] = (),
     subject: Subject | None = None,
-    has_route: Callable[[Collection[str]], bool] = lambda _: False,
+    read_routes: Callable[[Collection[str]], Sequence[RoutedPort]] = lambda _: (),
 ) -> Serving:
     """Find the Service that a pod's callers use, and its port for HTTP or gRPC.
 
     chaosd connects to no other kind of port. ``slices`` and ``services`` may be all of a
     namespace, so none is kept. ``services`` is read only if the pod is behind one, and may lack
-    those that couldn't be read. ``has_route`` is asked only about the Services of a likely worker.
+    those that couldn't be read. ``read_routes`` gets the names of the pod's Services.
     """
     grace = pod.spec.termination_grace_period_seconds
     proxy = mesh_proxy(pod) or (subject.namespace_proxy if subject else None)
@@ -280,16 +311,17 @@ def serving(
         return _with_bad_choice(unserved, problem)
     if not listings:
         return _as_worker(pod, replace(unserved, blind="it is behind no Service"))
-    chooser = _Chooser(pod, unserved, subject, choice.port if choice else None)
+    routes = read_routes(listings)
+    chooser = _Chooser(pod, unserved, subject, choice.port if choice else None, routes)
     served = _choose_service(pod, chooser, listings, services)
-    is_called = served.has_balancer or bool(subject and subject.path is not None)
+    is_called = served.has_balancer or bool(routes or (subject and subject.path is not None))
     commands = (
         each.command_line for each in pod.containers if each.name == served.shape.application
     )
     ports = chooser.name_ports(listings.values())
     if served.bad_choice or not is_worker(next(commands, ()), ports, is_called=is_called):
         return served
-    return served if has_route(listings) else _as_worker(pod, served)
+    return _as_worker(pod, served)
 
 
 def _as_worker(pod: ServingPod, served: Serving) -> Serving:
@@ -345,19 +377,25 @@ class _Chooser:
     """Chooses a port in each Service of a pod, and ranks the Services."""
 
     def __init__(
-        self, pod: ServingPod, unserved: Serving, subject: Subject | None, named_port: str | None
+        self,
+        pod: ServingPod,
+        unserved: Serving,
+        subject: Subject | None,
+        named_port: str | None,
+        routes: Iterable[RoutedPort],
     ) -> None:
         self._pod = pod
-        self._ports = _PodPorts(pod, subject.workload.name if subject else "")
+        self._ports = _PodPorts(pod, subject.workload.name if subject else "", routes)
         self._is_probed = any(container.gates for container in pod.own_containers)
         self._unserved = unserved
         self._replicas = subject.replicas if subject else 1
         self._has_path = bool(subject and (subject.path or subject.slow_path))
+        self._path = subject.path if subject else None
         self._named_port = named_port
 
     def consider(self, listing: _Listing, service: Service | None) -> _Option:
         """``service`` is None if it couldn't be read."""
-        ports = self._ports.behind(listing.ports, service)
+        ports = self._ports.behind(listing, service)
         alone = listing.pods == 1
         served = replace(
             self._unserved,
@@ -383,6 +421,8 @@ class _Chooser:
             listing.is_headless,  # it is mostly for the pods to find each other
             not served.by_role,  # no other pod serves its callers
             port is None,
+            port is not None and port.is_for_operators,
+            port.rank_by_route(self._path) if port else 0,
             port is not None and port.is_second_choice,
             -listing.pods,
             served.lists_unready,
@@ -398,7 +438,7 @@ class _Chooser:
         spoken = {
             (port.number, "grpc" if port.is_said_grpc else port.protocol)
             for listing in listings
-            for port in self._ports.behind(listing.ports, None)
+            for port in self._ports.behind(listing, None)
             if port.protocol and (port.is_for_callers or port.protocol in HTTP2_ONLY)
         }
         protocols: dict[int, str] = {}
@@ -414,11 +454,12 @@ class _Chooser:
         return _POD_INDEX not in selector and self._pod.name not in selector.values()
 
     def _choose_port(self, ports: Sequence[_Port]) -> _Port | None:
-        """The first that speaks HTTP or gRPC. The owner's path needs one that takes a GET."""
-        usable = _usable(ports)
-        return min(
-            usable, key=lambda port: self._has_path and port.protocol in HTTP2_ONLY, default=None
-        )
+        """The owner's path needs a port that takes a GET."""
+
+        def rank(port: _Port) -> tuple[bool, int]:
+            return self._has_path and not port.takes_path, port.rank_by_route(self._path)
+
+        return min(_usable(ports), key=rank, default=None)
 
     def _at_named_port(
         self, served: Serving, ports: Sequence[_Port], service: Service | None
@@ -448,6 +489,7 @@ class _Chooser:
 def _usable(ports: Sequence[_Port]) -> list[_Port]:
     """The ports for HTTP or gRPC that chaosd chooses from."""
     usable = [port for port in ports if port.protocol and port.is_for_callers]
+    usable = [port for port in usable if not port.is_for_operators] or usable
     return [port for port in usable if not port.is_second_choice] or usable
 
 
@@ -470,6 +512,7 @@ def _at_port(served: Serving, port: _Port, ports: Sequence[_Port]) -> Serving:
         has_pre_stop=port.container.pre_stop is not None,
         shown_port=port.shown,
         lacks_http=not port.takes_path,
+        routed_path=shortest_path(port.routes),
         other_ports=tuple(others[:MAX_UNCHECKED]),
     )
 
