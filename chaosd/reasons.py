@@ -777,9 +777,19 @@ class Code(OpenEnum):
         step="run `chaosd report` to see what to fix",
         meanings={
             Table.WORKLOAD: (
-                "The workload failed this action before, and the policy has"
-                " [`spareFailed`](report.md#skip-workloads-that-failed). Fix it, or run"
-                " `chaosd forgive`."
+                "The workload [failed this action before](report.md#skip-workloads-that-failed)."
+                " Fix it, run `chaosd forgive`, or set `spareFailed: false`."
+            ),
+        },
+    )
+    HURTS_OTHERS = ReasonFacts(
+        code="hurtsOthers",
+        predicate="would take another workload down",
+        step="run `chaosd report` to see which workload to fix",
+        meanings={
+            Table.WORKLOAD: (
+                "[Another workload falls with it](report.md#workloads-that-fall-with-others). Fix"
+                " either, or run `chaosd forgive`."
             ),
         },
     )

@@ -124,7 +124,8 @@ def _check_cluster(
     unreadable_kinds = find_unreadable_kinds(connection.api, kinds)
     absent += unreadable_kinds
     targets, account = connection.targets, connection.account
-    survey = TrackRecords(connection.history, connection.clock).with_after(session.store)
+    records = TrackRecords(connection.history, connection.clock)
+    survey = records.with_past(session.store, targets[TargetKind.POD])
     forecast = None if lacks_required else outlook(configuration, targets, at, survey)
     describe_helper = partial(describe_helper_readiness, is_chaosd=connection.in_cluster)
     helper = () if lacks_required else describe_helper(session.reads, configuration)

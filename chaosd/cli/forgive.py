@@ -26,6 +26,7 @@ from chaosd.ledger.rules import Refusal, note_forgiven, withdraw_failures
 from chaosd.ledger.witness_rules import forgive_loss, loss_reasons
 from chaosd.measure.front_door.search import find_hosts_of
 from chaosd.reasons import Code
+from chaosd.text import listed
 from chaosd.victims.witness.lost_counts import note_counts
 from chaosd.victims.witness.samples import Answer, answers_among
 from chaosd.victims.workloads import read_workload
@@ -42,9 +43,9 @@ def forgive(session: Session, workload: WorkloadArgument, after_kind: NameArgume
     chaosd stops waiting for it to recover, and its cooldown (the pause after a kill) then begins.
     Its failures leave the report, which lists it as waiting for a new test. Lost data stays listed.
 
-    If it is a client that kept calling a frozen pod, chaosd tests it once more. After a 403 or 429
-    from its Ingress or public URL, chaosd stops calling that host for a week: this ends that pause
-    too.
+    If one workload fell with another, forgive either. If it is a client that kept calling a frozen
+    pod, chaosd tests it once more. After a 403 or 429 from its Ingress or public URL, chaosd stops
+    calling that host for a week: this ends that pause too.
     """
     name = resolve_workload(session, join_name(workload, after_kind), "workload", "after_kind")
     session.connect_to_change()
@@ -152,6 +153,11 @@ def _describe_forgiving(session: Session, workload: str) -> str | None:
         effects.append(unspared)
     if workload in known.unclean_exits():
         effects.append(f"chaosd may evict {workload} again, although it didn't exit cleanly")
+    falls = known.falls()
+    if workload in falls:
+        effects.append(f"chaosd may kill {workload} again, although another workload fell with it")
+    if victims := [name for name in falls if any(it.bystander == workload for it in falls[name])]:
+        effects.append(f"chaosd no longer spares {listed(sorted(victims))} for {workload}")
     if callers.sparing(workload):
         effects.append(f"chaosd may freeze {workload} again, although a caller stayed on its pod")
     if callers.is_held_up(workload):

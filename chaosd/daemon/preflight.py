@@ -143,7 +143,7 @@ class Preflight:
         targets = connection.for_one_question().targets  # policies often select the same
         recent = partial(self._context.surveys.candidates, boot=connection.clock.boot())
         records = TrackRecords(connection.history, connection.clock)
-        read = records.with_after(LedgerStore(connection.ledger), recent)
+        read = records.with_past(LedgerStore(connection.ledger), targets[TargetKind.POD], recent)
         namespaces = set[str]()
 
         def read_and_note(scope: Scope, target: Target) -> Iterator[Candidate]:

@@ -30,11 +30,12 @@ from chaosd.k8s.meta import NODE
 from chaosd.ledger import traffic
 from chaosd.ledger.cascades import CascadePlacebos
 from chaosd.ledger.dead_node import HungCallers
+from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.ledger.shown import Bystanders, Hurt, Shown, Weakness
 from chaosd.text import as_sentence, several
 
-_MAX_KILLS = 10
+MAX_KILLS = 10
 """How many of the newest kills of one victim and kind are evidence."""
 _CLEARING_KILLS = 5
 """After this many kills in a row that left a workload alone, it is no longer reported."""
@@ -45,6 +46,8 @@ _FIX_HUNG_CALLER = (
     "It may wait on connections to dead pods: give its calls a timeout, and retry once on a new"
     " connection."
 )
+_HARMLESS = Bystanders(watched=1)
+"""Stands for every kill that hurt nobody, to save memory."""
 _Nouns = tuple[str, str]
 """The name of a kind of failure, in the singular and the plural."""
 _READINESS_TIMEOUT = 2.0
@@ -142,24 +145,49 @@ def find_falls(kills: Sequence[Bystanders]) -> list[Falls]:
     ]
 
 
+class Series(Struct, frozen=True, gc=False):
+    """The kills that are compared: those of one kind and ``victim``.
+
+    All nodes count as one victim, None, since the same one is rarely drawn twice.
+    """
+
+    nouns: _Nouns
+    victim: str | None
+
+
+class Beside(Struct, frozen=True, gc=False):
+    """What one kill shows of other workloads."""
+
+    series: Series
+    kind: FailureKind
+    bystanders: Bystanders
+
+
+def find_beside(kill: Kill) -> Beside | None:
+    """Return what a kill shows of other workloads; None if it is no evidence about them."""
+    bystanders = _with_hung_callers(_without_explained(kill.shown), kill.shown.hung_callers)
+    if bystanders is None or not bystanders.watched or kill.unclear:
+        return None
+    if kill.shown.changes:  # a bad release hurts its neighbors too
+        return None
+    victim = None if kill.workload.startswith(f"{NODE}/") else kill.workload
+    series = Series(nouns(kill.kind, without_drain=kill.shown.without_drain), victim)
+    return Beside(series, kill.kind, bystanders if bystanders.hurt else _HARMLESS)
+
+
 class Cascades:
     """Collects kills in any order, and says which workloads fell over at the same time."""
 
     def __init__(self) -> None:
-        self._kills: dict[tuple[_Nouns, str | None], list[tuple[datetime, Bystanders]]] = {}
+        self._kills: dict[Series, list[tuple[datetime, Bystanders]]] = {}
 
     def note(self, kill: Kill) -> None:
-        """Add a kill. All nodes count as one victim, since the same one is rarely drawn twice."""
-        bystanders = _with_hung_callers(_without_explained(kill.shown), kill.shown.hung_callers)
-        if bystanders is None or not bystanders.watched or kill.unclear:
+        """Add a kill."""
+        if (beside := find_beside(kill)) is None:
             return
-        if kill.shown.changes:  # a bad release hurts its neighbors too
-            return
-        victim = None if kill.workload.startswith(f"{NODE}/") else kill.workload
-        kind = nouns(kill.kind, without_drain=kill.shown.without_drain)
-        newest = self._kills.setdefault((kind, victim), [])
-        insort(newest, (kill.at, bystanders), key=lambda entry: -entry[0].timestamp())
-        del newest[_MAX_KILLS:]
+        newest = self._kills.setdefault(beside.series, [])
+        insort(newest, (kill.at, beside.bystanders), key=lambda entry: -entry[0].timestamp())
+        del newest[MAX_KILLS:]
 
     def weaknesses(self) -> dict[str, list[Weakness]]:
         """The weaknesses of each workload that fell over, the most certain first."""
@@ -185,14 +213,18 @@ class Cascades:
 
     def _described(self) -> Iterator[tuple[Falls, str, str | None]]:
         all_falls = [
-            (falls, kind, victim)
-            for (kind, victim), kills in self._kills.items()
+            (falls, series.nouns, series.victim)
+            for series, kills in self._kills.items()
             for falls in find_falls([bystanders for _, bystanders in kills])
         ]
         for falls, kind, victim in sorted(all_falls, key=lambda entry: entry[0].chance):
             kills = f"{len(falls.hurt)} of {several(falls.kills, *kind)}"
             where = f" in {victim}" if victim else ""
-            yield falls, f"it {_symptom(falls.hurt)} at the same time as {kills}{where}", victim
+            yield (
+                falls,
+                f"it {describe_symptom(falls.hurt)} at the same time as {kills}{where}",
+                victim,
+            )
 
 
 def _has_only_errors(hurt: Hurt) -> bool:
@@ -203,16 +235,15 @@ def _has_hung(hurt: Sequence[Hurt]) -> bool:
     return all(fall.has_hung for fall in hurt)
 
 
-def _symptom(hurt: Sequence[Hurt]) -> str:
+def describe_symptom(hurt: Sequence[Hurt]) -> str:
+    """Say how a workload fell in these kills, such as "restarted"."""
     if _has_hung(hurt):
         return "began to fail test requests, and didn't stop,"
     if all(map(_has_only_errors, hurt)):
         count = several(hurt[0].errors, "request") if len(hurt) == 1 else "requests"
         return f"failed {count} while it stayed Ready"
     if any(map(_has_only_errors, hurt)):
-        return (
-            f"{_symptom([fall for fall in hurt if not _has_only_errors(fall)])} or failed requests"
-        )
+        return f"{describe_symptom([fall for fall in hurt if not _has_only_errors(fall)])} or failed requests"
     if not any(fall.restarts for fall in hurt):
         return "lost readiness"
     return "restarted" if all(fall.restarts for fall in hurt) else "restarted or lost readiness"
@@ -268,7 +299,7 @@ def describe_bystanders(bystanders: Bystanders | None) -> str:
 
 def describe_hurt(bystanders: Bystanders) -> str:
     """Name the other workloads that were hurt, each with its symptom."""
-    falls = [f"{hurt.workload} {_symptom([hurt])}" for hurt in bystanders.hurt]
+    falls = [f"{hurt.workload} {describe_symptom([hurt])}" for hurt in bystanders.hurt]
     more = f", and {bystanders.more:,} more were affected" if bystanders.more else ""
     return ", ".join(falls) + more
 
@@ -289,7 +320,7 @@ def count_placebo(placebos: CascadePlacebos, bystanders: Bystanders) -> CascadeP
     """Count a placebo run. Nothing was killed, so all runs are judged as kills of one victim."""
     if not bystanders.watched:
         return placebos
-    recent = (bystanders, *placebos.recent)[:_MAX_KILLS]
+    recent = (bystanders, *placebos.recent)[:MAX_KILLS]
     hurt_now = {hurt.workload for hurt in bystanders.hurt}
     is_accused = any(
         falls.is_weakness and falls.workload in hurt_now for falls in find_falls(recent)

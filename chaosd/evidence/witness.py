@@ -41,11 +41,13 @@ _FIX_SHUTDOWN = (
 )
 _FIX_OUTAGE = (
     "Check that the failover is automatic, shorten its timeouts, and let clients reconnect sooner."
-    " If this outage is acceptable, raise the limit (the witness's tolerance)."
+    " If this outage is acceptable, raise the limit (the witness's tolerance), and run"
+    " chaosd forgive."
 )
 _FIX_STATELESS = (
     "Keep another pod Ready, and give clients short timeouts and retries on a new connection."
-    " If this outage is acceptable, raise the limit (the witness's tolerance)."
+    " If this outage is acceptable, raise the limit (the witness's tolerance), and run"
+    " chaosd forgive."
 )
 
 

@@ -3,6 +3,8 @@
 The track record knows what is open. This module compares that with the kill that a policy plans,
 and with the workload as it runs now. For example, web didn't survive a drain. A policy that reboots
 nodes drains them first, so it skips web's nodes with ``notSurvived``, until web has a new setup.
+
+Every policy spares a victim with which another workload falls: that one has agreed to nothing.
 """
 
 from __future__ import annotations
@@ -18,6 +20,7 @@ from chaosd.config.model import BudgetMode, Policy, TargetKind
 from chaosd.evidence.codes import FixPlace
 from chaosd.evidence.selection.caller_retests import CallerRetests, Retest
 from chaosd.evidence.selection.failure import Failure
+from chaosd.evidence.selection.falls import Fall, FallsByVictim
 from chaosd.evidence.selection.known_failures import Failures, KnownFailures
 from chaosd.history.kinds import intended_kind
 from chaosd.history.revision import has_new_setup
@@ -44,24 +47,27 @@ class Sparing(Struct, frozen=True):
     callers: CallerRetests = field(default_factory=CallerRetests)
     exits: Mapping[str, Failure] = {}
     """The workers that didn't exit cleanly. They are spared only from evictions."""
+    falls: FallsByVictim = {}
+    _bystanders: dict[str, Revision | None] = field(default_factory=dict)
     _releases: dict[str, str | None] = field(default_factory=dict)
 
     @classmethod
     def of(cls, policy: Policy, known: KnownFailures) -> Sparing:
         """Choose those of the known failures that a policy goes by."""
         failures = known.open() if policy.spare_failed else {}
+        falls = known.falls()
         if policy.spare_failed and facts_of(policy.action).hangs:
-            return cls(failures, known.stuck_callers())
+            return cls(failures, known.stuck_callers(), falls=falls)
         if not (policy.spare_failed or policy.draw == "evidence"):
-            return cls()
+            return cls(falls=falls)
         exits = known.unclean_exits()
         if policy.target is TargetKind.NODE:  # a drain reads no exit code, so it is no retest
             exits = {name: replace(each, fix_place=FixPlace.SETUP) for name, each in exits.items()}
-        return cls(failures, exits=exits)
+        return cls(failures, exits=exits, falls=falls)
 
     @property
     def is_empty(self) -> bool:
-        return not (self.failures or self.exits or self.callers.stuck.callers)
+        return not (self.failures or self.exits or self.falls or self.callers.stuck.callers)
 
     def reasons(
         self,
@@ -85,7 +91,25 @@ class Sparing(Struct, frozen=True):
             if advice := self._advise_on_caller(pod_target, scope, stay.caller):
                 seen = stay.describe(scope.configuration.windows.zone)
                 reasons += (Reason(Code.STUCK_CALLER, f"{stay.caller} {seen}. {advice}"),)
+        for name in dict.fromkeys(workloads):
+            reasons += tuple(self._fall_reasons(pod_target, scope, name, revision))
         return reasons
+
+    def _fall_reasons(
+        self, pod_target: Target, scope: Scope, victim: str, revision: Revision
+    ) -> Iterator[Reason]:
+        """Yield a reason for each workload that falls with the victim, unless either changed."""
+        for fall in self.falls.get(victim, ()):
+            if not _would_repeat(scope.policy, fall.kind, fall.of_victim):
+                continue
+            now = _read_revision(pod_target, scope, victim, fall.of_victim.revision, revision)
+            if fall.of_victim.may_be_fixed_in(now):
+                continue
+            if fall.bystander not in self._bystanders and fall.of_bystander.revision.setup:
+                self._bystanders[fall.bystander] = _read_bystander(pod_target, scope, fall)
+            now_beside = self._bystanders.get(fall.bystander, UNKNOWN)
+            if now_beside is not None and not fall.of_bystander.may_be_fixed_in(now_beside):
+                yield Reason(Code.HURTS_OTHERS, _explain_fall(victim, fall))
 
     def _advise_on_caller(self, pod_target: Target, scope: Scope, caller: str) -> str | None:
         """Say how a stuck caller gets a retest; None if one is due."""
@@ -114,6 +138,24 @@ def _read_release(pod_target: Target, scope: Scope, caller: str) -> str | None:
         each for each in candidates if all(it.code not in _ROLLING_OUT for it in each.reasons)
     )
     return next((candidate.release for candidate in settled), None)
+
+
+def _read_bystander(pod_target: Target, scope: Scope, fall: Fall) -> Revision | None:
+    """Read the revision of a workload that fell; None if it has been deleted."""
+    try:
+        candidates = read_named_workload(pod_target, scope, fall.bystander)
+    except CallFailed:  # another tenant's workload must not stop the whole attempt
+        return UNKNOWN
+    if any(it.code is Code.GONE for each in candidates if not each.setup for it in each.reasons):
+        return None
+    return next((candidate.revision for candidate in candidates), UNKNOWN)
+
+
+def _explain_fall(victim: str, fall: Fall) -> str:
+    seen = f"{fall.bystander} {fall.of_bystander.summary}, and would probably fail again"
+    would_see_fix = fall.of_bystander.awaits_release
+    step = f"Fix {fall.bystander}, {'or' if would_see_fix else 'then'} run"
+    return f"{seen}. {step} chaosd forgive {victim}"
 
 
 def spare_reasons(
@@ -154,6 +196,19 @@ def _advise(workload: str, failure: Failure) -> str:
 
 def _repeated_by(policy: Policy, failures: Failures, workload: str) -> Iterator[Failure]:
     """Yield the failures of a workload that a policy would cause again."""
+    for kind in _list_kinds(policy):
+        if (failure := failures.get((workload, kind))) and _would_repeat(policy, kind, failure):
+            yield failure
+
+
+def _would_repeat(policy: Policy, kind: FailureKind, failure: Failure) -> bool:
+    """What a take came to depends on the workload, so the policy's own earlier kills tell."""
+    is_likely = kind is intended_kind(policy) or not policy.take or failure.policy == policy.name
+    return is_likely and kind in _list_kinds(policy)
+
+
+def _list_kinds(policy: Policy) -> list[FailureKind]:
+    """List the kinds of failure that a policy may cause."""
     intended = intended_kind(policy)
     kinds = [intended]
     drains_first = policy.target is TargetKind.NODE and policy.pdb is not BudgetMode.BYPASS
@@ -164,11 +219,7 @@ def _repeated_by(policy: Policy, failures: Failures, workload: str) -> Iterator[
     elif policy.take:
         extents = (extent for extent in _EXTENTS_OF_A_TAKE if extent is not intended.extent)
         kinds += [FailureKind.of(policy.action, extent) for extent in extents]
-    for kind in kinds:
-        failure = failures.get((workload, kind))
-        # What a take came to depends on the workload, so its own earlier kills tell.
-        if failure and (kind is intended or not policy.take or failure.policy == policy.name):
-            yield failure
+    return kinds
 
 
 def _read_revision(

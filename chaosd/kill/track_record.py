@@ -4,7 +4,7 @@ Before an attempt picks a victim, it has four questions about the past. One cach
 kills answers them all, so that they can't disagree about what happened:
 
     What is open?                   ``TrackRecords.known_failures``
-    May this kill be repeated?      ``TrackRecord.sparing``, for ``spareFailed``
+    May this kill be repeated?      ``TrackRecord.sparing``
     Is a harsher one earned?        ``TrackRecord.reasons``, for ``after``
     Whose turn is it?               ``TrackRecord.draw``, for ``draw: evidence``
 
@@ -170,12 +170,10 @@ class TrackRecords:
         self._standings = Standings()
 
     def of(self, policy: Policy, ledger: Ledger, configuration: Configuration) -> TrackRecord:
-        """Reads nothing for a policy that ignores earlier kills. Raises CallFailed."""
+        """Return what earlier kills mean for a policy. Raises CallFailed."""
         now, zone = self._clock.now(), configuration.windows.zone
-        if not (policy.goes_by_results or policy.spare_failed):
-            return TrackRecord(policy, PastKills(()), now, {})
         self._prepare_cache(zone, needs_all=policy.goes_by_results)
-        # `draw: evidence` alone works without the history.
+        # Other policies go by the ledger and the last copy, since the history is optional.
         stored = self._read(ledger, is_required=bool(policy.after or policy.spare_failed))
         past = self._add_ledger(stored, ledger, dry_run=policy.dry_run)
         sparing = Sparing.of(policy, KnownFailures(past.all, ledger.forgiven, now, zone))
@@ -212,32 +210,40 @@ class TrackRecords:
 
         return with_refuted
 
-    def with_after(
-        self, store: LedgerStore, read: ReadCandidates = read_candidates
+    def with_past(
+        self, store: LedgerStore, pod_target: Target, read: ReadCandidates = read_candidates
     ) -> ReadCandidates:
-        """Return a reader of candidates that adds the reasons of ``after`` to those of ``read``."""
+        """Return a reader of candidates that adds what earlier kills have against each."""
 
-        def read_with_after(scope: Scope, target: Target) -> Iterable[Candidate]:
-            if not scope.policy.after:
-                return read(scope, target)
-            find_reasons = self._read_after(scope, store)
+        def read_with_past(scope: Scope, target: Target) -> Iterable[Candidate]:
+            find_reasons = self._read_past(scope, store, pod_target)
             return (
                 replace(candidate, reasons=candidate.reasons or find_reasons(candidate))
                 for candidate in read(scope, target)
             )
 
-        return read_with_after
+        return read_with_past
 
-    def _read_after(self, scope: Scope, store: LedgerStore) -> Callable[[Candidate], Reasons]:
+    def _read_past(
+        self, scope: Scope, store: LedgerStore, pod_target: Target
+    ) -> Callable[[Candidate], Reasons]:
         try:
             ledger = store.newest().ledger
-        except LedgerUnusable:  # as before the first start
+        except (LedgerUnusable, CallFailed):  # as before the first start
             ledger = Ledger()
         try:
-            return self.of(scope.policy, ledger, scope.configuration).reasons
+            record = self.of(scope.policy, ledger, scope.configuration)
         except CallFailed as error:  # the permission to read the history is optional
-            reason = Reason(Code.UNREADABLE, f"can't read the history for `after`: {error}")
+            key = "after" if scope.policy.after else "spareFailed"
+            reason = Reason(Code.UNREADABLE, f"can't read the history for `{key}`: {error}")
             return lambda _: (reason,)
+
+        def find_reasons(candidate: Candidate) -> Reasons:
+            return record.reasons(candidate) or record.sparing.reasons(
+                pod_target, scope, [str(candidate.workload)], candidate.revision
+            )
+
+        return find_reasons
 
     def _prepare_cache(self, zone: str, *, needs_all: bool) -> None:
         """Start again if the cache lacks kills, or has dated its failures in another time zone."""

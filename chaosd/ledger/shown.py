@@ -301,6 +301,8 @@ class Hurt(Struct, frozen=True, omit_defaults=True):
     """How many real requests to it failed, if that was more than the kill explains."""
     has_hung: bool = field(default=False, name="hasHung")
     """Whether it is a :class:`HungCaller`, whose ``errors`` are test requests. Never stored."""
+    revision: tuple[str, str, str] | None = None
+    """The fields of its ``Revision``; None if that is unknown."""
 
 
 class Bystanders(Struct, frozen=True, omit_defaults=True):

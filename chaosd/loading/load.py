@@ -202,12 +202,12 @@ def _resolve_policy(policy: Policy, configuration: Configuration, written: Json)
 
 
 def _with_failure_defaults(policy: Policy, written: Json) -> Policy:
-    """Apply the defaults of a freeze, several pods, a pod with a role, and the control plane."""
+    """Apply the defaults of a freeze, several pods, a role, nodes and the control plane."""
     facts = facts_of(policy.action)
     is_for_pods = policy.target is TargetKind.POD
     hold = facts.hold if is_for_pods else None
-    hits_control_plane = policy.target is TargetKind.CONTROL_PLANE
-    spares = hold or policy.take or policy.has_role or hits_control_plane
+    hits_others = policy.target in (TargetKind.NODE, TargetKind.CONTROL_PLANE)
+    spares = hold or policy.take or policy.has_role or hits_others
     if spares and "spareFailed" not in written:
         policy = replace(policy, spare_failed=True)
     if is_for_pods and facts.hangs and "serviceCheck" not in written:

@@ -38,10 +38,12 @@ from chaosd.evidence.codes import (
     facts_of_weakness,
 )
 from chaosd.evidence.coverage import Basis, Blind
+from chaosd.evidence.witness import is_too_long
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import MAX_UNCHECKED, CheckCause, Method, Routing, Served, Weakness
+from chaosd.ledger.witnessed import Witnessed
 
 _CAN_HIDE_A_FAILURE = frozenset({Blind.DATA, Blind.CALLERS, Blind.REQUESTS, Blind.RECONNECTING})
 _MAX_INHERITED = 8  # a tenant can fail at a new route in every kill
@@ -180,7 +182,8 @@ class Finding(Struct, frozen=True):
     def is_ruled_out_by(self, later: WorkloadAssessment) -> bool:
         """Whether a later kill confirms that the finding is fixed.
 
-        Removing the witness, the path or the Service that showed something is no fix.
+        Removing the witness, the path or the Service that showed something is no fix. Nor is
+        raising the witness's tolerance.
         """
         if not (later.outcome.is_conclusive and self.is_absent_from(later)):
             return False
@@ -192,7 +195,9 @@ class Finding(Struct, frozen=True):
             return False
         if earlier.witness_failures:
             witnessed = later.witnessed
-            return witnessed is not None and (witnessed.lost == 0 or not earlier.has_lost_data)
+            if witnessed is None or _exceeds_old_tolerance(earlier, witnessed):
+                return False
+            return witnessed.lost == 0 or not earlier.has_lost_data
         if earlier.stayed_down:
             return True
         if later.measurement.served is Served.NO_SERVICE:
@@ -200,6 +205,12 @@ class Finding(Struct, frozen=True):
         if later.worker and later.checks.result.method is earlier.checks.result.method:
             return True  # its jobs were unchecked before too, even if it wasn't known as a worker
         return _sees_as_much(earlier, later)
+
+
+def _exceeds_old_tolerance(earlier: WorkloadAssessment, later: Witnessed) -> bool:
+    """Whether an outage that was too long has passed only because the tolerance was raised."""
+    then = earlier.witnessed
+    return bool(then and is_too_long(then, earlier.kind) and later.outage > then.tolerance)
 
 
 def _has_changed_around(earlier: WorkloadAssessment, later: WorkloadAssessment) -> bool:

@@ -23,6 +23,7 @@ from chaosd.history.kinds import nouns
 from chaosd.history.records import Kill
 from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.ledger.ledger import Revision
+from chaosd.ledger.shown import Served
 
 
 class Failure(Struct, frozen=True):
@@ -53,16 +54,32 @@ class Failure(Struct, frozen=True):
 
 def failure_of(kill: Kill, assessment: WorkloadAssessment, zone: str) -> Failure | None:
     """Return what a kill would spare one workload from; None if it did that one no harm."""
+    if _is_agreed_outage(assessment):
+        return None
+    day = assessment.at.astimezone(ZoneInfo(zone))
     if assessment.has_own_failure:
         summary = describe_failure(assessment, zone)
+    elif _has_left_pod_broken(assessment):
+        summary = f"had a pod that stayed broken after the cut on {day.day} {day:%B}"
     elif kill.ended_by_probe and assessment.recovered and _has_hurt_callers(assessment):
-        day = assessment.at.astimezone(ZoneInfo(zone))
         fault = f"the {nouns(assessment.kind)[0]} on {day.day} {day:%B}"
         summary = f'failed its callers in {fault}, which the probe "{kill.ended_by_probe}" ended'
     else:
         return None
     place = assessment.fix_place if assessment.has_own_failure else FixPlace.SETUP
     return Failure(assessment.at, assessment.revision, summary, assessment.policy, place)
+
+
+def _is_agreed_outage(assessment: WorkloadAssessment) -> bool:
+    """Whether it was only down while it had no pod. Without consent, that node is spared anyway."""
+    is_worse = assessment.stayed_down or assessment.has_lost_data
+    return bool(assessment.last_pods_lost) and not is_worse
+
+
+def _has_left_pod_broken(assessment: WorkloadAssessment) -> bool:
+    """Whether its pod kept failing after a cut whose packets are unknown, as after an early end."""
+    cut, check = assessment.shown.cut, assessment.shown.checks.get(assessment.workload)
+    return bool(cut and cut.packets is None and check and check.served is Served.NO)
 
 
 def _has_hurt_callers(assessment: WorkloadAssessment) -> bool:

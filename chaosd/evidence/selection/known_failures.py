@@ -4,9 +4,10 @@ Repeating a failed test hurts users, and shows nothing new. For example, web did
 crash on Monday. On Tuesday, that failure is still open, so a crash policy skips web. Evictions go
 on, because each kind of failure counts separately.
 
-Three things can be open: a failure, a worker's unclean exit, and a caller that stayed on a frozen
-pod. Each counts for 90 days, or until somebody runs ``chaosd forgive``. Unlike in the report, any
-later pass ends a failure: :mod:`chaosd.evidence.fleet.later_kills` says why.
+Four things can be open: a failure, a worker's unclean exit, a caller that stayed on a frozen pod,
+and another workload that falls with the victim. Each counts for 90 days, or until somebody runs
+``chaosd forgive``. Unlike in the report, any later pass ends a failure:
+:mod:`chaosd.evidence.fleet.later_kills` says why.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from msgspec.structs import replace
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.selection.caller_retests import CallerRetests
 from chaosd.evidence.selection.failure import Failure
+from chaosd.evidence.selection.falls import FallsByVictim, find_sparing_falls
 from chaosd.evidence.selection.past_kills import PastKill
 from chaosd.evidence.selection.unclean_exits import find_unclean_exits
 from chaosd.evidence.stuck_callers import StuckCallers
@@ -56,9 +58,19 @@ class KnownFailures(Struct, frozen=True):
         freezes = (kill.freeze for kill in self.kills if kill.freeze and kill.at > oldest)
         return CallerRetests(StuckCallers(freezes), self.forgiven)
 
+    def falls(self) -> FallsByVictim:
+        """Return the victims with which other workloads fall."""
+        watched = [kill for kill in self.kills if kill.beside and self._is_recent(kill)]
+        return find_sparing_falls(watched, self._is_forgiven, self.zone)
+
     def _still_counts(self, kill: PastKill) -> bool:
-        forgiven_at = self.forgiven.get(workload_hash(kill.workload), 0)
-        return self.now - kill.at < EVIDENCE_SPAN and kill.at.timestamp() >= forgiven_at
+        return self._is_recent(kill) and not self._is_forgiven(kill.workload, kill)
+
+    def _is_recent(self, kill: PastKill) -> bool:
+        return self.now - kill.at < EVIDENCE_SPAN
+
+    def _is_forgiven(self, workload: str, kill: PastKill) -> bool:
+        return kill.at.timestamp() < self.forgiven.get(workload_hash(workload), 0)
 
 
 def find_open_failures(kills: Iterable[PastKill]) -> Failures:

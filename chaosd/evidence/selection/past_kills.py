@@ -22,6 +22,7 @@ from msgspec import Struct
 from msgspec.structs import astuple, replace
 
 from chaosd.evidence.assessment import assess, assess_intent
+from chaosd.evidence.cascades import MAX_KILLS, Beside, Series, find_beside
 from chaosd.evidence.checks.service import follows_pod
 from chaosd.evidence.codes import CALLER_STAYS
 from chaosd.evidence.fleet.later_kills import decides_after, ends_sparing
@@ -71,6 +72,8 @@ class PastKill(Struct, frozen=True, gc=False):
     """How it exited, if it is a worker and was evicted."""
     freeze: PastFreeze | None = None
     """What its callers did, if it was frozen."""
+    beside: Beside | None = None
+    """What other workloads did, if the kill was aimed at this one."""
 
     # For ``after``.
     decides_after: bool = False
@@ -142,18 +145,30 @@ def summarize_kill(kill: Kill, zone: str = "UTC", dictionary: bytes = b"") -> It
 def summarize_for_sparing(kills: Iterable[Kill], zone: str = "UTC") -> list[PastKill]:
     """Summarize only what ``spareFailed`` needs, for a chaosd without ``after`` or a queue.
 
-    A pass hides all earlier results of the same test, so of a thousand passes only one is kept.
+    A pass hides all earlier results of the same test, so of a thousand passes only one is kept,
+    besides the few in which bystanders are compared.
     """
     summaries = [summary for kill in kills for summary in _summarize_without_record(kill, zone)]
     passes = sorted((kill for kill in summaries if kill.ends_sparing), key=lambda kill: kill.at)
     last_passes = {_test_of(kill): kill.at for kill in passes}
+    compared = _find_compared(summaries)
     return [
         replace(kill, proxied=None, check_settings=None)  # these take memory of their own
         for kill in summaries
         if kill.worker
         or kill.freeze
+        or (kill.beside and kill.id in compared)
         or (kill.tested_kind and kill.at >= last_passes.get(_test_of(kill), kill.at))
     ]
+
+
+def _find_compared(kills: Iterable[PastKill]) -> set[str]:
+    """Return the IDs of the newest kills of each series."""
+    by_series: dict[Series, list[str]] = {}
+    for kill in sorted(kills, key=lambda kill: kill.at, reverse=True):
+        if kill.beside:
+            by_series.setdefault(kill.beside.series, []).append(kill.id)
+    return {kill_id for ids in by_series.values() for kill_id in ids[:MAX_KILLS]}
 
 
 def _test_of(kill: PastKill) -> Hashable:
@@ -166,7 +181,7 @@ def _summarize_without_record(kill: Kill, zone: str) -> Iterator[PastKill]:
     # The workload that a kill was aimed at has had its turn, whatever came of it.
     intended = FailureKind(kill.planned or kill.action)
     turn = PastKill(kill.id, kill.workload, intended, kill.at, kill.policy, kill.revision)
-    turn = replace(turn, freeze=summarize_freeze(kill))
+    turn = replace(turn, freeze=summarize_freeze(kill), beside=find_beside(kill))
     if kill.workload not in assessment.workloads:
         yield turn
     for workload, assessed in assessment.workloads.items():
@@ -175,7 +190,9 @@ def _summarize_without_record(kill: Kill, zone: str) -> Iterator[PastKill]:
         )
         if workload == kill.workload:
             worker = assessed.worker if follows_pod(kill.kind) else None
-            summary = replace(summary, kind=intended, freeze=turn.freeze, worker=worker)
+            summary = replace(
+                summary, kind=intended, freeze=turn.freeze, worker=worker, beside=turn.beside
+            )
         yield summary
 
 

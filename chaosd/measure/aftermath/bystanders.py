@@ -19,13 +19,14 @@ from msgspec.structs import replace
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed, Forbidden
 from chaosd.config.model import Configuration, TargetKind
+from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import PARTS, WorkloadKey
 from chaosd.k8s.pods import HELPER_LABEL, Pod
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.ledger.shown import MAX_HURT, Bystanders, Hurt
 from chaosd.text import listed
 from chaosd.victims.eligibility import CHAOSD_LABEL
-from chaosd.victims.workloads import BARE, workload_of
+from chaosd.victims.workloads import BARE, read_workload, workload_of
 
 CALM = timedelta(minutes=1)
 """For how long before a kill a pod must have been Ready, without a restart, to be watched."""
@@ -207,14 +208,21 @@ def read_after(reads: ClusterClient, before: Snapshot) -> Snapshot:
 
 
 def with_owners(reads: ClusterClient, bystanders: Bystanders) -> Bystanders:
-    """Name a hurt ReplicaSet by what controls it, such as an Argo Rollout."""
+    """Name a hurt ReplicaSet by what controls it, such as an Argo Rollout.
+
+    Each workload also gets its revision, by which chaosd later sees a possible fix.
+    """
     named = []
     for hurt in bystanders.hurt:
         key = WorkloadKey.parse(hurt.workload)
+        revision = None
         with suppress(CallFailed):
             if key.kind in PARTS and (owner := reads.part_owner(key)):
                 key = owner.key(key.namespace)
-        named.append(replace(hurt, workload=str(key)))
+            members = read_workload(reads, key)
+            if members and (read := revision_of(members.workload)).setup:
+                revision = (read.release, read.setup, read.stable_setup)
+        named.append(replace(hurt, workload=str(key), revision=revision))
     return replace(bystanders, hurt=tuple(named))
 
 
