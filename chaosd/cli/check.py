@@ -20,7 +20,7 @@ from chaosd.cli.piped import SOURCE, read_piped
 from chaosd.cli.platforms import describe_platform, recognize_platform
 from chaosd.cli.session import Session, command
 from chaosd.cli.times import TIME_HELP, parse_time
-from chaosd.config.model import Configuration
+from chaosd.config.model import Configuration, TargetKind
 from chaosd.config.placeholder import placeholder_warnings
 from chaosd.daemon.explain import check_etcd_clusters
 from chaosd.daemon.missing_consent import find_missing_consent

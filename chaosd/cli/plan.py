@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import sys
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import nullcontext, suppress
 from datetime import datetime, timedelta
+from functools import cached_property
 from pathlib import Path
 from typing import Annotated
 
@@ -17,20 +18,21 @@ from chaosd.cli.options import STDIN, BareFile, not_empty
 from chaosd.cli.output import InvalidConfigError, UsageError, note
 from chaosd.cli.session import Session, command
 from chaosd.cli.times import TIME_HELP, parse_time
-from chaosd.config.model import Configuration
+from chaosd.config.model import Configuration, TargetKind
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.names import parse_workload
 from chaosd.kill.expectation import kills_left_by_cooldown
 from chaosd.kill.forecast import forecast
 from chaosd.kill.named_rates import rates_by_name
-from chaosd.kill.survey import survey, survey_rates
+from chaosd.kill.survey import ReadCandidates, is_awaiting_fix, survey, survey_rates
+from chaosd.kill.track_record import TrackRecords
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
 from chaosd.loading.document import Problem
 from chaosd.outputs.pages.outlook import describe_shortage
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.text import clipped, listed
-from chaosd.victims.target import Scope
+from chaosd.victims.target import Candidate, Scope, Target
 
 _MAX_WORKLOADS_BYTES = 4 * 1024 * 1024
 _MAX_BAD_LINES = 20
@@ -75,14 +77,18 @@ def plan(
     seed = seed or configuration.seed
     rates = _read_rates(configuration, workloads, after)
     ledger = None
+    reader = _CandidateReader(session)
     if not has_options or seed is None or rates is None:
-        seed, rates, ledger = _ask_cluster(session, seed, rates, after)
+        seed, rates, ledger = _ask_cluster(session, seed, rates, after, reader.read)
     kills = list(forecast(configuration, seed, rates, after, after + timedelta(days=days), ledger))
     if configuration.halted:
         note("the configuration says halted: true, so nothing is planned")
     counts = Counter(kill.policy for kill in kills)
     uses_cluster = ledger is not None and not session.json
-    shortages = _find_shortages(session, counts, after, uses_cluster=uses_cluster)
+    shortages = _find_shortages(session, counts, after, reader.read, uses_cluster=uses_cluster)
+    if reader.spared:
+        names = listed(sorted(reader.spared))
+        note(f"earlier kills spare {names} until a fix or chaosd forgive. See: chaosd explain")
     session.print_report(
         kills,
         "plan.txt",
@@ -94,8 +100,33 @@ def plan(
     )
 
 
+class _CandidateReader:
+    """Reads candidates as the daemon sees them, and notes those that earlier kills spare."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self.spared: set[str] = set()
+
+    def read(self, scope: Scope, target: Target) -> Iterator[Candidate]:
+        for candidate in self._read_with_past(scope, target):
+            if is_awaiting_fix(candidate):
+                self.spared.add(str(candidate.workload))
+            yield candidate
+
+    @cached_property
+    def _read_with_past(self) -> ReadCandidates:
+        connection = self._session.connection
+        records = TrackRecords(connection.history, connection.clock)
+        return records.with_past(self._session.store, connection.targets[TargetKind.POD])
+
+
 def _find_shortages(
-    session: Session, planned: Collection[str], now: datetime, *, uses_cluster: bool
+    session: Session,
+    planned: Collection[str],
+    now: datetime,
+    read: ReadCandidates,
+    *,
+    uses_cluster: bool,
 ) -> dict[str, str]:
     """Say, by policy, why some of its planned attempts may find no victim.
 
@@ -111,7 +142,7 @@ def _find_shortages(
         selected = None
         if targets:
             with suppress(CallFailed):  # the times need no permission to list workloads
-                selected = survey(scope, targets[policy.target]).selected
+                selected = survey(scope, targets[policy.target], read).selected
         if selected is None:
             if kills_left_by_cooldown(configuration, policy, 1, now) is not None:
                 shortages[policy.name] = _UNCOUNTED
@@ -121,7 +152,7 @@ def _find_shortages(
 
 
 def _ask_cluster(
-    session: Session, seed: str | None, rates: Rates | None, after: datetime
+    session: Session, seed: str | None, rates: Rates | None, after: datetime, read: ReadCandidates
 ) -> tuple[str, Rates, Ledger | None]:
     """Read the ledger from the cluster, and the seed and the rates if they are None.
 
@@ -132,7 +163,7 @@ def _ask_cluster(
         connection = session.connection.for_one_question()
         seed = seed or connection.api.seed()
         if rates is None:
-            rates = survey_rates(session.configuration, connection.targets, after)
+            rates = survey_rates(session.configuration, connection.targets, after, read)
         with suppress(LedgerUnusable):
             ledger = LedgerStore(connection.ledger).read().ledger
     except NotSent as error:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed
-from chaosd.config.model import Configuration
+from chaosd.config.model import Configuration, TargetKind
 from chaosd.config.placeholder import placeholder_warnings
 from chaosd.daemon.loop import RETRY_DELAY
 from chaosd.daemon.wiring import Connection

@@ -46,6 +46,7 @@ _FIX_HUNG_CALLER = (
     "It may wait on connections to dead pods: give its calls a timeout, and retry once on a new"
     " connection."
 )
+_SPARES = "chaosd repeats such a kill only after a change to either, or `chaosd forgive`."
 _HARMLESS = Bystanders(watched=1)
 """Stands for every kill that hurt nobody, to save memory."""
 _Nouns = tuple[str, str]
@@ -85,6 +86,11 @@ def list_unexplained(shown: Shown) -> tuple[Hurt, ...]:
     """List the workloads that were hurt during a kill, perhaps by chance."""
     fallen = shown.bystanders.hurt if shown.bystanders else ()
     return tuple(hurt for hurt in fallen if explain_hurt(hurt, shown) is None)
+
+
+def has_hurt_others(shown: Shown) -> bool:
+    """Whether another workload fell or hung during a kill, perhaps by chance."""
+    return bool(list_unexplained(shown) or (shown.hung_callers and shown.hung_callers.hung))
 
 
 def _list_explanations(shown: Shown) -> list[str]:
@@ -195,7 +201,8 @@ class Cascades:
         for falls, sentence, victim in self._described():
             if falls.is_weakness:
                 evidence = f"{sentence}, which its own flapping doesn't explain"
-                weakness = Weakness(FALLS_WITH_OTHERS, evidence, _advice(falls, victim))
+                advice = f"{_advice(falls, victim)} {_SPARES}"
+                weakness = Weakness(FALLS_WITH_OTHERS, evidence, advice)
                 weaknesses.setdefault(falls.workload, []).append(weakness)
         return weaknesses
 
@@ -243,7 +250,8 @@ def describe_symptom(hurt: Sequence[Hurt]) -> str:
         count = several(hurt[0].errors, "request") if len(hurt) == 1 else "requests"
         return f"failed {count} while it stayed Ready"
     if any(map(_has_only_errors, hurt)):
-        return f"{describe_symptom([fall for fall in hurt if not _has_only_errors(fall)])} or failed requests"
+        of_pods = [fall for fall in hurt if not _has_only_errors(fall)]
+        return f"{describe_symptom(of_pods)} or failed requests"
     if not any(fall.restarts for fall in hurt):
         return "lost readiness"
     return "restarted" if all(fall.restarts for fall in hurt) else "restarted or lost readiness"

@@ -13,7 +13,7 @@ from chaosd.evidence.codes import LONG_OUTAGE, LOSES_DATA
 from chaosd.evidence.figures import in_seconds
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.shown import Served, ServiceCheck, Weakness
-from chaosd.ledger.witnessed import Witnessed, WitnessFault
+from chaosd.ledger.witnessed import Loss, Witnessed, WitnessFault
 from chaosd.text import several
 
 _WITNESS = "witness (your test client)"
@@ -162,3 +162,9 @@ def witness_weaknesses(
         if not keeps_data and kind.extent is not Extent.LEADER:  # nothing has to fail over
             fix = _FIX_STATELESS
         yield Weakness(LONG_OUTAGE, f"it had {describe_outage(witnessed, kind)}", fix)
+
+
+def weakness_of_loss(loss: Loss) -> Weakness:
+    """Return the weakness for lost data that nobody has forgiven, and whose kill has expired."""
+    lost = f"{several(loss.writes, 'witness write')} on {loss.at:%Y-%m-%d}"
+    return Weakness(LOSES_DATA, f"it lost {lost}, and nobody has forgiven that", _FIX_LOSS)

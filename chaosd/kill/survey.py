@@ -20,6 +20,7 @@ from chaosd.victims.unlisted import UnlistedKind
 
 ELIGIBLE = "eligible"
 """The code of candidates with nothing against them."""
+_AWAITING_FIX = (Code.NOT_SURVIVED, Code.UNCLEAN_EXIT, Code.STUCK_CALLER, Code.HURTS_OTHERS)
 
 
 class Surveyed(Struct, frozen=True):
@@ -45,6 +46,11 @@ def read_candidates(scope: Scope, target: Target) -> Iterable[Candidate]:
     return target.candidates(scope, None)
 
 
+def is_awaiting_fix(candidate: Candidate) -> bool:
+    """Whether earlier kills spare a candidate until somebody fixes or forgives a workload."""
+    return any(reason.code in _AWAITING_FIX for reason in candidate.reasons)
+
+
 def survey(scope: Scope, target: Target, read: ReadCandidates = read_candidates) -> Surveyed:
     """Count all candidates of a policy. Raises CallFailed."""
     schedule = scope.policy.schedule
@@ -61,8 +67,8 @@ def survey(scope: Scope, target: Target, read: ReadCandidates = read_candidates)
             continue
         counts.update({str(reason.code) for reason in candidate.reasons} or {ELIGIBLE})
         other_value += is_vetoed_by_other_value(candidate.reasons)
-        if has_permanent(candidate.reasons):  # a time planned for it would never kill
-            continue
+        if has_permanent(candidate.reasons) or is_awaiting_fix(candidate):
+            continue  # a time planned for it would never kill
         selected += 1
         if isinstance(schedule, MeanTime):
             rate = rate_of(schedule, candidate)
@@ -91,11 +97,14 @@ def _may_be_evicted(reasons: Reasons) -> bool:
 
 
 def survey_rates(
-    configuration: Configuration, targets: Mapping[TargetKind, Target], now: datetime
+    configuration: Configuration,
+    targets: Mapping[TargetKind, Target],
+    now: datetime,
+    read: ReadCandidates = read_candidates,
 ) -> dict[str, Sequence[Rate]]:
     """The workloads of each mean-time policy with their own rates; raises CallFailed."""
     return {
-        policy.name: survey(Scope(configuration, policy, now), targets[policy.target]).rates
+        policy.name: survey(Scope(configuration, policy, now), targets[policy.target], read).rates
         for policy in configuration.policies
         if isinstance(policy.schedule, MeanTime)
     }

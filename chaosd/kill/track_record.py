@@ -24,6 +24,7 @@ from msgspec.structs import replace
 
 from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration, Policy
+from chaosd.evidence.cascades import has_hurt_others
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.selection.known_failures import KnownFailures
 from chaosd.evidence.selection.past_kills import (
@@ -153,10 +154,17 @@ class _Stored(Struct, frozen=True):
     long_ago: Mapping[str, int] = {}
 
 
+def _has_falls(stored: _Stored, ledger: Ledger) -> bool:
+    """Whether any kill on record has hurt another workload."""
+    return any(kill.beside and kill.beside.bystanders.hurt for kill in stored.kills) or any(
+        has_hurt_others(intent.shown) for intent in ledger.all_intents()
+    )
+
+
 class TrackRecords:
     """The one cache of earlier kills, from the history and the ledger.
 
-    It holds only what ``spareFailed`` needs, until somebody asks a question that needs every kill.
+    It holds only what sparing needs, until somebody asks a question that needs every kill.
     """
 
     def __init__(self, history: HistoryStore, clock: Clock) -> None:
@@ -173,8 +181,10 @@ class TrackRecords:
         """Return what earlier kills mean for a policy. Raises CallFailed."""
         now, zone = self._clock.now(), configuration.windows.zone
         self._prepare_cache(zone, needs_all=policy.goes_by_results)
-        # Other policies go by the ledger and the last copy, since the history is optional.
+        # Other policies make do with the ledger and the last copy: the history is optional.
         stored = self._read(ledger, is_required=bool(policy.after or policy.spare_failed))
+        if not (policy.goes_by_results or policy.spare_failed or _has_falls(stored, ledger)):
+            return TrackRecord(policy, PastKills(()), now, {})  # judging kills takes time
         past = self._add_ledger(stored, ledger, dry_run=policy.dry_run)
         sparing = Sparing.of(policy, KnownFailures(past.all, ledger.forgiven, now, zone))
         policies = configuration.policies

@@ -63,6 +63,7 @@ def read_evidence(
         statuses=night.statuses,
         withdrawals=ledger.withdrawals,
         system=services.system,
+        losses=ledger.losses,
     )
     del night  # it names most workloads once for each rule
     evidence = judge_workloads(

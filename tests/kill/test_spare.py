@@ -122,10 +122,17 @@ def test_a_worker_that_was_cut_off_is_spared_until_a_release(keys: dict[str, Any
     assert process.attempt().result == "killed"
 
 
-def test_a_node_is_spared_for_a_workload_that_did_not_survive_a_drain() -> None:
+@pytest.mark.parametrize(("replicas", "is_spared"), [(3, True), (2, False)], ids=["", "outage"])
+def test_a_node_is_spared_for_a_workload_that_did_not_survive_a_drain(
+    replicas: int, is_spared: bool
+) -> None:
+    """Two pods are on the drained node. If they are all, the policy has agreed to the outage."""
     scene, process = drains.begun(
         configuration=configured(drains.drains(spare_failed=True, schedule=SELDOM))
     )
+    with scene.cluster.edit("deployments.apps", "shop", "web") as deployment:
+        deployment["spec"]["replicas"] = replicas
+    scene.run(60)
     process.attempt(policy="nodes")
     scene.run(60)
     process.context.showed(only(scene).id, Shown(checks={on.WEB: FAILED}))
@@ -133,4 +140,4 @@ def test_a_node_is_spared_for_a_workload_that_did_not_survive_a_drain() -> None:
     for name, opted_in in (("n1", "false"), (pod["spec"]["nodeName"], "true")):
         with scene.cluster.edit("nodes", "", name) as node:
             node["metadata"]["labels"]["chaosd.io/enabled"] = opted_in
-    assert Code.NOT_SURVIVED in codes(process.attempt(policy="nodes"))
+    assert (Code.NOT_SURVIVED in codes(process.attempt(policy="nodes"))) is is_spared

@@ -26,6 +26,7 @@ weakness confirms a fix.
 from __future__ import annotations
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
 from chaosd.evidence.codes import (
@@ -210,7 +211,9 @@ class Finding(Struct, frozen=True):
 def _exceeds_old_tolerance(earlier: WorkloadAssessment, later: Witnessed) -> bool:
     """Whether an outage that was too long has passed only because the tolerance was raised."""
     then = earlier.witnessed
-    return bool(then and is_too_long(then, earlier.kind) and later.outage > then.tolerance)
+    if then is None or not is_too_long(then, earlier.kind):
+        return False
+    return replace(later, tolerance=then.tolerance).is_beyond_tolerance
 
 
 def _has_changed_around(earlier: WorkloadAssessment, later: WorkloadAssessment) -> bool:

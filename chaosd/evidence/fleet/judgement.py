@@ -41,6 +41,7 @@ from chaosd.evidence.fleet.tally import Tally, outdated_kinds, recovery_times, t
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.proxy_doubts import without_unsure_passes
 from chaosd.evidence.stuck_callers import PastFreeze, StuckCallers, summarize_freeze
+from chaosd.evidence.witness import weakness_of_loss
 from chaosd.evidence.wording.checks.table import what_counts
 from chaosd.evidence.workload_assessment import WorkloadAssessment, since_last_change
 from chaosd.history.answer import Place
@@ -52,6 +53,7 @@ from chaosd.k8s.owner_keys import WITNESS_FOR
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.ledger.shown import Method, Weakness
+from chaosd.ledger.witnessed import Loss
 from chaosd.reasons import Spared
 from chaosd.text import listed, several
 
@@ -256,7 +258,7 @@ class Running(Struct, frozen=True):
     ``failing_checks`` has the error of each workload whose check fails without a kill.
     ``profiles`` also has the custom objects that count only once they were killed.
     ``system`` has the workloads of kube-system, which are no services. Only cluster DNS is listed,
-    once it has gone down with a node.
+    once it has gone down with a node. ``losses`` has the lost data that nobody has forgiven.
     """
 
     workloads: Mapping[str, Revision]
@@ -271,6 +273,7 @@ class Running(Struct, frozen=True):
     statuses: StatusLog = StatusLog()
     withdrawals: Callable[[str], Sequence[int]] = Ledger().withdrawals
     system: Mapping[str, Revision] = {}
+    losses: Mapping[str, Loss] = {}
 
     def may_have(self, workload: str) -> bool:
         """Whether a killed workload that isn't in ``workloads`` may still be running here."""
@@ -403,8 +406,13 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _K
     typical, slowest = recovery_times(counted)
     last = datetime.fromtimestamp(older_kills.last, UTC) if older_kills else None
     progress = Progress(assessments, revision, running.withdrawals(workload))
-    status = ServiceStatus.NEEDS_FIX if cascades else progress.status
-    of_cascades = (ToFix(weakness.code, remedy=weakness.remedy) for weakness in cascades)
+    # These come from none of its own recent kills.
+    others = (*_find_expired_loss(running.losses.get(workload), assessments), *cascades)
+    status = ServiceStatus.NEEDS_FIX if others else progress.status
+    others_to_fix = (
+        ToFix(weakness.code, has_failed=weakness.code == LOSES_DATA, remedy=weakness.remedy)
+        for weakness in others
+    )
     expired = past.expired.get(workload, last)
     changes = _with_earlier_statuses(progress.changes, max(past.begins, profile.created), expired)
     judgement = Judgement(
@@ -415,7 +423,7 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _K
         releases=releases_since(newest.revision.release, revision.release) if newest else None,
         typical=typical,
         slowest=slowest,
-        weaknesses=(*progress.weaknesses(running.zone), *cascades, *risks),
+        weaknesses=(*progress.weaknesses(running.zone), *others, *risks),
         blind=next(
             (assessment.shown.blind for assessment in counted if _has_followed_pods(assessment)), ""
         ),
@@ -429,16 +437,24 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _K
         failing_check=running.failing_checks.get(workload),
         status=status,
         chart=profile.chart,
-        to_fix=(*progress.to_fix, *of_cascades),
+        to_fix=(*progress.to_fix, *others_to_fix),
         to_retest=progress.to_retest,
         fixed=progress.fixed,
         withdrawn=tuple(sorted(progress.withdrawn_kinds)),
         risks=len(risks),
-        unjudged=None if cascades else progress.unjudged,
+        unjudged=None if others else progress.unjudged,
         spared=_why_spared(profile, newest, has_failing_check=workload in running.failing_checks),
         status_changes=running.statuses.correct(workload, changes),
     )
     return with_caller_fixes(judgement, past.stuck, running.zone)
+
+
+def _find_expired_loss(
+    loss: Loss | None, assessments: Iterable[WorkloadAssessment]
+) -> Iterator[Weakness]:
+    """Keep lost data in the report for as long as it spares the workload."""
+    if loss and not any(assessment.has_lost_data for assessment in assessments):
+        yield weakness_of_loss(loss)
 
 
 def _why_spared(

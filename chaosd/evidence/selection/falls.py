@@ -17,7 +17,7 @@ from zoneinfo import ZoneInfo
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.cascades import MAX_KILLS, Falls, Series, describe_symptom, find_falls
+from chaosd.evidence.cascades import MAX_KILLS, Beside, Falls, Series, describe_symptom, find_falls
 from chaosd.evidence.codes import FixPlace
 from chaosd.evidence.selection.failure import Failure
 from chaosd.evidence.selection.past_kills import PastKill
@@ -77,8 +77,8 @@ def _find_in_series(
                 if not is_forgiven(bystander, kill)
             ]
             falls = _find_weakness(counted, bystander)
-            if falls and last in counted:
-                yield victim, _build_fall(last, falls, counted, zone)
+            if falls and last.beside and last in counted:
+                yield victim, _build_fall(last, last.beside, falls, counted, zone)
 
 
 def _since_last_change(kills: Sequence[PastKill], bystander: str) -> Iterator[PastKill]:
@@ -98,12 +98,13 @@ def _find_weakness(kills: Sequence[PastKill], bystander: str) -> Falls | None:
     return next((it for it in all_falls if it.workload == bystander and it.is_weakness), None)
 
 
-def _build_fall(last: PastKill, falls: Falls, kills: Sequence[PastKill], zone: str) -> Fall:
-    assert last.beside
+def _build_fall(
+    last: PastKill, beside: Beside, falls: Falls, kills: Sequence[PastKill], zone: str
+) -> Fall:
     bystander = falls.workload
     day = last.at.astimezone(ZoneInfo(zone))
-    victim = last.beside.series.victim
-    count = f"{len(falls.hurt)} of {several(falls.kills, *last.beside.series.nouns)}"
+    victim = beside.series.victim
+    count = f"{len(falls.hurt)} of {several(falls.kills, *beside.series.nouns)}"
     where = f" in {victim}, last" if victim else f", and with {last.workload}"
     summary = f"{describe_symptom(falls.hurt)} during {count}{where} on {day.day} {day:%B}"
     # The sparing began with the oldest of these, so each later kill was a retest.
@@ -116,7 +117,7 @@ def _build_fall(last: PastKill, falls: Falls, kills: Sequence[PastKill], zone: s
 
     return Fall(
         bystander,
-        last.beside.kind,
+        beside.kind,
         of_victim=failure_with([kill.revision for kill in spared]),
         of_bystander=failure_with([_revision_in(kill, bystander) for kill in spared]),
     )
