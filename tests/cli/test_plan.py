@@ -6,8 +6,11 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from chaosd.kill.forecast import forecast
+from chaosd.ledger.ledger import Verdict
+from chaosd.ledger.shown import Bystanders, Hurt, Shown
 from chaosd.loading.load import load
 from tests.cli.shop import WEB, Shop
 from tests.cli.support import chaosd, config
@@ -128,6 +131,27 @@ def test_an_offline_plan_equals_the_plan_in_a_cluster(shop: Shop) -> None:
     assert offline.json == shop.say(*words).json
     assert offline.json == shop.say(*words, "--workloads", "-", stdin=names).json
     assert offline.json != chaosd(*words, "--seed", "other", "--workloads", "-", stdin=names).json
+
+
+def test_a_victim_that_hurts_others_is_not_planned_until_forgiven(
+    shop: Shop,
+) -> None:
+    shy = "shop/Deployment/shy"
+    fell = Bystanders(watched=1, hurt=(Hurt(shy, restarts=1, calm=86_400),), seconds=60)
+    (kill,) = shop.unrecovered().intents.values()
+    kill = replace(
+        kill, verdict=Verdict.RECOVERED, closed_at=kill.verdict_at, shown=Shown(bystanders=fell)
+    )
+    kills = [replace(kill, id=f"{number:020x}") for number in (1, 2)]
+    shop.write(replace(shop.holding(), outcomes={each.id: each for each in kills}))
+    file = config(shop.folder, MEAN)
+    words = ("plan", file, "--days", 30, "-o", "json")
+    answer = shop.say(*words)
+    assert {planned["workload"] for planned in answer.json} == {"shop/Deployment/api"}
+    assert f"earlier kills spare {WEB}" in answer.err
+    assert "hurtsOthers" in shop.say("check", file, "--cluster").out
+    assert f"no longer spares {WEB} for {shy}" in " ".join(shop.say("forgive", shy).out.split())
+    assert WEB in {planned["workload"] for planned in shop.say(*words).json}
 
 
 def test_names_are_judged_as_in_a_cluster(tmp_path: Path) -> None:

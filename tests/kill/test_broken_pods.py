@@ -9,14 +9,16 @@ import pytest
 from msgspec import structs
 
 from chaosd.config.model import Action
-from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.broken_pods import note_broken_pods
 from chaosd.evidence.outcome import Outcome
+from chaosd.history.records import Kill
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.rules import note_forgiven, prune
 from chaosd.ledger.salvage import salvage
 from chaosd.ledger.store import decode, encode
 from chaosd.reasons import Code
+from tests.evidence.sparing import open_failures
 from tests.stored import stored
 from tests.support import scenarios
 from tests.support.consent import TO_LOST_JOBS
@@ -102,6 +104,16 @@ def test_it_serves_again(how):
     scene.run(30)
     assert len(scene.events("ChaosCrashed")) >= 1
     assert bool(scene.ledger().broken) is (how != "forgiven")
+
+
+@pytest.mark.parametrize(("packets", "is_spared"), [(None, True), (0, False)])
+def test_a_cut_that_ended_early_and_left_it_broken_is_not_repeated(packets, is_spared):
+    """Its helper counts the dropped packets only at the end of the hold."""
+    kill = Kill.of(only(broken_scene()[0]))
+    cut = structs.replace(kill.shown.cut, packets=packets, is_complete=False)
+    kill = structs.replace(kill, shown=structs.replace(kill.shown, cut=cut))
+    assert assess(kill).outcome is Outcome.UNMEASURED
+    assert [*open_failures([kill])] == [(WEB, "cut")] * is_spared
 
 
 def test_a_drain_does_not_count_it_in_a_budget():

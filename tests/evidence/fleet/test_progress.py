@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import timedelta
 
+import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
@@ -12,15 +13,17 @@ from chaosd.evidence.fleet.progress import ServiceStatus
 from chaosd.history.records import Sum
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck, Weakness
+from chaosd.ledger.witnessed import Loss
 from tests.evidence.findings import drops, showed
 from tests.evidence.kills import DOWN, KEPT, NEW, NOW, OLD, WEB, kill
-from tests.outputs.witness_stories import LOST
+from tests.outputs.witness_stories import LOST, SLOW, SOUND
 from tests.support.tables import named_rows
 
 PATCHED = Revision("6", "bbbb")
 DROPS = "dropsConnections"
 FAILED = showed(20, drops(), check=DOWN)
 LOSS = showed(20, witnessed=LOST, with_data=(WEB,))
+TOO_SLOW = showed(20, witnessed=SLOW, with_data=(WEB,))
 BY_PATH = replace(KEPT, method=Method.PATH)
 EARLY = Weakness("readyTooEarly", "it answered 503")
 HOOK = Weakness("preStopUsesGracePeriod", "it sleeps")
@@ -149,6 +152,14 @@ CONFIRMED = retest(passed=[DROPS])
             [LOSS, retest(with_data=(WEB,), witnessed=replace(LOST, lost=0))],
             *(PATCHED, "passed", [], ["losesData"]),
         ),
+        "the tolerance was raised": (
+            [TOO_SLOW, retest(with_data=(WEB,), witnessed=replace(SLOW, tolerance=90))],
+            *(PATCHED, "changed", [], []),
+        ),
+        "the outage also fits the old tolerance": (
+            [TOO_SLOW, retest(with_data=(WEB,), witnessed=replace(SOUND, tolerance=90))],
+            *(PATCHED, "passed", [], ["longOutage"]),
+        ),
         "it recovers again": ([kill(20, None), retest()], PATCHED, "passed", [], ["notRecovered"]),
         "a longer grace period": (
             [showed(20, HOOK), retest(passed=["ignoresSigterm"])],
@@ -172,6 +183,16 @@ def test_only_a_kill_that_could_have_shown_it_confirms_a_fix(
 def test_a_fix_is_news_for_thirty_days():
     kills = [showed(50, drops()), retest(days=31, passed=[DROPS])]
     assert evidence_of(kills, PATCHED).overview.fixed == 0
+
+
+@pytest.mark.parametrize("days", [20, 100])
+def test_lost_data_stays_until_it_is_forgiven(days):
+    loss = showed(days, witnessed=LOST, with_data=(WEB,))
+    (web,) = evidence_of([loss], OLD, losses={WEB: Loss(loss.at, 3)}).workloads
+    assert web.status is ServiceStatus.NEEDS_FIX
+    assert [each.code for each in (*web.to_fix, *web.weaknesses)] == ["losesData"] * 2
+    (forgiven,) = evidence_of([loss], OLD).workloads
+    assert bool(forgiven.to_fix) is (days < 90)
 
 
 def test_a_change_does_not_hide_lost_data():
