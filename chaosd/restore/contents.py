@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import re
 import time
-from contextlib import closing, suppress
+from contextlib import suppress
 from datetime import datetime
 
 import msgspec
+import urllib3
 from msgspec import Struct
 
 from chaosd.calls import CallFailed
-from chaosd.http import UNREADABLE, Client, Deadline
+from chaosd.http import MAX_BODY_BYTES, UNREADABLE, Deadline, exchange
 from chaosd.restore.programs import POLL_SECONDS, Running, ScratchMember
 from chaosd.restore.stored import is_encrypted, read_renew_time, read_uid
+from chaosd.restore.unix_pool import open_unix_pool
 from chaosd.victims.etcd.drill.result import CheckFailed, Outcome
 
 _MAX_LEASES = 10
@@ -21,6 +23,7 @@ _MAX_LEASE_NAMES = 1000
 _OWN_LEASE = re.compile(rb"kube-scheduler|kube-controller-manager|apiserver-[a-z2-7]{26}")
 """The control plane's. https://kubernetes.io/docs/concepts/architecture/leases/"""
 _REQUEST_SECONDS = 30.0
+_HEADERS = {"Content-Type": "application/json"}
 _NEEDS_USER = b"user name is empty"
 
 
@@ -54,26 +57,23 @@ def read_contents(
     member: ScratchMember, etcd: Running, prefix: str, deadline: Deadline
 ) -> Contents:
     """Wait until etcd answers, and read it. Raises CheckFailed."""
-    with closing(Client()) as client:
+    with open_unix_pool(member.socket) as pool:
         while etcd.process.poll() is None:
             if deadline.left <= 0:
                 detail = "The snapshot was restored, but etcd did not answer in time."
                 raise CheckFailed(Outcome.TIMED_OUT, detail)
             with suppress(CallFailed, *UNREADABLE):
-                return _Reader(client, member, deadline).read(prefix.rstrip("/"))
+                return _Reader(pool, deadline).read(prefix.rstrip("/"))
             time.sleep(POLL_SECONDS)
     raise etcd.explain_exit(Outcome.START_FAILED, "start on the restored data")
 
 
 class _Reader:
-    def __init__(self, client: Client, member: ScratchMember, deadline: Deadline) -> None:
-        self._client = client
-        self._member = member
+    def __init__(self, pool: urllib3.PoolManager, deadline: Deadline) -> None:
+        self._pool = pool
         self._deadline = deadline
 
     def read(self, prefix: str) -> Contents:
-        if self._member.name.encode() not in self._post("cluster/member/list"):
-            raise CallFailed("another etcd has taken the port")
         everything = self._range(key=b"\0", range_end=b"\0", count_only=True)
         namespace = self._range(key=f"{prefix}/namespaces/kube-system".encode())
         value = namespace.kvs[0].value if namespace.kvs else b""
@@ -111,9 +111,10 @@ class _Reader:
         return msgspec.json.decode(answer, type=_Range, strict=False)  # numbers come as strings
 
     def _post(self, path: str, **request: object) -> bytes:
-        url = f"{self._member.url}/v3/{path}"
+        url = f"http://localhost/v3/{path}"
         deadline = Deadline(min(self._deadline.left, _REQUEST_SECONDS))
-        reply = self._client.send(None, url, msgspec.json.encode(request), deadline)
+        body = msgspec.json.encode(request)
+        reply = exchange(self._pool, "POST", url, "etcd", deadline, _HEADERS, body, MAX_BODY_BYTES)
         if reply.status == 200:
             return reply.body
         if _NEEDS_USER in reply.body:

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
 import re
-import secrets
 import shutil
-import socket
+import signal
 import subprocess
+import sys
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from threading import Thread
@@ -21,7 +22,10 @@ from chaosd.restore.signals import hold_signals
 from chaosd.victims.etcd.drill.result import CheckFailed, Outcome
 
 POLL_SECONDS = 0.05
-_LOOPBACK = "127.0.0.1"
+_CLIENT_SOCKET = "localhost:0"
+_PEER_SOCKET = "localhost:1"
+"""Files in etcd's working directory. Every version accepts a name of the form HOST:PORT."""
+_PR_SET_PDEATHSIG = 1
 _MAX_OUTPUT_BYTES = 64 << 10
 _USUAL_FOLDERS = ("usr/local/bin", "usr/bin")
 _VERSION_ADVICE = "Use the etcd version of the cluster."
@@ -52,9 +56,9 @@ _KNOWN_ERRORS = (
         f"It was built for another system. {_NOT_THE_BACKUP}",
     ),
     (
-        rb"address already in use",
+        rb"listen unix \S{1,40} bind: ",
         Outcome.NO_PROGRAM,
-        f"Another program took its port. {_NOT_THE_BACKUP} Try again.",
+        f"The work folder can't hold a Unix socket. {_NOT_THE_BACKUP} Use a local disk.",
     ),
     (
         rb"too many open files|failed to create new OS thread",
@@ -191,12 +195,31 @@ def _start(program: Path, arguments: Sequence[str], folder: Path) -> subprocess.
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             cwd=folder,
+            preexec_fn=_die_with_this_process(),  # noqa: PLW1509 - it takes no lock
             # No ETCD_* variable may point it at a real cluster or data directory.
             env={"PATH": os.environ.get("PATH", os.defpath), "ETCDCTL_API": "3"},
         )
     except OSError as error:
         detail = f"{program.name} can't be run ({describe_os_error(error)})."
         raise CheckFailed(Outcome.NO_PROGRAM, detail) from None
+
+
+def _die_with_this_process() -> Callable[[], None] | None:
+    """What a child runs, so that it ends even if this process gets SIGKILL. None except on Linux.
+
+    The kernel watches the thread that starts the child, which is the main one. See prctl(2).
+    """
+    if sys.platform != "linux":
+        return None
+    prctl = ctypes.CDLL(None).prctl
+    parent = os.getpid()
+
+    def arrange() -> None:
+        prctl(_PR_SET_PDEATHSIG, ctypes.c_ulong(signal.SIGKILL))
+        if os.getppid() != parent:  # it has died already
+            os._exit(1)
+
+    return arrange
 
 
 def _end(process: subprocess.Popen[bytes]) -> None:
@@ -206,20 +229,20 @@ def _end(process: subprocess.Popen[bytes]) -> None:
 
 
 class ScratchMember:
-    """A cluster of one member in ``folder``. It listens only on loopback, and knows no peer."""
+    """A cluster of one member in ``folder``, which knows no peer.
+
+    It has no password, so it listens only on Unix sockets in that private folder.
+    """
 
     def __init__(self, programs: Programs, folder: Path) -> None:
         self._programs = programs
         self._folder = folder
-        self.name = f"drill-{secrets.token_hex(8)}"
-        with socket.create_server((_LOOPBACK, 0)) as a, socket.create_server((_LOOPBACK, 0)) as b:
-            self.url = f"http://{_LOOPBACK}:{a.getsockname()[1]}"
-            self._peer_url = f"http://{_LOOPBACK}:{b.getsockname()[1]}"
+        self.socket = folder / _CLIENT_SOCKET
         self._flags = (
-            f"--name={self.name}",
+            "--name=drill",
             f"--data-dir={folder / 'data'}",
-            f"--initial-cluster={self.name}={self._peer_url}",
-            f"--initial-advertise-peer-urls={self._peer_url}",
+            f"--initial-cluster=drill=unix://{_PEER_SOCKET}",
+            f"--initial-advertise-peer-urls=unix://{_PEER_SOCKET}",
         )
 
     def restore(self, snapshot: Path, deadline: Deadline) -> None:
@@ -239,9 +262,9 @@ class ScratchMember:
         """Run etcd until the end of the block. It doesn't answer at once."""
         arguments = (
             *self._flags,
-            f"--listen-peer-urls={self._peer_url}",
-            f"--listen-client-urls={self.url}",
-            f"--advertise-client-urls={self.url}",
+            f"--listen-peer-urls=unix://{_PEER_SOCKET}",
+            f"--listen-client-urls=unix://{_CLIENT_SOCKET}",
+            f"--advertise-client-urls=unix://{_CLIENT_SOCKET}",
             # It elects itself, and needn't wait for others.
             "--heartbeat-interval=20",
             "--election-timeout=200",

@@ -9,7 +9,9 @@ import errno
 import gzip
 import io
 import os
+import re
 import signal
+import sys
 import tarfile
 import zipfile
 from datetime import UTC, datetime, timedelta
@@ -25,6 +27,7 @@ from chaosd.restore.stored import read_renew_time, read_uid
 from tests.cli.backups import DATABASE, SECRET, SNAPSHOT, UID, Desk
 from tests.cli.support import in_a_process
 from tests.support.tables import named_rows
+from tests.support.waiting import until
 
 NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
 HANG = "exec sleep 600"
@@ -50,7 +53,7 @@ def desk(tmp_path: Path) -> Desk:
         ("etcd", f"{STARTS}; exit 1", "startFailed", "The cause is unknown"),
         ("etcd", f"{STARTS}; kill -9 $$", "noProgram", "was not checked"),
         ("etcd", f"{STARTS}; echo too many open files; exit 1", "noProgram", "open files"),
-        ("etcd", "echo bind: address already in use; exit 1", "noProgram", "its port"),
+        ("etcd", "echo listen unix localhost:1: bind: no; exit 1", "noProgram", "Unix socket"),
         ("etcd", "exit 127", "noProgram", "nothing about the backup"),
         ("etcdutl", "echo Error: unknown flag: --name; exit 1", "noProgram", "its arguments"),
         ("etcd", HANG, "timedOut", "in time"),
@@ -73,6 +76,17 @@ def test_a_signal_ends_it_cleanly(desk: Desk, program: str, number: signal.Signa
     done = in_a_process(*desk.command("--output=json"))
     assert (done.code, done.json["passed"], done.json["outcome"]) == (130, False, "interrupted")
     desk.assert_clean(done.out + done.err)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux ends a child with its parent")
+def test_etcd_has_no_port_and_dies_with_the_command(desk: Desk) -> None:
+    noted = desk.programs / "arguments"
+    desk.install("etcd", f'echo "$@" > {noted}; kill -KILL $PPID; {HANG}')
+    assert in_a_process(*desk.command()).code == -signal.SIGKILL
+    assert set(re.findall(r"(\w+)://", noted.read_text())) == {"unix"}
+    program = Path("/proc", (desk.programs / "etcd.pid").read_text().strip(), "exe")
+    until(lambda: not program.exists())
 
 
 @pytest.mark.slow
