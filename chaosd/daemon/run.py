@@ -112,7 +112,7 @@ def _serve(
     report = process.context.report
     try:
         process.http.append(serve(answers, host if names else "localhost", page_port, names))
-        process.http.append(serve(answers, host, port, public=True))
+        process.http.append(serve(answers._replace(web=None), host, port))
     except OSError as error:
         report.noted(
             "can't listen", problems=[f"{error}; choose other ports with --listen and --page-port"]

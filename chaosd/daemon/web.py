@@ -1,6 +1,7 @@
 """The daemon's read-only HTTP servers.
 
-Metrics and health are served to everybody. The page and its API are served on loopback.
+Metrics and health are served to everybody. The page and its API have a port of their own, on
+loopback. A sidecar may connect from loopback for anybody, so the caller's address proves nothing.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from typing import Any, NamedTuple, cast
 
 import msgspec
 from starlette.applications import Starlette
-from starlette.datastructures import Headers, MutableHeaders
+from starlette.datastructures import MutableHeaders
 from starlette.exceptions import HTTPException
 from starlette.middleware.trustedhost import TrustedHostMiddleware
 from starlette.requests import Request
@@ -46,10 +47,6 @@ _PAGE_HINT = """\
 chaosd serves /metrics, /healthz and /readyz here. To see its status page:
   kubectl --namespace chaosd port-forward deployment/chaosd 8081
 """
-_LOOPBACK = ("127.0.0.1", "::1")
-"""Not all of 127.0.0.0/8: Istio's sidecar brings the requests of other pods from 127.0.0.6."""
-_PROXY_HEADERS = ("forwarded", "via", "x-forwarded-", "x-real-ip", "x-envoy-", "l5d-")
-_PUBLIC_PATHS = ("/metrics", "/healthz", "/readyz")
 _MAX_CONNECTIONS = 100
 """For each server. Containers start with a limit of 1,024 open files in total."""
 SECURE = {
@@ -160,32 +157,6 @@ def _error_response(web: Web | None, request: Request, error: Exception) -> Resp
     return PlainTextResponse(f"{text}\n", code, headers)
 
 
-def public_application(answers: Answers) -> ASGIApp:
-    """Build the application for the public port.
-
-    Everybody gets metrics and health. Callers on loopback, which is where ``kubectl port-forward``
-    connects, also get the page.
-    """
-    for_everybody = application(answers._replace(web=None))
-    for_loopback = application(answers)
-
-    async def choose(scope: Scope, receive: Receive, send: Send) -> None:
-        gets_page = scope["path"] not in _PUBLIC_PATHS and _is_from_loopback(scope)
-        await (for_loopback if gets_page else for_everybody)(scope, receive, send)
-
-    return choose
-
-
-def _is_from_loopback(scope: Scope) -> bool:
-    """Whether both ends of a connection are on loopback, with no sign of a proxy.
-
-    A sidecar may connect from loopback on behalf of anybody.
-    """
-    ends = (scope.get("client"), scope.get("server"))
-    is_proxied = any(name.startswith(_PROXY_HEADERS) for name in Headers(scope=scope))
-    return all(end and end[0] in _LOOPBACK for end in ends) and not is_proxied
-
-
 def _health_response(problems: Sequence[str]) -> Response:
     text = "\n".join(problems) or "ok"
     return PlainTextResponse(f"{text}\n", 503 if problems else 200)
@@ -261,16 +232,15 @@ def serve(
     silent: float = 10.0,
     seconds: float = 60.0,
     *,
-    public: bool = False,
     sockets: Sequence[socket.socket] = (),
 ) -> HttpServer:
     """Start an HTTP server for untrusted clients. Raises OSError.
 
-    Each client has ``silent`` seconds to send a request, and ``seconds`` in total. On a ``public``
-    port, only callers on loopback get the page. ``sockets`` are from an earlier :func:`listen`.
+    Each client has ``silent`` seconds to send a request, and ``seconds`` in total. ``sockets`` are
+    from an earlier :func:`listen`.
     """
     sockets = sockets or listen(host, port)
-    app = public_application(answers) if public else application(answers, names)
+    app = application(answers, names)
     protocol = partial(_Connection, silent, seconds)
     # The backlog bounds how many connections are accepted at once, before any can be closed.
     server = HttpServer(app, sockets, http=protocol, backlog=_MAX_CONNECTIONS)

@@ -80,7 +80,8 @@ def test_other_machines_get_metrics_and_health_alone(tmp_path: Path) -> None:
             assert plain_http.get(f"{public}{path}").status_code == 404
             assert child.get(path).status_code != 404
         forwarded = public.replace("127.0.0.2", "127.0.0.1")
-        assert "canKill" in plain_http.get(f"{forwarded}/api/v1/status").json()
+        for path in ("/api/v1/status", "/policies"):  # a sidecar connects from loopback
+            assert plain_http.get(f"{forwarded}{path}").status_code == 404
         with pytest.raises(httpx.ConnectError):
             plain_http.get(f"http://127.0.0.2:{page_port}/")
 
