@@ -20,7 +20,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from functools import cache, lru_cache
+from functools import cache, lru_cache, partial
 from http.client import BadStatusLine, HTTPException, HTTPResponse
 from pathlib import Path
 from threading import Lock
@@ -34,6 +34,7 @@ from urllib3.exceptions import ClosedPoolError, HTTPError, LocationValueError
 from urllib3.exceptions import TimeoutError as Urllib3Timeout
 
 from chaosd.calls import AnswerTooLarge, NotSent, Unanswered
+from chaosd.cleartext import REFUSAL, is_private
 from chaosd.config.model import TlsFiles
 
 MAX_BODY_BYTES = 4 << 20
@@ -53,6 +54,8 @@ UNREADABLE = (msgspec.MsgspecError, ValueError, RecursionError)
 
 Sink = Callable[[bytes], None]
 """Takes the body of an answer piece by piece. It may raise CallFailed to stop reading."""
+IsPrivate = Callable[[str, str], bool]
+"""Takes a host and its IP address, like :func:`chaosd.cleartext.is_private`."""
 
 
 class Deadline:
@@ -86,12 +89,14 @@ def exchange(  # noqa: PLR0913 - the parts of one request
     max_bytes: int | None = None,
     *,
     sink: Sink | None = None,
+    cleartext_to: IsPrivate | None = None,
 ) -> Reply:
     """Send one request and read the complete response.
 
     ``pool`` must have passed through :func:`enforce_deadlines`. ``server`` names the server in
     errors. The body may have up to ``max_bytes``. With status 200, a ``sink`` gets the body
-    instead, at any length.
+    instead, at any length. A request with a credential names where it may go over ``http`` in
+    ``cleartext_to``. No redirect is followed.
 
     Raises NotSent if nothing left this process, and Unanswered if the request may have left and no
     complete response came. After a TLS failure, ``__cause__`` is the SSL error.
@@ -100,6 +105,8 @@ def exchange(  # noqa: PLR0913 - the parts of one request
     if remaining <= 0:
         raise NotSent(f"{server}: no time is left")
     token = _deadline.set(deadline)
+    allows = None if url.lower().startswith("https:") else cleartext_to
+    guard = _check_peer.set(partial(_require_private, allows, url) if allows else None)
     try:
         with _translate_errors(server):
             response = pool.request(
@@ -118,11 +125,22 @@ def exchange(  # noqa: PLR0913 - the parts of one request
                 response.close()  # a fully read response has already returned its connection
     finally:
         _deadline.reset(token)
+        _check_peer.reset(guard)
     if max_bytes is not None and len(content) > max_bytes:
         raise AnswerTooLarge(f"{server}: the answer has more than {max_bytes} bytes")
     return Reply(
         response.status, {key.lower(): text for key, text in response.headers.items()}, content
     )
+
+
+def _require_private(allows: IsPrivate, url: str, connection: Any) -> None:
+    """Judge the address that is connected: a name may resolve differently each time."""
+    host = urlsplit(url).hostname or ""
+    if connection.sock is None:
+        connection.connect()
+    # Only a proxy knows where it finds a name.
+    if not allows(host, host if connection.proxy else connection.sock.getpeername()[0]):
+        raise _NotConnected(REFUSAL)
 
 
 def _read_body(
@@ -153,7 +171,8 @@ def enforce_deadlines(pool: urllib3.PoolManager) -> urllib3.PoolManager:
 class Client:
     """An HTTP client that keeps connections alive and uses no proxy. Thread-safe."""
 
-    def __init__(self) -> None:
+    def __init__(self, cleartext_to: IsPrivate = is_private) -> None:
+        self._cleartext_to = cleartext_to
         self._lock = Lock()
         # urllib3 closes a pool's connections when the pool is garbage collected.
         self._pool = lru_cache(_MAX_POOLS)(_new_pool)
@@ -168,11 +187,13 @@ class Client:
         sink: Sink | None = None,
         *,
         extra: Mapping[str, str] | None = None,
+        has_secret: bool = False,
     ) -> Reply:
         """POST ``body`` as JSON, or GET if there is none, and read the response (4 MiB at most).
 
         Changes to the files of ``tls`` take effect at once. With status 200, a ``sink`` gets the
-        body, which may then have any size. ``extra`` has more headers.
+        body, which may then have any size. ``extra`` has more headers. With ``authorization``, or
+        if it ``has_secret`` elsewhere, a request goes over ``http`` only to a private address.
         """
         origin = url_origin(url)
         headers = {"Accept": "application/json", "User-Agent": "chaosd", **(extra or {})}
@@ -197,6 +218,7 @@ class Client:
             body,
             max_bytes=MAX_BODY_BYTES,
             sink=sink,
+            cleartext_to=self._cleartext_to if authorization or has_secret else None,
         )
 
     def close(self) -> None:
@@ -273,6 +295,7 @@ def printable_line(text: str, *secrets: str) -> str:
 
 
 _deadline: ContextVar[Deadline] = ContextVar("deadline")
+_check_peer: ContextVar[Callable[[Any], None] | None] = ContextVar("check_peer", default=None)
 
 
 class _NotConnected(Exception):
@@ -292,6 +315,8 @@ class _DeadlineConnection:
             raise _NotConnected from TimeoutError()
 
     def request(self, *args: Any, **kwargs: Any) -> None:
+        if check_peer := _check_peer.get():
+            check_peer(self)
         # A server that hangs up may have said why, in a TLS alert or a response. urllib3 goes on
         # to read that after a broken pipe, but some versions of Python report one as an EOF.
         with suppress(ssl.SSLEOFError):

@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from chaosd.calls import CallFailed, NotSent, Unanswered
+from chaosd.cleartext import is_private
 from chaosd.config.model import TlsFiles
 from chaosd.http import MAX_BODY_BYTES, Client, Deadline, url_origin
 from tests.support.etcd_members.authority import Authority, Tls
@@ -340,3 +341,33 @@ def test_a_rotated_certificate_is_used_from_the_next_request_on(
         assert get(client, stub.url, tls=files(own)) == b"in"
     assert answers == [b"in"]
     assert [request.connection for request in stub.requests] == [1, 2, 2]
+
+
+@pytest.mark.parametrize(
+    ("host", "address", "is_allowed"),
+    [
+        ("localhost", "::1", True),
+        ("prometheus.monitoring", "10.96.0.7", True),
+        ("prometheus.monitoring", "100.64.0.7", True),
+        ("prometheus.monitoring", "34.118.225.7", True),
+        ("prometheus.monitoring", "fd00::7", True),
+        ("prometheus.monitoring.svc", "11.0.0.7", True),
+        ("prometheus.monitoring.svc.cluster.local.", "11.0.0.7", True),
+        ("prometheus.svc.example.com", "11.0.0.7", False),
+        ("example.com", "::ffff:11.0.0.7", False),
+        ("example.com", "example.com", False),
+    ],
+)
+def test_which_addresses_are_private(host: str, address: str, is_allowed: bool) -> None:
+    assert is_private(host, address) is is_allowed
+
+
+def test_no_credential_goes_over_http_to_a_public_address() -> None:
+    """Nor on a connection that is open already."""
+    with Stub(http(b"ok")) as stub, closing(Client(lambda *_: False)) as client:
+        assert get(client, stub.url) == b"ok"
+        with pytest.raises(NotSent, match="use https"):
+            client.send(None, stub.url, None, Deadline(PATIENT), "Bearer secret")
+        with pytest.raises(NotSent, match="use https"):
+            client.send(None, stub.url, b"secret", Deadline(PATIENT), has_secret=True)
+    assert len(stub.requests) == 1

@@ -43,6 +43,7 @@ from chaosd.api_client.kubeconfig import (
 from chaosd.api_client.official_client import import_client
 from chaosd.api_client.oidc import OidcConfig, OidcFailed, claims_of, refresh, save_tokens
 from chaosd.calls import CallFailed, SignInFailed
+from chaosd.cleartext import is_private
 from chaosd.http import (
     MAX_BODY_BYTES,
     Deadline,
@@ -453,6 +454,7 @@ class ApiServer:
                 headers,
                 body,
                 MAX_BODY_BYTES,
+                cleartext_to=None if body is None else is_private,
             )
 
 

@@ -7,13 +7,17 @@ contain passwords, so they are passed on standard input and never appear in an e
 from __future__ import annotations
 
 import json
+import os
 import re
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping, Sequence
+from http.client import HTTP_PORT
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
+from chaosd.cleartext import REFUSAL, is_private
 from chaosd.notify.layout import Layout, Markup, mark_up, split
 
 PLATFORM = "platform"
@@ -22,6 +26,8 @@ TIMEOUT = 30.0
 _SENT = 0
 _NOT_SENT = 1
 _UNREADABLE = 3
+_NOT_PRIVATE = 4
+_TO_PROXY = re.compile(rb"[A-Z]+ (http://\S+) HTTP/")
 _SCHEME = re.compile(r"([a-z][a-z0-9]*)://", re.IGNORECASE)
 _STATUS = re.compile(r"error=([1-5]\d\d)\b")
 _SERVICES = "https://appriseit.com/services/"
@@ -78,6 +84,8 @@ def send(address: str, title: str, text: str, timeout: float = TIMEOUT) -> str:
         return ""
     if process.returncode == _UNREADABLE:
         return "chaosd can't read the address: run chaosd check in its pod"
+    if process.returncode == _NOT_PRIVATE:
+        return f"{REFUSAL}, as in jsons://"
     status = re.fullmatch(rb"[1-5]\d\d", process.stdout.strip())
     return (
         f"the service answered {status[0].decode()}"
@@ -162,11 +170,29 @@ def _post(service: Any, layout: Layout, title: str, text: str) -> str | None:
     return status[1] if status else ""
 
 
+def _refuse_public_http(event: str, arguments: tuple[Any, ...]) -> None:
+    """End this process before it sends a request over ``http`` to a public address.
+
+    Any part of an address may be its token. Each of Apprise's services sends its own requests, and
+    follows redirects, so only an audit hook sees them all.
+    """
+    if event != "http.client.send" or arguments[0].default_port != HTTP_PORT:
+        return
+    connection, data = arguments
+    if proxied := isinstance(data, bytes) and _TO_PROXY.match(data):
+        host = address = urlsplit(proxied[1].decode()).hostname or ""
+    else:
+        host, address = connection.host, connection.sock.getpeername()[0]
+    if not is_private(host, address):
+        os._exit(_NOT_PRIVATE)  # Apprise would catch an exception
+
+
 def _main() -> int:
     """Send the message on standard input. Prints only the HTTP status of a refusal."""
     import apprise  # noqa: PLC0415
 
     address, title, text = json.load(sys.stdin)
+    sys.addaudithook(_refuse_public_http)
     sender = apprise.Apprise()
     if not sender.add(address):
         return _UNREADABLE

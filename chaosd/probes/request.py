@@ -27,7 +27,15 @@ def get(client: Client, server: Server, url: str, deadline: Deadline) -> Answer:
     from_files = [headers[header.name] for header in server.headers if not header.value]
     # A server may echo "Basic abc" without its first word.
     secrets = (token, *from_files, *(value.rpartition(" ")[2] for value in from_files))
-    reply = client.send(server.tls, url, None, deadline, token and f"Bearer {token}", extra=headers)
+    reply = client.send(
+        server.tls,
+        url,
+        None,
+        deadline,
+        token and f"Bearer {token}",
+        extra=headers,
+        has_secret=bool(from_files),
+    )
     return Answer(reply, secrets)
 
 

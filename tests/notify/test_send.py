@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import email
 import socket
+import subprocess
+import sys
 import time
 from email import policy
 from pathlib import Path
@@ -13,6 +15,7 @@ import pytest
 
 from chaosd.notify.send import describe_invalid_addresses, read_addresses, send
 from tests.notify.receivers import mail_server, webhook
+from tests.support.loopback import Exchange, serving
 
 LINES = "Add:\n  spec:\n    replicas: 2 # <two> & more"
 
@@ -75,3 +78,24 @@ def test_an_address_in_another_encoding_is_named(tmp_path: Path, encoding: str) 
     assert [*describe_invalid_addresses(read_addresses(str(tmp_path)))] == [
         "address 1 of shop is not UTF-8 text: save the file as UTF-8"
     ]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_redirected", [False, True])
+def test_no_message_goes_over_http_to_a_public_host(is_redirected: bool) -> None:
+    """The server is also the proxy, behind which a name can't be shown to be private."""
+    asked = []
+
+    def redirect(exchange: Exchange) -> None:
+        exchange.body()
+        asked.append(exchange.headers["Host"])
+        exchange.send_response(307)
+        exchange.send_header("Location", "http://hooks.invalid/token")
+        exchange.end_headers()
+
+    with serving(redirect) as proxy:
+        host = proxy.removeprefix("http://") if is_redirected else "hooks.invalid"
+        code = f"from chaosd.notify.send import send; print(send('json://{host}/token', 'x', 'y'))"
+        said = subprocess.check_output([sys.executable, "-c", code], env={"http_proxy": proxy})
+    assert b"use https" in said
+    assert asked == ([host] if is_redirected else [])

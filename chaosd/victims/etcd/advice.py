@@ -32,8 +32,6 @@ def _advise(configuration: Configuration, cluster: EtcdCluster) -> Iterator[str]
         source = backup.file or f"Prometheus at {backup.prometheus}"
         limit = f"at most {render(backup.max_age)} old"
         yield f"no member is taken down unless the newest backup, by {source}, is {limit}."
-        if backup.bearer_token_file and (backup.prometheus or "").startswith("http:"):
-            yield f"the token in {backup.bearer_token_file} is sent unencrypted: use https."
     if cluster.snapshot_check:
         interval = f"one every {render(cluster.snapshot_check)}"
         yield f"no member is taken down unless the last snapshot check passed ({interval})."

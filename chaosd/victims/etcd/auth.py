@@ -53,7 +53,9 @@ class Tokens:
         try:
             password = read_password(cluster.auth.password_file)
             body = msgspec.json.encode({"name": cluster.auth.username, "password": password})
-            reply = self._client.send(cluster.tls, f"{where}/v3/auth/authenticate", body, deadline)
+            reply = self._client.send(
+                cluster.tls, f"{where}/v3/auth/authenticate", body, deadline, has_secret=True
+            )
             token = _read_token(reply, cluster.auth)
         except CallFailed as error:
             why = _describe(error, where)
