@@ -8,6 +8,7 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from chaosd.config.model import Select
 from chaosd.daemon.explain import explain
@@ -22,7 +23,7 @@ from tests.cases import case_path, load_case
 from tests.cli.shop import Shop, leading
 from tests.risks.sandboxed import lab_with
 from tests.risks.scans import scan
-from tests.risks.shop import NOW, Json, located
+from tests.risks.shop import NOW, Json, has_no_doubt, located
 from tests.support.scenes.scene import Scene, configured, policy
 from tests.support.tables import named_rows
 
@@ -102,17 +103,28 @@ def test_a_port_that_may_be_closed_gets_no_probe(container: Json, doubt: str) ->
         PORT | {"name": "consumer", "command": ["gunicorn"]},
     ],
 )
-def test_a_server_that_shows_its_port_gets_its_patch(rule: str, sign: Json) -> None:
-    assert find(rule, changed("second-scheduler", UNKNOWN | sign)).change
+def test_a_server_that_shows_its_port_raises_no_doubt(rule: str, sign: Json) -> None:
+    finding = find(rule, changed("second-scheduler", UNKNOWN | sign))
+    assert has_no_doubt(finding) if rule == "one-replica" else finding.change
 
 
 @pytest.mark.parametrize("rule", ["one-replica", "no-readiness"])
 @pytest.mark.parametrize("is_new", [False, True])
 def test_an_older_nightly_scan_loses_these_patches(rule: str, is_new: bool) -> None:
-    found = Risks(worst=(find(rule, changed("second-scheduler", UNKNOWN | PORT)),))
+    finding = find(rule, changed("second-scheduler", UNKNOWN | PORT))
+    change = finding.change or ({"spec": {"minReplicas": 2}},)
+    found = Risks(worst=(replace(finding, change=change),))
     stored = Night(found=found, has_safe_patches=True, knows_workers=is_new, knows_lone_stores=True)
     (finding,) = Night.read(stored.encode()).found.worst
     assert bool(finding.change or finding.create) is is_new
+
+
+@pytest.mark.parametrize("spec", [{"replicas": 2}, {"minReplicas": 2, "maxReplicas": 2}])
+def test_no_stored_scan_offers_a_second_pod_that_no_autoscaler_allows(spec: Json) -> None:
+    finding = find("one-replica", changed("second-scheduler", UNKNOWN | PORT))
+    found = Risks(worst=(replace(finding, change=({"spec": spec},)),))
+    stored = Night(found=found, has_safe_patches=True, knows_workers=True, knows_lone_stores=True)
+    assert Night.read(stored.encode()).found.worst[0].change == ()
 
 
 def test_a_budget_that_may_guard_long_jobs_is_not_opened() -> None:

@@ -43,7 +43,7 @@ AUTOSCALER = {
     "metadata": {"name": "web", "namespace": "shop"},
     "spec": {
         "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"},
-        "maxReplicas": 1,
+        "maxReplicas": 2,
     },
 }
 MIXED_TERMS = {REQUIRED: [APART, OTHERS], PREFERRED: [{"weight": 1, "podAffinityTerm": OTHERS}]}
@@ -66,7 +66,6 @@ MAY_CHANGE = {
     "preStopUsesGracePeriod": GRACE,
     "readyTooEarly": "readinessProbe|startupProbe",
     "staysInService": "readinessProbe",
-    "one-replica": "replicas",
     "no-readiness": "readinessProbe|livenessProbe/failureThreshold",
     "same-probes": "livenessProbe/failureThreshold",
     "image-gone": "image",
@@ -110,8 +109,6 @@ def test_every_patch_fits_every_shape(apply) -> None:
     for _ in range(SHAPES):
         manifests = manifests_of(draw_spec(random))
         for code, patch in list_patches(manifests, random):
-            if MAY_CHANGE[code] == "replicas" and code in applied:
-                continue  # it is the same for every pod
             check_change(code, patch, *apply(manifests["Deployment"], patch))
             applied.add(code)
     assert applied == MAY_CHANGE.keys()

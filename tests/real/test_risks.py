@@ -205,6 +205,9 @@ def test_each_planted_weakness_is_found_and_fixed_by_its_advice(
 
     for entry in result:
         follow(plane, place, entry)
+    # A second replica is advised only in words, and then needs a budget.
+    place.make("poddisruptionbudgets", budget("lonely", "lonely", maxUnavailable=1))
+    kubectl(plane, place, "scale", "deployment/lonely", "--replicas=2")
     site.admin.ok("PATCH", f"{hooks}/gate", gate(place, authority.ca), kind=STRATEGIC)
     until(lambda: not look(), look, seconds=120)
 

@@ -140,3 +140,26 @@ def _merged(old: Any, patch: Json, *, is_strategic: bool) -> Json:
         else:
             merged[key] = value
     return merged
+
+
+def has_no_doubt(finding: Finding) -> bool:
+    """Whether it advises a second replica in words, without a sign that one would do harm."""
+    return not finding.change and finding.check.startswith("Run a second replica only if")
+
+
+def followed(manifests: Iterable[Json], advice: list[Finding]) -> list[Json]:
+    """Like ``fixed``. A person also adds each undoubted replica, and the budget that it needs."""
+    result = deepcopy(fixed(manifests, advice))
+    singles = {finding.about.rpartition("/")[2] for finding in advice if has_no_doubt(finding)}
+    for manifest in result:
+        spec = manifest.get("spec", {})
+        if spec.get("scaleTargetRef", manifest["metadata"])["name"] not in singles:
+            continue
+        if manifest["kind"] == "ScaledObject":
+            spec |= {"minReplicaCount": 2, "maxReplicaCount": 2}
+        elif manifest["kind"] == "HorizontalPodAutoscaler":
+            spec |= {"minReplicas": 2, "maxReplicas": 2}
+        elif spec.get("replicas", 1) == 1 and spec.keys() & {"template", "workloadRef"}:
+            spec["replicas"] = 2
+    later = findings(build_census(located(result))) if singles else []
+    return fixed(result, [finding for finding in later if finding.rule == "no-budget"])

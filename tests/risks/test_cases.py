@@ -10,7 +10,7 @@ from chaosd.findings import Finding
 from chaosd.risks.files.manifests import judge_manifests
 from chaosd.risks.files.reach import Reach
 from tests.risks.repository import load
-from tests.risks.shop import NOW, Json, fixed, located
+from tests.risks.shop import NOW, Json, followed, has_no_doubt, located
 
 NEVER = "budget-never-allows"
 RULES_BY_CASE: dict[str, list[str]] = {
@@ -61,12 +61,14 @@ def test_each_case_has_its_findings_and_none_after_its_fixes(case: str) -> None:
     findings = judged(manifests)
     assert [finding.rule for finding in findings] == RULES_BY_CASE[case]
     assert all(finding.place for finding in findings)
-    assert judged(fixed(manifests, findings)) == []
+    assert judged(followed(manifests, findings)) == []
 
 
 @pytest.mark.parametrize(
     ("case", "rule"),
     [
+        ("control-plain", "one-replica"),
+        ("advised-minimum-above-maximum", "one-replica"),
         ("second-copy-of-node-data", "one-replica"),
         ("second-copy-harms", "one-replica"),
         ("probe-on-port-nobody-declares", "no-readiness"),
@@ -87,11 +89,6 @@ def test_it_offers_no_patch(case: str, rule: str) -> None:
 def test_a_probe_only_opens_a_connection(case: str, port: int) -> None:
     (finding,) = judged(load(case))
     assert f'"readinessProbe": {{"tcpSocket": {{"port": {port}}}}}' in json.dumps(finding.change)
-
-
-def test_the_maximum_is_raised_with_the_minimum() -> None:
-    (finding,) = judged(load("advised-minimum-above-maximum"))
-    assert finding.change[0]["spec"] == {"minReplicas": 2, "maxReplicas": 2}
 
 
 def test_the_only_budget_of_another_workload_stays() -> None:
@@ -124,7 +121,7 @@ def test_a_rule_is_skipped_if_its_objects_may_be_in_an_unread_file() -> None:
 
 
 @pytest.mark.parametrize(
-    ("image", "has_patch"),
+    ("image", "is_plain"),
     [
         ("routes-with-zipkin", True),
         ("jaeger", False),
@@ -133,6 +130,6 @@ def test_a_rule_is_skipped_if_its_objects_may_be_in_an_unread_file() -> None:
         ("keycloak-with-jaeger", False),
     ],
 )
-def test_only_a_tracer_after_with_is_taken_for_a_library(image: str, has_patch: bool) -> None:
+def test_only_a_tracer_after_with_is_taken_for_a_library(image: str, is_plain: bool) -> None:
     text = json.dumps(load("store-by-image-suffix")).replace("routes-with-jaeger", image)
-    assert any(finding.change for finding in judged(json.loads(text))) is has_patch
+    assert any(map(has_no_doubt, judged(json.loads(text)))) is is_plain

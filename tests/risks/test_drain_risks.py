@@ -15,7 +15,7 @@ from tests.risks import recorded
 from tests.risks.repository import load
 from tests.risks.sandboxed import lab_with
 from tests.risks.scans import scan
-from tests.risks.shop import SELECTOR, Json, findings, fixed, located, pods, read, shop
+from tests.risks.shop import SELECTOR, Json, findings, fixed, followed, located, pods, read, shop
 
 
 def ask(case: str, command: str, folder: Path) -> Json:
@@ -103,7 +103,7 @@ def test_a_loose_budget_is_tightened(replicas: int, limit: Json, rules: list[str
     )
     advice = findings(read(manifests))
     assert [finding.rule for finding in advice] == rules
-    assert findings(build_census(located(fixed(manifests.values(), advice)))) == []
+    assert findings(build_census(located(followed(manifests.values(), advice)))) == []
 
 
 def test_a_loose_budget_stays_if_replacements_could_not_start() -> None:

@@ -12,7 +12,7 @@ from chaosd.findings import Finding
 from tests.risks import scans
 from tests.risks.repository import app, budget, deployment, documents, scan, write
 from tests.risks.sandboxed import lab_with
-from tests.risks.shop import CONTAINER, Json, findings, read, shop
+from tests.risks.shop import CONTAINER, Json, findings, has_no_doubt, read, shop
 from tests.support.tables import named_rows
 
 
@@ -95,9 +95,9 @@ def test_no_second_pod_is_offered(change: Json, sign: str) -> None:
         assert sign in finding.check
 
 
-def test_an_exporter_of_something_else_gets_its_second_pod() -> None:
+def test_an_exporter_of_something_else_raises_no_doubt() -> None:
     (finding,) = judged(CONTAINER | {"image": "registry.example/invoice-exporter:1"})
-    assert finding.change[0]["spec"] == {"replicas": 2}
+    assert has_no_doubt(finding)
 
 
 def test_the_port_of_a_store_counts_if_only_the_service_names_it() -> None:
@@ -116,9 +116,9 @@ def test_the_port_of_a_store_counts_if_only_the_service_names_it() -> None:
         {"image": "registry.example/sync:1", "resources": {"limits": {"nvidia.com/gpu": 0}}},
     ],
 )
-def test_a_sidecar_without_state_keeps_the_second_pod(sidecar: Json) -> None:
+def test_a_sidecar_without_state_raises_no_doubt(sidecar: Json) -> None:
     (finding,) = judged(CONTAINER, {"name": "sidecar", **sidecar})
-    assert finding.change[0]["spec"] == {"replicas": 2}
+    assert has_no_doubt(finding)
 
 
 @pytest.mark.parametrize(
@@ -209,9 +209,9 @@ def test_an_object_that_was_not_judged_is_a_gap(tmp_path: Path, text: str, gap: 
         },
     },
 )
-def test_what_only_resembles_a_store_gets_its_second_pod(change: Json) -> None:
+def test_what_only_resembles_a_store_raises_no_doubt(change: Json) -> None:
     (finding,) = judged(CONTAINER | change)
-    assert finding.change[0]["spec"] == {"replicas": 2}
+    assert has_no_doubt(finding)
 
 
 PAGES = {"name": "pages", "mountPath": "/usr/share/nginx/html"}
@@ -407,11 +407,11 @@ def test_an_autoscaler_outweighs_a_name(most: int) -> None:
     assert bool(finding.change) is (most > 1)
 
 
-@pytest.mark.parametrize(("name", "is_patched"), [("sql-coordinator", False), ("web-master", True)])
-def test_a_workloads_name_may_be_its_role_or_its_branch(name: str, is_patched: bool) -> None:
+@pytest.mark.parametrize(("name", "is_plain"), [("sql-coordinator", False), ("web-master", True)])
+def test_a_workloads_name_may_be_its_role_or_its_branch(name: str, is_plain: bool) -> None:
     change = {"metadata": {"name": name}, "spec": {"replicas": 1}}
     (finding,) = findings(read(shop({"Deployment": change})))
-    assert (finding.rule, bool(finding.change)) == ("one-replica", is_patched)
+    assert (finding.rule, has_no_doubt(finding)) == ("one-replica", is_plain)
 
 
 @pytest.mark.parametrize(

@@ -26,7 +26,7 @@ from tests.risks.shop import (
     Json,
     container,
     findings,
-    fixed,
+    followed,
     located,
     pods,
     read,
@@ -183,7 +183,7 @@ def test_a_weakness_is_found_and_its_advice_fixes_it(
     manifests = shop(changes)
     found = findings(read(manifests))
     assert [one.rule for one in found] == [rule]
-    assert findings(build_census(located(fixed(manifests.values(), found)))) == []
+    assert findings(build_census(located(followed(manifests.values(), found)))) == []
 
 
 @named_rows(
@@ -387,7 +387,7 @@ def test_other_kinds_of_workloads(workloads: list[Json], left: list[str]) -> Non
     before = findings(build_census(located(manifests)))
     assert [finding.rule for finding in before] == ["one-replica", "image-gone"]
     assert {finding.about for finding in before} == {f"shop/{workloads[0]['kind']}/web"}
-    after = findings(build_census(located(fixed(manifests, before))))
+    after = findings(build_census(located(followed(manifests, before))))
     assert [finding.rule for finding in after] == left
 
 
@@ -576,7 +576,9 @@ def test_no_budget_is_offered_that_a_strict_spread_turns_into_a_blocker(
 @pytest.mark.parametrize(("spec", "is_offered"), [({}, True), ({"hostNetwork": True}, False)])
 def test_on_the_only_node_a_second_pod_gets_no_budget(spec: Json, is_offered: bool) -> None:
     """Its replacement would be Pending, and the budget would keep the other pod for good."""
-    census = live(alone(**spec) | {"PodDisruptionBudget": None}, count=1)
+    census = live(
+        alone(**spec) | {"PodDisruptionBudget": None, "HorizontalPodAutoscaler": SCALED}, count=1
+    )
     del census.cluster.nodes["b"], census.cluster.nodes["c"]
     (finding,) = findings(census)
     assert (finding.rule, bool(finding.change), finding.create) == ("one-replica", is_offered, ())
@@ -600,7 +602,7 @@ def test_two_spread_constraints_with_one_key_get_no_patch() -> None:
 def test_the_fix_for_an_operators_object_points_to_the_operator() -> None:
     """It would undo a change of the object itself."""
     meta = {"metadata": {"ownerReferences": [OWNER]}}
-    manifests = shop({"Deployment": {**ONE["Deployment"], **meta}})
+    manifests = shop({"Deployment": {**container(readinessProbe=None)["Deployment"], **meta}})
     (found,) = findings(read(manifests))
     assert found.what.endswith("; Shop berlin manages it, so change it there")
 

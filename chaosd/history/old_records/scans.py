@@ -14,6 +14,8 @@ _HARMED_WORKERS = ("no-readiness", "one-replica")
 """Their earlier patches could probe a closed port, or double a scheduler."""
 _RESTARTING_RULES = (*_PROBE_RULES, "fits-nowhere", "image-gone")
 """Their earlier patches could restart a lone store, and those of probes ignored the timeout."""
+_ALLOWS_SECOND_POD = frozenset({"replicas", "maxReplicas", "maxReplicaCount"})
+"""Earlier patches set these to 2 without a sign that two pods can run at once."""
 
 
 def upgrade_risks(
@@ -38,8 +40,9 @@ def _with_corrected_proof(finding: Finding) -> Finding:
 
 
 def _without_patch(finding: Finding, rules: Sequence[str]) -> Finding:
-    """Withhold the fix of a finding of these ``rules``."""
-    if finding.rule not in rules or not finding.change:
+    """Withhold the fix of a finding of these ``rules``, and any that allows a second pod."""
+    doubles = any(_ALLOWS_SECOND_POD.intersection(it.get("spec", ())) for it in finding.change)
+    if not (doubles or (finding.rule in rules and finding.change)):
         return finding
     check = f"An older chaosd stored this. For a safe fix, run chaosd risks --rule {finding.rule}."
     return replace(finding, change=(), create=(), check=check)

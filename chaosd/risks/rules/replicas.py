@@ -31,6 +31,10 @@ from chaosd.risks.traits import (
 
 _MAX_EXCLUSIONS = 20
 """With more foreign workloads than this under a selector, a person should choose the labels."""
+_IF_TWO_CAN_RUN = (
+    "Run a second replica only if the program's manual says that two can run at once. Many keep"
+    " state in files or in memory, or run scheduled jobs, which no manifest shows."
+)
 
 
 class _Scope(NamedTuple):
@@ -62,6 +66,9 @@ def one_replica(subject: Subject) -> Advice | None:
         return Advice(what, check=f"Make room for a second pod first, because {obstacle}.")
     if isinstance(autoscaler, ScaledObject) and autoscaler.paused_replicas is not None:
         return Advice(what, check=f"ScaledObject {autoscaler.name} is paused at one replica.")
+    # Many programs keep state that no manifest shows. An autoscaler says that two may run.
+    if autoscaler is None or not is_autoscaled:
+        return Advice(what, check=_IF_TWO_CAN_RUN)
     if obstacle:
         budget = _withhold(what, obstacle)
     elif (loose := only_budget(subject)) and _lets_all_go(subject, loose, service, added=1):
@@ -69,10 +76,8 @@ def one_replica(subject: Subject) -> Advice | None:
     else:
         budget = Advice(what) if may_have_budget else _advise_own_budget(subject, what)
     check = budget.check or "Make sure that it keeps no state in memory, which no manifest shows."
-    advice = budget._replace(
-        change=(_scale_to_two(subject, autoscaler), *budget.change), check=check
-    )
-    return note_manager(advice, autoscaler) if autoscaler else advice
+    advice = budget._replace(change=(_raise_minimum(autoscaler), *budget.change), check=check)
+    return note_manager(advice, autoscaler)
 
 
 def _is_meant_to_be_alone(subject: Subject, service: Service) -> bool:
@@ -87,16 +92,10 @@ def _is_meant_to_be_alone(subject: Subject, service: Service) -> bool:
     return has_disks(workload) or any(map(is_store, serving)) or bool(elects_leader(subject.spec))
 
 
-def _scale_to_two(subject: Subject, autoscaler: Autoscaler | ScaledObject | None) -> Manifest:
-    if autoscaler is None:
-        return subject.patch({"replicas": 2})
+def _raise_minimum(autoscaler: Autoscaler | ScaledObject) -> Manifest:
     if isinstance(autoscaler, ScaledObject):
-        maximum = {"maxReplicaCount": 2} if autoscaler.spec.max_replica_count < 2 else {}
-        spec = {"minReplicaCount": 2, **maximum}
-        return manifest("keda.sh/v1alpha1", "ScaledObject", autoscaler, spec)
-    maximum = {"maxReplicas": 2} if autoscaler.spec.max_replicas < 2 else {}
-    spec = {"minReplicas": 2, **maximum}
-    return manifest("autoscaling/v2", "HorizontalPodAutoscaler", autoscaler, spec)
+        return manifest("keda.sh/v1alpha1", "ScaledObject", autoscaler, {"minReplicaCount": 2})
+    return manifest("autoscaling/v2", "HorizontalPodAutoscaler", autoscaler, {"minReplicas": 2})
 
 
 def no_budget(subject: Subject) -> Advice | None:

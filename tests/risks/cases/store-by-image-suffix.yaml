@@ -1,4 +1,4 @@
-# Right: one-replica with its patch, as for the image `routes`. "-with-TRACER" names a client library, not a store.
+# Right: one-replica without a doubt, as for the image `routes`. "-with-TRACER" names a client library, not a store.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: routes}
