@@ -20,7 +20,7 @@ from chaosd.text import listed, several
 
 ZONE_RULES = {
     "zone-only": "A cluster in one zone fails with that zone.",
-    "zone-quorum": "Without a majority of its members, etcd accepts no writes.",
+    "zone-quorum": "Without a majority of its members, a store with a quorum accepts no writes.",
     "zone-control-plane": "Without a control plane, no pod is replaced.",
     "zone-down": "It is down until the zone is back, or until a person acts.",
     "zone-all-pods": "It is down until its pods are replaced, by default after five minutes.",
@@ -45,6 +45,12 @@ _NEVER_REPLACED = {
     "DaemonSet": Cause.DAEMON_SET,
     "Pod": Cause.NO_CONTROLLER,
 }
+_SMALLEST_QUORUM = 3
+"""Two pods are usually a primary and its replica."""
+_SPREAD_MEMBERS = (
+    "If its pods form a quorum, run them in three zones, with fewer than half of them in each."
+    " Otherwise add zone-quorum to its annotation chaosd.io/ignore-risks."
+)
 _ADMINISTRATORS = "cluster administrators"
 
 
@@ -57,6 +63,7 @@ class _Loss(NamedTuple):
     pending: int
     missing: int
     obstacle: Obstacle | None
+    loses_majority: bool
 
 
 def forecast(
@@ -146,7 +153,8 @@ def _list_waiting(losses: Mapping[WorkloadKey, _Loss], most: int | None) -> tupl
     keys = [
         key
         for key, loss in losses.items()
-        if loss.obstacle == Obstacle(Cause.STATEFUL_SET) and not loss.loses_all
+        if loss.obstacle == Obstacle(Cause.STATEFUL_SET)
+        and not (loss.loses_all or loss.loses_majority)
     ]
     keys.sort(key=lambda key: -losses[key].lost / losses[key].pods)
     names = [f"{key} ({losses[key].lost} of {losses[key].pods})" for key in keys[:most]]
@@ -171,13 +179,21 @@ def _loss(layout: Layout, key: WorkloadKey, zone: str, stuck: Mapping[Group, Stu
             unreplaced += len(in_zone)
             obstacle = Obstacle(_NEVER_REPLACED.get(key.kind.partition(".")[0], Cause.TOLERATION))
     loses_all = lost == pods or 0 < ready == ready_lost
-    return _Loss(pods, lost, loses_all, pending, pending + unreplaced, obstacle)
+    loses_majority = (
+        key.kind.partition(".")[0] == "StatefulSet"
+        and pods >= _SMALLEST_QUORUM
+        and not loses_all
+        and ready - ready_lost <= pods // 2 < ready
+    )
+    return _Loss(pods, lost, loses_all, pending, pending + unreplaced, obstacle, loses_majority)
 
 
 def _rule_of(key: WorkloadKey, loss: _Loss) -> str | None:
     # Nobody calls a Job, so it only matters whether it can go on.
     if loss.loses_all and (loss.missing or key.kind != "Job"):
         return "zone-down" if loss.missing == loss.lost else "zone-all-pods"
+    if loss.loses_majority:
+        return "zone-quorum"
     if loss.obstacle is None or loss.obstacle.cause in _NEVER_REPLACED.values():
         return None
     return "zone-pending"
@@ -240,6 +256,8 @@ def _fix(
     layout: Layout, key: WorkloadKey, loss: _Loss, patch: Manifest | None, after: Obstacle | None
 ) -> tuple[Manifest | None, str | None]:
     """A patch, or else what to check. ``after`` is in the way even with the spread ``patch``."""
+    if loss.loses_majority:
+        return None, _SPREAD_MEMBERS
     if patch is not None and after is None:
         if loss.pods == 1 and key in layout.with_data:
             warning = warn_of_lone_store("that pod may keep data")
@@ -271,6 +289,7 @@ def _describe(loss: _Loss) -> str:
     else:
         lost = f"loses {loss.lost:,} of {loss.pods:,} pods"
         lost += ", including all Ready ones" if loss.loses_all else ""
+        lost += ", which leaves no majority Ready" if loss.loses_majority else ""
     if loss.obstacle is None:
         return f"{lost}, and there is room for replacements in other zones"
     if loss.pending:

@@ -341,3 +341,12 @@ def test_a_pod_with_too_many_terms_keeps_its_node_affinity(region: Region) -> No
     region.pods("web", "c c", affinity=affinity)
     findings = region.ask("-o", "json").json["forecast"]["zones"][0]["findings"]
     assert (findings[0]["rule"], findings[0]["cause"]) == ("zone-down", "nodeSelector")
+
+
+def test_a_stateful_set_that_loses_its_majority_is_a_finding(region: Region) -> None:
+    region.nodes()
+    for name, nodes in {"lost": "a c c", "half": "a b c c", "kept": "a b c", "pair": "a c"}.items():
+        region.pods(name, nodes, "StatefulSet")
+    assert region.findings() == dict.fromkeys(("lost", "half"), ("zone-quorum", "statefulSet", 0))
+    waiting = [entry.split()[0] for entry in region.outage()["waiting"]]
+    assert waiting == ["shop/StatefulSet/pair", "shop/StatefulSet/kept"]
