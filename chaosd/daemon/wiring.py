@@ -85,7 +85,9 @@ class Connection(Access):
         self.own_pod = own_pod = f"{namespace}/{pod}" if pod else ""
         kinds = (
             PodTarget(reads, own_pod, partial(has_route, api)),
-            NodeTarget(reads, own_pod, outside.cloud, namespace),
+            NodeTarget(
+                reads, own_pod, Ec2(is_remote=True) if is_remote else outside.cloud, namespace
+            ),
             EtcdTarget(reads, etcd),
             ControlPlaneTarget(reads, etcd),
         )

@@ -6,6 +6,7 @@ import pytest
 
 from tests.cli.shop import Shop, leading
 from tests.support import scenarios
+from tests.support.loopback import Exchange, serving
 from tests.support.rollouts import add_rollout
 from tests.support.sandbox import Denial
 
@@ -65,3 +66,15 @@ def test_check_names_the_custom_resources_that_a_drain_needs(shop: Shop) -> None
     assert "chaosd may not get rollouts.argoproj.io" in answer
     assert value in answer
     assert "all the permissions" not in answer
+
+
+def test_outside_its_pod_explain_asks_no_cloud(shop: Shop, node: str) -> None:
+    shop.file.write_text(DRAINS.replace("action: drain", "action: terminate"))
+    with shop.cluster.edit("nodes", "", node.removeprefix("Node/")) as item:
+        item["spec"]["providerID"] = "aws:///eu-west-1a/i-0abc"
+    asked: list[Exchange] = []
+    with serving(asked.append) as cloud:
+        names = ("AWS_ENDPOINT_URL", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
+        answer = shop.say("explain", node, "--file", shop.file, **dict.fromkeys(names, cloud))
+    said = " ".join(answer.out.split())
+    assert (asked, "its cloud instance was not checked from here" in said) == ([], True)

@@ -25,6 +25,10 @@ _THROTTLED = frozenset({"RequestLimitExceeded", "Throttling", "ThrottlingExcepti
 _TERMINATED_STATES = ("shutting-down", "terminated")
 
 
+class OutOfReach(CallFailed):
+    """Only chaosd's pod can ask the cloud."""
+
+
 def fence_machine(cloud: Ec2, step: Step, now: datetime, give_up_at: datetime) -> Struck:
     """Ask the cloud whether a request to terminate the step's machine took effect.
 
@@ -52,7 +56,8 @@ class Ec2:
     """EC2 instances, identified by a node's ``spec.providerID``.
 
     Every method has its own timeout and raises CallFailed. ``session`` creates a boto3 session, and
-    ``endpoint`` overrides the region's address.
+    ``endpoint`` overrides the region's address. ``is_remote`` marks a command outside chaosd's pod,
+    which must not use its caller's credentials: it gets OutOfReach, and nothing is sent.
     """
 
     settles_after = 1200.0
@@ -61,8 +66,13 @@ class Ec2:
     https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html"""
 
     def __init__(
-        self, session: Callable[[], Any] | None = None, endpoint: str | None = None
+        self,
+        session: Callable[[], Any] | None = None,
+        endpoint: str | None = None,
+        *,
+        is_remote: bool = False,
     ) -> None:
+        self._is_remote = is_remote
         self._new_session = session or _session
         self._endpoint = endpoint
 
@@ -113,6 +123,8 @@ class Ec2:
             raise NotSent(
                 f"its providerID {provider_id!r} is not an EC2 instance (aws:///eu-west-1a/i-0abc)"
             )
+        if self._is_remote:
+            raise OutOfReach("only chaosd's pod has its credentials")
         with _translate_errors():
             from botocore.config import Config  # noqa: PLC0415 - an extra, and slow to import
 

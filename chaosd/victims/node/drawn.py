@@ -16,7 +16,7 @@ from chaosd.k8s.nodes import CONTROL_PLANE_ROLES, STATUS_DRAIN_TAINT, Node
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.ledger.ledger import StepAction
-from chaosd.reasons import Code, Reason, Reasons
+from chaosd.reasons import Code, Reason, Reasons, is_only_unchecked, not_checked_here
 from chaosd.victims.consent import data_loss_reasons, node_outage_reasons
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.helper_reach import room_reasons
@@ -30,7 +30,7 @@ from chaosd.victims.node.blockers import (
     pods_reasons,
 )
 from chaosd.victims.node.capacity import capacity_reasons
-from chaosd.victims.node.cloud import Ec2
+from chaosd.victims.node.cloud import Ec2, OutOfReach
 from chaosd.victims.node.eligibility import Fleet, NodeFilter, is_in_service, opt_out_reasons
 from chaosd.victims.node.fates import note_pods
 from chaosd.victims.node.machine import final_step
@@ -118,7 +118,7 @@ class DrawnNode:
         # If its pods already forbid it, don't list all nodes.
         reasons = [*self._rules.reasons(node), *(pod_reasons or self.fleet.reasons(node))]
         reasons += self._machine_reasons(node, pods)
-        if reasons:
+        if reasons and not is_only_unchecked(tuple(reasons)):
             return Examined(tuple(dict.fromkeys(reasons)))
         pool = self.fleet.pool_of(node)
         victim = node_victim(node, STATUS_DRAIN_TAINT if policy.node.status_taint else "")
@@ -127,6 +127,7 @@ class DrawnNode:
             victim, first = final_step(node, policy.action)
         outages = foresee_outages(owned, self._workloads, budgets)
         return Examined(
+            reasons=tuple(reasons),
             victim=victim,
             impact=self._impact(node, owned, pool_lock(policy.node.pool, pool)),
             desired=self.fleet.ready_in_pool(pool),
@@ -167,8 +168,12 @@ class DrawnNode:
     def _machine_reasons(self, node: Node, pods: Sequence[Pod]) -> Reasons:
         """Why the cloud wouldn't terminate the machine, or no helper would fit on it."""
         action = self._policy.action
-        if action is Action.TERMINATE and (why := self._cloud.objection(node.spec.provider_id)):
-            return (Reason(Code.NO_PROVIDER, why),)
+        if action is Action.TERMINATE:
+            try:
+                why = self._cloud.objection(node.spec.provider_id)
+            except OutOfReach as error:
+                return (not_checked_here("its cloud instance", str(error)),)
+            return (Reason(Code.NO_PROVIDER, why),) if why else ()
         if action is Action.REBOOT:
             return room_reasons(node, filter(is_left_by_drain, pods) if self._drains else pods)
         return ()
