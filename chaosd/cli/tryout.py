@@ -29,6 +29,7 @@ from chaosd.tryout.names import parse_deployment
 from chaosd.tryout.run import Run
 from chaosd.tryout.settings import POLICY
 from chaosd.tryout.suggestion import find_url
+from chaosd.tryout.unchecked import Unchecked
 
 _MAX_SECONDS = 13 * 60.0
 """The deadline and 3 minutes, as for ``attempt --verdict``. Only a silent API server needs it."""
@@ -142,7 +143,7 @@ class Tryout:
         pod = chosen.intent.victim
         if self._url is None:
             self._suggested_url = find_url(self._connection.api, self._workload, pod.name)
-        self._show_plan(pod)
+        self._show_plan(pod, dry_run.unchecked)
         if not (self._is_confirmed or self._ask()):
             return self._refuse(Reason(Code.NOT_CONFIRMED, "that was not the context's name"))
         with Run(self._connection, self._request, note, pod, self._url) as live:
@@ -151,7 +152,7 @@ class Tryout:
             poll(lambda: Answer(*live.read()), self._describe_progress, _MAX_SECONDS)
         return Answer(*live.read())
 
-    def _show_plan(self, pod: Victim) -> None:
+    def _show_plan(self, pod: Victim, unchecked: set[Unchecked]) -> None:
         url = self._suggested_url
         suggestion = f". An Ingress has {shlex.quote(url)}" if url else ""
         for line in (
@@ -159,7 +160,7 @@ class Tryout:
             f"  Context  {self._context} ({self._connection.where().server})",
             f"  Pod      {pod.name}",
             f"  URL      {self._url or f'none, so chaosd sends no test requests{suggestion}'}",
-            "If chaosd is installed here, this test ignores its pauses and allowed hours.",
+            *(f"Not checked: {check.value}." for check in Unchecked if check in unchecked),
         ):
             write(one_line(line), err=True)
 

@@ -36,6 +36,7 @@ from chaosd.tryout.meter import OutsideMeter
 from chaosd.tryout.report import FailureReport
 from chaosd.tryout.settings import TrySettings
 from chaosd.tryout.target import INTERRUPTED, TryTarget
+from chaosd.tryout.unchecked import Unchecked
 from chaosd.victims.witness.samples import NoWitnesses
 
 _UNWATCHED = Bystanders(why="chaosd try doesn't watch them")
@@ -59,6 +60,7 @@ class Run:
         self._request = request
         self._warn = warn
         self._workload = WorkloadKey.parse(request.workload)
+        self.unchecked = {Unchecked.ROOM}
         self._stopped = Event()
         self._ended = Future[AttemptResult]()
         settings = TrySettings(self._workload, f"try-{request.id}", is_dry_run=confirmed is None)
@@ -72,7 +74,11 @@ class Run:
             settings=settings,
             make_event=lambda _: None,
             report=FailureReport(warn),
-            targets={TargetKind.POD: TryTarget(ClusterClient(api), confirmed, self._stopped)},
+            targets={
+                TargetKind.POD: TryTarget(
+                    ClusterClient(api), confirmed, self._stopped, self.unchecked
+                )
+            },
             guards=list_guards(connection.etcd_guard, NoWitnesses(), api.clock),
             config=ConfigState(settings.load()),
         )
@@ -85,7 +91,7 @@ class Run:
     def start(self) -> None:
         """Begin the attempt. Raises CallFailed, and then nothing was begun."""
         # These reads also set the clock, which must be right before the ledger gets a time.
-        if reasons := read_installed_reasons(self._api, self._workload):
+        if reasons := read_installed_reasons(self._api, self._workload, self.unchecked):
             self._ended.set_result(AttemptResult(SKIPPED, reasons))
             return
         self._lead.step()

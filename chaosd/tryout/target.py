@@ -15,9 +15,11 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.owner_keys import SHUTDOWN_PROBE, WITNESS, read_keys
 from chaosd.kill.measurement_plan import allows_measuring
 from chaosd.ledger.ledger import Intent, Step, StepState, Victim
-from chaosd.reasons import Code, Reason
+from chaosd.reasons import Code, Reason, Reasons
 from chaosd.tryout.settings import KIND
+from chaosd.tryout.unchecked import Unchecked
 from chaosd.victims.pod.drawn import DrawnWorkload
+from chaosd.victims.pod.eviction import read_node_vetoes
 from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.target import Candidate, Examined, Scope, Struck
 from chaosd.victims.witness.claims import named_witness
@@ -27,12 +29,22 @@ _REPLACED = Reason(Code.CHANGED, "the pod that you confirmed is gone")
 
 
 class TryTarget(PodTarget):
-    """Offers only the ``confirmed`` pod, if there is one yet, and none once it is ``stopped``."""
+    """Offers only the ``confirmed`` pod, if there is one yet, and none once it is ``stopped``.
 
-    def __init__(self, reads: ClusterClient, confirmed: Victim | None, stopped: Event) -> None:
+    What the caller may not read is noted in ``unchecked``.
+    """
+
+    def __init__(
+        self,
+        reads: ClusterClient,
+        confirmed: Victim | None,
+        stopped: Event,
+        unchecked: set[Unchecked],
+    ) -> None:
         super().__init__(reads)
         self._confirmed = confirmed
         self._stopped = stopped
+        self._unchecked = unchecked
 
     def read(self, scope: Scope, key: WorkloadKey) -> DrawnWorkload | Reason:
         """Read a workload, or say why it is not one for this command."""
@@ -54,10 +66,25 @@ class TryTarget(PodTarget):
         spared = Reason(Code.NAME_NOT_SELECTED, "another pod was confirmed") if own else _REPLACED
         return [*own, *(replace(pod, reasons=(spared, *pod.reasons)) for pod in others)]
 
+    def examine(self, scope: Scope, candidate: Candidate) -> Examined:
+        """Also respect the veto of the pod's node."""
+        examined = super().examine(scope, candidate)
+        vetoes = self._read_vetoes_of_node(scope, examined.victim) if examined.victim else ()
+        return Examined((*examined.reasons, *vetoes)) if vetoes else examined
+
+    def _read_vetoes_of_node(self, scope: Scope, pod: Victim) -> Reasons:
+        try:
+            return read_node_vetoes(self._reads, scope, pod.node)
+        except Forbidden:
+            self._unchecked.add(Unchecked.NODE_VETO)
+            return ()
+
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
         """Ask for Ctrl-C last, so that it counts until the request is sent."""
         if self._confirmed is None or step.victim.uid != self._confirmed.uid:
             return Examined((_REPLACED,))
+        if vetoes := self._read_vetoes_of_node(scope, step.victim):
+            return Examined(vetoes)
         examined = super().recheck(scope, intent, step)
         return Examined((INTERRUPTED,)) if self._stopped.is_set() else examined
 

@@ -34,7 +34,9 @@ def test_without_a_url_it_calls_nothing_and_suggests_one(laptop: Laptop) -> None
     assert "didn't test whether it kept serving" in cost
     assert step.endswith("add --url 'http://shop.localhost/x?a&b'")
     assert hint.endswith("add --no-strict.")
-    assert "ignores its pauses and allowed hours" in answer.err
+    before_the_question = answer.err.partition("Type the context name")[0]
+    assert "Not checked: whether an installed chaosd is halted" in before_the_question
+    assert "Not checked: whether the pod's node has opted out" in before_the_question
     assert (answer.code, laptop.writes, terminal.dialed) == (4, ["eviction"], {API_SERVER})
 
 

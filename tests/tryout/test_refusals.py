@@ -52,6 +52,19 @@ def test_a_bare_name_means_the_deployment(laptop: Laptop) -> None:
     assert refusal(laptop, "web") == "vetoed"
 
 
+def test_a_nodes_veto_holds_if_it_may_be_read(laptop: Laptop) -> None:
+    laptop.api.access.allow_all()
+    with laptop.cluster.edit("nodes", "", "node-a") as node:
+        node["metadata"]["labels"]["chaosd.io/enabled"] = "false"
+    assert refusal(laptop) == "vetoed"
+
+
+def test_it_lists_as_not_checked_only_what_it_may_not_read(laptop: Laptop) -> None:
+    laptop.api.access.allow_all()
+    said = laptop.say(*WEB).err
+    assert (said.count("Not checked:"), "whether a new pod fits" in said) == (1, True)
+
+
 def test_a_budget_holds(laptop: Laptop) -> None:
     scenarios.pdb(laptop.cluster, "shop", "web", min_available=2)
     scenarios.settle(laptop.cluster)

@@ -113,20 +113,26 @@ def recheck_pod(
         *objections,
         *(() if is_last_resort(intent, step) else recheck_claims(intent, hits)),
         *eviction_opt_outs("the pod", pod.annotations),
-        *(_read_node_vetoes(reads, scope, pod) if is_for_container else ()),
+        *(_recheck_node(reads, scope, pod) if is_for_container else ()),
         # A rollout that has just begun is about to take down a member that is still healthy.
         # Static pods and custom kinds have no status to tell that from.
         *(unhealthy_reasons(workload) if is_member and workload and workload.reports else ()),
     )
 
 
-def _read_node_vetoes(reads: ClusterClient, scope: Scope, pod: Pod) -> Reasons:
+def _recheck_node(reads: ClusterClient, scope: Scope, pod: Pod) -> Reasons:
     """A helper pod acts on the node, and long after the node was first checked."""
-    configuration = scope.configuration
-    node = reads.node(pod.node) if pod.node and configuration.namespaces is None else None
+    return (
+        read_node_vetoes(reads, scope, pod.node) if scope.configuration.namespaces is None else ()
+    )
+
+
+def read_node_vetoes(reads: ClusterClient, scope: Scope, name: str) -> Reasons:
+    """Read the vetoes of a node; none if it doesn't exist. Raises CallFailed."""
+    node = reads.node(name) if name else None
     if node is None:
         return ()
-    return vetoes(configuration.opt_in, f"node {node.name}", label_state(node.labels, scope))
+    return vetoes(scope.configuration.opt_in, f"node {node.name}", label_state(node.labels, scope))
 
 
 def read_consent_reasons(reads: ClusterClient, scope: Scope, pod: Pod) -> Reasons:
