@@ -9,7 +9,16 @@ import typer
 from chaosd.cli.names import resolve_workload
 from chaosd.cli.options import not_empty, parse_seconds
 from chaosd.cli.output import Failed, UsageError, note
-from chaosd.cli.requests import Answer, new_request, post, require_leader, wait_for_answer
+from chaosd.cli.requests import (
+    GOES_ON,
+    NOT_TAKEN,
+    Answer,
+    cancel,
+    new_request,
+    post,
+    require_leader,
+    wait_for_answer,
+)
 from chaosd.cli.session import Session, command
 from chaosd.history.records import Kill
 from chaosd.kill.attempt import BEGUN, SKIPPED
@@ -53,7 +62,7 @@ def attempt(
     """Ask chaosd to run a policy once, now. Exits 0 if it killed, or would have in a dry run.
 
     All safety rules still apply, such as the allowed hours, limits, PodDisruptionBudgets and halts.
-    If one of them forbids the kill, the command says why. The request expires after 60 seconds.
+    If one of them forbids the kill, the command says why. Ctrl-C cancels it until the kill begins.
 
     With --verdict, it waits for the result. It exits 0 if the workload survived (it passed a test),
     4 if it only recovered (its pods are Ready again), and 1 if nothing was killed.
@@ -80,8 +89,15 @@ def attempt(
         )
         return
     require_leader(session)
-    note(post(session, request))
-    _print_result(session, wait_for_answer(session, request))
+    try:
+        note(post(session, request))
+        answer = wait_for_answer(session, request)
+    except KeyboardInterrupt:
+        note("cancelled, so nothing was killed" if cancel(session, request) else GOES_ON)
+        raise
+    if answer.result == NOT_TAKEN and not cancel(session, request):
+        note(GOES_ON)
+    _print_result(session, answer)
 
 
 def _print_result(session: Session, answer: Answer) -> None:

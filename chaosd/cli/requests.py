@@ -7,20 +7,30 @@ from datetime import timedelta
 
 from msgspec import Struct
 
+from chaosd.calls import CallFailed
 from chaosd.cli.output import Failed
 from chaosd.cli.session import Session, identify_user, poll
 from chaosd.config.model import Action
 from chaosd.evidence.outages import describe_outages
-from chaosd.kill.attempt import BEGUN, UNKNOWN
+from chaosd.kill.attempt import BEGUN, SKIPPED, UNKNOWN
 from chaosd.kill.lead import read_spec, seconds_unrenewed
 from chaosd.ledger.ledger import Intent, Request, Result
-from chaosd.ledger.rules import REQUEST_LIFETIME, Refusal, action_id, post_request
+from chaosd.ledger.rules import (
+    CANCELLED,
+    REQUEST_LIFETIME,
+    Refusal,
+    action_id,
+    cancel_request,
+    post_request,
+)
+from chaosd.ledger.store import LedgerUnusable
 from chaosd.ledger.verbs import describe_victim, verb
 from chaosd.outputs.status import LEASE_LOST
 from chaosd.refusals import describe_refusal
 from chaosd.schedule.times import intent_id
 
 NOT_TAKEN = "notTaken"
+GOES_ON = "This stops nothing: `chaosd status` shows its progress, and `chaosd halt` stops it."
 ANSWER_SECONDS = 2 * REQUEST_LIFETIME.total_seconds()
 """How long an answer may take. An attempt that began in time may outlast its request."""
 
@@ -122,6 +132,17 @@ def post(session: Session, request: Request) -> str:
     if isinstance(posted, Refusal):
         raise Failed(f"no attempt was requested: {posted.reasons[0].detail}")
     return f"asked for an attempt (request {request.id})"
+
+
+def cancel(session: Session, request: Request) -> bool:
+    """Cancel a request unless its kill has begun. Returns whether that is certain."""
+    try:
+        ledger = session.store.change(lambda ledger: cancel_request(ledger, request, SKIPPED))
+    except (CallFailed, LedgerUnusable):
+        return False
+    return not isinstance(ledger, Refusal) and ledger.requests.get(request.id, request).reasons == (
+        CANCELLED,
+    )
 
 
 def read_answer(session: Session, request: Request) -> Answer:

@@ -15,7 +15,9 @@ from chaosd.cli.junit import Case, render_junit
 from chaosd.cli.output import Failed, describe_error, note
 from chaosd.cli.requests import (
     ANSWER_SECONDS,
+    GOES_ON,
     Answer,
+    cancel,
     describe_done,
     new_request,
     post,
@@ -53,7 +55,6 @@ _MAX_LEADERLESS = timedelta(minutes=2)
 """How long the command waits for a restarted daemon, or a standby, to take over."""
 INTERRUPTED = 130
 _CHECK_STATUS = "Next: see what chaosd is doing: chaosd status"
-_GOES_ON = "This stops nothing: `chaosd status` shows its progress, and `chaosd halt` stops it."
 _ONLY_RECOVERED = (
     "The exit code is {code}, because no test proved that it kept working. If it is enough for you"
     " that its pods are Ready again, add --no-strict."
@@ -195,6 +196,7 @@ class _Wait:
         policy = configuration.policy(request.policy) if configuration else None
         self._has_service_check = policy is None or is_measured(policy)
         self._has_told_victim = False
+        self._may_be_posted = False
         self.answer = Answer(request)
         self.state = _not_killed(request, "nothing was killed", _CHECK_STATUS)
 
@@ -212,8 +214,19 @@ class _Wait:
             else:
                 seconds = timeout - (time.monotonic() - began)
             poll(self._read, lambda progress: progress, seconds)
-        if self.state.waiting:
+        is_timed_out = self.state.waiting is not None
+        self.cancel()
+        if is_timed_out:
             self.give_up(f"The command timed out after {time.monotonic() - began:.0f} s.")
+
+    def cancel(self) -> None:
+        """Cancel a request that has no answer yet, so that no kill begins unwatched."""
+        request = self.answer.request
+        if not self._may_be_posted or request.answer or self.answer.intent:
+            return
+        if cancel(self._session, request) and self.state.waiting:
+            why = "the request was cancelled before a kill began"
+            self.state = _not_killed(request, why, _CHECK_STATUS)
 
     def _ask_in_turn(self, began: float, timeout: float | None) -> None:
         """Request the kill, and ask again while other kills are in the way.
@@ -244,6 +257,7 @@ class _Wait:
         """
         request = self.answer.request
         unposted = self.state
+        self._may_be_posted = True
         self.state = judge_answer(self.answer, request.at, has_service_check=False)
         try:
             note(post(self._session, request))
@@ -281,7 +295,7 @@ class _Wait:
     def give_up(self, why: str) -> None:
         """End with what is known, and say why there is no more."""
         state = self.state
-        advice = (_GOES_ON,) if state.waiting else ()
+        advice = (GOES_ON,) if state.waiting else ()
         self.state = state.with_warnings(why, *advice)
 
 
@@ -300,6 +314,7 @@ def run_for_verdict(
     try:
         wait.run(timeout)
     except KeyboardInterrupt:
+        wait.cancel()
         wait.give_up("The command was interrupted.")
         is_interrupted = True
     except (CallFailed, Failed, LedgerUnusable) as error:

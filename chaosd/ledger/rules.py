@@ -101,6 +101,7 @@ from chaosd.ledger.unrecovered import all_stuck
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.schedule.times import EVERY_WORKLOAD, Slot, intent_id
 
+CANCELLED = Reason(Code.STOPPING, "the command cancelled its request")
 REQUEST_LIFETIME = timedelta(seconds=60)
 """How long a person's request waits for the leader."""
 _MAX_WITHDRAWALS = 5
@@ -172,6 +173,9 @@ def reserve(ledger: Ledger, intent: Intent) -> Ledger | Refusal:
     existing = ledger.find(intent.id)
     if existing:
         return Refusal((Reason(Code.ALREADY_ATTEMPTED, intent.action_id),))
+    cancelled = (request for request in ledger.requests.values() if CANCELLED in request.reasons)
+    if intent.action_id in map(action_id, cancelled):
+        return Refusal((CANCELLED,))
     conflicts = lock_reasons(ledger, intent.keys)
     if conflicts and not intent.dry_run:
         return Refusal(conflicts)
@@ -625,6 +629,16 @@ def answer_request(ledger: Ledger, request_id: str, result: str, reasons: Reason
         return ledger
     answered = replace(request, answer=result, reasons=reasons)
     return replace(ledger, requests={**ledger.requests, request_id: answered})
+
+
+def cancel_request(ledger: Ledger, request: Request, result: str) -> Ledger:
+    """Answer a request with ``result``, so that nothing is reserved for it, unless it has begun.
+
+    One that is missing is added, because its own write may still arrive.
+    """
+    if ledger.find(intent_id(action_id(request))):
+        return ledger
+    return answer_request(post_request(ledger, request), request.id, result, (CANCELLED,))
 
 
 def prune(ledger: Ledger, now: datetime, keep: timedelta, needs: Needs | None = None) -> Ledger:

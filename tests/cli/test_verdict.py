@@ -18,7 +18,7 @@ from hypothesis import strategies as st
 from chaosd.cli.junit import Case, render_junit
 from chaosd.evidence.timeline.rows import whole_seconds
 from chaosd.ledger.ledger import Intent, Result, Verdict
-from chaosd.ledger.rules import note_shown, record_verdict
+from chaosd.ledger.rules import note_shown, pending_requests, record_verdict
 from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, Shown
 from chaosd.ledger.store import LedgerStore
 from tests.cli.shop import WEB, Shop, leading
@@ -216,6 +216,32 @@ def test_a_timeout_is_inconclusive(shop: Shop) -> None:
     shown = answer.json["verdict"]
     assert (answer.code, shown["outcome"], shown["complete"]) == (4, "inconclusive", False)
     assert "timed out" in " ".join(shown["details"])
+
+
+@pytest.mark.slow
+def test_a_timeout_cancels_a_request_that_has_not_begun(shop: Shop) -> None:
+    with leading(shop):
+        pass  # its Lease stays, and nobody takes requests
+    answer = ask(shop, "--timeout", "1")
+    assert (answer.code, "cancelled before a kill began" in answer.out) == (1, True)
+    assert pending_requests(shop.ledger(), shop.now) == ()
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("_hears_the_terminal")
+@pytest.mark.parametrize("options", [(), ("--verdict",)])
+def test_ctrl_c_cancels_a_request_that_has_not_begun(shop: Shop, options: tuple[str, ...]) -> None:
+    with leading(shop):
+        pass
+    command = Forked(("attempt", "web", *options), KUBECONFIG=str(shop.kubeconfig))
+    try:
+        until(lambda: shop.ledger().requests or command.ended() is not None)
+    finally:
+        command.send(signal.SIGINT)
+        with command.output:
+            printed = command.output.read()
+    assert (command.wait(PATIENCE), "cancelled" in printed) == (130, True), printed
+    assert pending_requests(shop.ledger(), shop.now) == ()
 
 
 def test_a_daemon_that_stays_away_is_inconclusive(shop: Shop) -> None:
