@@ -297,7 +297,7 @@ def describe_bystanders(bystanders: Bystanders | None) -> str:
     if not bystanders.watched:
         return "Other workloads were not measured (none was stable enough to watch)."
     gap = f" Some workloads were not measured ({bystanders.why})." if bystanders.why else ""
-    if not bystanders.hurt:
+    if not (bystanders.hurt or bystanders.more):
         calm = "No other previously stable workload lost readiness or restarted"
         return f"{calm} ({bystanders.watched:,} watched). {describe_counted(bystanders)}{gap}"
     caution = "One kill alone may be a coincidence; `chaosd report` says whether it repeats."
@@ -307,6 +307,8 @@ def describe_bystanders(bystanders: Bystanders | None) -> str:
 
 def describe_hurt(bystanders: Bystanders) -> str:
     """Name the other workloads that were hurt, each with its symptom."""
+    if not bystanders.hurt:
+        return f"{several(bystanders.more, 'other workload was', 'other workloads were')} affected"
     falls = [f"{hurt.workload} {describe_symptom([hurt])}" for hurt in bystanders.hurt]
     more = f", and {bystanders.more:,} more were affected" if bystanders.more else ""
     return ", ".join(falls) + more

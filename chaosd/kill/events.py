@@ -12,8 +12,8 @@ from chaosd.calls import CallFailed, Forbidden, Invalid, NotFound
 from chaosd.config.model import TargetKind
 from chaosd.evidence.cascades import describe_others
 from chaosd.evidence.completeness import complete_by
-from chaosd.evidence.outages import describe_outages
 from chaosd.evidence.result import CODES, FAILURES, result_of_intent
+from chaosd.evidence.strangers import without_strangers
 from chaosd.evidence.wording.account import tell_intent, tell_loss
 from chaosd.evidence.wording.conclusion import has_conclusion
 from chaosd.history.kinds import describe_victims, kind_of_failure, shortfall_of
@@ -27,7 +27,7 @@ from chaosd.ledger.ledger import REPORTED, Intent, Leader, Ledger, Result, StepS
 from chaosd.ledger.verbs import verb
 from chaosd.ledger.witness_rules import hit_workloads
 from chaosd.ledger.witnessed import Witnessed
-from chaosd.text import clipped
+from chaosd.text import clipped, several
 
 _RETRY_SECONDS = 60.0
 _API_VERSIONS = {
@@ -157,6 +157,7 @@ class EventPublisher:
             )
 
     def _publish(self, intent: Intent, stage: _Key, now: datetime) -> bool:
+        intent = without_strangers(intent)
         if isinstance(stage, Verdict):
             return self.make(intent, build_events(intent, verdict=True))
         if stage is _Stage.RESULT:
@@ -230,8 +231,10 @@ def build_events(intent: Intent, *, verdict: bool) -> list[KubeEvent]:
     workload = WorkloadKey.parse(intent.workload)
     policy = f"chaosd policy {intent.policy}"
     message = f"{policy} {summary}"
-    if outcome is Result.DRY_RUN and (outages := describe_outages(intent.outages)):
-        message = clipped(f"{message}; {outages}", _MAX_MESSAGE_LENGTH)
+    if outcome is Result.DRY_RUN and intent.outages:
+        message += (
+            f"; that would leave {several(len(intent.outages), 'workload')} without a Ready pod"
+        )
     if verdict:
         message = f"{workload.kind} {workload.name} {summary} by {policy}{_describe_costs(intent)}"
     objects = _event_objects(intent, with_victim=not verdict)

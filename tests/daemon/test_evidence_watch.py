@@ -73,7 +73,7 @@ def test_it_reads_after_the_first_scrape_after_a_kill_and_when_the_figures_are_o
     assert not world.reads()
     assert world.opt_ins() == {}
     assert world.reads()
-    assert (world.opt_ins()["web"], world.opt_ins()["api"]) == ("true", "false")
+    assert (world.opt_ins()["web"], "api" in world.opt_ins()) == ("true", False)
     world.pass_time(MIN_PAUSE_SECONDS + 1)
     assert not world.reads()
 

@@ -101,4 +101,5 @@ def test_the_owner_of_a_workload_that_keeps_falling_is_notified() -> None:
         recipients.append([notification.workload for notification in pending])
     assert recipients == [[], [API]]
     events = scene.events("ChaosOthersHurt")
-    assert [f"{API} restarted" in event["message"] for event in events] == [True, True]
+    assert ["1 other workload was affected" in event["message"] for event in events] == [True, True]
+    assert API not in str(events)

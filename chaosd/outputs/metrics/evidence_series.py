@@ -7,7 +7,7 @@ workload too, and reach further back than Prometheus keeps samples.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import date
 from itertools import islice
 from statistics import median_low
@@ -48,6 +48,11 @@ _WORKLOADS = Declared(
     "chaosd_workloads{status}",
     "For your own queries: all workloads, each counted once. Unlike `chaosd_services`, it counts"
     " witnesses, and treats a risk from the nightly scan as a weakness.",
+)
+_UNNAMED = Declared(
+    "chaosd_workloads_unnamed",
+    "For your own queries: how many workloads no series names, because they have not opted in and"
+    " no kill has hit them. The totals count them, and `chaosd report` lists them.",
 )
 _BY_FAILURE = Declared(
     "chaosd_failure_workloads{failure,outcome}",
@@ -108,6 +113,7 @@ DECLARED = (
     *overview_series.DECLARED,
     *service_series.DECLARED,
     _WORKLOADS,
+    _UNNAMED,
     _BY_FAILURE,
     _BY_DEAD_NODE,
     _KILLS,
@@ -143,14 +149,21 @@ def list_evidence(
     series.set(_READ_AT, evidence.now.timestamp(), {})
     series.set(_GAPS, len(evidence.unread) + (not evidence.owners_complete), {})
     overview_series.add_overview(series, evidence)
-    service_series.add_services(series, evidence)
+    named = [judged for judged in evidence.workloads if _may_name(judged, has_opted_in)]
+    series.set(_UNNAMED, len(evidence.workloads) - len(named), {})
+    service_series.add_services(series, named)
     _add_totals(series, evidence)
     _add_tested(series, evidence)
-    _add_untested(series, evidence, has_opted_in)
-    _add_weaknesses(series, evidence)
+    _add_untested(series, named, has_opted_in)
+    _add_weaknesses(series, evidence, named)
     for monday, week in sorted(weeks.items()):
         _add_week(series, monday, week)
     return EvidenceSeries(series, OwnerIndex(evidence.workloads))
+
+
+def _may_name(judged: Judgement, has_opted_in: HasOptedIn) -> bool:
+    """Whether a workload has opted in or was hit. Anybody may read the metrics."""
+    return bool(judged.kills or judged.changed or has_opted_in(judged.workload))
 
 
 def _add_totals(series: Series, evidence: Evidence) -> None:
@@ -214,8 +227,8 @@ def _add_tested(series: Series, evidence: Evidence) -> None:
         series.set(_TESTED_AT, tally.last.timestamp(), labels)
 
 
-def _add_untested(series: Series, evidence: Evidence, has_opted_in: HasOptedIn) -> None:
-    untested = (judged for judged in evidence.workloads if not judged.kills)
+def _add_untested(series: Series, named: Sequence[Judgement], has_opted_in: HasOptedIn) -> None:
+    untested = (judged for judged in named if not judged.kills)
     rows = [(judged, has_opted_in(judged.workload)) for judged in untested]
     order = list(_OPT_INS)
     rows.sort(key=lambda row: order.index(row[1]))
@@ -224,14 +237,15 @@ def _add_untested(series: Series, evidence: Evidence, has_opted_in: HasOptedIn) 
         series.set(_UNTESTED, 1, {**owned_labels(judged), "opted_in": _OPT_INS[opted_in]})
 
 
-def _add_weaknesses(series: Series, evidence: Evidence) -> None:
-    weak = [judged for judged in evidence.workloads if judged.weaknesses]
+def _add_weaknesses(series: Series, evidence: Evidence, named: Sequence[Judgement]) -> None:
+    weak = [judged for judged in named if judged.weaknesses]
     # The nightly scan can find thousands. Those of workloads that were killed come first.
     weak.sort(key=lambda judged: not judged.kills)
-    by_owner = Counter(as_label(judged.owner_or_namespace) for judged, _ in _own_weaknesses(weak))
-    series.count_rows(Table.WEAKNESSES, by_owner.total())
+    series.count_rows(Table.WEAKNESSES, sum(1 for _ in _own_weaknesses(weak)))
     for judged, weakness in islice(_own_weaknesses(weak), MAX_ROWS[Table.WEAKNESSES]):
         series.set(_WEAKNESS, 1, owned_labels(judged) | weakness_labels(weakness, judged.workload))
+    of_all = _own_weaknesses(evidence.workloads)
+    by_owner = Counter(as_label(judged.owner_or_namespace) for judged, _ in of_all)
     series.count_rows(Table.OWNERS, len(by_owner))
     for owner, count in by_owner.most_common(MAX_ROWS[Table.OWNERS]):
         series.set(_BY_OWNER, count, {"owner": owner})

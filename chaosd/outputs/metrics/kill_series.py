@@ -17,6 +17,7 @@ from chaosd.evidence.completeness import may_outcome_change
 from chaosd.evidence.fleet.weeks import request_checks
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import CODES, KillResult, result_of_kill
+from chaosd.evidence.strangers import without_strangers
 from chaosd.evidence.witness import why_incomplete
 from chaosd.evidence.wording.cost import describe_cost
 from chaosd.evidence.wording.intro import introduce
@@ -141,7 +142,7 @@ def _real_kills(ledger: Ledger) -> Iterator[tuple[Intent, Kill]]:
     So the cap never hides what is still down, and each kill is served with its last outcome.
     """
     for intent in sorted(ledger.all_intents(), key=_recency, reverse=True):
-        if kill := real_kill(intent):
+        if kill := real_kill(without_strangers(intent)):
             yield intent, kill
 
 

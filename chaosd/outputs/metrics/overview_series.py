@@ -12,6 +12,7 @@ from chaosd.evidence.fleet.overview import FIXED_SPAN, Overview
 from chaosd.evidence.fleet.progress import ServiceStatus
 from chaosd.outputs.metrics.declared import Declared
 from chaosd.outputs.metrics.rows import MAX_ROWS, MAX_TEXT_LENGTH, Series, Table, as_label
+from chaosd.text import several
 
 _SERVICES = Declared(
     "chaosd_services{status}",
@@ -114,6 +115,8 @@ def _list_notes(evidence: Evidence) -> Iterator[str | None]:
     yield from evidence.pace
     yield overview.risks_in_short
     yield evidence.not_tried
-    yield evidence.not_counted
+    witnesses = sum(not judged.is_service for judged in evidence.workloads)
+    if witnesses:  # the report's sentence names them
+        yield f"Not counted, as test clients: {several(witnesses, 'workload')}."
     yield evidence.not_checked
     yield evidence.not_recorded

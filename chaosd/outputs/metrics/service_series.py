@@ -13,7 +13,7 @@ from chaosd.evidence.fixes.weaknesses import name_problem
 from chaosd.evidence.fleet.causes import Cause, group_by_cause
 from chaosd.evidence.fleet.failure_kind_status import Column
 from chaosd.evidence.fleet.judged_workload import Judgement
-from chaosd.evidence.fleet.judgement import COMMON_FAILURES, Evidence
+from chaosd.evidence.fleet.judgement import COMMON_FAILURES
 from chaosd.evidence.fleet.obstacles import PHRASES
 from chaosd.evidence.fleet.progress import ServiceStatus
 from chaosd.outputs.metrics.declared import Declared
@@ -22,7 +22,8 @@ from chaosd.outputs.metrics.rows import MAX_ROWS, WORKLOAD, Series, Table, as_la
 _RESULTS = ",".join((*COMMON_FAILURES, "other_failures"))
 _SERVICE_RANK = Declared(
     f"chaosd_service_rank{{{WORKLOAD},owner,chart,status,why,{_RESULTS}}}",
-    "The position of a service among all, where 1 is the worst. The labels have its results.",
+    "The position of a service among those that have opted in or were hit, where 1 is the"
+    " worst. The labels have its results.",
 )
 _OWNER_CAUSES = Declared(
     "chaosd_owner_cause_services{namespace,owner,cause,failed}",
@@ -39,9 +40,9 @@ _WORST_FIRST = (
 )
 
 
-def add_services(series: Series, evidence: Evidence) -> None:
+def add_services(series: Series, workloads: Sequence[Judgement]) -> None:
     """Add a row for each service, and count the causes by namespace and owner."""
-    services = sorted((each for each in evidence.workloads if each.is_service), key=_worst_first)
+    services = sorted((each for each in workloads if each.is_service), key=_worst_first)
     series.count_rows(Table.SERVICES, len(services))
     counts = Counter[tuple[str, ...]]()
     for rank, service in enumerate(services[: MAX_ROWS[Table.SERVICES]], 1):

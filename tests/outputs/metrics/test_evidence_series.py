@@ -41,7 +41,7 @@ def gauges(workloads: list[str], kills: list[Kill], zone: str = "UTC") -> Gauges
 
 def test_the_caps_keep_the_worst_and_the_totals_count_all() -> None:
     sound = [f"shop/Deployment/sound-{number}" for number in range(MAX_ROWS[Table.TESTED] + 2)]
-    idle = [f"shop/Deployment/idle-{number}" for number in range(MAX_ROWS[Table.UNTESTED])]
+    idle = [f"shop/Deployment/zz-idle-{number}" for number in range(MAX_ROWS[Table.UNTESTED])]
     kills = [*(kill(name, 0) for name in sound), kill(WEB, 0), kill(WEB, 9), kill(WEB, None)]
     series = gauges([*sound, *idle, WEB, "shop/Deployment/zz"], kills)
 
@@ -50,11 +50,17 @@ def test_the_caps_keep_the_worst_and_the_totals_count_all() -> None:
         assert series["workload_kills"][*web, outcome] == 1
     assert len(series["workload_tested_timestamp_seconds"]) == MAX_ROWS[Table.TESTED]
     assert len(series["workload_untested"]) == MAX_ROWS[Table.UNTESTED]
-    assert ("shop", "deployment", "zz", "shop", "true") in series["workload_untested"]
     omitted = {table: count for (table,), count in series["rows_omitted"].items() if count}
     assert omitted == {"tested": 3, "untested": 1}
     totals = {status: count for (status,), count in series["workloads"].items()}
     assert totals == {"weak": 1, "survived": len(sound), "unmeasured": 0, "untested": len(idle) + 1}
+
+
+def test_a_workload_that_neither_opted_in_nor_was_hit_is_only_counted() -> None:
+    series = gauges([WEB, "shop/Deployment/zz", "payroll/Deployment/salaries"], [kill(WEB, 0)])
+    assert "salaries" not in str(series)
+    assert {labels[2] for labels in series["service_rank"]} == {"web", "zz"}
+    assert (series["workloads_unnamed"][()], series["workloads"]["untested",]) == (1, 2)
 
 
 def test_weaknesses_are_capped_but_all_count_for_their_owner() -> None:
