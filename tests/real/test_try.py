@@ -49,6 +49,7 @@ def test_the_role_edit_is_enough(real: Site, control_plane: ControlPlane, tmp_pa
     ]
     assert [write.get("subresource") for write in writes] == ["eviction"]
     denied = (each["objectRef"] for each in requests if each["responseStatus"]["code"] == 403)
-    assert {target.get("name") for target in denied} == {"chaosd-ledger"}
+    assert {it.get("name") for it in denied if it["resource"] != "nodes"} == {"chaosd-ledger"}
+    assert "Not checked: whether the pod's node has opted out" in answer.err
     with closing(Caller(kubeconfig)) as caller:  # so it could not have fenced
         assert caller.call("PATCH", f"{core}/pods/any/status", {}).status == 403
