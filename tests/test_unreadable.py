@@ -65,7 +65,8 @@ def test_stored_scans_and_sent_messages_count_as_missing() -> None:
 @each_yaml
 def test_a_kubeconfig_is_refused(text: bytes, tmp_path: Path) -> None:
     (tmp_path / "config").write_bytes(text)
-    with pytest.raises(KubeconfigError, match="not valid YAML"):
+    error = "not valid YAML" if text.isascii() else "line 1: save the file as UTF-8"
+    with pytest.raises(KubeconfigError, match=error):
         Kubeconfig().add(str(tmp_path / "config"))
 
 
