@@ -30,3 +30,8 @@ def judge_figures(kill: Kill) -> Shown:
         checks=checks,
         real_errors={name: each for name, each in errors.items() if each},
     )
+
+
+def with_judged_figures(kill: Kill) -> Kill:
+    """Return the record as JSON shows it. Never store that."""
+    return replace(kill, shown=judge_figures(kill))

@@ -13,7 +13,7 @@ from msgspec import structs
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.completeness import kills_being_measured
 from chaosd.evidence.coverage import BlindSpot
-from chaosd.evidence.judged_figures import judge_figures
+from chaosd.evidence.judged_figures import with_judged_figures
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import CODES, KillResult, result_of_kill
 from chaosd.evidence.wording.account import Account, tell
@@ -47,7 +47,7 @@ def judge_kills(answer: Answer, ledger: Ledger, now: datetime) -> JudgedAnswer:
     kills = tuple(
         judge_kill(kill, answer.target, is_measuring=kill.id in measuring) for kill in answer.kills
     )
-    nearest = answer.nearest and _with_judged_figures(answer.nearest)
+    nearest = answer.nearest and with_judged_figures(answer.nearest)
     return JudgedAnswer(**{**structs.asdict(answer), "kills": kills, "nearest": nearest})
 
 
@@ -57,14 +57,10 @@ def judge_kill(kill: Kill, target: str = "", *, is_measuring: bool = False) -> J
     assessment = assess(kill)
     result = result_of_kill(kill, assessment, is_measuring=is_measuring)
     return JudgedKill(
-        **structs.asdict(_with_judged_figures(kill)),
+        **structs.asdict(with_judged_figures(kill)),
         kill_result=result,
         outcome=CODES[result].outcome,
         measured_by=assessment.measured_by,
         blind_spots=assessment.blind_spots,
         account=tell(kill, workload, is_measuring=is_measuring, assessment=assessment),
     )
-
-
-def _with_judged_figures(kill: Kill) -> Kill:
-    return structs.replace(kill, shown=judge_figures(kill))

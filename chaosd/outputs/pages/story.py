@@ -10,6 +10,7 @@ from chaosd.evidence.assessment import assess
 from chaosd.evidence.checks.table import checks_of
 from chaosd.evidence.coverage import BlindSpot
 from chaosd.evidence.fixes.weaknesses import Fix, fixes_after
+from chaosd.evidence.judged_figures import with_judged_figures
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import CODES, KillResult, result_of_kill
 from chaosd.evidence.timeline.rows import Row, Tone, Unmeasured
@@ -123,7 +124,7 @@ def story_of_kill(
         tone=tone,
         kill_result=result,
         is_final=kill.ended is not None and not is_measuring,
-        kill=kill,
+        kill=with_judged_figures(kill),
         notes=tuple(as_sentence(note) for note in notes if note),
         fixes=fixes,
         timeline=timeline,

@@ -16,8 +16,9 @@ from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Served, Shown
 from chaosd.ledger.store import decode, encode
 from chaosd.ledger.traffic import MAX_SOURCES, Counted, SourceCounts
+from chaosd.outputs.pages.story import story_of_intent
 from tests.evidence.every_kill import KILLS
-from tests.evidence.outputs import gauge_labels, ledger_of, record_of, texts_of
+from tests.evidence.outputs import gauge_labels, later, ledger_of, record_of, texts_of
 from tests.stored import stored
 from tests.support.intents import WEB
 from tests.support.traffic import counted
@@ -54,6 +55,15 @@ def test_figures_give_the_same_outputs_as_stored_conclusions(name: str) -> None:
         assert tell(now, workload) == tell(was, workload)
     listed = judge_kill(now)
     assert replace(listed, shown=replace(listed.shown, traffic={})) == judge_kill(was)
+
+
+@pytest.mark.parametrize("name", ["errors", "doubted", "unused"])
+def test_the_json_of_one_kill_has_the_same_figures_as_the_history(name: str) -> None:
+    intent = with_figures(of_last_release(name))
+    told = story_of_intent(intent, later(intent)).kill
+    assert told is not None
+    listed = judge_kill(record_of(intent)).shown
+    assert (told.shown.checks, told.shown.weaknesses) == (listed.checks, listed.weaknesses)
 
 
 def test_a_weakness_without_figures_still_doubts_the_kill() -> None:
