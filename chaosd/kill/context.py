@@ -13,6 +13,7 @@ from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration, Policy, TargetKind
 from chaosd.evidence.broken_pods import note_broken_pods
 from chaosd.evidence.placebo import note_placebo
+from chaosd.evidence.traffic_findings import with_traffic_findings
 from chaosd.history.store import HistoryStore
 from chaosd.interfaces import Clock, KubeEvent, Loaded, MountedFile, Settings
 from chaosd.kill.admission import Conditions
@@ -151,7 +152,7 @@ class Context:
             lambda ledger: note_shown(note_placebo(ledger, intent_id, shown), intent_id, shown),
         )
         if changed is not None and (intent := changed.find(intent_id)):
-            event, fields = log_line_of(shown)
+            event, fields = log_line_of(with_traffic_findings(shown, intent.workload))
             self.report.stepped(intent, event, **fields)
 
     def witnessed(self, intent: Intent, results: Mapping[str, Witnessed], change: Change) -> None:

@@ -229,10 +229,23 @@ def test_seconds_of_errors_are_a_weakness_only_after_an_eviction(
     shop = Shop(server, killed, "brief", action=action)
     shop.hit("brief")
     stored = shop.count()
-    assert (stored.weaknesses, stored.passed, stored.real_errors) == ((), {}, {})
+    assert (stored.weaknesses, stored.passed) == ((), {})
     shown = judge_figures(record_of(only(shop.scene)))
     assert [weakness.code for weakness in shown.weaknesses] == codes
     assert [*shown.passed] == ([] if codes else [KEEPS_FAILING])
+
+
+@pytest.mark.parametrize(
+    ("name", "said"),
+    [("brief", "'weaknesses': ['users got 30 errors"), ("quiet", "'passed': ['users got no more")],
+)
+def test_the_log_says_what_real_traffic_showed(
+    server: Server, killed: float, name: str, said: str
+) -> None:
+    shop = Shop(server, killed, name)
+    shop.hit(name)
+    shop.count_all()
+    assert said in shop.process.context.report.lines[-1]
 
 
 def test_real_errors_withdraw_the_pass_of_a_drained_workload(server: Server, killed: float) -> None:
