@@ -17,6 +17,7 @@ from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.cascades import describe_bystanders, find_falls
 from chaosd.evidence.codes import FAILS, KEEPS_FAILING
 from chaosd.evidence.judged_figures import judge_figures
+from chaosd.evidence.traffic_findings import find_real_errors
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import Intent
@@ -246,6 +247,16 @@ def test_the_log_says_what_real_traffic_showed(
     shop.hit(name)
     shop.count_all()
     assert said in shop.process.context.report.lines[-1]
+
+
+@pytest.mark.parametrize(("name", "has_errors"), [("brief", True), ("quiet", False)])
+def test_real_errors_outlast_a_rollback_that_drops_the_figures(
+    server: Server, killed: float, name: str, has_errors: bool
+) -> None:
+    shop = Shop(server, killed, name)
+    shop.hit(name)
+    stripped = replace(shop.count(), traffic={})
+    assert bool(find_real_errors(stripped, f"shop/Deployment/{name}")) is has_errors
 
 
 def test_real_errors_withdraw_the_pass_of_a_drained_workload(server: Server, killed: float) -> None:

@@ -22,6 +22,7 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.api_client.resources import ENDPOINT_SLICES
 from chaosd.calls import CallFailed
 from chaosd.config.model import Prometheus
+from chaosd.evidence.traffic_findings import find_real_errors
 from chaosd.http import Client, Deadline
 from chaosd.interfaces import Loaded
 from chaosd.k8s.meta import WorkloadKey
@@ -145,8 +146,12 @@ class RealTraffic:
         has_other_kill = is_mixed_with_another_kill(intent, name, intents.values())
         counted = Counted(sources, unavoidable, service.emptied, has_other_kill)
         with self._writing:
-            stored = self._read_intents().get(intent_id, intent).shown.traffic
-            self._process.showed(intent_id, Shown(traffic=stored | {name: counted}))
+            stored = self._read_intents().get(intent_id, intent).shown
+            shown = Shown(traffic=stored.traffic | {name: counted})
+            # Release 0.4.0 drops the figures from the ledger, which would leave a pass for good.
+            if errors := find_real_errors(shown, name):
+                shown = replace(shown, real_errors=stored.real_errors | {name: errors})
+            self._process.showed(intent_id, shown)
 
     def _count_bystanders(
         self,
