@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
-from functools import cache
 from pathlib import PurePosixPath
 
 from msgspec import Struct
@@ -84,12 +84,17 @@ class MountedConfigMap:
         self._namespace = namespace
         self._pod = pod
         self._name = DEFAULT_NAME if name is None else name
-        self.find = cache(self._find)  # the volumes of a pod never change
+        self._sources: dict[str, Source | None] = {}  # the volumes of a pod never change
 
-    def _find(self, mounted: str) -> Source | None:
+    def find(self, mounted: str, may_read_pod: Callable[[], bool]) -> Source | None:
         """Find the source of a mounted file; None if that is no ConfigMap. Raises CallFailed."""
-        file = PurePosixPath(mounted)
-        if self._pod:
+        if mounted not in self._sources:
+            self._sources[mounted] = self._find(PurePosixPath(mounted), may_read_pod)
+        return self._sources[mounted]
+
+    def _find(self, file: PurePosixPath, may_read_pod: Callable[[], bool]) -> Source | None:
+        # It asks first, because a denied request is an alarm in the cluster's audit log.
+        if self._pod and may_read_pod():
             with suppress(Forbidden, NotFound):
                 pod = self._api.get(resources.PODS, self._namespace, self._pod, _Pod)
                 # A path that leads through a link isn't found among the mounts.

@@ -7,6 +7,7 @@ blackout that the file lacks, so nothing is killed until the two are the same.
 from __future__ import annotations
 
 from datetime import datetime
+from functools import partial
 
 from chaosd.api_client.config_map import MountedConfigMap
 from chaosd.calls import CallFailed, Forbidden
@@ -14,7 +15,8 @@ from chaosd.daemon.access import Access
 from chaosd.interfaces import MountedFile
 from chaosd.kill.context import Context
 from chaosd.reasons import Code, Reason
-from chaosd.victims.rights import config_map_permission
+from chaosd.victims.rights import config_map_permission, find_missing_permissions
+from chaosd.victims.target import Right
 
 _WATCH_SECONDS = 10.0
 
@@ -22,7 +24,7 @@ _WATCH_SECONDS = 10.0
 def read_lag(access: Access, config_map: MountedConfigMap, file: MountedFile) -> Reason | None:
     """Say why ``file`` may be out of date; None if it isn't, or if it comes from no ConfigMap."""
     try:
-        source = config_map.find(file.path)
+        source = config_map.find(file.path, partial(_may_read_own_pod, access))
     except CallFailed as error:
         return Reason(Code.UNREADABLE, f"can't read which ConfigMap chaosd's pod mounts: {error}")
     if source is None:
@@ -38,6 +40,12 @@ def read_lag(access: Access, config_map: MountedConfigMap, file: MountedFile) ->
         return None
     detail = f"ConfigMap {source.name} has a change that has not reached chaosd's pod yet"
     return Reason(Code.CONFIGURATION_CHANGED, detail)
+
+
+def _may_read_own_pod(access: Access) -> bool:
+    why = "finding its ConfigMap"
+    permission = Right("pods", ("get",), why, namespace=access.namespace, name=access.pod)
+    return not find_missing_permissions(access.api, [permission])
 
 
 class LagWatch:

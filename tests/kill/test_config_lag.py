@@ -20,6 +20,7 @@ from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import START
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_JOBS, TO_OUTAGE
 from tests.support.sandbox import Denial
 from tests.support.scenes import drains
 from tests.support.scenes.cluster_side import cordon
@@ -53,7 +54,8 @@ def with_comment(text: str) -> str:
 
 def web(cluster: Cluster) -> None:
     scenarios.namespace(cluster, HELPERS)
-    scenarios.deployment(cluster, "shop", "web", 3, opt_in=True)
+    consent = TO_OUTAGE | TO_LOST_JOBS
+    scenarios.deployment(cluster, "shop", "web", 3, opt_in=True, annotations=consent)
 
 
 def web_on_a_node(cluster: Cluster) -> None:
@@ -299,3 +301,5 @@ def test_a_pod_that_may_not_read_itself_goes_by_its_variable(
     ended = installed.lead(pod="chaosd-0", config_map=name).attempt()
     assert ended.result == result
     assert all("ConfigMap mine has a change" in reason.detail for reason in ended.reasons)
+    # A request that is denied would be an alarm in the audit log.
+    assert [asked.path for asked in installed.scene.asked() if asked.status == 403] == []
