@@ -73,7 +73,8 @@ def may_fit_a_rule(matchers: Sequence[Matcher], rules: Sequence[Labels]) -> bool
 def _may_fit(matchers: Sequence[Matcher], rule: Labels) -> bool:
     # One rule without these labels, such as a watchdog, must not make every matcher fit.
     decisive = [matcher for matcher in matchers if matcher.label in rule] or matchers
-    return all(matcher.may_fit(rule.get(matcher.label, "")) for matcher in decisive)
+    severities = [matcher for matcher in matchers if matcher.label == _SEVERITY]
+    return all(each.may_fit(rule.get(each.label, "")) for each in (*decisive, *severities))
 
 
 def describe_labels(matchers: Sequence[Matcher], rules: Sequence[Labels]) -> str:

@@ -52,6 +52,11 @@ def test_the_default_needs_a_severity(labels: dict[str, str], fits: bool) -> Non
     assert may_fit_a_rule(parse_matchers('severity="critical"'), rules) is fits
 
 
+def test_a_rule_without_a_severity_does_not_fit_by_its_other_labels() -> None:
+    rules = [*RULES, {"alertname": "ShopHeartbeat", "team": "shop"}]
+    assert not may_fit_a_rule(parse_matchers('severity="critical", team="shop"'), rules)
+
+
 def test_the_list_of_labels_is_short_and_begins_with_those_that_were_asked_for() -> None:
     """Tenants can write rules too."""
     rules = [{"alertname": "A", "team": f"\x1b{n}" * 999} for n in range(99)]
