@@ -11,10 +11,10 @@ from datetime import datetime
 from msgspec import Struct
 
 from chaosd.config.model import Configuration, Policy, TargetKind
-from chaosd.reasons import Reason, Reasons, has_permanent
+from chaosd.reasons import Reason, Reasons, has_permanent, is_only_unchecked
 from chaosd.text import several
 from chaosd.victims.consent import CONSENT_CODES, may_stop_abruptly
-from chaosd.victims.target import Candidate, Scope, Target
+from chaosd.victims.target import Candidate, Examined, Scope, Target
 
 _MAX_EXAMINED = 300
 """Each candidate costs several requests."""
@@ -22,7 +22,7 @@ _MAX_LINES = 10
 
 
 class Unconsented(Struct, frozen=True):
-    """A workload, node or component that a policy spares, with the consent that it lacks."""
+    """A workload, pod, node or component that a policy spares, with the consent that it lacks."""
 
     policy: str
     workload: str
@@ -30,7 +30,7 @@ class Unconsented(Struct, frozen=True):
 
 
 class MissingConsent(Struct, frozen=True):
-    """What is ``spared``. ``unchecked`` counts the candidates that were too many, or not ready."""
+    """What is ``spared``. ``unchecked`` counts the candidates that were too many, or blocked."""
 
     spared: tuple[Unconsented, ...] = ()
     unchecked: int = 0
@@ -60,17 +60,25 @@ def find_missing_consent(
         scope = Scope(configuration, policy, now)
         target = targets[policy.target]
         for candidate in {each.key: each for each in target.candidates(scope, None)}.values():
-            others = tuple(it for it in candidate.reasons if it.code not in CONSENT_CODES)
-            if has_permanent(others):
+            if has_permanent(_split(candidate.reasons)[1]):
                 continue
-            reasons = candidate.reasons
-            if not reasons and examined < _MAX_EXAMINED:
+            findings = Examined(candidate.reasons)
+            if not _split(candidate.reasons)[0]:
+                if examined == _MAX_EXAMINED:
+                    unchecked += 1
+                    continue
                 examined += 1
-                reasons = _examine(target, scope, candidate)
-            elif others == reasons:
+                findings = _examine(target, scope, candidate)
+            missing, others = _split(findings.reasons)
+            # Consent is examined last, so any reason that may pass can hide the want of it.
+            if others and not (missing or has_permanent(others) or is_only_unchecked(others)):
                 unchecked += 1
-            missing = (reason for reason in reasons if reason.code in CONSENT_CODES)
             spared += (Unconsented(policy.name, candidate.key, reason) for reason in missing)
+            spared += (
+                Unconsented(policy.name, pod, reason)
+                for pod, reasons in findings.staying.items()
+                for reason in _split(reasons)[0]
+            )
     return MissingConsent(tuple(spared), unchecked)
 
 
@@ -78,7 +86,15 @@ def _may_need_consent(policy: Policy) -> bool:
     return policy.target in (TargetKind.NODE, TargetKind.CONTROL_PLANE) or may_stop_abruptly(policy)
 
 
-def _examine(target: Target, scope: Scope, candidate: Candidate) -> Reasons:
-    """Return the reasons against its first victim that isn't ruled out already."""
-    victim = next((each for each in target.victims(scope, candidate) if not each.reasons), None)
-    return target.examine(scope, victim).reasons if victim else ()
+def _split(reasons: Reasons) -> tuple[Reasons, Reasons]:
+    """Return the reasons that ask for consent, and the others."""
+    missing = tuple(reason for reason in reasons if reason.code in CONSENT_CODES)
+    return missing, tuple(reason for reason in reasons if reason not in missing)
+
+
+def _examine(target: Target, scope: Scope, candidate: Candidate) -> Examined:
+    """Examine its first victim that isn't ruled out already."""
+    victims = target.victims(scope, candidate)
+    if victim := next((each for each in victims if not each.reasons), None):
+        return target.examine(scope, victim)
+    return Examined(victims[0].reasons)

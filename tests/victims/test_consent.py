@@ -7,6 +7,7 @@ from datetime import timedelta
 import pytest
 
 from chaosd.config.model import Action, BudgetMode, NodeRules, Select, TargetKind
+from chaosd.config.take import Take
 from chaosd.daemon.explain import explain
 from chaosd.daemon.missing_consent import find_missing_consent
 from chaosd.k8s.owner_keys import ACTIONS, ALLOW_DATA_LOSS, ALLOW_OUTAGE, CHECK_PATH
@@ -32,6 +33,7 @@ DEADLINE = timedelta(minutes=5)
 CLAIM = {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
 CELERY = {"command": ["celery", "-A", "shop", "worker"]}
 KARPENTER = {"karpenter.sh/nodepool": "general"}
+NOT_FOR_KARPENTER = {"karpenter.sh/do-not-disrupt": "true"}
 
 
 def on_pods(action=Action.CRASH, **fields):
@@ -219,7 +221,7 @@ def test_a_partial_drain_leaves_no_last_pod_to_karpenter():
         "without Karpenter": ({"labels": {}},),
         "the owner agrees": ({"annotations": TO_OUTAGE},),
         "the policy agrees": ({"rules": NodeRules(partial=True, allow_outage=True)},),
-        "Karpenter is kept off": ({"pod_annotations": {"karpenter.sh/do-not-disrupt": "true"}},),
+        "Karpenter is kept off": ({"pod_annotations": NOT_FOR_KARPENTER},),
     },
 )
 def test_a_partial_drain_goes_ahead(options):
@@ -449,3 +451,50 @@ def test_the_check_names_a_few_and_counts_the_rest():
     assert (first, len(named)) == ("Spared until somebody consents: 12", 10)
     assert "and 2 more" in more
     assert "wasn't checked for 1 candidate" in unchecked
+
+
+def check(scene):
+    process = scene.leader(without=("plan",))
+    scene.run(2)
+    return find_missing_consent(scene.configuration, process.connection.targets, scene.now())
+
+
+def test_the_check_names_a_node_that_must_also_wait_for_another():
+    """Before an upgrade, the old release may be draining a node."""
+    scene = scene_of(on_nodes(), on_n1(deploys("mail", 1)))
+    scenarios.node(scene.cluster, "n3", zone="a", opt_in=True)
+    cordon(scene.cluster, "n3")
+    assert [each.workload for each in check(scene).spared] == ["Node/n1"]
+
+
+@named_rows(
+    ("chosen", "fill"),
+    {
+        "a node": (on_nodes(), on_n1(deploys("jobs", 1))),
+        "a worker": (on_pods(), worker(METRICS)),
+    },
+)
+def test_the_check_counts_what_a_budget_keeps_it_from_examining(chosen, fill):
+    scene = scene_of(chosen, fill)
+    scenarios.pdb(scene.cluster, "shop", "jobs", min_available=2)
+    missing = check(scene)
+    assert (missing.spared, missing.unchecked) == ((), 1)
+
+
+def test_a_node_is_not_terminated_without_consent():
+    fill = on_n1(deploys("mail", 1))
+    scene = scene_of(on_nodes(Action.TERMINATE), fill)
+    assert [each.reason.code for each in check(scene).spared] == [Code.OUTAGE_NOT_ALLOWED]
+
+
+def test_the_check_names_a_pod_that_a_partial_drain_leaves_for_want_of_consent():
+    chosen = on_nodes(node=NodeRules(partial=True), grace_period_seconds=5)
+    scene = scene_of(chosen, spread(scenarios.stateful_set, "db", opt_in=True))
+    (spared,) = check(scene).spared
+    assert (spared.workload, spared.reason.code) == ("shop/db-0", Code.DATA_LOSS_NOT_ALLOWED)
+
+
+@pytest.mark.parametrize("fields", [{}, {"action": Action.EVICT, "grace_period_seconds": 5}])
+def test_several_pods_that_keep_data_are_not_taken_abruptly(fields):
+    scene = scene_of(on_pods(take=Take(2), **fields), database(annotations=TO_OUTAGE))
+    assert objection(scene, "shop/StatefulSet/db").code is Code.DATA_LOSS_NOT_ALLOWED
