@@ -1138,11 +1138,13 @@ class Code(OpenEnum):
         permanent=Spared.PROTECTED,
         meanings={
             Table.WORKLOAD: (
-                "The pod or its template has `karpenter.sh/do-not-disrupt` or"
+                "The pod or its template has `karpenter.sh/do-not-disrupt`,"
+                " `descheduler.alpha.kubernetes.io/prefer-no-eviction` or"
                 ' `cluster-autoscaler.kubernetes.io/safe-to-evict: "false"`.'
             ),
             Table.NODE: (
-                "It or a pod has `karpenter.sh/do-not-disrupt` or"
+                "It or a pod has `karpenter.sh/do-not-disrupt`,"
+                " `descheduler.alpha.kubernetes.io/prefer-no-eviction` or"
                 ' `cluster-autoscaler.kubernetes.io/safe-to-evict: "false"`, or it has'
                 " `scale-down-disabled`."
             ),
@@ -1155,8 +1157,8 @@ class Code(OpenEnum):
         step="choose another node, or use a drain with node.partial: true",
         meanings={
             Table.NODE: (
-                "A pod would lose a hostPath or emptyDir volume, or one whose node affinity matches"
-                " no other node."
+                "A pod would lose an emptyDir, a hostPath that it can write to, or a volume whose"
+                " node affinity matches no other node."
             ),
         },
     )

@@ -45,8 +45,7 @@ policies:
       lastOfZone: false     # never the last Ready node of a zone
       controlPlane: false   # never a node of the control plane
     pdb: respect            # leave the pods that a PodDisruptionBudget protects
-    hold: 0s                # while the taint lasts, a descheduler evicts pods on other nodes
-    deadline: 30m           # for the drain, the hold, and the recovery of node and workloads
+    deadline: 30m           # for the drain, and the recovery of node and workloads
     cooldown: 1w            # for this long, skip a drained node, and a workload that lost a pod
 
   # - name: reboot          # drained first, then rebooted by the helper pod

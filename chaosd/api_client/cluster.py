@@ -22,6 +22,7 @@ from chaosd.k8s.endpoints import EndpointSlice
 from chaosd.k8s.leases import Lease
 from chaosd.k8s.meta import LONG_AGO, Event, Object, ObjectMeta, Owner, Record, WorkloadKey
 from chaosd.k8s.nodes import DRAIN_TAINT, DRAIN_TAINTS, Node, NodeSpec
+from chaosd.k8s.placed_pods import PlacedPod
 from chaosd.k8s.pods import NodeTerms, Pod, RuntimeClass
 from chaosd.k8s.scheduling import selector_text
 from chaosd.k8s.services import SelectingService
@@ -247,8 +248,8 @@ class ClusterClient:
     def pod(self, namespace: str, name: str, *, into: type[Pod] = Pod) -> Pod | None:
         return self._get(resources.PODS, namespace, name, into)
 
-    def pods_on(self, node: str) -> PodPages:
-        return self._api.pages(resources.PODS, None, Pod, fields=f"spec.nodeName={node}")
+    def pods_on(self, node: str) -> Iterator[Sequence[PlacedPod]]:
+        return self._api.pages(resources.PODS, None, PlacedPod, fields=f"spec.nodeName={node}")
 
     def pods_at(self, address: str) -> PodPages:
         """List the pods whose first address this is. The server can't select by a second one."""
@@ -325,16 +326,20 @@ class ClusterClient:
         pages = self._api.pages(resources.PERSISTENT_VOLUMES, None, PersistentVolume)
         return chain.from_iterable(pages)
 
-    def local_claims(self, pods: Iterable[Pod], most: int | None = None) -> frozenset[str]:
-        """The claims (``namespace/name``) of these pods whose volumes only one node can use.
+    def volumes_of(self, pods: Iterable[Pod], most: int | None = None) -> list[PersistentVolume]:
+        """The volumes that these pods claim. Without claims, nothing is read.
 
-        That includes a zonal volume whose zone has no other node. Without claims, nothing is read.
         Only the first ``most`` volumes of the cluster are checked.
         """
         claims = {f"{pod.namespace}/{claim}" for pod in pods for claim in pod.claims}
-        if not claims:
-            return frozenset()
-        volumes = [volume for volume in islice(self._volumes(), most) if volume.claim in claims]
+        volumes = islice(self._volumes(), most) if claims else ()
+        return [volume for volume in volumes if volume.claim in claims]
+
+    def local_claims(self, volumes: Sequence[PersistentVolume]) -> frozenset[str]:
+        """The claims (``namespace/name``) of those volumes that only one node can use.
+
+        That includes a zonal volume whose zone has no other node.
+        """
         affinities = dict.fromkeys(volume.affinity for volume in volumes if not volume.local)
         pinned = {each for each in affinities if each and not self._has_several_nodes(each)}
         return frozenset(

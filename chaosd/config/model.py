@@ -321,9 +321,9 @@ class NodeRules(Keys):
     allow_outage: types.Flag = False
     """Allow taking down a node that has [all Ready pods of a workload](nodes.md#outages), without
     that workload's `chaosd.io/allow-outage`. It never allows a loss of data."""
-    status_taint: types.Flag = False
-    """Drain with a taint that [cluster-autoscaler](nodes.md#with-cluster-autoscaler) ignores, in
-    place of `chaosd.io/drain`."""
+    status_taint: types.Flag = True
+    """Drain with [a taint](nodes.md#return-a-node-to-service) that can't keep cluster-autoscaler
+    from adding nodes. `false` means `chaosd.io/drain`, which is the default with `partial`."""
     switchover: types.Flag = False
     """Drain the node of a CloudNativePG primary, and wait until the operator has
     [switched over](databases.md#rehearse-the-switchover)."""
@@ -440,10 +440,10 @@ class Policy(Keys):
     """How long a workload may take to recover, or a node to be drained, held and returned. Nothing
     starts if the window closes before that. For nodes the default is `15m`."""
     hold: types.DurationOrZero = timedelta(minutes=5)
-    """With `drain`: how long the empty node is kept out of service. With `freeze`: how long the
-    container is frozen, by default `1m` and at most `5m`. With `cut`: how long the pod is cut off,
-    by default `40s` and at most `5m`. It is at most a third of `deadline`,
-    which also shortens the default."""
+    """With `drain`: how long the empty node is kept out of service, by default `0s` with
+    `node.partial`. With `freeze`: how long the container is frozen, by default `1m` and at most
+    `5m`. With `cut`: how long the pod is cut off, by default `40s` and at most `5m`. It is at most
+    a third of `deadline`, which also shortens the default."""
     tolerance: types.Duration = timedelta(seconds=30)
     """With `freeze`: how long requests may fail before the result is NOT SURVIVED.
     A `hold` that isn't longer than this proves nothing. With a leader that is found by `labels`:

@@ -24,6 +24,7 @@ __all__ = ["EARLY", "World", "main", "utc"]
 
 EARLY = timedelta(seconds=5)
 """How far this machine's clock may be behind the clock of the daemon that gave the order."""
+_MAX_SYNC = timedelta(seconds=15)
 _HOST_PID_NAMESPACE = "pid:[4026531836]"
 """The machine's own pid namespace: PROC_PID_INIT_INO of the kernel's proc_ns.h."""
 
@@ -54,6 +55,8 @@ def _build_parser() -> ArgumentParser:
     ):
         subparser = actions.add_parser(action, allow_abbrev=False)
         subparser.add_argument(option, dest="identity", required=True, type=kind)
+        if action == "reboot":
+            subparser.add_argument("--no-sync", action="store_true", help="as in a power cut")
         if action == "kill":
             subparser.add_argument("--program", required=True, choices=["etcd"])
             subparser.add_argument("--port", required=True, type=tcp_port)
@@ -137,7 +140,12 @@ def _reboot(order: Namespace, world: World) -> str:
             " machine can be restarted (no hostPID, or a node that is a container)"
         )
     _check_boot_id(order, world)
-    _check_time_window(order, world.now())
+    now = world.now()
+    _check_time_window(order, now)
+    if not order.no_sync:
+        # Otherwise a young pod loses its file in /var/lib/cni/results, and can't be removed.
+        world.sync(min(_MAX_SYNC, (order.not_after - now) / 2).total_seconds())
+        _check_time_window(order, world.now())
     try:
         world.restart()
     except OSError as error:

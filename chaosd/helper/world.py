@@ -6,6 +6,7 @@ import ctypes
 import errno
 import os
 import signal
+import threading
 import time
 from collections.abc import Callable
 from datetime import UTC, datetime
@@ -63,6 +64,13 @@ def _system_call(number: int, *arguments: int) -> int:
     return result
 
 
+def _sync(seconds: float) -> None:
+    """Write all cached data to the disks. Waits at most ``seconds``: a dead mount hangs sync(2)."""
+    thread = threading.Thread(target=os.sync, daemon=True)
+    thread.start()
+    thread.join(seconds)
+
+
 def _restart() -> None:
     """Restart the machine at once: nothing is stopped, no disk is synced. Does not return.
 
@@ -93,3 +101,4 @@ class World(NamedTuple):
     sleep: Callable[[float], bool] = _sleep
     report: Path = Path("/dev/termination-log")
     ready_address: tuple[str, int] = ("", READY_PORT)
+    sync: Callable[[float], None] = _sync

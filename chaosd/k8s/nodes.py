@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from datetime import datetime
 
 from msgspec import field
@@ -10,11 +11,12 @@ from chaosd.k8s.drain_mark import DRAIN_MARK, DrainMark
 from chaosd.k8s.meta import Condition, Object, Record, find_condition, unique_addresses
 from chaosd.k8s.pods import Taint
 from chaosd.k8s.quantity import Quantities, Resources, amount
+from chaosd.k8s.scheduling import NodeIndex
 
 DRAIN_TAINT = "chaosd.io/drain"
 STATUS_DRAIN_TAINT = "status-taint.cluster-autoscaler.kubernetes.io/chaosd-drain"
-"""Replaces it with `node.statusTaint`. cluster-autoscaler keeps taints with this prefix out of its
-template for new nodes (cluster-autoscaler/utils/taints/taints.go)."""
+"""Replaces it with `node.statusTaint`. cluster-autoscaler models new nodes on an existing one, with
+its taints, except those with this prefix (cluster-autoscaler/utils/taints/taints.go)."""
 DRAIN_TAINTS = (DRAIN_TAINT, STATUS_DRAIN_TAINT)
 KARPENTER_POOL = "karpenter.sh/nodepool"
 """The label that Karpenter gives each node that it manages."""
@@ -137,3 +139,11 @@ class Node(Object, frozen=True):
         """Whose its drain taint is; None if there is no mark, or only that of an earlier taint."""
         mark = DrainMark.parse(self.annotations.get(DRAIN_MARK, ""))
         return mark if mark and mark.intent == self.drained_by else None
+
+
+def index_nodes(nodes: Iterable[Node]) -> NodeIndex:
+    """Index nodes by their labels and taints."""
+    index = NodeIndex()
+    for node in nodes:
+        index.add_node(node.name, node.labels, node.taints)
+    return index

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from datetime import datetime
 from enum import StrEnum
 from typing import Any
@@ -23,6 +24,14 @@ _DEFAULT_GRACE_SECONDS = 30
 
 class ResourceNeeds(Record, frozen=True):
     requests: Quantities | None = None
+
+
+_NO_NEEDS = ResourceNeeds()
+
+
+def requested(requests: Quantities | None, resource: str) -> int:
+    """Read a request of ``cpu`` in thousandths, or of ``memory`` in bytes."""
+    return amount(getattr(requests, resource, ""), 1000 if resource == "cpu" else 1)
 
 
 class ContainerPort(Record, frozen=True):
@@ -141,29 +150,35 @@ class PodSpec(Record, frozen=True):
 
     @property
     def requests(self) -> Resources:
-        """The requests that the scheduler counts, or a little more.
+        """What the scheduler counts for a new pod with this spec."""
+        return Resources(self.total_request("cpu"), self.total_request("memory"), 1)
 
-        That is the sum of the containers or the largest init container, plus all sidecars.
-        Pod-level requests replace this, and the overhead is added.
+    def has_own_request(self, resource: str) -> bool:
+        """Whether a pod-level request replaces those of its containers."""
+        return bool(self.resources and getattr(self.resources.requests, resource, ""))
+
+    def total_request(self, resource: str) -> int:
+        """Its pod-level request, or else that of its containers, plus the overhead."""
+        if self.resources and self.has_own_request(resource):
+            total = requested(self.resources.requests, resource)
+        else:
+            total = self.add_up(resource, lambda each: (each.resources or _NO_NEEDS).requests)
+        return total + requested(self.overhead, resource)
+
+    def add_up(self, resource: str, requests_of: Callable[[Container], Quantities | None]) -> int:
+        """The most that its containers request at one time.
+
+        An init container runs beside the sidecars before it, and the containers beside all of them.
         https://kubernetes.io/docs/concepts/workloads/pods/init-containers/#resource-sharing-within-containers
         """
-        return Resources(self._requests("cpu", 1000), self._requests("memory"), 1)
-
-    def _requests(self, resource: str, scale: int = 1) -> int:
-        def requested(needs: ResourceNeeds | None) -> int:
-            requests = needs.requests if needs else None
-            return amount(getattr(requests, resource), scale) if requests else 0
-
-        containers = sum(requested(container.resources) for container in self.containers or ())
-        sidecars = 0
-        peak = containers
+        sidecars = peak = 0
         for container in self.init_containers or ():
+            own = requested(requests_of(container), resource)
+            peak = max(peak, sidecars + own)
             if container.restart_policy == _SIDECAR_RESTART_POLICY:
-                sidecars += requested(container.resources)
-            else:
-                peak = max(peak, requested(container.resources))
-        total = requested(self.resources) or peak + sidecars
-        return total + requested(ResourceNeeds(self.overhead))
+                sidecars += own
+        containers = sum(requested(requests_of(each), resource) for each in self.containers or ())
+        return max(peak, sidecars + containers)
 
 
 class RuntimeClass(Record, frozen=True):
@@ -328,6 +343,22 @@ class Pod(Object, frozen=True):
         return tuple(
             volume.name for volume in self.spec.volumes or () if volume.host_path is not None
         )
+
+    @property
+    def writable_host_paths(self) -> tuple[str, ...]:
+        """Those that may hold its data: all of them, unless its mounts were read."""
+        return self.host_paths
+
+    @property
+    def requests(self) -> Resources:
+        """What the scheduler counts for it, as far as that was read."""
+        return self.spec.requests
+
+    @property
+    def lasting_claims(self) -> tuple[str, ...]:
+        """The claims (``namespace/name``) that its replacement needs. Ephemeral ones are new."""
+        sources = (volume.persistent_volume_claim for volume in self.spec.volumes or ())
+        return tuple(f"{self.namespace}/{source['claimName']}" for source in sources if source)
 
     @property
     def claims(self) -> tuple[str, ...]:

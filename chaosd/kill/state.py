@@ -108,7 +108,7 @@ class Survey(Struct, frozen=True):
 
 
 class StrayTaint(Struct, frozen=True):
-    """A node with the taint ``chaosd.io/drain=value`` that belongs to no open intent.
+    """A node with chaosd's taint ``key=value``, which belongs to no open intent.
 
     ``since`` is when it was first seen.
     """

@@ -126,7 +126,7 @@ class Victim(Struct, frozen=True, rename="camel", omit_defaults=True):
 
 
 class Undo(Struct, frozen=True, rename="camel", omit_defaults=True):
-    """What must be removed again: the taint ``chaosd.io/drain=<value>`` on a node."""
+    """What must be removed again: chaosd's taint with this value on a node."""
 
     node: str
     uid: str

@@ -180,6 +180,8 @@ def _resolve_policy(policy: Policy, configuration: Configuration, written: Json)
     if kind.deadline and "deadline" not in written:
         policy = replace(policy, deadline=kind.deadline)
     policy = _with_failure_defaults(policy, written)
+    if policy.node.partial:
+        policy = _with_partial_drain_defaults(policy, written)
     hold = policy.hold
     schedule = policy.schedule
     if "hold" not in kind.actions.get(policy.action, ANY_ACTION):
@@ -214,6 +216,18 @@ def _with_failure_defaults(policy: Policy, written: Json) -> Policy:
         policy = replace(policy, service_check="requests")
     if hold and "hold" not in written:
         policy = replace(policy, hold=hold)
+    return policy
+
+
+def _with_partial_drain_defaults(policy: Policy, written: Json) -> Policy:
+    """A partial drain's taint is only a preference, which no autoscaler minds.
+
+    Holding it tests nothing, and makes a descheduler evict pods on other nodes.
+    """
+    if "hold" not in written:
+        policy = replace(policy, hold=timedelta(0))
+    if "statusTaint" not in written["node"]:
+        policy = replace(policy, node=replace(policy.node, status_taint=False))
     return policy
 
 

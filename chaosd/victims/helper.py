@@ -119,6 +119,8 @@ def helper_pod(intent: Intent, step: Step) -> dict[str, Any]:
         arguments += ["--program", program, "--port", port]
     for name, at in times.items():
         arguments += [name, time_text(at)]
+    if step.action is StepAction.REBOOT and intent.is_without_drain:
+        arguments.append("--no-sync")  # it rehearses a power cut
     labels = {HELPER_LABEL: str(step.action), INTENT_LABEL: intent.id}
     manifest = pod_manifest(helper, helper_name(intent.id), labels, step.action, arguments)
     manifest["spec"]["nodeName"] = node
@@ -255,8 +257,8 @@ def fence(reads: ClusterClient, intent: Intent, step: Step, now: datetime) -> St
 def _remove(reads: ClusterClient, pod: Pod, *, was_reset: bool) -> None:
     """Delete a helper that has ended or will refuse, so nothing waits if that is forbidden.
 
-    A reset loses the unsynced CNI state of a pod as young as the helper. containerd may then never
-    remove its sandbox, and a graceful deletion would stay ``Terminating``.
+    A reset without a sync loses the CNI state of a pod as young as the helper. containerd may then
+    never remove its sandbox, and a graceful deletion would stay ``Terminating``.
     """
     if was_reset or not pod.deleting:
         with suppress(Forbidden):

@@ -72,7 +72,7 @@ def _find_shortage(node: Node, pods: list[Pod], helpers: int) -> str | None:
     if 0 < limit.pods < len(pods) + helpers:
         return f"it runs {len(pods)} of at most {limit.pods} pods"
     # Anybody can bind a huge pod to a node. It takes nothing unless the kubelet admits it.
-    used = [pod.spec.requests for pod in pods if pod.statuses]
+    used = [pod.requests for pod in pods if pod.statuses]
     if 0 < limit.cpu < sum(requests.cpu for requests in used) + REQUESTED_MILLICORES:
         return f"its pods' requests leave less than {REQUESTED_MILLICORES}m of CPU"
     if 0 < limit.memory < sum(requests.memory for requests in used) + (REQUESTED_MEBIBYTES << 20):

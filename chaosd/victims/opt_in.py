@@ -37,10 +37,12 @@ from chaosd.victims.accepted_actions import action_reasons, describe_bad_actions
 from chaosd.victims.target import Scope
 
 _MAX_ERRORS = 3
-_MAY_EVICT = {
+_MAY_EVICT: dict[str, str | None] = {
     "karpenter.sh/do-not-disrupt": "false",
     "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
+    "descheduler.alpha.kubernetes.io/prefer-no-eviction": None,
 }
+"""Annotations against evictions, and the one value of each that allows them after all."""
 NO_LABELS: Texts = MappingProxyType({})
 
 
@@ -306,16 +308,19 @@ def is_vetoed_by_other_value(reasons: Reasons) -> bool:
 
 
 def eviction_opt_outs(subject: str, annotations: Texts) -> Reasons:
-    """Honor the annotations by which a pod or a node asks autoscalers to leave it alone.
+    """Honor the annotations by which a pod or a node asks other programs to leave it alone.
 
-    Besides ``true``, Karpenter accepts durations, so any unknown value counts as an opt-out.
+    Besides ``true``, Karpenter accepts durations, so any unknown value counts as an opt-out. The
+    descheduler reads no value, not even ``false`` (``HaveNoEvictionAnnotation`` in its source).
     Sources: https://karpenter.sh/preview/reference/annotations/ and
     https://github.com/kubernetes/autoscaler/blob/master/cluster-autoscaler/FAQ.md
     """
     if not annotations or _MAY_EVICT.keys().isdisjoint(annotations):
         return ()
     return tuple(
-        Reason(Code.DO_NOT_DISRUPT, f"{subject} says {name}: {clipped(annotations[name])}")
+        Reason(
+            Code.DO_NOT_DISRUPT, f"{subject} says {name}: {clipped(annotations[name]) or repr('')}"
+        )
         for name, allowing_value in _MAY_EVICT.items()
-        if annotations.get(name, allowing_value).lower() != allowing_value
+        if name in annotations and annotations[name].lower() != allowing_value
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import partial
+from typing import TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -16,6 +17,7 @@ from chaosd.k8s.charts import chart_of
 from chaosd.k8s.custom import with_pods
 from chaosd.k8s.meta import LONG_AGO, PARTS, SYSTEM_NAMESPACE, Object, Owner, Texts, WorkloadKey
 from chaosd.k8s.owner_keys import ANNOTATIONS, PREFIX, WINDOWS, read_each, read_keys, written_on
+from chaosd.k8s.placed_pods import PlacedPod
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.seen import Seen
 from chaosd.k8s.selector import MAX_SENT_SELECTOR
@@ -37,6 +39,7 @@ from chaosd.victims.service_selectors import ServiceSelectors
 from chaosd.victims.target import Candidate, Scope
 from chaosd.victims.unlisted import UnlistedKind
 
+_P = TypeVar("_P", bound=Pod)
 BARE = "Pod"
 """The workload kind of a pod that has no controller."""
 _MANY_NAMESPACES = 100
@@ -231,12 +234,12 @@ def _is_controlled_by(obj: Pod | Workload, key: WorkloadKey) -> bool:
     return (owner := obj.owner) is not None and owner.key(obj.namespace) == key
 
 
-def _deduplicate(pods: Iterable[Pod]) -> tuple[Pod, ...]:
+def _deduplicate(pods: Iterable[_P]) -> tuple[_P, ...]:
     """Keep the last version of each pod. A list that was restarted returns some twice."""
     return tuple({pod.uid: pod for pod in pods}.values())
 
 
-def pods_on(reads: ClusterClient, node: str) -> tuple[Pod, ...]:
+def pods_on(reads: ClusterClient, node: str) -> tuple[PlacedPod, ...]:
     """All pods of a node."""
     return _deduplicate(pod for page in reads.pods_on(node) for pod in page)
 

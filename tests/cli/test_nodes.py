@@ -7,6 +7,7 @@ from datetime import timedelta
 import msgspec
 import pytest
 
+from chaosd.k8s.nodes import STATUS_DRAIN_TAINT
 from chaosd.ledger.ledger import Intent, Ledger, Result, Verdict
 from tests.cli.held_nodes import drain, taints
 from tests.cli.shop import Shop, leading
@@ -87,7 +88,7 @@ def test_an_attempt_on_a_node_begins_a_drain(nodes: Shop) -> None:
         answer = nodes.say("attempt", "weekly", "--target", "node/node-e")
     assert answer.code == 0, answer
     assert "began to drain node node-e (ID " in answer.out
-    assert taints(nodes, "node-e") == ["chaosd.io/drain"]
+    assert taints(nodes, "node-e") == [STATUS_DRAIN_TAINT]
 
 
 def test_a_policy_for_pods_takes_no_node(nodes: Shop) -> None:

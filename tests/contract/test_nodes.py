@@ -321,7 +321,8 @@ def test_volumes_that_live_on_one_node(place: Place, reads: ClusterClient, name:
     user = Pod(ObjectMeta("user", LONG_AGO, place.name), PodSpec(volumes=mounts))
 
     def read_local() -> set[str]:
-        return {claim.partition("/")[2] for claim in reads.local_claims([user])}
+        claims = reads.local_claims(reads.volumes_of([user]))
+        return {claim.partition("/")[2] for claim in claims}
 
     labels = {"topology.kubernetes.io/zone": "here", "topology.topolvm.io/node": "here"}
     place.admin.ok("PATCH", f"/api/v1/nodes/{name}", {"metadata": {"labels": labels}}, kind=MERGE)

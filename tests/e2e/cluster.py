@@ -13,6 +13,7 @@ from tempfile import TemporaryDirectory
 
 import httpx
 
+from chaosd.k8s.nodes import DRAIN_TAINTS
 from tests.e2e.manifests import HOSTNAME, Json, Workload, on_nodes
 from tests.support.waiting import until
 
@@ -99,9 +100,12 @@ class Cluster:
     def node(self, name: str) -> Json:
         return self.get(f"/api/v1/nodes/{name}")
 
-    def is_drained(self, node: str) -> bool:
+    def drain_taints(self, node: str) -> list[str]:
         taints = self.node(node)["spec"].get("taints", ())
-        return any(taint["key"] == "chaosd.io/drain" for taint in taints)
+        return [taint["key"] for taint in taints if taint["key"] in DRAIN_TAINTS]
+
+    def is_drained(self, node: str) -> bool:
+        return bool(self.drain_taints(node))
 
     def wait_until_empty(self, node: str) -> None:
         """Wait until no pod of any test is left on a node."""

@@ -55,5 +55,5 @@ def spare_node(cluster: Cluster) -> Iterator[str]:
     cluster.kubectl("label", "--overwrite", "node", name, "chaosd.io/enabled=true")
     yield name
     cluster.kubectl("label", "node", name, "chaosd.io/enabled-")
-    if cluster.is_drained(name):
-        cluster.kubectl("taint", "node", name, "chaosd.io/drain-")
+    for key in cluster.drain_taints(name):
+        cluster.kubectl("taint", "node", name, f"{key}-")

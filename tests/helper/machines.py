@@ -59,6 +59,8 @@ class Machine:
     opened: list[int] = field(default_factory=list)
     killed: list[int] = field(default_factory=list)
     restarts: int = 0
+    syncs: list[tuple[float, int]] = field(default_factory=list)
+    """For each sync, how long it may take, and how many restarts came before it."""
 
     def __post_init__(self) -> None:
         (self.proc / "sys/kernel/random").mkdir(parents=True)
@@ -102,7 +104,9 @@ class Machine:
 
     def run(self, argv: Sequence[str]) -> tuple[int, str]:
         """Carry out an order: the exit code, and what it says."""
-        world = World(self._clock, self._restart, self._open, self._kill, self.proc)
+        world = World(
+            self._clock, self._restart, self._open, self._kill, self.proc, sync=self._sync
+        )
         with redirect_stderr(StringIO()) as output:
             code = main(argv, world)
         return code, output.getvalue()
@@ -119,6 +123,9 @@ class Machine:
         os.fstat(process)  # it is open
         self.on_kill()
         self.killed.append(self.opened[-1])
+
+    def _sync(self, seconds: float) -> None:
+        self.syncs.append((seconds, self.restarts))
 
     def _restart(self) -> None:
         self.on_restart()

@@ -174,6 +174,19 @@ def test_a_reboot_restarts_once(machine: Machine) -> None:
     assert output == f"restarted the machine with boot ID {BOOT_ID}\n"
 
 
+def test_a_reboot_syncs_the_disks_first_unless_it_rehearses_a_power_cut(machine: Machine) -> None:
+    machine.now = [UNTIL - 4 * SECOND]
+    machine.run(reboot_order())
+    assert (machine.syncs, machine.restarts) == ([(2, 0)], 1), "half of the time that is left"
+    machine.run([*reboot_order(), "--no-sync"])
+    assert (machine.syncs, machine.restarts) == ([(2, 0)], 2)
+
+
+def test_a_sync_that_ends_too_late_is_followed_by_no_reboot(machine: Machine) -> None:
+    machine.now = [UNTIL - SECOND, UNTIL]
+    assert (machine.run(reboot_order())[0], machine.restarts) == (REFUSED, 0)
+
+
 def other_namespace(machine: Machine) -> None:
     link = machine.proc / "self/ns/pid"
     link.unlink()

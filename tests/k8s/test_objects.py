@@ -85,7 +85,7 @@ SIDECAR = {"restartPolicy": "Always"}
                 "containers": [needs("100m")],
                 "initContainers": [needs("200m"), needs("50m", **SIDECAR)],
             },
-            250,
+            200,
             0,
         ),
         (

@@ -35,6 +35,20 @@ def test_every_key_of_a_node_policy_is_mapped() -> None:
 
 
 @pytest.mark.parametrize(
+    ("text", "hold", "status_taint"),
+    [
+        ("node: {}", 300, True),
+        ("node: {statusTaint: false}", 300, False),
+        ("node: {partial: true}", 0, False),
+        ("node: {partial: true, statusTaint: true}, hold: 1m", 60, True),
+    ],
+)
+def test_the_defaults_of_a_drain(text: str, hold: int, status_taint: bool) -> None:
+    policy = only_policy(f"target: node, action: drain, {text}")
+    assert (policy.hold.total_seconds(), policy.node.status_taint) == (hold, status_taint)
+
+
+@pytest.mark.parametrize(
     ("text", "deadline", "hold"),
     [
         ("target: pod, action: evict", 600, 0),

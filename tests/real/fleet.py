@@ -9,7 +9,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any, Self
 
-from chaosd.k8s.nodes import DRAIN_TAINT
+from chaosd.k8s.nodes import DRAIN_TAINTS
 from chaosd.ledger.ledger import Intent
 from tests.contract.manifests import OPT_IN, Json, deployment
 from tests.contract.site import MERGE, STRATEGIC, Site
@@ -164,7 +164,7 @@ class Fleet:
     def drained_by(self, name: str = "") -> list[str]:
         """The values of chaosd's taints on a node."""
         taints = self.node(name)["spec"].get("taints", ())
-        return [taint.get("value", "") for taint in taints if taint["key"] == DRAIN_TAINT]
+        return [taint.get("value", "") for taint in taints if taint["key"] in DRAIN_TAINTS]
 
     def taints(self, name: str = "") -> list[str]:
         """The keys of all taints of a node, sorted."""

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from chaosd.k8s.nodes import STATUS_DRAIN_TAINT
 from chaosd.ledger.ledger import Result
 from tests.contract.manifests import Json, budget, daemon_set, stateful_set
 from tests.contract.site import Site
@@ -75,7 +76,7 @@ def back_and_forth(real: Site, plane: ControlPlane, folder: Path) -> None:
             until(lambda: fleet.intent().result is Result.KILLED, daemon, PATIENCE)
             assert [pod["metadata"]["uid"] for pod in fleet.on()] == [agent["metadata"]["uid"]]
             assert fleet.drained_by() == [begun.id]
-            assert f"chaosd.io/drain={begun.id}:NoSchedule" in described(fleet)
+            assert f"{STATUS_DRAIN_TAINT}={begun.id}:NoSchedule" in described(fleet)
             code, text = chaosd.say("status", "--output=json")
             phases = {node["node"]: node["phase"] for node in json.loads(text)["nodesHeld"]}
             assert (code, phases[fleet.first]) == (0, "held")  # others drain theirs meanwhile

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from chaosd.k8s.nodes import STATUS_DRAIN_TAINT
 from chaosd.ledger.ledger import Intent, Result, Verdict
 from tests.contract.manifests import OPT_IN, Json, budget
 from tests.contract.site import Site
@@ -157,7 +158,7 @@ def taken_off(real: Site, plane: ControlPlane, folder: Path) -> None:
             held = proxy.hold("POST", EVICTION)
             fleet.ask_for()
             until(held.met, daemon)
-            chaosd.kubectl("taint", "node", fleet.first, "chaosd.io/drain-")
+            chaosd.kubectl("taint", "node", fleet.first, f"{STATUS_DRAIN_TAINT}-")
             held.release()
             until(
                 lambda: [intent for intent in chaosd.intents() if intent.closed_at],
@@ -182,7 +183,7 @@ def made_anew(real: Site, plane: ControlPlane, folder: Path) -> None:
             until(fleet.over, daemon, PATIENCE)
             fleet.place.admin.ok("DELETE", path(fleet.first))
             fleet.add(OPT_IN, name=fleet.first)
-            look = {"key": "chaosd.io/drain", "value": begun.id, "effect": "NoSchedule"}
+            look = {"key": STATUS_DRAIN_TAINT, "value": begun.id, "effect": "NoSchedule"}
             fleet.patch({"spec": {"taints": [*fleet.node()["spec"]["taints"], look]}})
             until(lambda: fleet.intent().closed_at, daemon, PATIENCE)
         assert (fleet.intent().result, fleet.intent().verdict) == (Result.KILLED, Verdict.RECOVERED)

@@ -10,7 +10,7 @@ import pytest
 
 from chaosd.calls import ServerFault, Unanswered
 from chaosd.helper.__main__ import utc
-from chaosd.ledger.ledger import Intent, Step, StepAction, StepState, Victim
+from chaosd.ledger.ledger import Intent, Step, StepAction, StepState, Undo, Victim
 from chaosd.victims.helper import fence, helper_name, helper_pod, strike
 from chaosd.victims.target import Struck
 from chaosd.victims.timing import GRACE
@@ -94,7 +94,7 @@ def test_the_manifest_says_what_the_pod_may_and_for_how_long(lab: Lab, action: S
 def test_the_helper_program_understands_its_arguments(lab: Lab, action: StepAction) -> None:
     """The victim's identity, from the reservation until 30 s after the last moment to kill."""
     intent, step = order(lab, action)
-    does, _, identity, _, begin, _, end = told(intent, step)
+    does, _, identity, _, begin, _, end = told(intent, step)[:7]
     assert (does, identity) == (str(action), step.victim.identity)
     assert (utc(begin), utc(end)) == (step.reserved_at, step.strike_by + GRACE)
 
@@ -105,7 +105,14 @@ def test_the_helper_does_not_outlast_its_window(lab: Lab, action: StepAction) ->
     intent, step = order(lab, action)
     closes = step.strike_by + EARLY
     intent = msgspec.structs.replace(intent, window_until=closes)
-    assert utc(told(intent, step)[-1]) == closes
+    assert utc(told(intent, step)[6]) == closes
+
+
+def test_only_a_reboot_without_a_drain_skips_the_sync(lab: Lab) -> None:
+    intent, step = order(lab, StepAction.REBOOT)
+    drained = msgspec.structs.replace(intent, undo=Undo(step.victim.name, step.victim.uid, ID))
+    assert told(intent, step)[7:] == ["--no-sync"]
+    assert told(drained, step)[7:] == []
 
 
 def test_its_name_is_a_legal_name() -> None:

@@ -59,7 +59,7 @@ def scene_of(configuration, *terms):
         "two host names": ([term("kubernetes.io/hostname", "n1", "n2")], True),
         "replicated": ([term(TOPOLVM, "n1", "n2")], False),
         "a term for each replica": ([term(TOPOLVM, "n1"), term(TOPOLVM, "n2")], False),
-        "all but one": ([term(TOPOLVM, "n2", operator="NotIn")], False),
+        "all but one": ([term(TOPOLVM, "n3", operator="NotIn")], False),
         "a zone": ([term(ZONE, "a")], False),
     },
 )
@@ -120,5 +120,5 @@ def test_one_page_of_nodes_is_enough_in_a_large_cluster(affinity, expected):
     add_volume(lab.cluster, affinity)
     pods = pods_on(lab.reads, "node-a")
     lab.asked()
-    assert lab.reads.local_claims(pods) == expected
+    assert lab.reads.local_claims(lab.reads.volumes_of(pods)) == expected
     assert lab.asked() == ["list /api/v1/persistentvolumes", "list /api/v1/nodes"]

@@ -73,6 +73,10 @@ def test_a_pod_that_is_fine_has_no_reasons() -> None:
             ["criticalPriority: its priority class is system-node-critical"],
         ),
         "no controller": ({"owner": None}, ["noController: nothing would recreate it"]),
+        "prefer-no-eviction": (
+            {"annotations": {"descheduler.alpha.kubernetes.io/prefer-no-eviction": ""}},
+            ["doNotDisrupt: the pod says descheduler.alpha.kubernetes.io/prefer-no-eviction: ''"],
+        ),
         "do-not-disrupt": (
             {"annotations": {"karpenter.sh/do-not-disrupt": "true"}},
             ["doNotDisrupt: the pod says karpenter.sh/do-not-disrupt: true"],

@@ -13,6 +13,7 @@ from typing import Any
 
 from chaosd.cli.session import NotStarted
 from chaosd.history.records import Kill
+from chaosd.k8s.nodes import DRAIN_TAINTS
 from chaosd.sandbox.cluster import Change
 from tests.support import scenarios
 from tests.support.accounts import in_history
@@ -29,7 +30,7 @@ from tests.years.neighbors import (
     workload_of,
 )
 from tests.years.victims import HELPERS
-from tests.years.world import TAINT, going, serves, tainted
+from tests.years.world import going, serves, tainted
 from tests.years.year import FILE, OPT_IN, START, Year
 
 _ALWAYS = "deadline: 2m, cooldown: 0s, spareFailed: false"
@@ -220,7 +221,9 @@ class CrowdedYear(Year):
         sent = self.sending.sent
         policy = NODE_POLICIES[(sent + _CLOCK_ERROR).minute // 4]
         self.counts[f"taints: {policy}"] += 1
-        (effect,) = (taint["effect"] for taint in new["spec"]["taints"] if taint["key"] == TAINT)
+        (effect,) = (
+            each["effect"] for each in new["spec"]["taints"] if each["key"] in DRAIN_TAINTS
+        )
         if effect != ("PreferNoSchedule" if policy == "partial" else "NoSchedule"):
             self.fail(f"the policy {policy} has tainted {name} with {effect}")
         if policy == "partial":

@@ -14,6 +14,7 @@ from chaosd.api_client.clock import ServerClock
 from chaosd.calls import CallFailed, Unanswered
 from chaosd.daemon.wiring import ExternalClients
 from chaosd.http import Reply
+from chaosd.k8s.nodes import DRAIN_TAINTS
 from chaosd.ledger.store import LedgerUnusable
 from chaosd.ledger.witness_rules import awaited_workloads
 from chaosd.loading.load import FileSettings
@@ -25,7 +26,6 @@ from tests.support.inprocess import InProcessTransport
 from tests.support.sandbox import Api
 from tests.support.tape import Tape
 
-TAINT = "chaosd.io/drain"
 FAULTS = {
     "error": "no answer, and no effect",
     "busy": "429, 500 or 503",
@@ -319,7 +319,7 @@ class World:
 
 def tainted(node: Mapping[str, Any]) -> bool:
     """Whether chaosd holds a node."""
-    return any(taint["key"] == TAINT for taint in node.get("spec", {}).get("taints") or ())
+    return any(taint["key"] in DRAIN_TAINTS for taint in node.get("spec", {}).get("taints") or ())
 
 
 def going(pod: Mapping[str, Any]) -> bool:

@@ -216,8 +216,8 @@ def _pod_reasons(
     # What would not come back, or not with its data.
     if pod.owner is None:
         yield Reason(Code.NO_CONTROLLER, "nothing would bring back")
-    if pod.host_paths:
-        yield Reason(Code.LOCAL_STORAGE, "data on the node itself (hostPath)")
+    if pod.writable_host_paths:
+        yield Reason(Code.LOCAL_STORAGE, "data on the node itself (a writable hostPath)")
     if any(f"{pod.namespace}/{claim}" in surroundings.local_claims for claim in pod.claims):
         yield Reason(Code.LOCAL_STORAGE, "a claim bound to a volume that no other node can use")
     if pod.empty_dirs and not rules.empty_dir:

@@ -1,8 +1,9 @@
 """Whether the pods that a node would lose fit on the other nodes. Pure.
 
 This is a simple estimate. Like the scheduler, it compares CPU and memory requests and the number of
-pods with what the nodes that :mod:`chaosd.k8s.scheduling` allows can allocate. It ignores affinity
-to other pods, topology spread, zones of volumes, host ports, GPUs, pending pods and autoscalers.
+pods with what the nodes that :mod:`chaosd.k8s.scheduling` allows can allocate. It ignores host
+ports, GPUs, pending pods and autoscalers. :mod:`chaosd.victims.node.destinations` adds what depends
+on volumes and on other pods.
 """
 
 from __future__ import annotations
@@ -10,10 +11,11 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import islice
 
-from chaosd.k8s.nodes import Node
-from chaosd.k8s.pods import Pod
+from chaosd.k8s.nodes import Node, index_nodes
+from chaosd.k8s.pods import NodeTerms, Pod
 from chaosd.k8s.quantity import Resources
-from chaosd.k8s.scheduling import NodeIndex, numbers_in
+from chaosd.k8s.scheduling import numbers_in
+from chaosd.k8s.topology import Domain
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import several
 
@@ -24,10 +26,6 @@ def capacity_reasons(
     pods: Iterable[Pod], others: Sequence[Node], pods_on: Callable[[str], Iterable[Pod]]
 ) -> Reasons:
     """Why ``pods`` would not all fit on the ``others``. The largest pod goes first."""
-
-    def largest_first(pod: Pod) -> tuple[int, int, str]:
-        return -pod.spec.requests.memory, -pod.spec.requests.cpu, str(pod)
-
     room = Room(others, pods_on)
     for pod in sorted(pods, key=largest_first):
         destination = room.find(pod)
@@ -35,6 +33,12 @@ def capacity_reasons(
             return (destination,)
         room.take(pod, destination)
     return ()
+
+
+def largest_first(pod: Pod) -> tuple[int, int, str]:
+    """The order in which pods get nodes."""
+    needs = pod.requests
+    return -needs.memory, -needs.cpu, str(pod)
 
 
 class Room:
@@ -48,14 +52,19 @@ class Room:
         self._nodes = nodes
         self._pods_on = pods_on
         self._free: dict[str, Resources] = {}
-        self._index = NodeIndex()
-        for node in nodes:
-            self._index.add_node(node.name, node.labels, node.taints)
+        self._index = index_nodes(nodes)
 
-    def find(self, pod: Pod, closed: Collection[tuple[str, str]] = ()) -> Node | Reason:
-        """Find the first node with room for a pod, and without any of the labels in ``closed``."""
-        needs = pod.spec.requests
-        numbers = self._index.allowed(pod.spec)
+    def find(
+        self, pod: Pod, closed: Collection[Domain] = (), volumes: Iterable[NodeTerms] = ()
+    ) -> Node | Reason:
+        """Find the first node with room for a pod, outside the ``closed`` domains.
+
+        ``volumes`` has the node affinity of each of its volumes.
+        """
+        needs = pod.requests
+        numbers = matching = self._index.allowed(pod.spec)
+        for affinity in volumes:
+            numbers &= self._index.selected((), affinity)
         allowed = (self._nodes[number] for number in numbers_in(numbers))
         open_nodes = (node for node in allowed if node.labels.items().isdisjoint(closed))
         admitting = [*islice(open_nodes, _MAX_NODES_PER_POD)]
@@ -66,13 +75,15 @@ class Room:
             why = f"no room on {several(len(admitting), 'other node')}"
         elif numbers:
             why = "its anti-affinity or topology spread keeps it off the other nodes"
+        elif matching:
+            why = "no other node that accepts it is in the zone of its volumes"
         requests = f"{needs.cpu}m CPU and {needs.memory >> 20}Mi of memory"
         detail = f"{pod}, which requests {requests}, would not fit elsewhere: {why}"
         return Reason(Code.NO_CAPACITY, detail)
 
     def take(self, pod: Pod, node: Node) -> None:
         """Reserve room for a pod on the node that :meth:`find` returned."""
-        needs, free = pod.spec.requests, self._free[node.name]
+        needs, free = pod.requests, self._free[node.name]
         self._free[node.name] = Resources(
             free.cpu - needs.cpu, free.memory - needs.memory, free.pods - 1
         )
@@ -89,7 +100,7 @@ class Room:
 def _free_resources(node: Node, pods: Iterable[Pod]) -> Resources:
     """What a node has left after the requests of its pods."""
     allocatable = node.allocatable
-    used = [pod.spec.requests for pod in pods if not pod.finished]
+    used = [pod.requests for pod in pods if not pod.finished]
     cpu = sum(requests.cpu for requests in used)
     memory = sum(requests.memory for requests in used)
     return Resources(

@@ -68,6 +68,7 @@ class Drain:
         self._drawn = drawn
         self._intent = intent
         self._now = now
+        self._taint_key = intent.victim.identity or DRAIN_TAINT
         self._respects_budgets = intent.pdb is BudgetMode.RESPECT
         # Half of the deadline, so that the rest is left to hold the node and to recover in.
         self._give_up_at = intent.reserved_at + timedelta(seconds=intent.deadline / 2)
@@ -197,7 +198,7 @@ class Drain:
         If evicted, it would come back again and again. ``kubectl drain`` leaves such pods alone
         too.
         """
-        taint = Taint(self._intent.victim.identity or DRAIN_TAINT, self._intent.id, "NoSchedule")
+        taint = Taint(self._taint_key, self._intent.id, "NoSchedule")
         return pod.created > self._intent.reserved_at and are_tolerated(
             [taint], pod.spec.tolerations or ()
         )
@@ -222,7 +223,7 @@ class Drain:
             here = [pod for pod in running if workloads.get(pod.uid) == name]
             key = WorkloadKey.parse(name)
             database = None if any(map(is_primary, here)) else read_workload(self._reads, key)
-            if why := switchover_blocker(here, database, self._intent.victim.name):
+            if why := switchover_blocker(here, database, self._intent.victim.name, self._taint_key):
                 waits.append(f"{here[0] if here else name}: {why}")
         return waits
 

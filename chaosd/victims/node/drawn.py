@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from functools import cached_property, partial
+from functools import cached_property
 
 from chaosd.actions import facts_of, skips_drain
 from chaosd.api_client.cluster import ClusterClient
@@ -13,7 +13,9 @@ from chaosd.k8s.cloudnative_pg import is_primary
 from chaosd.k8s.data import keeps_data
 from chaosd.k8s.meta import NODE, PARTS, WorkloadKey
 from chaosd.k8s.nodes import CONTROL_PLANE_ROLES, STATUS_DRAIN_TAINT, Node
+from chaosd.k8s.placed_pods import PlacedPod
 from chaosd.k8s.pods import Pod
+from chaosd.k8s.volumes import PersistentVolume
 from chaosd.k8s.workloads import Workload
 from chaosd.ledger.ledger import StepAction
 from chaosd.reasons import Code, Reason, Reasons, is_only_unchecked, not_checked_here
@@ -29,8 +31,8 @@ from chaosd.victims.node.blockers import (
     majority_reasons,
     pods_reasons,
 )
-from chaosd.victims.node.capacity import capacity_reasons
 from chaosd.victims.node.cloud import Ec2, OutOfReach
+from chaosd.victims.node.destinations import Destinations
 from chaosd.victims.node.eligibility import Fleet, NodeFilter, is_in_service, opt_out_reasons
 from chaosd.victims.node.fates import note_pods
 from chaosd.victims.node.machine import final_step
@@ -88,6 +90,7 @@ class DrawnNode:
         self._name = name
         self._jobs: Mapping[str, Workload] = {}
         self._workloads: Mapping[WorkloadKey, Workload | None] = {}
+        self._volumes: Sequence[PersistentVolume] = ()
         self._respects_budgets = scope.policy.pdb is not BudgetMode.BYPASS
         # Whether the pods are moved away first.
         self._drains = not skips_drain(scope.policy)
@@ -293,6 +296,7 @@ class DrawnNode:
         }
         self._workloads = workloads
         has_claims = any(pod.claims for pod, _ in to_check)
+        self._volumes = reads.volumes_of(pod for pod, _ in owned if has_claims)
         surroundings = Surroundings(
             opt_in=scope.configuration.opt_in,
             namespaces=read_namespace_states(reads, scope) if to_check else {},
@@ -302,7 +306,7 @@ class DrawnNode:
                 if workload
             },
             unreadable={key: workload.against for key, workload in workloads.items() if workload},
-            local_claims=reads.local_claims(pod for pod, _ in owned if has_claims),
+            local_claims=reads.local_claims(self._volumes),
             members=declared_pods(scope.configuration, [pod for pod, _ in owned]),
             own=self._own,
             jobs=self._jobs,
@@ -403,9 +407,17 @@ class DrawnNode:
         namespaces = dict.fromkeys(pod.namespace for pod in pods if not pod.finished)
         return [budget for namespace in namespaces for budget in self.read_budgets(namespace)]
 
-    def _capacity_reasons(self, pods: Sequence[Pod]) -> Reasons:
-        """Why the pods would not fit elsewhere."""
+    def _capacity_reasons(self, pods: Sequence[PlacedPod]) -> Reasons:
+        """Why the pods that ``pod_blockers`` has checked would not fit elsewhere."""
         if not self._drains and self._policy.action is Action.REBOOT:
             return ()  # what it takes down comes back where it was
         down = [pod for pod in pods if not is_left_by_drain(pod)]
-        return capacity_reasons(down, self.fleet.others(self._name), partial(pods_on, self._reads))
+        return self.find_destinations(self._volumes).reasons(down)
+
+    def find_destinations(self, volumes: Sequence[PersistentVolume]) -> Destinations:
+        """Begin to find other nodes for its pods, which have these ``volumes``."""
+        # Without a drain, new pods only come once the node is gone.
+        nodes = [
+            node for node in self.fleet.nodes.values() if self._drains or node.name != self._name
+        ]
+        return Destinations(self._reads, self.fleet.others(self._name), nodes, volumes)

@@ -5,15 +5,14 @@ A pod moves only if a policy that evicts pods could take it, so the rules are th
 
 The second check covers the opt-in, vetoes, the owner's list of actions, the budget, the workload's
 other pods, and whether another node accepts the pod (:mod:`chaosd.victims.pod.replacement`).
-Neither check knows affinity to other workloads, volume zones, host ports or GPUs, so a replacement
-may come back to the same node.
+Both checks are estimates, so a replacement may come back to the same node.
 """
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from functools import cached_property, partial
+from functools import cached_property
 
 from msgspec.structs import replace
 
@@ -21,11 +20,12 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.cloudnative_pg import is_primary
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.k8s.mounts import MountingPod
 from chaosd.k8s.nodes import DRAIN_TAINT, DRAIN_TAINTS, STATUS_DRAIN_TAINT, Node
 from chaosd.k8s.owner_keys import WITNESS_FOR, read_key
+from chaosd.k8s.placed_pods import PlacedPod
 from chaosd.k8s.pods import Pod, Taint
 from chaosd.k8s.scheduling import is_tolerated
+from chaosd.k8s.volumes import PersistentVolume
 from chaosd.k8s.workloads import Workload
 from chaosd.ledger.ledger import Intent, Step
 from chaosd.ledger.partial_drain import MAX_CHOSEN
@@ -34,13 +34,13 @@ from chaosd.text import several
 from chaosd.victims.budgets import budget_reasons, budgets_after_eviction
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.etcd.placement import declared_pods
-from chaosd.victims.node.capacity import Room
+from chaosd.victims.node.destinations import Destinations
 from chaosd.victims.node.drawn import DrawnNode
 from chaosd.victims.node.eviction_scope import eviction_scope
 from chaosd.victims.opt_in import OptInState
 from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.pod.eviction import recheck_pod
-from chaosd.victims.pod.replacement import closed_domains, read_replacement_reasons
+from chaosd.victims.pod.replacement import read_replacement_reasons
 from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.serving import outage_reasons
 from chaosd.victims.tainted_nodes import TaintedNodes
@@ -91,7 +91,7 @@ class PodChoice:
         self.staying: dict[str, Reasons] = {}
         """Why each of the other pods stays, by ``namespace/name``."""
 
-    def add(self, key: WorkloadKey, workload: Workload | None, pods: Sequence[Pod]) -> None:
+    def add(self, key: WorkloadKey, workload: Workload | None, pods: Sequence[PlacedPod]) -> None:
         """Choose at most one of a workload's ``pods`` on the node."""
         drawn = self._read_if_eligible(key, workload, pods)
         if not isinstance(drawn, DrawnWorkload):
@@ -125,7 +125,7 @@ class PodChoice:
         drawn = self._target.read(self._scope, key)
         return (drawn,) if isinstance(drawn, Reason) else drawn
 
-    def _try_to_choose(self, drawn: DrawnWorkload, pod: Pod) -> Reasons:
+    def _try_to_choose(self, drawn: DrawnWorkload, pod: PlacedPod) -> Reasons:
         """Choose a pod, and charge its budget and its room, or return why it stays."""
         key = drawn.workload.key
         eviction = self._target.examine(self._scope, Candidate(str(pod), key, seen=drawn))
@@ -137,13 +137,12 @@ class PodChoice:
         reasons = _role_reasons(self._scope, pod) or self._read_ties(drawn, pod)
         if reasons := reasons or budget_reasons(pod, budgets):
             return reasons
-        closed = closed_domains(drawn, pod, [*self._drawn_node.fleet.nodes.values()])
-        destination = self._room.find(pod, closed)
+        destination = self._destinations.find(pod)
         if isinstance(destination, Reason):
             return (destination,)
         eviction = self._scope.screen(eviction) if self._scope.screen else eviction
         if not eviction.reasons:
-            self._room.take(pod, destination)
+            self._destinations.take(pod, destination)
             self._budgets[pod.namespace] = budgets_after_eviction(pod, budgets)
             self.moving[str(key)] = eviction
         return eviction.reasons
@@ -160,12 +159,8 @@ class PodChoice:
         if pod.claims and _shares_claim_only_here(pod, self._pods_here, drawn.pods):
             detail = "it shares a volume with another pod here, which may keep it from other nodes"
             return (Reason(Code.LOCAL_STORAGE, detail),)
-        if pod.host_paths:
-            mounting = self._reads.pod(pod.namespace, pod.name, into=MountingPod)
-            if not isinstance(mounting, MountingPod):
-                return (_GONE,)
-            if mounting.has_writable_host_path:
-                return (Reason(Code.LOCAL_STORAGE, "it can write to a hostPath volume"),)
+        if pod.writable_host_paths:
+            return (Reason(Code.LOCAL_STORAGE, "it can write to a hostPath volume"),)
         return ()
 
     @cached_property
@@ -173,8 +168,12 @@ class PodChoice:
         return pods_on(self._reads, self._node)
 
     @cached_property
-    def _room(self) -> Room:
-        return Room(self._drawn_node.fleet.others(self._node), partial(pods_on, self._reads))
+    def _volumes(self) -> Sequence[PersistentVolume]:
+        return self._reads.volumes_of(self._pods_here)
+
+    @cached_property
+    def _destinations(self) -> Destinations:
+        return self._drawn_node.find_destinations(self._volumes)
 
     @cached_property
     def _namespaces(self) -> Mapping[str, OptInState | None]:
@@ -182,7 +181,7 @@ class PodChoice:
 
     @cached_property
     def _local_claims(self) -> frozenset[str]:
-        return self._reads.local_claims(self._pods_here)
+        return self._reads.local_claims(self._volumes)
 
     def why_nothing_moves(self) -> Reason:
         """Say why no pod was chosen, with the step that would change that."""

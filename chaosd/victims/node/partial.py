@@ -11,6 +11,7 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.k8s.nodes import STATUS_DRAIN_TAINT, Node
+from chaosd.k8s.placed_pods import PlacedPod
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.ledger.ledger import StepAction
@@ -44,8 +45,8 @@ def examine_partial_drain(reads: ClusterClient, scope: Scope, own: str, name: st
     if reasons := drawn.read_karpenter_vetoes(node, evictable):
         return Examined(reasons)
     owned = drawn.with_workloads(evictable)
-    by_workload: dict[WorkloadKey, list[Pod]] = {}
-    for pod, key in owned:
+    by_workload: dict[WorkloadKey, list[PlacedPod]] = {}
+    for pod, (_, key) in zip(evictable, owned, strict=True):
         if key:
             by_workload.setdefault(key, []).append(pod)
     workloads = {key: reads.workload(key) for key in by_workload if key.kind in reads.kinds}

@@ -61,14 +61,16 @@ def is_untouched(pod: Pod, since: datetime) -> bool:
     return is_primary(pod) and has_stayed_ready
 
 
-def switchover_blocker(here: Sequence[Pod], database: WorkloadPods | None, node: str) -> str | None:
+def switchover_blocker(
+    here: Sequence[Pod], database: WorkloadPods | None, node: str, taint: str
+) -> str | None:
     """Why a switchover away from ``node`` isn't over. ``here`` are the database's pods to evict.
 
     No budget may cover the old primary while its role changes, so it waits for a healthy database.
     Once it has gone, a new primary is enough: its replacement may need this very node.
     """
     if any(map(is_primary, here)):
-        return "waiting for CloudNativePG to switch over (is chaosd's taint in its DRAIN_TAINTS?)"
+        return f"waiting for CloudNativePG to switch over (is {taint} in its DRAIN_TAINTS?)"
     if database and (not here or _is_healthy(database)):
         elsewhere = (pod for pod in database.pods if pod.node != node and not pod.deleting)
         if any(is_primary(pod) and pod.ready for pod in elsewhere):

@@ -6,25 +6,22 @@ reads for each are bounded. Beyond the bounds, the replacement is taken to find 
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from functools import partial
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import Forbidden
 from chaosd.history.revision import FullTemplateSpec
-from chaosd.k8s.nodes import Node
+from chaosd.k8s.nodes import Node, index_nodes
 from chaosd.k8s.pods import REQUIRED, Pod
 from chaosd.k8s.scheduling import CORDON, NodeIndex, numbers_in, required_terms, selector_text
-from chaosd.k8s.selector import from_label_selector
+from chaosd.k8s.topology import Domain, TopologyRules, taken_domains
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.node.capacity import capacity_reasons
 from chaosd.victims.workloads import WorkloadPods, pods_on
 
 _MAX_NODES = 100
 _MAX_NODES_CHECKED_FOR_ROOM = 5
-_MAX_TERMS = 10
 _MAX_VOLUMES = 500
 
 
@@ -47,11 +44,12 @@ def read_replacement_reasons(
 
 
 def _has_local_volume(reads: ClusterClient, pod: Pod) -> bool:
-    """Whether a claim ties it to its node. An ephemeral volume is made again anywhere."""
-    sources = (volume.persistent_volume_claim for volume in pod.spec.volumes or ())
-    claims = {f"{pod.namespace}/{source['claimName']}" for source in sources if source}
+    """Whether a claim ties it to its node."""
+    if not pod.lasting_claims:
+        return False
     try:
-        return bool(claims and claims & reads.local_claims([pod], _MAX_VOLUMES))
+        local = reads.local_claims(reads.volumes_of([pod], _MAX_VOLUMES))
+        return not local.isdisjoint(pod.lasting_claims)
     except Forbidden:  # only node policies and the risk scan come with that permission
         return False
 
@@ -86,66 +84,12 @@ def _select_allowed(pod: Pod, nodes: Sequence[Node]) -> list[Node]:
     return [node for node in allowed if node.ready]
 
 
-def closed_domains(owner: WorkloadPods, pod: Pod, nodes: Sequence[Node]) -> set[tuple[str, str]]:
-    """The node labels that a workload's other pods rule out, once the pod's node is tainted."""
-    return {*_taken_domains(owner, pod, nodes), *_crowded_domains(owner, pod, nodes)}
-
-
-def _crowded_domains(
-    owner: WorkloadPods, pod: Pod, nodes: Sequence[Node]
-) -> Iterator[tuple[str, str]]:
-    """The node labels at which one more pod would break the workload's required topology spread.
-
-    By default a tainted node still counts, so the emptied node itself can close all others.
-    https://kubernetes.io/docs/concepts/scheduling-eviction/topology-spread-constraints/
-    """
-    spec = owner.workload.template.spec
-    rules = (spec.topology_spread_constraints if isinstance(spec, FullTemplateSpec) else None) or ()
-    required = [rule for rule in rules if rule.get("whenUnsatisfiable") == "DoNotSchedule"]
-    if not required:
-        return
-    index = NodeIndex()
-    for node in nodes:
-        index.add_node(node.name, node.labels, node.taints)
-    selected = index.selected((pod.spec.node_selector or {}).items(), required_terms(pod.spec))
-    others = Counter(each.node for each in owner.pods if each.uid != pod.uid and not each.finished)
-    for rule in required[:_MAX_TERMS]:
-        with suppress(ValueError):
-            selector = from_label_selector(rule.get("labelSelector"))
-            if selector is None or not selector.matches(pod.labels):
-                continue
-            key = rule.get("topologyKey", "")
-            honors_taints = rule.get("nodeTaintsPolicy") == "Honor"
-            counted = index.all if rule.get("nodeAffinityPolicy") == "Ignore" else selected
-            if honors_taints:
-                counted &= index.tolerated(pod.spec.tolerations or ())
-            counts = Counter[str]()
-            for node in (nodes[number] for number in numbers_in(counted)):
-                if key in node.labels and not (honors_taints and node.name == pod.node):
-                    counts[node.labels[key]] += others[node.name]
-            fewest = min(counts.values()) if len(counts) >= (rule.get("minDomains") or 1) else 0
-            most = fewest + rule.get("maxSkew", 1)
-            yield from ((key, domain) for domain, count in counts.items() if count >= most)
-
-
-def _taken_domains(
-    owner: WorkloadPods, pod: Pod, nodes: Sequence[Node]
-) -> Iterator[tuple[str, str]]:
-    """The node labels that the workload's other pods rule out, by its required anti-affinity."""
+def _taken_domains(owner: WorkloadPods, pod: Pod, nodes: Sequence[Node]) -> Iterator[Domain]:
+    """The domains that the workload's other pods rule out, by its required anti-affinity."""
     spec = owner.workload.template.spec
     affinity = (spec.affinity if isinstance(spec, FullTemplateSpec) else None) or {}
-    terms = (affinity.get("podAntiAffinity") or {}).get(REQUIRED) or []
+    terms = (affinity.get("podAntiAffinity") or {}).get(REQUIRED)
     others = [other for other in owner.pods if other.uid != pod.uid and not other.finished]
-    for term in terms[:_MAX_TERMS]:
-        namespaces = term.get("namespaces") or [pod.namespace]
-        is_narrowed = term.get("namespaceSelector") or term.get("mismatchLabelKeys")
-        if is_narrowed or pod.namespace not in namespaces:
-            continue
-        with suppress(ValueError):
-            selector = from_label_selector(term.get("labelSelector"))
-            if selector is None:
-                continue
-            names = {other.node for other in others if selector.matches(other.labels)}
-            key = term.get("topologyKey", "")
-            occupied = (node.labels for node in nodes if node.name in names)
-            yield from ((key, labels[key]) for labels in occupied if key in labels)
+    index = index_nodes(nodes)
+    for rule in TopologyRules.of(pod, terms, ()).anti_affinity:
+        yield from taken_domains(rule, others, index)

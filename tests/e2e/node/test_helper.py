@@ -147,8 +147,9 @@ def test_a_reboot_happens_once_and_the_node_returns(
     install(chaosd, guest, "reboot", pdb=pdb)
     cluster = chaosd.cluster
     victim = deploy(chaosd, guest)
-    # As for a pod that has run for a minute. A younger one can get stuck: see docs/nodes.md.
-    guest.run("sync")
+    if pdb == "bypass":
+        # As for a pod that has run for a minute. A younger one can get stuck: see docs/nodes.md.
+        guest.run("sync")
     first_boot = guest.boot_id()
 
     intent = chaosd.ask("attempt", "reboot")["intent"]

@@ -8,6 +8,7 @@ from datetime import timedelta
 from typing import Any
 
 from chaosd.config.model import Action, Configuration, NodeRules, Policy, Select, TargetKind
+from chaosd.k8s.nodes import DRAIN_TAINTS
 from chaosd.ledger.ledger import Result
 from chaosd.sandbox.cluster import Cluster
 from tests.support import scenarios
@@ -89,9 +90,7 @@ def taints(scene: Scene, node: str = "n1") -> list[str]:
     item = scene.cluster.get("nodes", "", node)
     assert item is not None
     return [
-        taint["value"]
-        for taint in item["spec"].get("taints", ())
-        if taint["key"] == "chaosd.io/drain"
+        taint["value"] for taint in item["spec"].get("taints", ()) if taint["key"] in DRAIN_TAINTS
     ]
 
 

@@ -18,7 +18,7 @@ Fill = Callable[[Cluster], object]
 
 def drains_partly(**fields: Any) -> Policy:
     """The policy ``nodes``."""
-    return drains(node=NodeRules(partial=True), **fields)
+    return drains(node=NodeRules(partial=True, status_taint=False), **fields)
 
 
 def deploys(name: str, replicas: int = 2, **options: Any) -> Fill:

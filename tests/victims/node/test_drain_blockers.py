@@ -99,7 +99,7 @@ def test_pods_that_are_fine_have_no_reasons(action: Action) -> None:
         "no controller": ({"owner": None}, ["noController: nothing would bring back: shop/web-1"]),
         "hostPath": (
             {"host_paths": ("logs",)},
-            ["localStorage: data on the node itself (hostPath): shop/web-1"],
+            ["localStorage: data on the node itself (a writable hostPath): shop/web-1"],
         ),
         "emptyDir": (
             {"empty_dirs": ("cache",)},
@@ -233,9 +233,9 @@ def test_each_code_comes_once_with_some_of_its_pods() -> None:
         "vetoed: the pod says chaosd.io/enabled=False: shop/web-9",
         "noController: nothing would bring back: shop/web-8",
         (
-            "localStorage: data on the node itself (hostPath): shop/web-1, shop/web-2, shop/web-3,"
-            " shop/web-4, shop/web-5 and 4 more; data in an emptyDir, spared unless node.emptyDir"
-            " is true: shop/web-7"
+            "localStorage: data on the node itself (a writable hostPath): shop/web-1, shop/web-2,"
+            " shop/web-3, shop/web-4, shop/web-5 and 4 more; data in an emptyDir, spared unless"
+            " node.emptyDir is true: shop/web-7"
         ),
     ]
 

@@ -1,0 +1,117 @@
+"""A pod with all that ties it to a node, or keeps it off others.
+
+Only the list of one node's pods has these fields. Other lists leave them out, to save memory.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from chaosd.k8s.meta import Record, find_condition
+from chaosd.k8s.pods import (
+    REQUIRED,
+    Affinity,
+    Container,
+    ContainerStatus,
+    Pod,
+    PodSpec,
+    PodStatus,
+    ResourceNeeds,
+    requested,
+)
+from chaosd.k8s.quantity import Quantities, Resources
+from chaosd.k8s.topology import TopologyRules
+
+
+class VolumeMount(Record, frozen=True):
+    name: str = ""
+    read_only: bool = False
+
+
+class PlacedContainer(Container, frozen=True):
+    volume_mounts: tuple[VolumeMount, ...] | None = None
+
+
+class PlacedAffinity(Affinity, frozen=True):
+    pod_anti_affinity: dict[str, Any] | None = None
+
+
+class PlacedSpec(PodSpec, frozen=True):
+    containers: tuple[PlacedContainer, ...] | None = None
+    init_containers: tuple[PlacedContainer, ...] | None = None
+    affinity: PlacedAffinity | None = None
+    topology_spread_constraints: tuple[dict[str, Any], ...] | None = None
+
+
+class PlacedContainerStatus(ContainerStatus, frozen=True):
+    """``allocated_resources`` is what the kubelet has granted, ``resources`` what is in effect."""
+
+    allocated_resources: Quantities | None = None
+    resources: ResourceNeeds | None = None
+
+
+class PlacedStatus(PodStatus, frozen=True):
+    """Its own ``allocated_resources`` and ``resources`` include the pod's overhead."""
+
+    container_statuses: tuple[PlacedContainerStatus, ...] | None = None
+    init_container_statuses: tuple[PlacedContainerStatus, ...] | None = None
+    allocated_resources: Quantities | None = None
+    resources: ResourceNeeds | None = None
+
+
+class PlacedPod(Pod, frozen=True):
+    spec: PlacedSpec = PlacedSpec()
+    status: PlacedStatus = PlacedStatus()
+
+    @property
+    def writable_host_paths(self) -> tuple[str, ...]:
+        containers = (*(self.spec.containers or ()), *(self.spec.init_containers or ()))
+        mounts = (mount for container in containers for mount in container.volume_mounts or ())
+        writable = {mount.name for mount in mounts if not mount.read_only}
+        return tuple(name for name in self.host_paths if name in writable)
+
+    @property
+    def topology_rules(self) -> TopologyRules:
+        """Its required anti-affinity and topology spread."""
+        anti_affinity = self.spec.affinity.pod_anti_affinity if self.spec.affinity else None
+        terms = (anti_affinity or {}).get(REQUIRED)
+        return TopologyRules.of(self, terms, self.spec.topology_spread_constraints)
+
+    @property
+    def requests(self) -> Resources:
+        """What the scheduler counts for it, also while it is resized in place.
+
+        That is the largest of what it wants, was granted, and has in effect. What it wants doesn't
+        count if its node can never grant that.
+        Source: ``PodRequests`` in k8s.io/component-helpers/resource/helpers.go
+        """
+        return Resources(self._count_held("cpu"), self._count_held("memory"), 1)
+
+    def _count_held(self, resource: str) -> int:
+        spec, status = self.spec, self.status
+        pending = find_condition(status.conditions, "PodResizePending")
+        is_feasible = pending.reason != "Infeasible"
+        overhead = requested(spec.overhead, resource)
+        if spec.has_own_request(resource):
+            reports = (status.allocated_resources, _requests_of(status.resources))
+            held = max(requested(report, resource) for report in reports)
+            return max(held, spec.total_request(resource)) if is_feasible or not held else held
+        statuses = (*(status.container_statuses or ()), *(status.init_container_statuses or ()))
+        granted = {each.name: each.allocated_resources for each in statuses}
+        in_effect = {each.name: _requests_of(each.resources) for each in statuses}
+
+        def wanted(container: Container) -> Quantities | None:
+            return _requests_of(container.resources) if is_feasible else None
+
+        def was_granted(container: Container) -> Quantities | None:
+            return granted.get(container.name) or wanted(container)
+
+        def has_in_effect(container: Container) -> Quantities | None:
+            return in_effect.get(container.name) or was_granted(container)
+
+        views = (wanted, was_granted, has_in_effect)
+        return overhead + max(spec.add_up(resource, view) for view in views)
+
+
+def _requests_of(needs: ResourceNeeds | None) -> Quantities | None:
+    return needs.requests if needs else None
