@@ -38,9 +38,11 @@ class Release:
         """A policy, named after its action, that can't touch the victims of other tests.
 
         One for nodes allows outages: many tests measure one, and a cluster has its own single pods.
+        It also repeats a kill that failed, as a test does after a disturbance.
         """
         if action in ("drain", "reboot", "terminate"):
             keys["node"] = {"allowOutage": True, **keys.get("node", {})}
+            keys.setdefault("spareFailed", False)
             target = "node"
             select = {"names": f"^{self.cluster.spare_node}$", "minAge": "0s"}
         else:

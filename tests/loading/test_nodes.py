@@ -66,6 +66,19 @@ def test_deadline_and_hold_have_defaults(text: str, deadline: int, hold: int) ->
     assert (result.deadline.total_seconds(), result.hold.total_seconds()) == (deadline, hold)
 
 
+@pytest.mark.parametrize(
+    ("text", "spares"),
+    [
+        ("target: node, action: drain", True),
+        ("target: node, action: terminate, pdb: bypass", True),
+        ("target: node, action: drain, spareFailed: false", False),
+        ("target: pod, action: evict", False),
+    ],
+)
+def test_a_workload_that_failed_on_a_node_is_spared_by_default(text: str, spares: bool) -> None:
+    assert only_policy(text).spare_failed is spares
+
+
 def test_omitted_node_rules_get_their_defaults() -> None:
     """The defaults are in one place."""
     assert only_policy("target: node, action: drain").node == NodeRules()

@@ -225,7 +225,7 @@ def test_among_the_same_neighbours_a_dependent_is_a_weakness_from_the_second_kil
     scene = shop(flapping)
     process = measuring(scene)
     weak = []
-    for _ in range(4):
+    for _ in range(2):
         kill(scene, process)
         cascades = Cascades()
         for intent in scene.ledger().all_intents():
@@ -233,7 +233,8 @@ def test_among_the_same_neighbours_a_dependent_is_a_weakness_from_the_second_kil
         weak.append(list(cascades.weaknesses()))
         assert (API in cascades.coincidences()) is (API not in weak[-1])
         skip(scene, process, 3600)
-    assert weak == [[], [API], [API], [API]]
+    assert weak == [[], [API]]
+    assert "hurtsOthers 1" in process.attempt().reasons[0].detail
     (weakness,) = cascades.weaknesses()[API]
-    assert f"restarted at the same time as 4 of 4 evictions in {DB}" in weakness.said
+    assert f"restarted at the same time as 2 of 2 evictions in {DB}" in weakness.said
     assert f"liveness probe calls {DB}" in weakness.remedy

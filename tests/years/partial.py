@@ -15,6 +15,7 @@ from tests.years.year import FILE, START, Year
 
 POLICIES = """policies:
   - {{name: nodes, target: node, action: drain, node: {{partial: true}}, hold: 10s,
+     spareFailed: false,
      schedule: {{cron: "15 9-16 * * *"}}, deadline: 3m, cooldown: 0s, select: {{minAge: 0s}}}}
 """
 ACTIONS = "chaosd.io/actions"

@@ -56,7 +56,7 @@ policies:
   - {{name: bank, target: pod, action: evict, pdb: bypass, schedule: {{{bank}}},
      deadline: 2m, cooldown: 0s, select: {{namespaces: [bank], minAge: 0s}}}}
   - {{name: nodes, target: node, {node_action}, schedule: {{{nodes}}},
-     deadline: 5m, cooldown: 0s, select: {{minAge: 0s}}}}
+     deadline: 5m, cooldown: 0s, spareFailed: false, select: {{minAge: 0s}}}}
   - {{name: db, target: etcd, action: {db_action}, schedule: {{{db}}},
      deadline: 2m, cooldown: 0s, clusters: [main]}}
 """
