@@ -17,10 +17,11 @@ from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.partial_drain import SomeWorkloads
-from chaosd.ledger.shown import Shown
+from chaosd.ledger.shown import CheckCause, ServiceCheck, Shown
 
 _OBJECT = re.compile(r"(?<![\w./-])(?!pods/)([a-z0-9-]+)/(?:[A-Z][\w.]*/)?([a-z0-9](?:[\w.-]*\w)?)")
 """``namespace/name`` or ``namespace/Kind/name``, but no label's key and no subresource."""
+_SHARED_SERVICE = "its Service also leads to a workload that hasn't agreed to this check"
 
 
 def without_strangers(intent: Intent) -> Intent:
@@ -59,7 +60,20 @@ def _count_strangers(shown: Shown, hit: Collection[str]) -> Shown:
             for it in callers.seen
         )
         callers = replace(callers, seen=tuple(seen))
-    return replace(shown, partial_drain=drain, bystanders=bystanders, callers=callers)
+    checks = {name: _without_sibling(check) for name, check in shown.checks.items()}
+    return replace(
+        shown,
+        partial_drain=drain,
+        bystanders=bystanders,
+        callers=callers,
+        checks=checks,
+        outage=shown.outage and _without_sibling(shown.outage),
+    )
+
+
+def _without_sibling(check: ServiceCheck) -> ServiceCheck:
+    is_refused = check.cause is CheckCause.SIBLING_REFUSES
+    return replace(check, why=_SHARED_SERVICE) if is_refused else check
 
 
 def _only(workloads: SomeWorkloads, hit: Collection[str]) -> SomeWorkloads:

@@ -9,7 +9,7 @@ from chaosd.evidence.strangers import without_strangers
 from chaosd.evidence.wording.partial_drain import describe_full_drain
 from chaosd.ledger.callers import Caller, Conduct, RealCallers
 from chaosd.ledger.partial_drain import PartialDrain, SomeWorkloads
-from chaosd.ledger.shown import Shown
+from chaosd.ledger.shown import CheckCause, Served, ServiceCheck, Shown
 from tests.ledger.ledgers import API, WEB, intent
 
 STRANGER = "payroll/Deployment/salaries"
@@ -28,6 +28,14 @@ def test_only_a_caller_that_has_opted_in_is_named() -> None:
     public = without_strangers(replace(intent(), shown=Shown(callers=RealCallers(seen=seen))))
     assert public.shown.callers
     assert [caller.workload for caller in public.shown.callers.seen] == [API, None]
+
+
+def test_another_workload_behind_the_service_is_not_named() -> None:
+    why = "Service web also leads to Deployment salaries, which has not opted in"
+    check = ServiceCheck(Served.NOT_MEASURED, why=why, cause=CheckCause.SIBLING_REFUSES)
+    public = without_strangers(replace(intent(), shown=Shown(checks={WEB: check}, outage=check)))
+    assert "salaries" not in repr(public)
+    assert public.shown.checks[WEB].cause is CheckCause.SIBLING_REFUSES
 
 
 def test_a_stopped_drain_does_not_name_the_pod_that_stopped_it() -> None:
