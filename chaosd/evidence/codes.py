@@ -149,6 +149,20 @@ PROXY_KEEPS_CONNECTIONS = _add(
         fix_place=FixPlace.RELEASE,
     )
 )
+FAILS_KEPT_CONNECTIONS = _add(
+    WeaknessFacts(
+        code="failsKeptConnections",
+        problem="Fails requests on open connections while it stops",
+        fix="Serve and close open connections on SIGTERM",
+        advice="On SIGTERM, make the application close its idle connections, and serve the others"
+        " with Connection: close",
+        meaning="The stopping application kept a connection open, and answered"
+        " `chaosd.io/check-path` on it with 5xx for a second or more.",
+        page="fixes.md#how-to-stop-gracefully",
+        retest=Retest.PASSES,
+        fix_place=FixPlace.RELEASE,
+    )
+)
 CUTS_REQUESTS = _add(
     WeaknessFacts(
         code="cutsRequests",

@@ -396,6 +396,8 @@ class KeptConnection(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Whether chaosd gave up on a request, so that the end of the failures is unknown."""
     may_be_unready: bool = False
     """Whether all failures were 503s of the readiness path, from an unknown sender."""
+    own_errors: Burst | None = None
+    """The application's own 5xx for the owner's path, after which it never served again."""
 
 
 class DoorCause(OpenEnum):
@@ -498,7 +500,7 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     alternative: Alternative | None = None
     """None unless another of the pod's containers may be the application."""
     kept: KeptConnection | None = None
-    """None unless a pod of several containers got such requests, and they were recorded."""
+    """None unless the victim got such requests, and they were recorded."""
     real_errors: dict[str, RealErrors] = field(default_factory=dict, name="realErrors")
     """By ``namespace/Kind/name``. Only a record without ``traffic`` stores it."""
     traffic: dict[str, Counted] = {}

@@ -11,7 +11,12 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.codes import DROPS_CONNECTIONS, PROXY_KEEPS_CONNECTIONS, STOPS_BEFORE_PROXY
+from chaosd.evidence.codes import (
+    DROPS_CONNECTIONS,
+    FAILS_KEPT_CONNECTIONS,
+    PROXY_KEEPS_CONNECTIONS,
+    STOPS_BEFORE_PROXY,
+)
 from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.wording.account import tell
 from chaosd.history.old_records import upgrade_kill
@@ -143,6 +148,37 @@ def test_its_failure_is_fixed_only_if_requests_succeed(served, seen, method, sta
     assert (
         status_after(failed, replace(retest, checks={WEB: replace(CHECK, method=method)})) == status
     )
+
+
+OWN = Sample(0, "status 503", 503, is_reused=True)
+
+
+def evicted_directly(seen):
+    kept = record_calls(seen, 0, is_direct=True)
+    return Shown(checks={WEB: replace(CHECK, method=Method.PATH)}, kept=kept)
+
+
+@named_rows(
+    ("seen", "outcome"),
+    {
+        "503s to the end": (calls(OWN, 1.2), "failed"),
+        "one 503, and then it closes": (calls(OWN, 0, ended=3), "survived"),
+        "it serves again": (calls(OWN, 9, then=[SERVED]), "recovered"),
+        "a rate limit": (calls(Sample(0, status=429), 9), "recovered"),
+        "its readiness path": (calls(replace(UNKNOWN, is_excused=True), 9), "recovered"),
+    },
+)
+def test_the_applications_own_errors_fail_an_eviction(seen, outcome):
+    assessed = assess(kill(1, shown=evicted_directly(seen))).workloads[WEB]
+    assert assessed.outcome == outcome
+    codes = [weakness.code for weakness in assessed.weaknesses]
+    assert codes == [FAILS_KEPT_CONNECTIONS] * (outcome == "failed")
+
+
+def test_only_a_kept_connection_confirms_their_fix():
+    failed, retest = evicted_directly(calls(OWN, 5)), evicted_directly(calls(SERVED, 5))
+    assert status_after(failed, retest) == "passed"
+    assert status_after(failed, replace(retest, kept=None)) == "changed"
 
 
 def test_a_connection_that_failed_before_the_kill_shows_nothing():

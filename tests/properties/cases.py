@@ -99,6 +99,8 @@ class Case(Struct, frozen=True, repr_omit_defaults=True):
     """For how long a crashed container is down."""
     warm_up: float = 0.0
     """For how long a new pod fails although it is Ready."""
+    lingers: float = 0.0
+    """For how long a stopped application still answers its open connections, with 503."""
     is_scaled_down: bool = False
     at_service: Burst = Burst()
     at_door: Burst | None = None
@@ -206,6 +208,8 @@ def worsen_pods(case: Case, random: Random) -> Case:
     if case.action == "evict":
         changes.append({"app_sleep": 0})
         changes.append({"warm_up": case.warm_up + random.choice((0.4, 3, 5))})
+    if case.action == "evict" and case.pod.check_path and not case.pod.proxy:
+        changes[-1] = random.choice((changes[-1], {"lingers": case.lingers + 5}))
     if case.action == "evict" and case.pod.proxy:
         changes.append({"proxy_sleep": case.proxy_sleep + random.choice((1, 4, 6))})
     if case.action == "crash" and case.pod.proxy:

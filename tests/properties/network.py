@@ -131,6 +131,8 @@ class _Socket:
         answer = self._network.answer(self._pod, self._part, path)
         if self._pod not in self._world.list_pods(self._network.time.now):
             answer = Answer("reset")
+        elif self._view == "kept" and self._world.case.lingers and answer.status == "reset":
+            answer = Answer(503)
         elif self._injected and not answer.is_error:
             answer = Answer(self._injected)
         self._note(answer)

@@ -31,7 +31,8 @@ def find_harm(world: World, calls: Sequence[Call]) -> Iterator[str]:
     if _is_beyond_limit(case, [call.at for call in failed if call.view == "service"], 1):
         yield "the Service check"
     kept = [call.at for call in failed if call.view == "kept"]
-    if not case.pod.mesh and _is_beyond_limit(case, kept, 2):
+    has_lingered = case.lingers > _tolerated_seconds(case) and case.pod.check_path != READY_PATH
+    if not case.pod.mesh and (has_lingered or _is_beyond_limit(case, kept, 2)):
         yield "the kept connection"
     if case.at_door and _count_door_seconds(world) > max(1, _tolerated_seconds(case)) + 1:
         yield "the front door"
@@ -91,6 +92,7 @@ def is_harmless(world: World, calls: Sequence[Call]) -> bool:
     return not (
         any(call.view == "service" and call.at > limit for call in errors)
         or case.proxy_sleep > case.app_sleep + 1
+        or case.lingers
         or (case.at_door and case.at_door.seconds)
         or Caller("opted in", "keeps sending") in case.callers
         or (witness and (witness.lost or witness.outage > witness.tolerance))

@@ -60,6 +60,14 @@ def test_a_server_with_only_a_tcp_probe_may_be_the_application() -> None:
     assert run(case).word == "recovered"
 
 
+@pytest.mark.parametrize("parts", [("app",), ("app", "helper")])
+def test_errors_on_a_kept_connection_fail_a_pod_without_a_proxy(parts: tuple[str, ...]) -> None:
+    pod = Pod(parts, check_path="/orders")
+    case = Case("evict", pod, name_honestly(pod))
+    assert run(case).word == "survived"
+    assert run(replace(case, lingers=5)).word == "not survived"
+
+
 def test_a_grpc_channel_stays_on_the_proxy_of_a_crashed_application() -> None:
     pod = Pod(("app", "proxy"), "grpc", proxy="envoy", proxy_probe="tcp")
     case = Case("crash", pod, name_honestly(pod))

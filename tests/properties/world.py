@@ -26,7 +26,7 @@ class World:
         self.gone_at = math.inf
         self.recovered_at = self._fault_ends + 0.5
         if self.is_eviction:
-            self.gone_at = max(map(self.stops_at, case.pod.parts)) + 0.3
+            self.gone_at = max(map(self.stops_at, case.pod.parts)) + case.lingers + 0.3
             self.recovered_at = SUCCESSOR_READY
         is_noticed = case.action != "freeze" or self._is_freeze_probed()
         self._unready_at = _NOTICED[case.action] if is_noticed else math.inf

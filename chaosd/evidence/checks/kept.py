@@ -5,7 +5,8 @@ other pods, but each request on an old one gets a 502. With the cause known, tha
 Otherwise it only prevents a pass.
 
 Outside a mesh, an eviction fails if the proxy's errors last over 2 seconds, or a second if only the
-proxy sleeps. A request that hangs, or other answers than 2xx for over 2 seconds, prevent a pass.
+proxy sleeps. It also fails if the application itself answers the owner's path with 5xx for a
+second. A request that hangs, or other answers than 2xx for over 2 seconds, prevent a pass.
 
 After a crash, errors for 3 seconds prevent a pass, with the weakness ``proxyKeepsConnections``.
 Only a proxy that closes the connection clears it. A gRPC channel gives the same result without the
@@ -21,15 +22,26 @@ from msgspec.structs import replace
 from chaosd.actions import facts_of
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
 from chaosd.evidence.checks.base import Check
-from chaosd.evidence.codes import DROPS_CONNECTIONS, PROXY_KEEPS_CONNECTIONS, STOPS_BEFORE_PROXY
+from chaosd.evidence.codes import (
+    DROPS_CONNECTIONS,
+    FAILS_KEPT_CONNECTIONS,
+    PROXY_KEEPS_CONNECTIONS,
+    STOPS_BEFORE_PROXY,
+)
 from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage
+from chaosd.evidence.figures import in_seconds
 from chaosd.evidence.limits import CRASH_LIMIT, EVICTION_LIMIT, STOP_LIMIT
 from chaosd.evidence.steps import Step
-from chaosd.ledger.shown import KeptConnection, Method
+from chaosd.ledger.shown import Burst, KeptConnection, Method, Weakness
 from chaosd.ledger.witnessed import Witnessed
 
 _READ_LOGS = "read the logs of the pod's containers for that time"
 _FOLLOW = "they get these errors too, unless they follow the Service's endpoints"
+_MIN_OWN_ERRORS = 3  # a server may fail one request on each connection, and close it
+_CLOSE_CONNECTIONS = (
+    "After SIGTERM, serve the requests that still come, with Connection: close, and close idle"
+    " connections. A preStop sleep is not enough, because callers with a pool keep sending."
+)
 
 
 class KeptConnectionCheck(AdditionalCheck):
@@ -58,6 +70,8 @@ class KeptConnectionCheck(AdditionalCheck):
     @property
     def limit(self) -> float:
         """For how many seconds the requests may fail."""
+        if self.kept.own_errors and self._seconds < EVICTION_LIMIT:
+            return EVICTION_LIMIT
         return STOP_LIMIT if self._is_eviction else CRASH_LIMIT
 
     @property
@@ -75,13 +89,36 @@ class KeptConnectionCheck(AdditionalCheck):
             return seconds >= EVICTION_LIMIT
         return seconds > STOP_LIMIT and self.main.has_weakness(DROPS_CONNECTIONS)
 
+    @property
+    def _own_errors(self) -> Burst | None:
+        """The application's 5xx, if they went beyond the limit."""
+        errors = self.kept.own_errors
+        is_long = errors and errors.seconds >= EVICTION_LIMIT and errors.count >= _MIN_OWN_ERRORS
+        return errors if is_long else None
+
+    @property
+    def has_excused_owners_path(self) -> bool:
+        """Whether the owner's path got 503s that only count as a failed readiness check."""
+        return bool(self.kept.excused) and self.main.result.method is Method.PATH
+
+    def _describe_own_errors(self) -> Weakness | None:
+        if (errors := self._own_errors) is None:
+            return None
+        seen = (
+            f"a stopping pod kept a connection open, and answered it with errors"
+            f" ({self.kept.error}) for {in_seconds(errors.seconds)}"
+        )
+        return Weakness(FAILS_KEPT_CONNECTIONS, seen, _CLOSE_CONNECTIONS)
+
     def _choose_effect(self) -> Effect:
         # A mesh takes its callers off a pod that has left its Service.
         if not self.main.result.in_mesh:
-            if self._has_stopped_before_proxy:
+            if self._has_stopped_before_proxy or self._own_errors:
                 return Effect.FAILS
             if self.is_beyond_limit:
                 return Effect.SUSPECTS
+            if self.has_excused_owners_path:
+                return Effect.WITHHOLDS_PASS
         has_unseen_harm = self.main.has_weakness(STOPS_BEFORE_PROXY)
         return Effect.WITHHOLDS_PASS if has_unseen_harm else Effect.PASSES
 
@@ -94,12 +131,15 @@ class KeptConnectionCheck(AdditionalCheck):
             tries=max(kept.tries, kept.failed),
             failed=kept.failed,
             method=self.main.result.method,
+            fix=self._describe_own_errors(),
             allows_harsher_kill=not self._is_eviction,
         )
 
     @property
     def over_limit_at(self) -> float | None:
         kept = self.kept
+        if errors := self._own_errors:
+            return errors.first + EVICTION_LIMIT
         run = kept.proxy_errors if self._has_stopped_before_proxy else kept.failures
         limit = self.limit
         if self._has_stopped_before_proxy and self.main.has_weakness(STOPS_BEFORE_PROXY):
@@ -110,6 +150,8 @@ class KeptConnectionCheck(AdditionalCheck):
         had_requests = self.main.result.method in (Method.PROBE_PATH, Method.PATH)
         if had_requests and later.result.method is Method.CONNECTIONS:
             return False
+        if self._own_errors and not (later.shown.kept and later.result.method is Method.PATH):
+            return False
         retest = KeptConnectionCheck(later)
         return retest.result.effect is not Effect.SUSPECTS or retest.is_excused_by(witnessed)
 
@@ -117,6 +159,10 @@ class KeptConnectionCheck(AdditionalCheck):
         main = self.main
         if self.result.effect is Effect.FAILS and not main.is_measured:
             return Coverage(Basis(main.result.method or Method.PROBE_PATH))
+        if self.result.effect is Effect.WITHHOLDS_PASS and self.has_excused_owners_path:
+            step = Step.OTHER_PATH.text()
+            spot = BlindSpot(main.workload, Blind.REQUESTS, "error responses", step)
+            return replace(coverage, blind_spots=(spot, *coverage.blind_spots))
         if self.result.effect is not Effect.SUSPECTS or main.has_weakness(PROXY_KEEPS_CONNECTIONS):
             return coverage
         spot = BlindSpot(main.workload, Blind.REQUESTS, "the cause of these errors")

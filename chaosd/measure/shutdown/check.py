@@ -59,6 +59,8 @@ class Sample(Struct, frozen=True):
     """Whether it is a control that hung at a remaining pod because of the kill."""
     is_request: bool = False
     """Whether a :class:`Dialer` meant to send a request, even if it got no connection."""
+    is_reused: bool = False
+    """Whether it was sent on a connection that had already carried a request."""
 
     def describe(self) -> str:
         """Say what a try got that was not served."""

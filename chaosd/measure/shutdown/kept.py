@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from http import HTTPStatus
+from itertools import takewhile
 
 from msgspec.structs import replace
 
@@ -28,9 +30,12 @@ _CLOSE_CONNECTIONS = (
 
 
 def record_calls(
-    calls: Calls, sent: float, *, is_readiness_path: bool = False
+    calls: Calls, sent: float, *, is_readiness_path: bool = False, is_direct: bool = False
 ) -> KeptConnection | None:
-    """Sum up the calls since the kill was ``sent``; None if earlier ones had failed too."""
+    """Sum up the calls since the kill was ``sent``; None if earlier ones had failed too.
+
+    With ``is_direct``, they were for the owner's path, and no proxy was in their way.
+    """
     if calls.baseline_problem(sent):
         return None
     during = [call for call in calls.since(sent).samples if call.at >= 0]
@@ -41,14 +46,23 @@ def record_calls(
     run = _find_longest_run(failed)
     answers = [call for call in run if call.status]
     of_proxy = [call for call in failed if call.is_from_proxy]
+    own = _find_last_server_errors(during) if is_direct else None
     return replace(
         kept,
         failures=_as_burst(run),
         error=run[0].describe(),
         proxy_errors=_as_burst(_find_longest_run(of_proxy)) if of_proxy else None,
+        own_errors=_as_burst(own) if own else None,
         has_hung=calls.ended == math.inf and failed[-1] is during[-1],
         may_be_unready=is_readiness_path and bool(answers) and all(map(may_say_unready, answers)),
     )
+
+
+def _find_last_server_errors(calls: Sequence[Sample]) -> list[Sample]:
+    """List the 5xx after which the pod never served again. Others needn't come from its stop."""
+    last = [*takewhile(lambda call: not call.is_served, reversed(calls))][::-1]
+    failed = (call for call in last if call.error and not call.is_from_proxy)
+    return [call for call in failed if (call.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR]
 
 
 def _find_longest_run(failed: Sequence[Sample]) -> list[Sample]:

@@ -3,9 +3,8 @@
 If the pod closes the connection, the caller reconnects only while the pod can still be routed to.
 It hangs up before the grace period ends.
 
-A pod of several containers gets this *kept connection* even if chaosd recognizes no proxy, unless
-its manifest shows that the application answers by itself. The caller then hangs up once the pod has
-closed its port and still answers, so that it doesn't keep the application from exiting.
+Without a known proxy, the caller also hangs up this *kept connection* once the pod has closed its
+port and still serves, so that it doesn't keep the application from exiting.
 """
 
 from __future__ import annotations
@@ -27,7 +26,6 @@ from chaosd.measure.shutdown.holder import Peer, VictimClient
 from chaosd.measure.shutdown.in_flight import Stop
 from chaosd.measure.shutdown.proxied import Calls
 
-_EVERY = 0.2  # seconds between two requests
 _BACKOFF_SHARE = 0.01  # the pause grows to this share of the time since the kill
 
 
@@ -37,6 +35,8 @@ class PooledCaller(VictimClient):
     ``request`` says what to send; None ends the calls. ``is_relayed``: the connection ends at
     chaosd's own mesh proxy, which outlives the victim. ``on_answer`` is told of each GET.
     """
+
+    every = 0.2  # seconds between two requests
 
     def __init__(
         self,
@@ -78,7 +78,7 @@ class PooledCaller(VictimClient):
                 if self._is_over(now):
                     self._ended = now
                     return
-                pause = max(_EVERY, (now - self._stop.sent) * _BACKOFF_SHARE)
+                pause = max(self.every, (now - self._stop.sent) * _BACKOFF_SHARE)
                 self._closed.wait(self._clock.real(pause))
         finally:
             self._hang_up()
@@ -114,9 +114,10 @@ class PooledCaller(VictimClient):
     def _try_get(self, at: float, request: Request) -> Sample | None:
         is_reused = self._connection is not None
         try:
-            return self._get(at, request)
+            sample: Sample | None = self._get(at, request)
         except OSError as error:
-            return self._give_up_connection(at, error, is_reused=is_reused)
+            sample = self._give_up_connection(at, error, is_reused=is_reused)
+        return sample and replace(sample, is_reused=is_reused)
 
     def _give_up_connection(self, at: float, error: OSError, *, is_reused: bool) -> Sample | None:
         self._hang_up()
@@ -149,3 +150,25 @@ class PooledCaller(VictimClient):
         if self._connection:
             self._connection.close()
         self._connection = None
+
+
+class DirectCaller(PooledCaller):
+    """One of two callers of an application without a proxy.
+
+    A request that happens to hang occupies its connection, and the pod may stop meanwhile. The
+    other caller then still sees how.
+    """
+
+    every = 2 * PooledCaller.every
+
+    @property
+    def calls(self) -> Calls:
+        """Failures on new connections are left out: the other checks count those."""
+        kept = [sample for sample in self._samples if sample.is_reused or not sample.error]
+        has_hung = any(sample.is_timeout for sample in kept[-1:])
+        return Calls(kept, math.inf if has_hung else self._ended)
+
+    def _is_over(self, now: float, /) -> bool:
+        # After its own hang-up it dials again, since a real pool would have more connections.
+        has_hung_up = any(sample.has_hung for sample in self._samples[-1:])
+        return now >= self._stop.let_go if has_hung_up else super()._is_over(now)

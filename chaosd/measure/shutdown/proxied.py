@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
-from itertools import dropwhile, takewhile
+from itertools import chain, dropwhile, takewhile
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -54,6 +54,16 @@ class Calls(Struct, frozen=True):
     samples: Sequence[Sample] = ()
     ended: float | None = None
     is_pooled: bool = True
+
+    @classmethod
+    def merge(cls, of_callers: Sequence[Calls]) -> Calls:
+        """Combine the calls of several callers. The end is unknown only if each one's is."""
+        samples = sorted(chain(*(calls.samples for calls in of_callers)), key=lambda call: call.at)
+        ends = [calls.ended for calls in of_callers if calls.ended != math.inf]
+        ended = (
+            None if None in ends else max((at for at in ends if at is not None), default=math.inf)
+        )
+        return cls(samples, ended, all(calls.is_pooled for calls in of_callers))
 
     def since(self, killed_at: float) -> Calls:
         """Shift all times so that ``killed_at`` becomes 0."""

@@ -1,4 +1,4 @@
-"""Take and evaluate the samples of a victim behind a proxy. All times are on the boot clock."""
+"""Take and evaluate the samples on kept connections. All times are on the boot clock."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.evidence.steps import Step
-from chaosd.ledger.shown import Shown
+from chaosd.ledger.shown import Method, Shown
 from chaosd.measure.client.dial import Start
 from chaosd.measure.service.check import KillTimes
 from chaosd.measure.service.containers import ServingPod
@@ -18,16 +18,15 @@ from chaosd.measure.shutdown.check import MISSED_STOP, Timeline
 from chaosd.measure.shutdown.holders import peer_of
 from chaosd.measure.shutdown.in_flight import Stop
 from chaosd.measure.shutdown.kept import record_calls
-from chaosd.measure.shutdown.pooled import PooledCaller
+from chaosd.measure.shutdown.pooled import DirectCaller, PooledCaller
 from chaosd.measure.shutdown.proxied import Calls, with_calls, without_calls
 from chaosd.measure.shutdown.stop_order import stop_order_of
 
 
 class ProxySamples:
-    """Runs a pooled caller, if a proxy may hide the application and chaosd has a request for it.
+    """Runs pooled callers if the owner has named a path, or a proxy may hide the application.
 
-    A pod of one container gets none: new connections show the same, and a busy one can keep it from
-    exiting.
+    A health check without a proxy gets none, because a stopping pod may rightly fail it.
     """
 
     def __init__(self, service: ServiceSamples, clock: ServerClock, start: Start) -> None:
@@ -35,19 +34,26 @@ class ProxySamples:
         self._serving = serving = service.serving
         self._sent = math.inf
         self._problem: str | None = None
-        self._has_left = False
         self.is_relayed = bool(service.subject.why_blind)
         """Whether chaosd's connections may end at a proxy on its own side."""
-        self._caller = PooledCaller(
-            peer_of(service),
-            Stop(serving.grace),
-            clock,
-            self._next_request,
-            is_relayed=self.is_relayed,
-            on_answer=service.application_port.compare,
+        may_have_proxy = serving.shape.proxy or serving.blind or serving.shape.alternative
+        self._is_direct = service.route.method is Method.PATH and (
+            service.senders.is_direct or not may_have_proxy
         )
+        self._callers = [
+            caller(
+                peer_of(service),
+                Stop(serving.grace),
+                clock,
+                self._next_request,
+                is_relayed=self.is_relayed,
+                on_answer=service.application_port.compare,
+            )
+            for caller in ((DirectCaller, DirectCaller) if self._is_direct else (PooledCaller,))
+        ]
         if self._next_request():
-            start(self._caller.run)
+            for each in self._callers:
+                start(each.run)
 
     @property
     def request(self) -> Request | None:
@@ -67,24 +73,28 @@ class ProxySamples:
         service = self._service
         if self._serving.shape.proxy or self._serving.blind or self._problem:
             return self.request_for(service.pod)
+        if self._is_direct:
+            return None if service.has_given_up else service.route.request
         request = None if service.senders.is_direct else service.kept_request
         return None if request and request.grpc else request  # `holders` keeps that channel
 
     def follow(self, kill: KillTimes, timeline: Timeline) -> None:
         """Tell the caller of the kill, and of when the victim left its Service."""
         if self._sent == math.inf and self._next_request():
-            self._problem = self._caller.calls.baseline_problem(kill.sent)
+            self._problem = self._all_calls.baseline_problem(kill.sent)
         self._sent = kill.sent
-        self._caller.record_kill(kill.sent)
-        if self.request is None and any(tried.refused for tried in timeline.victim[-1:]):
+        is_closed = any(tried.refused for tried in timeline.victim[-1:])
+        has_left = any(not snapshot.is_victim_ready for snapshot in timeline.snapshots[-1:])
+        for caller in self._callers:
+            caller.record_kill(kill.sent)
             # Some servers close their port, and then serve open connections until SIGKILL.
-            self._caller.is_draining = True
-        if not self._has_left and timeline.snapshots and not timeline.snapshots[-1].is_victim_ready:
-            self._has_left = True
-            self._caller.routed_until = kill.known + timeline.since(kill.known).routed_until
+            caller.is_draining |= is_closed and self.request is None
+            if has_left and caller.routed_until == math.inf:
+                caller.routed_until = kill.known + timeline.since(kill.known).routed_until
 
     def close(self) -> None:
-        self._caller.close()
+        for caller in self._callers:
+            caller.close()
 
     @property
     def calls(self) -> Calls:
@@ -93,7 +103,7 @@ class ProxySamples:
 
     @property
     def _all_calls(self) -> Calls:
-        calls = self._caller.calls
+        calls = Calls.merge([caller.calls for caller in self._callers])
         stops = [(self._sent, math.inf)] if self._service.is_readiness_path else []
         return replace(calls, samples=self._service.senders.attribute(calls.samples, stops))
 
@@ -106,7 +116,10 @@ class ProxySamples:
         order = None if is_cut_short else stop_order_of(self._service.pod, serving)
         if not self.is_relayed:
             kept = record_calls(
-                self._all_calls, kill.sent, is_readiness_path=self._service.is_readiness_path
+                self._all_calls,
+                kill.sent,
+                is_readiness_path=self._service.is_readiness_path,
+                is_direct=self._is_direct and not is_cut_short,
             )
             shown = replace(shown, kept=kept)
         if self.request is None:

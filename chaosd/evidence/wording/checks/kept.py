@@ -26,7 +26,8 @@ class KeptConnectionWording(AdditionalWording[KeptConnectionCheck]):
     def cost(self, *, in_full: bool = False) -> str | None:
         if errors := self.describe_errors():
             return errors + self._explain()
-        if self.check.result.effect is Effect.WITHHOLDS_PASS:
+        is_withheld = self.check.result.effect is Effect.WITHHOLDS_PASS
+        if is_withheld and not self.check.has_excused_owners_path:
             return "requests on open connections can fail while the pod stops"
         return None if self.check.main.result.excused else describe_excused(self.check.kept.excused)
 
