@@ -19,6 +19,7 @@ from chaosd.sandbox.scenarios import witness
 from chaosd.schedule.times import MeanTime
 from tests.support import scenarios
 from tests.support.consent import TO_LOST_DATA, TO_LOST_JOBS, TO_OUTAGE, consent
+from tests.support.rollouts import add_rollout
 from tests.support.sandbox import Denial
 from tests.support.scenes import etcd_scene
 from tests.support.scenes.cluster_side import cordon
@@ -147,6 +148,33 @@ def test_a_node_is_taken(name, fill, rules):
     assert only(scene).result is Result.KILLED
 
 
+def operated(cluster):
+    """A custom kind that owns its two pods."""
+    kind = scenarios.custom_kind(cluster)
+    owner = scenarios.custom(cluster, kind, "shop", "pay")
+    with cluster.edit(kind.id, "shop", "pay") as item:
+        item["spec"] = {"replicas": 2}
+    for name in ("pay-1", "pay-2"):
+        scenarios.pod(cluster, "shop", name, owner=(kind, owner))
+
+
+@pytest.mark.parametrize("name", ["drain", "death"])
+@pytest.mark.parametrize("make", [add_rollout, operated])
+@pytest.mark.parametrize("is_other_ready", [True, False])
+def test_a_custom_kind_needs_a_ready_pod_elsewhere_whatever_its_spec_says(
+    name, make, is_other_ready
+):
+    def fill(cluster):
+        on_n1(make)(cluster)
+        other = cluster.all("pods")[0]["metadata"]["name"]
+        with cluster.edit("pods", "shop", other) as pod:
+            pod["spec"]["nodeName"] = "n2"
+        scenarios.set_pod_ready(cluster, "shop", other, is_other_ready)
+
+    reason = objection(scene_of(on_nodes(**NODE_POLICIES[name]), fill), "Node/n1")
+    assert (reason and reason.code) is (None if is_other_ready else Code.OUTAGE_NOT_ALLOWED)
+
+
 def test_one_owner_cannot_agree_for_another():
     fill = on_n1(deploys("mail", 1), deploys("wiki", 1, annotations=TO_OUTAGE))
     assert (
@@ -229,6 +257,15 @@ def test_a_partial_drain_goes_ahead(options):
     assert objection(scene, "Node/n1") is None
     scene.run(30)
     assert evicted(scene) == ["web"]
+
+
+def test_another_tenants_pod_that_keeps_karpenter_off_is_no_consent():
+    """That pod can finish or move at any moment."""
+    scene = beside_karpenter()
+    scenarios.namespace(scene.cluster, "batch")
+    pinned = {"pod_spec": {"nodeName": "n1"}, "pod_annotations": NOT_FOR_KARPENTER}
+    scenarios.job(scene.cluster, "batch", "export", **pinned)
+    assert objection(scene, "Node/n1").code is Code.OUTAGE_NOT_ALLOWED
 
 
 def test_karpenters_outage_is_checked_again_before_the_taint():

@@ -46,7 +46,7 @@ from chaosd.victims.node.quorum import control_plane_reasons
 from chaosd.victims.node.recovery import pool_lock
 from chaosd.victims.node.switchover import standby_reasons, unplanned_reasons
 from chaosd.victims.opt_in import opt_in_state
-from chaosd.victims.serving import list_serving, lost_majority_reasons
+from chaosd.victims.serving import count_serving, list_serving, lost_majority_reasons
 from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Examined, Impact, Scope, node_victim
 from chaosd.victims.timing import CONTROL_PLANE_LOCK
@@ -89,6 +89,7 @@ class DrawnNode:
         self._own = own
         self._name = name
         self._jobs: Mapping[str, Workload] = {}
+        self._replica_sets: dict[WorkloadKey, list[Workload]] = {}
         self._workloads: Mapping[WorkloadKey, Workload | None] = {}
         self._volumes: Sequence[PersistentVolume] = ()
         self._respects_budgets = scope.policy.pdb is not BudgetMode.BYPASS
@@ -195,10 +196,16 @@ class DrawnNode:
             for reason in self.pod_blockers(owned)
             if reason.code in _VETOES
         )
-        staying = (pod for pod in pods if not (pod.finished or pod.deleting))
-        if vetoes or any(_KEEPS_KARPENTER_OFF in pod.annotations.items() for pod in staying):
+        if vetoes or self._policy.node.allow_outage:
             return vetoes
-        last_pods = find_last_pods(owned, self._workloads, ())
+        # Such a pod keeps Karpenter off the whole node, but another workload's may go at any time.
+        pinned = {
+            key
+            for pod, key in owned
+            if serves_workload(pod) and _KEEPS_KARPENTER_OFF in pod.annotations.items()
+        }
+        owned = [(pod, key) for pod, key in owned if key not in pinned]
+        last_pods = find_last_pods(owned, self._workloads, (), count_ready=self._count_ready)
         budgets = self._respected_budgets([own[0] for own in last_pods.values()])
         return self.outage_reasons(owned, budgets, f"{why}, and that")
 
@@ -206,9 +213,28 @@ class DrawnNode:
         self, owned: Sequence[Owned], budgets: Sequence[Budget], cause: str | None = None
     ) -> Reasons:
         """Why the workloads that ``pod_blockers`` has read may not lose all these pods."""
-        stops_machine = facts_of(self._policy.action).stops_machine
-        last_pods = find_last_pods(owned, self._workloads, budgets, stops_machine=stops_machine)
+        if self._policy.node.allow_outage:
+            return ()
+        last_pods = find_last_pods(
+            owned,
+            self._workloads,
+            budgets,
+            stops_machine=facts_of(self._policy.action).stops_machine,
+            count_ready=self._count_ready,
+        )
         return node_outage_reasons(self._scope, last_pods, self._workloads, cause)
+
+    def _count_ready(self, key: WorkloadKey) -> int | None:
+        """Count a custom kind's Ready pods; None if it isn't known how many it should have."""
+        # Its ReplicaSets were read anyway. To find its pods takes a list of their whole namespace.
+        if parts := self._replica_sets.get(key):
+            return sum(part.counts.ready or 0 for part in parts)
+        members = read_workload(self._reads, key) if self._wants_several(key) else None
+        return None if members is None or members.uncounted else count_serving(self._scope, members)
+
+    def _wants_several(self, key: WorkloadKey) -> bool:
+        workload = self._workloads.get(key)
+        return workload is not None and (workload.desired or 0) > 1
 
     def read_last_pod_reasons(self, uid: str, key: WorkloadKey | None) -> Reasons:
         """Why a drain may not evict this pod now: its workload has no other that serves.
@@ -381,6 +407,10 @@ class DrawnNode:
         parts = [part for kind, namespace in lists for part in self._reads.parts(kind, namespace)]
         self._jobs = {part.uid: part for part in parts if part.kind == "Job"}
         owners = {part.key: part.owner.key(part.key.namespace) for part in parts if part.owner}
+        self._replica_sets = {}
+        for part in parts:
+            if part.kind == "ReplicaSet" and part.owner:
+                self._replica_sets.setdefault(owners[part.key], []).append(part)
         return [(pod, owners.get(key, key)) for pod, key in owned]
 
     def _impact(self, node: Node, owned: Sequence[Owned], pool: str) -> Impact:

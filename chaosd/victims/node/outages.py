@@ -6,7 +6,7 @@ a pod Ready. A DaemonSet loses its pod only with the machine.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.meta import WorkloadKey
@@ -41,12 +41,17 @@ def find_last_pods(
     budgets: Sequence[Budget],
     *,
     stops_machine: bool = False,
+    count_ready: Callable[[WorkloadKey], int | None] = lambda _: None,
 ) -> dict[WorkloadKey, list[Pod]]:
-    """Return the pods of :func:`foresee_outages`. With ``stops_machine``, DaemonSets count too."""
+    """Return the pods of :func:`foresee_outages`. With ``stops_machine``, DaemonSets count too.
+
+    ``count_ready`` is asked about custom kinds, whose objects don't say how many pods are Ready.
+    """
     return {
         key: pods
         for key, pods in _ready_pods(owned, stops_machine=stops_machine).items()
-        if _are_all_ready_pods(pods, workloads.get(key)) and _may_go_at_once(pods, budgets)
+        if _are_all_ready_pods(pods, workloads.get(key), count_ready)
+        and _may_go_at_once(pods, budgets)
     }
 
 
@@ -95,12 +100,14 @@ def _ready_pods(
     return ready
 
 
-def _are_all_ready_pods(pods: Sequence[Pod], workload: Workload | None) -> bool:
+def _are_all_ready_pods(
+    pods: Sequence[Pod], workload: Workload | None, count_ready: Callable[[WorkloadKey], int | None]
+) -> bool:
     if workload is None:
         return False
     counts = workload.counts
-    # A custom kind says at most how many pods it wants.
-    total = counts.desired if counts.ready is None else counts.ready
+    total = count_ready(workload.key) if counts.ready is None else counts.ready
+    total = counts.desired if total is None else total
     return total is not None and total <= len(pods)
 
 
