@@ -104,33 +104,39 @@ def exchange(  # noqa: PLR0913 - the parts of one request
     remaining = deadline.left
     if remaining <= 0:
         raise NotSent(f"{server}: no time is left")
-    token = _deadline.set(deadline)
-    allows = None if url.lower().startswith("https:") else cleartext_to
-    guard = _check_peer.set(partial(_require_private, allows, url) if allows else None)
-    try:
-        with _translate_errors(server):
-            response = pool.request(
-                method,
-                url,
-                body=body,
-                headers=headers,
-                timeout=urllib3.Timeout(total=remaining),
-                retries=False,
-                redirect=False,
-                preload_content=False,
-            )
-            try:
-                content = _read_body(response, max_bytes, sink)
-            finally:
-                response.close()  # a fully read response has already returned its connection
-    finally:
-        _deadline.reset(token)
-        _check_peer.reset(guard)
+    with _restrict(url, deadline, cleartext_to), _translate_errors(server):
+        response = pool.request(
+            method,
+            url,
+            body=body,
+            headers=headers,
+            timeout=urllib3.Timeout(total=remaining),
+            retries=False,
+            redirect=False,
+            preload_content=False,
+        )
+        try:
+            content = _read_body(response, max_bytes, sink)
+        finally:
+            response.close()  # a fully read response has already returned its connection
     if max_bytes is not None and len(content) > max_bytes:
         raise AnswerTooLarge(f"{server}: the answer has more than {max_bytes} bytes")
     return Reply(
         response.status, {key.lower(): text for key, text in response.headers.items()}, content
     )
+
+
+@contextmanager
+def _restrict(url: str, deadline: Deadline, cleartext_to: IsPrivate | None) -> Iterator[None]:
+    """Tell the connection that urllib3 picks how long it has, and to whom it may send."""
+    token = _deadline.set(deadline)
+    allows = None if url.lower().startswith("https:") else cleartext_to
+    guard = _check_peer.set(partial(_require_private, allows, url) if allows else None)
+    try:
+        yield
+    finally:
+        _deadline.reset(token)
+        _check_peer.reset(guard)
 
 
 def _require_private(allows: IsPrivate, url: str, connection: Any) -> None:
