@@ -61,11 +61,9 @@ policies:
     pdb: respect            # for members that are pods
     deadline: 10m           # until all voters are healthy, have caught up and agree on a leader
     cooldown: 1d            # a cluster that has recovered is skipped for this long
-    spareFailed: true       # don't repeat a stall of the Kubernetes API until `chaosd forgive Etcd/main`
 
   - name: leader            # no election: leadership moves within milliseconds
     target: etcd
     action: moveLeader
     clusters: [main]
     schedule: {cron: "0 11 * * FRI"}
-    spareFailed: true       # a kill that stalled the Kubernetes API is not repeated

@@ -80,12 +80,16 @@ def plan(
     reader = _CandidateReader(session)
     if not has_options or seed is None or rates is None:
         seed, rates, ledger = _ask_cluster(session, seed, rates, after, reader.read)
-    kills = list(forecast(configuration, seed, rates, after, after + timedelta(days=days), ledger))
+    takes = _read_takes(session, after, reader.read, uses_cluster=ledger is not None)
+    fewest_pods = {name: min(sizes) for name, sizes in takes.items() if sizes}
+    until = after + timedelta(days=days)
+    kills = list(forecast(configuration, seed, rates, after, until, ledger, fewest_pods))
     if configuration.halted:
         note("the configuration says halted: true, so nothing is planned")
     counts = Counter(kill.policy for kill in kills)
     uses_cluster = ledger is not None and not session.json
     shortages = _find_shortages(session, counts, after, reader.read, uses_cluster=uses_cluster)
+    _note_takes(configuration, takes, rates)
     if reader.spared:
         names = listed(sorted(reader.spared))
         note(f"earlier kills spare {names} until a fix or chaosd forgive. See: chaosd explain")
@@ -118,6 +122,39 @@ class _CandidateReader:
         connection = self._session.connection
         records = TrackRecords(connection.history, connection.clock)
         return records.with_past(self._session.store, connection.targets[TargetKind.POD])
+
+
+def _read_takes(
+    session: Session, now: datetime, read: ReadCandidates, *, uses_cluster: bool
+) -> dict[str, frozenset[int]]:
+    """How many pods each policy with a `take` in percent may take; empty where that is unknown."""
+    configuration = session.configuration
+    takes = {}
+    for policy in configuration.policies:
+        if policy.take and policy.take.is_percent:
+            takes[policy.name] = frozenset[int]()
+            with suppress(CallFailed):  # the times need no permission to list workloads
+                if uses_cluster and not isinstance(policy.schedule, MeanTime):
+                    target = session.connection.for_one_question().targets[policy.target]
+                    scope = Scope(configuration, policy, now)
+                    takes[policy.name] = survey(scope, target, read).takes
+    return takes
+
+
+def _note_takes(
+    configuration: Configuration, takes: Mapping[str, Collection[int]], rates: Rates
+) -> None:
+    """Say where the plan has to guess how many pods a policy takes."""
+    for policy in configuration.policies:
+        sizes = takes.get(policy.name)
+        own_rates = rates.get(policy.name)
+        if sizes is None or len(sizes) == 1 or (own_rates and all(rate.pods for rate in own_rates)):
+            continue
+        pods = f"{min(sizes)} to {max(sizes)}" if sizes else f"{policy.fewest_pods} or more"
+        note(
+            f"{policy.name} takes {pods} pods, depending on the workload. The plan counts the"
+            " fewest, so limits may allow fewer kills"
+        )
 
 
 def _find_shortages(

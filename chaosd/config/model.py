@@ -455,7 +455,7 @@ class Policy(Keys):
     spare_failed: types.Flag = False
     """Spare a workload that [didn't survive](report.md#skip-workloads-that-failed) this action,
     until it has changed, until `chaosd forgive`, or for 90 days. With `freeze`, `cut` or `take`,
-    for pods with `member`, for nodes, and for the control plane, the default is `true`."""
+    for pods with `member`, and for nodes, etcd and the control plane, the default is `true`."""
     dry_run: types.Flag = False
     """Decide and report, but kill nothing. `false` can't override a global `true`."""
     windows: Annotated[Windows, WrittenAs(WindowKeys)] = ALWAYS

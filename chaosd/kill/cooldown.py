@@ -57,8 +57,20 @@ def impact_cooldown_reasons(
     locks = () if policy.dry_run else impact.locks
     return (
         *reasons,
+        *relatives_reasons(ledger, policy, impact, now),
         *lock_reasons(ledger, (key for key in locks if key != str(candidate.workload))),
     )
+
+
+def relatives_reasons(ledger: Ledger, policy: Policy, impact: Impact, now: datetime) -> Reasons:
+    """Return why the first of a victim's relatives that must be left alone spares it too."""
+    for name in impact.relatives:
+        if name not in impact.workloads and (reasons := gap_reasons(ledger, policy, name, now)):
+            return tuple(
+                Reason(reason.code, f"{name}, a part of the same service: {reason.detail}")
+                for reason in reasons
+            )
+    return ()
 
 
 def gap_reasons(

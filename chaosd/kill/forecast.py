@@ -18,6 +18,8 @@ from chaosd.kill.cooldown import gap_reasons
 from chaosd.kill.limits import Reservations
 from chaosd.ledger.ledger import LastKill, Ledger, workload_hash
 from chaosd.schedule.times import EVERY_WORKLOAD, MeanTime, Rate, Slot, slots
+from chaosd.victims.pod.take import never_fits
+from chaosd.victims.target import Scope
 
 WEEK = timedelta(weeks=1)
 YEAR = 52 * WEEK
@@ -101,13 +103,15 @@ def forecast(
     after: datetime,
     until: datetime,
     ledger: Ledger | None = None,
+    fewest_pods: Mapping[str, int] | None = None,
 ) -> Iterator[PlannedKill]:
     """Predict the kills in (after, until], given the past kills in ``ledger``.
 
     Its halts and open intents don't count. Without a ledger, nothing was ever killed.
+    ``fewest_pods`` has, by policy, how many pods its `take` is of its smallest workload.
     """
     planned = policy_slots(configuration, seed, rates, after, until)
-    return _kills(planned, configuration, rates, ledger or Ledger())
+    return _kills(planned, configuration, rates, ledger or Ledger(), fewest_pods or {})
 
 
 def quick_forecast(
@@ -140,7 +144,7 @@ def quick_forecast(
     planned = list(islice(policy_slots(reduced, seed or "", rates, now, until), MAX_FORECAST_SLOTS))
     if len(planned) == MAX_FORECAST_SLOTS:
         until = planned[-1].at
-    predicted = _kills(planned, reduced, rates, ledger)
+    predicted = _kills(planned, reduced, rates, ledger, {})
     kills = tuple(islice(predicted, limit + 1))
     return Forecast(now, until, kills[:limit], len(kills) > limit, unknown)
 
@@ -150,6 +154,7 @@ def _kills(
     configuration: Configuration,
     rates: Mapping[str, Sequence[Rate]],
     ledger: Ledger,
+    fewest_pods: Mapping[str, int],
 ) -> Iterator[PlannedKill]:
     """The kills of these slots, as in :func:`forecast`."""
     reservations = Reservations(ledger)
@@ -157,30 +162,36 @@ def _kills(
     real = dict(ledger.last_kills)
     dry = dict(ledger.last_dry_kills)
     simulated = Ledger(last_kills=real, last_dry_kills=dry, resumed=ledger.resumed)
-    gaps = {
-        (name, rate.workload): rate.min_gap
-        for name, policy_rates in rates.items()
-        for rate in policy_rates
+    by_workload = {
+        (name, rate.workload): rate for name, policy_rates in rates.items() for rate in policy_rates
     }
     for slot in planned:
         policy = configuration.policy(slot.policy)
         if policy is None:
             continue
         is_named = slot.workload != EVERY_WORKLOAD
+        rate = by_workload.get((policy.name, slot.workload))
+        pods = rate.pods if rate else fewest_pods.get(policy.name)
         for ordinal in range(1 if is_named else policy.count):
             # An attempt waits for a limit, but only for MAX_LATE.
             at = reservations.free_at(configuration.limits, policy, slot.at)
             if at >= slot.at + MAX_LATE:
                 break
+            # It doesn't wait for the further pods of a workload that is larger than the least.
+            if pods and (
+                never_fits(Scope(configuration, policy, at), pods)
+                or reservations.free_at(configuration.limits, policy, at, pods) > at
+            ):
+                break
             action_id = slot.action_id(ordinal)
             conditions = Conditions(at, simulated)
             reasons = admit(conditions, configuration, policy, action_id, slot.at)
             if is_named:
-                gap = gaps.get((policy.name, slot.workload), timedelta(0))
+                gap = rate.min_gap if rate else timedelta(0)
                 reasons += gap_reasons(simulated, policy, slot.workload, at, gap)
             if reasons:
                 continue
-            reservations.add(policy, at)
+            reservations.add(policy, at, pods)
             if is_named:
                 last_kills = dry if policy.dry_run else real
                 last_kills[workload_hash(slot.workload)] = LastKill(int(at.timestamp()), 0)

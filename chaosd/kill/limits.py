@@ -92,18 +92,20 @@ class Reservations:
             self._times[key] = sorted(times)
         return self._times[key]
 
-    def add(self, policy: Policy, at: datetime) -> None:
-        """Count one more reservation, of as few pods as the policy takes."""
-        for policy_name in (None, policy.name) * policy.fewest_pods:
+    def add(self, policy: Policy, at: datetime, pods: int | None = None) -> None:
+        """Count one more reservation: of ``pods``, or else of as few as the policy takes."""
+        for policy_name in (None, policy.name) * (pods or policy.fewest_pods):
             insort(self.times(dry_run=policy.dry_run, policy=policy_name), at)
 
-    def free_at(self, limits: Limits, policy: Policy, now: datetime) -> datetime:
+    def free_at(
+        self, limits: Limits, policy: Policy, now: datetime, pods: int | None = None
+    ) -> datetime:
         """Return when all rolling limits next allow a kill, if nothing more is reserved."""
         earliest = now
         for scope_limits, policy_name in ((limits, None), (policy.limits, policy.name)):
             times = self.times(dry_run=policy.dry_run, policy=policy_name)
             for _, limit, span in rolling_limits(scope_limits):
-                room = max(1, limit - policy.fewest_pods + 1)
+                room = max(1, limit - (pods or policy.fewest_pods) + 1)
                 if len(times) >= room:
                     earliest = max(earliest, times[-room] + span)
         return earliest

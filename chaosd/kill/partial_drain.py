@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
-from chaosd.kill.cooldown import gap_reasons
+from chaosd.kill.cooldown import gap_reasons, relatives_reasons
 from chaosd.kill.guards import VictimChecks
 from chaosd.kill.spare import Sparing
 from chaosd.ledger.ledger import Ledger
@@ -60,6 +60,8 @@ class PodScreen:
         if self.measured is not None and pod not in self.measured:
             return (Reason(Code.CHANGED, "it could not move when the measurement began"),)
         if reasons := gap_reasons(self.ledger, scope.policy, workload, scope.now):
+            return reasons
+        if reasons := relatives_reasons(self.ledger, scope.policy, eviction.impact, scope.now):
             return reasons
         for asked in (eviction_scope(scope), scope):
             if known := self.sparing.reasons(self.pod_target, asked, [workload], eviction.revision):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 
 from msgspec import Struct
@@ -36,6 +37,8 @@ class Surveyed(Struct, frozen=True):
     """The rates of the selected ones, if the schedule is a mean time."""
     other_value: int
     """How many are vetoed only because a custom opt-in label has a different value."""
+    takes: frozenset[int] = frozenset()
+    """For a `take` in percent: the numbers of pods that it is of the selected ones."""
 
 
 ReadCandidates = Callable[[Scope, Target], Iterable[Candidate]]
@@ -58,6 +61,8 @@ def survey(scope: Scope, target: Target, read: ReadCandidates = read_candidates)
     selected = 0
     other_value = 0
     rates: list[Rate] = []
+    takes: set[int] = set()
+    take = scope.policy.take
     seen = Seen()
     for candidate in read(scope, target):
         if isinstance(candidate, UnlistedKind):  # no workload, so nothing to plan a kill for
@@ -70,12 +75,16 @@ def survey(scope: Scope, target: Target, read: ReadCandidates = read_candidates)
         if has_permanent(candidate.reasons) or is_awaiting_fix(candidate):
             continue  # a time planned for it would never kill
         selected += 1
+        pods = None
+        if take and take.is_percent and candidate.replicas:
+            # A workload with fewer than `minReplicas` has to grow first.
+            takes.add(pods := max(take.of(candidate.replicas), scope.policy.fewest_pods))
         if isinstance(schedule, MeanTime):
             rate = rate_of(schedule, candidate)
             if isinstance(rate, Rate):
-                rates.append(rate)
+                rates.append(replace(rate, pods=pods) if pods else rate)
     rates.sort(key=lambda rate: rate.workload)
-    return Surveyed(len(seen), selected, counts, tuple(rates), other_value)
+    return Surveyed(len(seen), selected, counts, tuple(rates), other_value, frozenset(takes))
 
 
 def survey_witnessed(

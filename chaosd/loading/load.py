@@ -204,11 +204,11 @@ def _resolve_policy(policy: Policy, configuration: Configuration, written: Json)
 
 
 def _with_failure_defaults(policy: Policy, written: Json) -> Policy:
-    """Apply the defaults of a freeze, several pods, a role, nodes and the control plane."""
+    """Apply the defaults of a freeze, several pods, a role, nodes, etcd and the control plane."""
     facts = facts_of(policy.action)
     is_for_pods = policy.target is TargetKind.POD
     hold = facts.hold if is_for_pods else None
-    hits_others = policy.target in (TargetKind.NODE, TargetKind.CONTROL_PLANE)
+    hits_others = policy.target in (TargetKind.NODE, TargetKind.ETCD, TargetKind.CONTROL_PLANE)
     spares = hold or policy.take or policy.has_role or hits_others
     if spares and "spareFailed" not in written:
         policy = replace(policy, spare_failed=True)

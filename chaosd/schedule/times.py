@@ -115,6 +115,8 @@ class Rate:
     mean: timedelta
     min_gap: timedelta
     windows: tuple[Windows, ...] = ()
+    pods: int | None = None
+    """How many of its pods a `take` in percent is; None if there is none, or that is unknown."""
 
 
 @dataclass(frozen=True, slots=True)

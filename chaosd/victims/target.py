@@ -67,6 +67,8 @@ class Candidate(Struct, frozen=True):
     """A container that may be in front of its application. Only set along with ``setup``."""
     stable_setup: str = ""
     """``Revision.stable_setup`` of the workload. Only set along with ``setup``."""
+    replicas: int | None = None
+    """How many pods the workload wants; None if that is unknown."""
 
     @property
     def revision(self) -> Revision:
@@ -97,6 +99,8 @@ class Impact(Struct, frozen=True, rename="camel"):
     """Nodes whose machine goes down, with everything that runs there."""
     disks_lost: bool = False
     """Whether the disks of those machines are lost for good."""
+    relatives: tuple[str, ...] = ()
+    """The keys of the workloads that share a lock and a cooldown with the affected ones."""
 
 
 class SuddenLoss(Struct, frozen=True):

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 from datetime import datetime, timedelta
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -14,6 +16,7 @@ from chaosd.ledger.shown import Bystanders, Hurt, Shown
 from chaosd.loading.load import load
 from tests.cli.shop import WEB, Shop
 from tests.cli.support import chaosd, config
+from tests.support import scenarios
 
 FILE = """
 dryRun: false
@@ -208,3 +211,20 @@ def test_without_a_cooldown_every_attempt_is_a_kill(shop: Shop) -> None:
 def test_the_plan_says_if_a_policy_selects_nothing(shop: Shop) -> None:
     file = config(shop.folder, FILE + "    select: {names: absent}\n")
     assert "tuesdays: It selects no workload now" in shop.say("plan", file).out
+
+
+@pytest.mark.parametrize("schedule", ["{every: 1h}", "{meanTimeBetweenKills: 6h}"])
+def test_a_take_in_percent_counts_the_pods_of_the_real_workloads(shop: Shop, schedule: str) -> None:
+    scenarios.deployment(shop.server.cluster, "shop", "big", 10, opt_in=True)
+    policy = "    take: 50%\n    select: {names: big, minAge: 0s}\n"
+    text = FILE.replace('{cron: "0 10 * * TUE"}', schedule) + policy
+    file = config(shop.folder, text + "limits: {concurrent: 5, perHour: 5, perDay: 5}\n")
+    answer = shop.say("plan", file, "--from", FROM, "--days", "60", "--output", "json")
+    times = [datetime.fromisoformat(kill["time"]) for kill in json.loads(answer.out)]
+    gaps = [later - earlier for earlier, later in pairwise(times)]
+    assert (min(gaps) > timedelta(hours=23), answer.err) == (True, "")
+
+
+def test_without_a_cluster_the_plan_says_that_it_guesses_a_take(tmp_path: Path) -> None:
+    answer = chaosd("plan", config(tmp_path, FILE + "    take: 50%\n"), "--seed", "abc")
+    assert "tuesdays takes 1 or more pods" in answer.err

@@ -21,6 +21,7 @@ from chaosd.ledger.ledger import StepAction
 from chaosd.reasons import Code, Reason, Reasons, is_only_unchecked, not_checked_here
 from chaosd.victims.consent import data_loss_reasons, node_outage_reasons
 from chaosd.victims.etcd.placement import declared_pods
+from chaosd.victims.family import read_families
 from chaosd.victims.helper_reach import room_reasons
 from chaosd.victims.majority import STATEFUL_SET
 from chaosd.victims.node.blockers import (
@@ -418,6 +419,8 @@ class DrawnNode:
         down = [(pod, workload) for pod, workload in owned if not is_left_by_drain(pod)]
         stops_machine = self._policy.action is not Action.DRAIN
         quorum_locks = (CONTROL_PLANE_LOCK,) if stops_machine and node.control_plane else ()
+        hit = (self._workloads.get(key) for _, key in down if key)
+        families = read_families(self._reads, filter(None, hit)).values()
         return Impact(
             pods=tuple(str(pod) for pod, _ in down),
             machines=(self._name,) if stops_machine else (),
@@ -425,6 +428,7 @@ class DrawnNode:
             workloads=tuple(dict.fromkeys(str(workload) for _, workload in down if workload)),
             nodes=(self._name,),
             locks=(f"{NODE}/{self._name}", pool, *quorum_locks),
+            relatives=tuple(dict.fromkeys(key for family in families for key in family.keys)),
         )
 
     def _incomplete_workloads(self) -> tuple[str, ...]:

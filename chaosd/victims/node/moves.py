@@ -51,6 +51,7 @@ from chaosd.victims.workloads import pods_on, read_namespace_states
 _MAX_TRIES_PER_WORKLOAD = 3
 _TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule")
 _ONE_OF_EACH = Reason(Code.PARTIAL_DRAIN, "only one pod of each workload moves")
+_ONE_OF_FAMILY = Reason(Code.PARTIAL_DRAIN, "a pod of another part of the same service moves")
 _ENOUGH = Reason(Code.PARTIAL_DRAIN, f"at most {MAX_CHOSEN} pods move")
 _GONE = Reason(Code.GONE, "the pod is gone")
 
@@ -120,6 +121,8 @@ class PodChoice:
         namespace = self._namespaces.get(key.namespace)
         if reasons := rules.reasons(workload, namespace, pods_opted_in=rules.opted_in(pods)):
             return reasons
+        if any(str(key) in each.impact.relatives for each in self.moving.values()):
+            return (_ONE_OF_FAMILY,)
         if len(self.moving) >= MAX_CHOSEN:
             return (_ENOUGH,)
         drawn = self._target.read(self._scope, key)

@@ -107,11 +107,16 @@ def plan_kill(chosen: Chosen, first: StepAction, pods: Sequence[Pod] = ()) -> Ex
     held = (*keys, *(str(sibling.workload.key) for sibling in chosen.siblings))
     # A failover involves them all. Otherwise they only have to be left alone meanwhile.
     affected = held if drawn.roles.role else keys
+    # One lock for the family, because a relative that is being made again isn't listed.
+    locks = (*held, str(drawn.family.controller)) if drawn.family else held
+    relatives = drawn.family.keys if drawn.family else ()
     removed, crashed = ((), paths) if keeps_pod else (paths, ())
     return Examined(
         victim=pod_victim(pods[0], chosen.container, pods[0].running_id(chosen.container)),
         first=first,
-        impact=Impact(pods=removed, crashed=crashed, workloads=affected, locks=held),
+        impact=Impact(
+            pods=removed, crashed=crashed, workloads=affected, locks=locks, relatives=relatives
+        ),
         desired=drawn.desired,
         uids={str(chosen.key): workload.uid},
         generation=workload.generation,

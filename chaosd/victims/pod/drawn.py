@@ -20,6 +20,7 @@ from chaosd.victims.eligibility import (
     etcd_signs,
     priority_reasons,
 )
+from chaosd.victims.family import Family
 from chaosd.victims.helper_reach import (
     room_reasons,
     sandbox_reasons,
@@ -57,6 +58,7 @@ class DrawnWorkload(WorkloadPods, frozen=True, kw_only=True):
     """Shared by the examinations of its pods, like ``witnesses``."""
     roles: Roles = Roles()
     witnesses: WitnessSearch | None = None
+    family: Family | None = None
 
     @property
     def desired(self) -> int:
@@ -73,6 +75,8 @@ class DrawnWorkload(WorkloadPods, frozen=True, kw_only=True):
             self.workload, self.namespace, self.pods, pods_opted_in=pods_opted_in
         )
         reasons = (*reasons, *self.roles.reasons)
+        if self.family and not self.roles.reasons:  # which may name the same sibling
+            reasons += self.family.reasons(rules.select.min_replicas)
         if part is None:
             return reasons
         part_state = label_state(part.labels, rules.scope)

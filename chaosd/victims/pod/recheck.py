@@ -7,6 +7,7 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Intent, Step, StepState
 from chaosd.reasons import Code, Reason, Reasons
+from chaosd.victims.family import read_family
 from chaosd.victims.pod.actions import pod_action
 from chaosd.victims.pod.eviction import is_last_resort, recheck_pod
 from chaosd.victims.pod.hold import recheck_hold
@@ -54,6 +55,9 @@ def _recheck_workload(
     if step.number == 1:
         roles = read_roles(reads, scope, current)
         if reasons := recheck_role(scope.policy, intent, step, current, roles):
+            return reasons
+        family = read_family(reads, current.workload)
+        if family and (reasons := family.reasons(scope.policy.select.min_replicas)):
             return reasons
     changed = recheck_spec(reads, intent, current.workload)
     if intent.group or intent.drill > 1:

@@ -6,9 +6,9 @@ That leaves out the operator's backup server, and shards that each elect their o
 
 Siblings share one leader and one witness, whose ``witness-for`` may name any of them. Each has its
 own opt-in and history. Pod policies kill one at a time, and only ``take``, with consent, kills the
-last one that serves. A policy with ``member`` spares them all while one is unhealthy, is in its
-cooldown or has lost writes. If there are too many to read, it spares them too, and other policies
-treat them as separate workloads.
+last one that serves. As a :mod:`family <chaosd.victims.family>`, they are all spared while one is
+unhealthy, is in its cooldown or has lost writes. If there are too many to read, a policy with
+``member`` spares them, and for other policies none serves in another's place.
 """
 
 from __future__ import annotations

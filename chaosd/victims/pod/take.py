@@ -78,7 +78,7 @@ def choose_group(
     if count > drawn.desired:
         detail = f"the policy takes {count} pods, and the workload has {drawn.desired}"
         return Reason(Code.TOO_FEW_REPLICAS, detail)
-    if too_many := _never_fits(drawn.rules.scope, count):
+    if too_many := never_fits(drawn.rules.scope, count):
         return too_many
     pods = _choose_pods(reads, drawn, pod, count)
     if len(pods) < count:
@@ -107,7 +107,7 @@ def _read_shortage(drawn: DrawnWorkload, victims: Sequence[Pod]) -> Reason | Non
     return next(iter(drawn.nodes.reasons(drawn.workload, remaining)), None)
 
 
-def _never_fits(scope: Scope, count: int) -> Reason | None:
+def never_fits(scope: Scope, count: int) -> Reason | None:
     """The limit that ``count`` pods exceed even when nothing else was killed."""
     bounds: list[tuple[Code, str, int | None]] = [
         (Code.LIMIT_CONCURRENT, "chaosd's own limit", MAX_PODS)

@@ -17,6 +17,7 @@ from chaosd.ledger.ledger import Intent, Step
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.etcd.placement import declared_pods
+from chaosd.victims.family import read_family
 from chaosd.victims.helper_owners import HelperOwners
 from chaosd.victims.pod.actions import lasting_action, pod_action
 from chaosd.victims.pod.base import Chosen, PodAction
@@ -235,4 +236,5 @@ class PodTarget(Target):
             nodes=TaintedNodes(self._reads, scope, is_draw=True),
             roles=roles,
             witnesses=WitnessSearch(self._reads),
+            family=read_family(self._reads, workload_pods.workload),
         )

@@ -147,7 +147,7 @@ def test_siblings_count_together_also_without_a_role():
     scene.run(4)
     assert not is_frozen(scene)
     scene.run(60)
-    assert Code.LAST_SERVING_POD in codes(process.attempt())
+    assert "second, another part of PostgresCluster hippo" in str(process.attempt().reasons)
 
 
 def test_a_workload_that_is_gone_stops_the_kill():

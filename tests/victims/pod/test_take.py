@@ -261,3 +261,13 @@ def test_the_forecast_counts_each_pod() -> None:
     hourly = replace(takes(Take(3)), limits=Limits(per_day=7))
     kills = [*forecast(configured(hourly), "seed", {}, START, START + timedelta(hours=12))]
     assert [kill.failure for kill in kills] == ["take 3"] * 2
+
+
+@pytest.mark.parametrize(("pods", "kills"), [(3, 2), (7, 1), (8, 0)])
+def test_the_forecast_counts_a_percentage_of_the_real_workload(pods: int, kills: int) -> None:
+    hourly = replace(takes(HALF), limits=Limits(per_day=7))
+    until = START + timedelta(hours=12)
+    assert (
+        len([*forecast(configured(hourly), "s", {}, START, until, None, {hourly.name: pods})])
+        == kills
+    )
