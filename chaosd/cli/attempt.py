@@ -27,7 +27,7 @@ from chaosd.ledger.ledger import Result
 _VERDICT = "Wait for the kill's result. Exits 0 if it survived, 3 if it failed, else 4."
 _STRICT = "With --verdict: --no-strict also exits 0 if it only recovered. Default: --strict."
 _VERBOSE = "With --verdict: add the kill's full results."
-_TIMEOUT = "With --verdict: how long to wait. Default: until 3 minutes after the kill's deadline."
+_TIMEOUT = "With --verdict: how long to wait. Default: until 5 minutes after the kill's deadline."
 _OUTPUT = "Text for people, JSON or YAML for programs, or with --verdict JUnit XML for CI."
 
 PolicyArgument = Annotated[str, typer.Argument(metavar="POLICY", help="A configured policy.")]

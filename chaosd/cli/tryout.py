@@ -32,7 +32,7 @@ from chaosd.tryout.suggestion import find_url
 from chaosd.tryout.unchecked import Unchecked
 
 _MAX_SECONDS = 13 * 60.0
-"""The deadline and 3 minutes, as for ``attempt --verdict``. Only a silent API server needs it."""
+"""The deadline and 3 minutes. Only a silent API server needs it."""
 _ANY_URL = "https://HOST/PATH"
 _URL = "Where users reach it. It gets GET requests during the test, and must answer 2xx."
 _CONFIRM = "For scripts: the name of the context, instead of typing it."

@@ -49,8 +49,8 @@ from chaosd.outputs.status import LEASE_LOST
 from chaosd.refusals import next_step, summary_of
 from chaosd.text import as_sentence
 
-_AFTER_DEADLINE = timedelta(minutes=3)
-"""How long after the kill's deadline the command waits by default."""
+_AFTER_DEADLINE = timedelta(minutes=5)
+"""How long after the kill's deadline the command waits by default. Real traffic comes last."""
 _MAX_LEADERLESS = timedelta(minutes=2)
 """How long the command waits for a restarted daemon, or a standby, to take over."""
 INTERRUPTED = 130
@@ -184,6 +184,8 @@ def _describe_wait(intent: Intent) -> str:
         return f"waiting for {intent.workload} to recover{seen}"
     if awaited := awaited_workloads(intent):
         return f"waiting for the witness of {min(awaited)} (your test client) to report"
+    if intent.shown.traffic_due:
+        return "waiting for Prometheus to count the errors that users got"
     return "waiting for the last measurements"
 
 

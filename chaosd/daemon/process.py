@@ -30,7 +30,7 @@ from chaosd.measure.aftermath.watch import Aftermath
 from chaosd.measure.callers.watch import CallerWatch
 from chaosd.measure.kubernetes_api.meter import ApiMeter
 from chaosd.measure.sampler import KillMeter
-from chaosd.measure.traffic.watch import RealTraffic
+from chaosd.measure.traffic.bystanders import BystanderTraffic
 from chaosd.notify.messenger import Messenger
 from chaosd.outputs.logs.reporter import Reporter
 from chaosd.outputs.metrics.metrics import Metrics
@@ -185,7 +185,7 @@ def make_process(
     )
     context.instruments.etcd_meter = EtcdMeter(context, connection.etcd, run_in_background)
     context.instruments.api_meter = None if sandbox else _make_api_meter(context, connection)
-    traffic = RealTraffic(context, connection.api, run_in_background)
+    traffic = BystanderTraffic(context, connection.api, run_in_background)
     aftermath = Aftermath(context, ClusterClient(connection.api), run_in_background, traffic)
     context.instruments.bystanders = aftermath
     context.instruments.callers = CallerWatch(

@@ -439,12 +439,12 @@ FAILS = _add(
     WeaknessFacts(
         code="failsRequests",
         problem="Fails real requests",
-        fix="Finish requests before stopping",
-        advice="Make the pod finish its requests before it stops: your gateway or mesh counted"
-        " more errors in real traffic",
+        fix="Stop and start pods without errors",
+        has_short_remedy=True,
         meaning="After an eviction, your gateway or mesh counted clearly more errors than before.",
         page="fixes.md#errors-in-real-traffic",
         retest=Retest.RULES_IT_OUT,
+        explains=Explains.FAILURES,
         fix_place=FixPlace.RELEASE,
         onset=Onset.UNTIMED,
     )
@@ -459,6 +459,7 @@ KEEPS_FAILING = _add(
         meaning="Your gateway or mesh counted more errors than this kind of kill has to cost.",
         page="fixes.md#errors-in-real-traffic",
         retest=Retest.RULES_IT_OUT,
+        explains=Explains.FAILURES,
         onset=Onset.UNTIMED,
     )
 )

@@ -49,9 +49,22 @@ def complete_by(intent: Intent, *, is_measured: bool = True) -> datetime:
         due = check.stored_by(intent, judged_at, is_sampled=is_measured)
         if due and not check.is_stored(shown):
             times.append(due)
+    if intent.verdict is Verdict.RECOVERED and (traffic_due := _traffic_due(intent)):
+        times.append(traffic_due)
     if shown.bystanders is None:
         times.append(judged_at + _AFTERMATH_TIME)
     return max(times)
+
+
+def _traffic_due(intent: Intent) -> datetime | None:
+    seconds = intent.shown.traffic_due
+    return None if seconds is None else intent.reserved_at + timedelta(seconds=seconds)
+
+
+def is_counting_traffic(intent: Intent, now: datetime) -> bool:
+    """Whether the errors that real callers met may still be stored. They can fail the kill."""
+    due = _traffic_due(intent)
+    return due is not None and now < due
 
 
 def is_complete(intent: Intent, now: datetime) -> bool:
@@ -87,7 +100,8 @@ def may_api_reads_come(intent: Intent, now: datetime) -> bool:
 
 def may_outcome_change(intent: Intent, now: datetime) -> bool:
     """Whether what decides its outcome is missing, and may still come."""
-    return not has_deciding_measurement(intent) and now < complete_by(intent)
+    is_missing = not has_deciding_measurement(intent) or is_counting_traffic(intent, now)
+    return is_missing and now < complete_by(intent)
 
 
 def kills_being_measured(ledger: Ledger, now: datetime) -> frozenset[str]:

@@ -49,6 +49,7 @@ class Basis(OpenEnum):
     URL = "url"
     SOCKETS = "sockets"
     API_READS = "apiReads"
+    REAL_TRAFFIC = "realTraffic"
 
 
 CHECKED_BY: dict[Basis, str] = {
@@ -61,6 +62,7 @@ CHECKED_BY: dict[Basis, str] = {
     Basis.WITNESS: "its witness",
     Basis.READINESS: "the pod's readiness and restarts",
     Basis.API_READS: "test reads from each API server",
+    Basis.REAL_TRAFFIC: "the errors that your gateway or mesh counted",
     Basis.URL: "test requests for a URL",
     Basis.SOCKETS: "reading the frozen pod's connections",
 }

@@ -147,6 +147,8 @@ def result_of_kill(kill: Kill, assessment: Assessment, *, is_measuring: bool = F
 
 def _awaits_measurement(kill: Kill, assessment: Assessment) -> bool:
     """Whether a measurement that is still missing could give a clearer result."""
+    if kill.shown.traffic_due and assessment.outcome.has_passed:
+        return True
     is_disturbed = assessment.outcome is Outcome.INCONCLUSIVE and bool(assessment.interferences)
     # A stall of the Kubernetes API may be why chaosd missed the recovery.
     may_have_stalled = kill.shown.awaits_api_reads and kill.verdict == Verdict.INCONCLUSIVE.word

@@ -1,6 +1,6 @@
 """Puts the reading of real traffic into findings, such as a weakness. None of them is stored.
 
-For example: "users got 37 errors in 2,400 requests in the 4 minutes after the kill, as Traefik
+For example: "users got 37 errors in 1,100 requests in the 110 s after the kill, as Traefik
 counts them; there were none before".
 """
 
@@ -13,16 +13,28 @@ from msgspec.structs import replace
 from chaosd.evidence.checks.base import not_measured
 from chaosd.evidence.codes import FAILS, KEEPS_FAILING
 from chaosd.evidence.traffic_rule import Doubt, Level, Reading, judge_traffic
-from chaosd.ledger.shown import CheckCause, Served, ServiceCheck, Shown, Weakness
-from chaosd.ledger.traffic import AFTER, Counted, RealErrors, SourceCounts
+from chaosd.ledger.shown import CheckCause, Moments, Served, ServiceCheck, Shown, Weakness
+from chaosd.ledger.traffic import Counted, RealErrors, SourceCounts
 
-_FIXES = {
-    FAILS: "Let pods finish their requests: exit gracefully on SIGTERM, after a preStop sleep of"
-    " 10 s in each container. Raise terminationGracePeriodSeconds by as much. That also delays"
-    " liveness restarts.",
-    KEEPS_FAILING: "Check whether a restarted pod is Ready before it can serve, and whether callers"
-    " reconnect.",
-}
+_FIX_STOP = (
+    "Let the old pod finish its requests: add a preStop sleep of 10 s, and exit gracefully on"
+    " SIGTERM. The errors came as it stopped."
+)
+_FIX_START = (
+    "Make the readiness probe fail until the pod can serve real requests. The errors came as the"
+    " new pod started, after the old one had gone."
+)
+_FIX_CAPACITY = (
+    "Run enough pods that the others can take the load of one. The errors came after the old pod"
+    " had gone, and before the new one was Ready."
+)
+_FIX_EITHER = (
+    "Check in your gateway's log which pod failed. If the old one did, add a preStop sleep and exit"
+    " gracefully on SIGTERM. If the new one did, make its readiness probe fail until it can serve."
+)
+_FIX_AFTER_OUTAGE = (
+    "Check whether a restarted pod is Ready before it can serve, and whether callers reconnect."
+)
 _DOUBTS = {
     Doubt.UNREAD: "{why}",
     Doubt.UNCLEAR: "no clear result: {figures}",
@@ -30,8 +42,10 @@ _DOUBTS = {
     Doubt.FAILED_BEFORE: "its requests had begun to fail before the kill",
     Doubt.EMPTIED: "the Service had no ready pod for a while, and {source} doesn't count the"
     " requests that failed for that reason",
-    Doubt.UNROUTED: "{source} failed {extra:,} more requests than usual, and doesn't say for which"
-    " Service",
+    Doubt.GAP: "its errors are unknown, because {source} restarted or wasn't scraped after the"
+    " kill",
+    Doubt.NO_BASELINE: "{figures}, but there are under 3 minutes of traffic without a kill to"
+    " compare that with",
     Doubt.UNANSWERED: "{source} counted no response to {extra:,} requests, so callers may have"
     " timed out",
     Doubt.OTHER_KILL: "another kill hit the workload in the same minutes",
@@ -46,6 +60,12 @@ def find_real_errors(shown: Shown, workload: str) -> RealErrors | None:
     if reading and reading.level in (Level.SUSPECT, Level.HARM):
         return RealErrors(_describe_errors(reading, counted))
     return None
+
+
+def describe_briefly(counts: SourceCounts) -> str:
+    """Give the errors in a clause for a result. The weakness has the comparison."""
+    errors = f"{counts.after.errors:,.0f} errors in {counts.after.total:,.0f} requests"
+    return f"{counts.source} counted {errors} from real {counts.who}{_note_retries(counts)}"
 
 
 def doubt_drained_checks(shown: Shown) -> dict[str, ServiceCheck]:
@@ -81,8 +101,22 @@ def with_traffic_findings(shown: Shown, workload: str) -> Shown:
         seen = f"{reading.counts.who} got no more errors than {limit}: {_describe(reading.counts)}"
         return replace(shown, passed=shown.passed | {code: seen})
     others = (weakness for weakness in shown.weaknesses if weakness.code != code)
-    found = Weakness(code, _describe_errors(reading, counted), _FIXES[code])
+    moments = shown.moments.get(workload, Moments())
+    fix = _FIX_AFTER_OUTAGE if counted.unavoidable else _choose_fix(reading.counts, moments)
+    found = Weakness(code, _describe_errors(reading, counted), fix)
     return replace(shown, weaknesses=(*others, found))
+
+
+def _choose_fix(counts: SourceCounts, moments: Moments) -> str:
+    """Go by when an eviction's errors came. Scrapes are often too far apart to tell."""
+    if counts.failing is None:
+        return _FIX_EITHER
+    began, ended = counts.failing
+    is_after_old_pod = moments.ended is not None and began >= moments.ended
+    is_before_new_pod = moments.successor is not None and ended <= moments.successor
+    if is_after_old_pod:
+        return _FIX_CAPACITY if is_before_new_pod else _FIX_START
+    return _FIX_STOP if is_before_new_pod else _FIX_EITHER
 
 
 def _describe_errors(reading: Reading, counted: Counted) -> str:
@@ -94,7 +128,11 @@ def _describe_errors(reading: Reading, counted: Counted) -> str:
     if counted.unavoidable:
         allowance = f"the {counted.unavoidable:.0f} s of errors that this kill may cost"
         usual = f"that is more than {allowance}, and {usual}"
-    return f"{counts.who} got {_describe(counts)}; {usual}"
+    return f"{counts.who} got {_describe(counts)}{_note_retries(counts)}; {usual}"
+
+
+def _note_retries(counts: SourceCounts) -> str:
+    return " (including attempts that it retried)" if counts.has_retries else ""
 
 
 def _describe_doubt(reading: Reading) -> str:
@@ -106,5 +144,5 @@ def _describe_doubt(reading: Reading) -> str:
 def _describe(counts: SourceCounts) -> str:
     return (
         f"{counts.after.errors:,.0f} errors in {counts.after.total:,.0f} requests"
-        f" in the {AFTER / 60:.0f} minutes after the kill, as {counts.source} counts them"
+        f" in the {counts.seconds:.0f} s after the kill, as {counts.source} counts them"
     )

@@ -12,9 +12,8 @@ class Source(Struct, frozen=True):
     """Something that counts requests in ``metric``.
 
     A request went to the Service if it meets one of ``selectors``, and failed if it also meets any
-    of ``errors``. Some leave out the requests for which there was no ready pod. ``unrouted`` is the
-    counter in which those are, together with the ones for all other Services. If ``metric``
-    leaves out the requests that their callers gave up on, ``started`` counts all that began.
+    of ``errors``. If ``metric`` leaves out the requests that their callers gave up on, ``started``
+    counts all that began.
     """
 
     name: str
@@ -22,5 +21,15 @@ class Source(Struct, frozen=True):
     selectors: tuple[str, ...]
     errors: tuple[str, ...]
     who: str = "users"
-    unrouted: str | None = None
     started: str | None = None
+    other_errors: tuple[tuple[str, str], ...] = ()
+    """The metrics and matchers of errors that ``metric`` can't tell from successes."""
+    lacks_unrouted: bool = False
+    """Whether it leaves out the requests for which there was no Ready pod."""
+    is_fallback: bool = False
+    """Whether it also counts attempts that were retried. An earlier source of its name wins."""
+
+    @property
+    def error_series(self) -> tuple[tuple[str, str], ...]:
+        """The metric and the matcher of each kind of error."""
+        return (*((self.metric, matcher) for matcher in self.errors), *self.other_errors)

@@ -13,7 +13,12 @@ from msgspec.structs import replace
 
 from chaosd.calls import CallFailed, Forbidden
 from chaosd.evidence.cascades import may_traffic_come
-from chaosd.evidence.completeness import may_api_reads_come, may_outcome_change, may_witness_report
+from chaosd.evidence.completeness import (
+    is_counting_traffic,
+    may_api_reads_come,
+    may_outcome_change,
+    may_witness_report,
+)
 from chaosd.evidence.placebo import end_placebo
 from chaosd.history.records import HistoryUnreadable
 from chaosd.kill.admission import as_configured, call_off_reason
@@ -492,6 +497,7 @@ class Observer:
                 for outcome in ledger.outcomes.values()
                 if probe_phase(outcome, now) is None or (outcome.closed_at or now) < long_ago
                 if not (has_traffic and may_traffic_come(outcome, now))
+                if not is_counting_traffic(outcome, now)
                 if not (may_witness_report(outcome, now) or may_api_reads_come(outcome, now))
                 if not (outcome.shown.awaits_sampler and may_outcome_change(outcome, now))
             ]

@@ -505,6 +505,12 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     """By ``namespace/Kind/name``. Only a record without ``traffic`` stores it."""
     traffic: dict[str, Counted] = {}
     """What gateways and meshes counted of each workload, by ``namespace/Kind/name``."""
+
+    @property
+    def traffic_due(self) -> int | None:
+        """By how many seconds after the kill real traffic is counted; None unless it is awaited."""
+        return max((each.due for each in self.traffic.values() if each.due), default=None)
+
     changes: dict[str, tuple[Change, ...]] = {}
     """What somebody else did to each workload while it was measured, by ``namespace/Kind/name``."""
     sampling: Sampling | None = None

@@ -7,7 +7,10 @@ from typing import Annotated
 from msgspec import Meta, Struct
 
 AFTER = 240.0
-"""For how many seconds after a kill requests are counted."""
+"""For how many seconds requests are counted after a kill that must cost errors."""
+SOON, LATE = 15.0, 75.0
+"""After other kills, they are counted until these seconds after the recovery, and one scrape.
+The longer time is for requests that hang until a gateway's usual timeout of 60 s."""
 BEFORE = 600.0
 """For how many seconds before a kill they are counted. No longer calm speaks against chance."""
 JUST_BEFORE = 60.0
@@ -33,7 +36,7 @@ class Requests(Struct, frozen=True, array_like=True):
 
 
 class Growth(Struct, frozen=True, omit_defaults=True):
-    """By how much a counter grew in the times ``BEFORE``, ``AFTER`` and ``TAIL``."""
+    """By how much a counter grew before a kill, after it, and in the ``TAIL``."""
 
     before: _Count = 0.0
     after: _Count = 0.0
@@ -47,17 +50,37 @@ class SourceCounts(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Its name, such as "Traefik"."""
     before: Requests = Requests()
     after: Requests = Requests()
+    baseline: _Count = BEFORE
+    """The seconds of ``before``. Those of earlier kills are left out."""
+    seconds: _Count = AFTER
+    """The seconds of ``after``."""
     just_before: Requests | None = None
-    """This and ``tail`` are only counted if the kill must cost errors, and there may be some."""
+    """This and ``tail`` are only counted if the kill must cost errors."""
     tail: Requests | None = None
+    soon: Requests | None = None
+    """The part of ``after`` until ``SOON``. This and the next two are for all other kills."""
+    bursts: tuple[_Count, _Count] = (0.0, 0.0)
+    """The most errors beyond the usual share, in any part of the baseline that is as long as
+    ``soon``, and as ``after``."""
+    failing: tuple[int, int] | None = None
+    """Most errors beyond the usual share came between these seconds after the kill."""
     started: Growth | None = None
     """The requests that began, if the others leave out those that their callers gave up on."""
-    unrouted: Growth | None = None
-    """The errors of all Services without a Ready pod, if the others leave those out."""
+    has_gap: bool = False
+    """Whether a gateway restarted after the kill, or wasn't scraped to the end."""
+    has_retries: bool = False
+    """Whether the errors include attempts that the gateway retried."""
+    lacks_unrouted: bool = False
+    """Whether they leave out the requests for which there was no Ready pod."""
     who: str = "users"
     """Whose requests it sees."""
     why: str | None = None
     """In a few words, why some or all of its figures are missing."""
+
+    @property
+    def usual_rate(self) -> float:
+        """The requests per second before the kill."""
+        return self.before.total / self.baseline if self.baseline else 0.0
 
 
 class RealErrors(Struct, frozen=True, rename="camel", omit_defaults=True):
@@ -80,3 +103,10 @@ class Counted(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Whether its Service was seen without a Ready pod."""
     has_other_kill: bool = False
     """Whether a kill of another cost hit the workload in the same minutes."""
+    pods: Annotated[int, Meta(ge=1)] = 1
+    """How many pods shared the requests."""
+    follows_harm: bool = False
+    """Whether real traffic showed harm in the last kill of this kind and setup. That kill's record
+    expires sooner, so this one keeps the answer. Only a kill with harm of its own asks."""
+    due: Annotated[int, Meta(ge=0, le=10**8)] | None = None
+    """By how many seconds after the kill the counts will be stored; None once they are."""

@@ -228,8 +228,8 @@ class KillMeter:
                 shown = replace(shown, moments=sampler.moments(intent, shown))
                 watch.catch_up(intent)
                 shown = replace(shown, changes=self._find_changes(watch, intent))
-                self._process.showed(intent.id, replace(shown, ignored=plan.ignored))
-                self._traffic.count_victims(intent.id, list(sampler.hit_services(intent)))
+                shown = replace(shown, ignored=plan.ignored)
+                self._traffic.store_and_count(intent, shown, list(sampler.hit_services(intent)))
                 self._follow_changes(watch)
             elif intent is not None and plan.victim.kind == NODE and not intent.placebo:
                 self._process.showed(intent.id, Shown(sampling=Sampling.NO_SUBJECT))

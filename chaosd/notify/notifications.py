@@ -20,7 +20,11 @@ from chaosd.evidence.checks.callers import suggest_caller_fix
 from chaosd.evidence.checks.service import has_probed_pods
 from chaosd.evidence.checks.table import check_types, checks_of_intent
 from chaosd.evidence.codes import CALLER_STAYS, NOT_SERVED, WEAKNESSES, Retest
-from chaosd.evidence.completeness import has_deciding_measurement, may_outcome_change
+from chaosd.evidence.completeness import (
+    has_deciding_measurement,
+    is_counting_traffic,
+    may_outcome_change,
+)
 from chaosd.evidence.fleet.progress import Progress, Standing
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.stuck_callers import (
@@ -403,6 +407,7 @@ def _notify_serving(situation: Situation, sent: SentLog) -> Iterator[Notificatio
     newest: dict[tuple[str, FailureKind, str], tuple[Intent, Kill, Assessment]] = {}
     for intent in sorted(situation.ledger.all_intents(), key=lambda intent: intent.reserved_at):
         is_due = situation.now - intent.reserved_at >= _MEASUREMENT_TIME
+        is_due &= not is_counting_traffic(intent, situation.now)
         if not (is_due and has_deciding_measurement(intent) and (kill := whole_record(intent))):
             continue
         assessment = assess(kill)

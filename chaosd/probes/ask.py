@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import socket
 import ssl
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from functools import partial
 from threading import Lock
@@ -48,6 +48,20 @@ class Result(Struct, frozen=True):
     warnings: tuple[str, ...] = ()
 
 
+class Curve(Struct, frozen=True):
+    """One series over time. Each of its ``points`` has a Unix time and a value."""
+
+    labels: Mapping[str, str]
+    points: tuple[tuple[float, float], ...]
+
+
+class Curves(Struct, frozen=True):
+    """The series and warnings that a query for a range of time returned."""
+
+    curves: tuple[Curve, ...]
+    warnings: tuple[str, ...] = ()
+
+
 class _Sample(Struct):
     value: tuple[float, str]
     metric: dict[str, str] = {}
@@ -61,36 +75,92 @@ class _Scalar(Struct, tag_field="resultType", tag="scalar"):
     result: tuple[float, str]
 
 
+class _Samples(Struct):
+    values: list[tuple[float, str]] = []
+    metric: dict[str, str] = {}
+
+
+class _Matrix(Struct, tag_field="resultType", tag="matrix"):
+    result: list[_Samples]
+
+
 class _QueryResponse(Struct, rename="camel"):
     """https://prometheus.io/docs/prometheus/latest/querying/api/#instant-queries"""
 
     status: str
-    data: _Vector | _Scalar | None = None
+    data: _Vector | _Scalar | _Matrix | None = None
     error_type: str = ""
     error: str = ""
     warnings: list[str] | None = None
     is_partial: bool = False  # how VictoriaMetrics says it
 
 
-def query(client: Client, server: Prometheus, promql: str, deadline: Deadline) -> Result:
-    """Run an instant query. Raises CallFailed.
+class _Answer(Struct, frozen=True):
+    """A successful response. A server may echo ``secrets``, so all its texts are redacted."""
+
+    data: _Vector | _Scalar | _Matrix
+    warnings: tuple[str, ...]
+    secrets: tuple[str, ...]
+
+    def redact(self, labels: Mapping[str, str]) -> dict[str, str]:
+        return {name: printable_line(text, *self.secrets) for name, text in labels.items()}
+
+
+def query(
+    client: Client, server: Prometheus, promql: str, deadline: Deadline, at: float | None = None
+) -> Result:
+    """Run an instant query, ``at`` a Unix time or now. Raises CallFailed.
 
     Secrets are read from their files each time, and appear in no error.
     """
-    where = f"Prometheus at {url_origin(server.url)}"
+    answer = _ask(client, server, promql, deadline, at)
+    data = answer.data
+    if isinstance(data, _Matrix):
+        raise Unanswered(f"{_name(server)}: it answers 200, not with a vector or scalar")
+    samples = data.result if isinstance(data, _Vector) else [_Sample(data.result)]
+    series = (Series(answer.redact(each.metric), _parse_number(each.value[1])) for each in samples)
+    return Result(tuple(series), answer.warnings)
+
+
+def query_over_time(
+    client: Client, server: Prometheus, promql: str, deadline: Deadline, at: float
+) -> Curves:
+    """Like :func:`query`, for an expression that ends in a range, such as ``up[5m]``."""
+    answer = _ask(client, server, promql, deadline, at)
+    if not isinstance(answer.data, _Matrix):
+        raise Unanswered(f"{_name(server)}: it answers 200, not with a range of samples")
+    curves = (
+        Curve(
+            answer.redact(each.metric),
+            tuple((time, _parse_number(value)) for time, value in each.values),
+        )
+        for each in answer.data.result
+    )
+    return Curves(tuple(curves), answer.warnings)
+
+
+def _name(server: Prometheus) -> str:
+    return f"Prometheus at {url_origin(server.url)}"
+
+
+def _ask(
+    client: Client, server: Prometheus, promql: str, deadline: Deadline, at: float | None
+) -> _Answer:
+    where = _name(server)
     # Seconds: Prometheus refuses 5.000s.
-    parameters = urlencode({"query": promql, "timeout": f"{max(deadline.left, 0.001):.3f}"})
-    url = f"{server.url.rstrip('/')}/api/v1/query?{parameters}"
+    parameters = {"query": promql, "timeout": f"{max(deadline.left, 0.001):.3f}"}
+    if at is not None:
+        parameters["time"] = f"{at:.3f}"
+    url = f"{server.url.rstrip('/')}/api/v1/query?{urlencode(parameters)}"
     answer = get(client, server, url, deadline)
     reply = answer.reply
     if reply.status in (401, 403):
         problem = explain_refusal(server, reply)
         raise Forbidden(reply.status, "", f"{where}: it answers {reply.status}: {problem}")
-    return _parse_result(reply, where, answer.secrets)
+    return _parse_answer(reply, where, answer.secrets)
 
 
-def _parse_result(reply: Reply, where: str, secrets: tuple[str, ...]) -> Result:
-    """Parse a response, and redact ``secrets``, which a server may echo."""
+def _parse_answer(reply: Reply, where: str, secrets: tuple[str, ...]) -> _Answer:
     try:
         response = msgspec.json.decode(reply.body, type=_QueryResponse)
     except UNREADABLE:
@@ -103,20 +173,10 @@ def _parse_result(reply: Reply, where: str, secrets: tuple[str, ...]) -> Result:
         raise error_class(
             reply.status, printable_line(response.error_type, *secrets), f"{where}: {error}"
         )
-    samples = data.result if isinstance(data, _Vector) else [_Sample(data.result)]
     warnings = list(response.warnings or ())
     if response.is_partial:
         warnings.append("partial response")
-    return Result(
-        tuple(
-            Series(
-                {name: printable_line(text, *secrets) for name, text in sample.metric.items()},
-                _parse_number(sample.value[1]),
-            )
-            for sample in samples
-        ),
-        tuple(printable_line(text, *secrets) for text in warnings),
-    )
+    return _Answer(data, tuple(printable_line(text, *secrets) for text in warnings), secrets)
 
 
 def _parse_number(text: str) -> float:

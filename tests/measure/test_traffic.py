@@ -8,13 +8,15 @@ import time
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from chaosd.config.model import Prometheus as Server
 from chaosd.daemon.wiring import run_in_background
-from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.codes import FAILS
+from chaosd.evidence.traffic_rule import Level, judge_traffic
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.traffic import AFTER, Counted, Requests, SourceCounts
 from chaosd.measure.sampler import KillMeter
@@ -41,16 +43,23 @@ SERIES = {
         'response_total{direction="outbound",dst_namespace="shop",dst_service="SERVICE",'
         'classification="CLASS",status_code="CODE"}'
     ),
+    "Traefik (routers)": (
+        'traefik_router_requests_total{code="CODE",router="r",service="shop-SERVICE-80@kubernetes"}'
+    ),
     "Traefik": 'traefik_service_requests_total{code="CODE",service="shop-SERVICE-80@kubernetes"}',
     "Envoy Gateway": (
         'envoy_cluster_upstream_rq_xx{envoy_cluster_name="httproute/shop/SERVICE/rule/0",'
+        'envoy_response_code_class="FIRST"}'
+    ),
+    "Contour": (
+        'envoy_cluster_upstream_rq_xx{envoy_cluster_name="shop_SERVICE_80",'
         'envoy_response_code_class="FIRST"}'
     ),
 }
 """Requests as each counts them, with the labels that are found in the wild."""
 SERIES |= {
     f"{name} behind a Collector": SERIES[name].replace("{", "_total{")
-    for name in ("ingress-nginx", "Envoy Gateway")
+    for name in ("ingress-nginx", "Envoy Gateway", "Contour")
 }
 
 
@@ -79,7 +88,10 @@ def scrapes() -> Iterator[str]:
 
 
 def scrapes_of_late_errors() -> Iterator[str]:
-    """`late` fails from now on, so that a daemon that asks in the next minutes sees that."""
+    """`late` fails from now on, so that a daemon that asks in the next minutes sees that.
+
+    Its clock runs fast, so Prometheus takes its kill for one of a minute or two earlier.
+    """
     now = time.time()
     for code in ("200", "502"):
         series = SERIES["ingress-nginx"].replace("SERVICE", "late").replace("CODE", code)
@@ -105,8 +117,9 @@ def test_errors_that_begin_with_the_kill(server: Server, number: int) -> None:
     fine = ask(server, f"sick-{number}")
     assert ask(server, "unknown") == Shown()
     assert shown.code == FAILS
-    assert re.match(r"(users|callers) got 37 errors in 2,\d{3} requests in", shown.said)
-    assert shown.said.endswith(f"as {name} counts them; there were none before")
+    assert re.match(r"(users|callers) got 37 errors in 1,\d{3} requests in", shown.said)
+    retries = " (including attempts that it retried)" if SOURCES[number].is_fallback else ""
+    assert shown.said.endswith(f"as {name} counts them{retries}; there were none before")
     assert fine.weaknesses == ()
     assert "got no more errors than before" in fine.passed[FAILS]
 
@@ -136,39 +149,52 @@ def test_a_kill_records_the_errors_that_users_saw(server: Server, tmp_path: Path
             context, daemon.connection.api, run_in_background
         )
 
-        def shown() -> set[str]:
+        def count_errors() -> float:
             kills = context.current.ledger.all_intents() if context.current else ()
-            return {each.code for kill in kills for _, each in assess_intent(kill).weaknesses}
+            traffic = (each for kill in kills for each in kill.shown.traffic.values())
+            return sum(counts.after.errors for each in traffic for counts in each.sources)
 
-        site.bell.until(lambda: FAILS in shown(), "what users met", AFTER / speed + PATIENCE)
+        site.bell.until(lambda: count_errors() > 0, "what users met", AFTER / speed + PATIENCE)
 
 
 def counts_of(after: int, errors_after: int, before: int, errors_before: int) -> Counted:
+    """The figures of an eviction of one of two pods, 100 s after it and 600 s before."""
     spans = Requests(before, errors_before), Requests(after, errors_after)
-    return Counted((SourceCounts("Traefik", *spans),))
+    return Counted((SourceCounts("Traefik", *spans, seconds=100),), pods=2)
+
+
+def changed(counts: Counted, **figures: Any) -> Counted:
+    return replace(counts, sources=(replace(counts.sources[0], **figures),))
 
 
 @pytest.mark.parametrize(
-    ("counts", "blames"),
+    ("counts", "level"),
     [
-        (counts_of(1000, 4, 5000, 0), False),
-        (counts_of(1000, 5, 5000, 0), True),
-        (counts_of(1000, 20, 5000, 50), False),
-        (counts_of(1000, 50, 5000, 50), True),
-        (counts_of(1000, 50, 0, 0), True),
+        (counts_of(1000, 0, 6000, 0), Level.CALM),
+        (counts_of(1000, 4, 6000, 0), Level.UNKNOWN),  # under a second of one pod's requests
+        (counts_of(1000, 5, 6000, 0), Level.HARM),
+        (replace(counts_of(1000, 4, 6000, 0), pods=3), Level.HARM),
+        (counts_of(20, 0, 120, 0), Level.NOTHING),
+        (counts_of(20, 2, 120, 0), Level.UNKNOWN),
+        (counts_of(20, 3, 120, 0), Level.HARM),
+        (counts_of(1000, 14, 6000, 60), Level.CALM),
+        (counts_of(1000, 20, 6000, 60), Level.UNKNOWN),
+        (counts_of(1000, 25, 6000, 60), Level.HARM),
+        (changed(counts_of(1000, 25, 6000, 60), bursts=(8, 8)), Level.UNKNOWN),
+        (changed(counts_of(1000, 20, 6000, 60), soon=Requests(400, 14)), Level.HARM),
+        (counts_of(1000, 500, 6000, 3000), Level.UNKNOWN),
+        (changed(counts_of(1000, 0, 6000, 0), has_gap=True), Level.UNKNOWN),
+        (changed(counts_of(1000, 50, 6000, 0), has_gap=True), Level.HARM),
+        (changed(counts_of(1000, 0, 1200, 0), baseline=120), Level.UNKNOWN),
+        (changed(counts_of(1000, 50, 1200, 0), baseline=120), Level.SUSPECT),
+        (counts_of(1000, 50, 0, 0), Level.SUSPECT),
     ],
 )
-def test_only_clearly_more_errors_blame_a_kill(counts: Counted, blames: bool) -> None:
-    """Than the share of requests that failed before lets expect."""
-    assert bool(findings_of(counts).weaknesses) is blames
-
-
-@pytest.mark.parametrize("counts", [counts_of(20, 0, 5000, 0), counts_of(1000, 4, 5000, 0)])
-def test_few_requests_or_a_few_new_errors_clear_no_workload(counts: Counted) -> None:
-    """Or a kill at a quiet hour would tell a team that its fix works."""
-    findings = findings_of(counts)
-    assert not findings.passed
-    assert not findings.weaknesses
+def test_harm_must_pass_the_limit_and_the_noise(counts: Counted, level: Level) -> None:
+    """And a kill at a quiet hour must not tell a team that its fix works."""
+    reading = judge_traffic(counts)
+    assert reading is not None
+    assert reading.level is level
 
 
 @pytest.mark.slow
@@ -186,6 +212,6 @@ def test_usual_errors_seldom_blame_a_kill() -> None:
     blamed = 0
     for _ in range(5000):
         rate = 10 ** dice.uniform(-3, 2)  # errors in a minute
-        counts = counts_of(4000, happened(4 * rate), 10_000, happened(10 * rate))
+        counts = counts_of(2000, happened(2 * rate), 10_000, happened(10 * rate))
         blamed += bool(findings_of(counts).weaknesses)
     assert blamed < 50

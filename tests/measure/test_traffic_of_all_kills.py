@@ -13,9 +13,10 @@ from msgspec.structs import replace
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.config.model import Action, Select
 from chaosd.config.model import Prometheus as Server
-from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.cascades import describe_bystanders, find_falls
 from chaosd.evidence.codes import FAILS, KEEPS_FAILING
+from chaosd.evidence.completeness import is_complete
 from chaosd.evidence.judged_figures import judge_figures
 from chaosd.evidence.traffic_findings import find_real_errors
 from chaosd.k8s.meta import WorkloadKey
@@ -24,8 +25,9 @@ from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, Shown
 from chaosd.ledger.traffic import AFTER
 from chaosd.measure.aftermath.watch import Aftermath
+from chaosd.measure.traffic.bystanders import MAX_SERVICES, BystanderTraffic
 from chaosd.measure.traffic.cost import is_mixed_with_another_kill, unavoidable_seconds
-from chaosd.measure.traffic.watch import MAX_SERVICES, HitService, RealTraffic
+from chaosd.measure.traffic.watch import HitService, RealTraffic
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
 from tests.evidence.outputs import record_of
@@ -34,8 +36,9 @@ from tests.outputs.witness_stories import SOUND
 from tests.support import scenarios
 from tests.support.scenes.helper_side import HELPER, HELPERS
 from tests.support.scenes.scene import Scene, configured, only, policy
-from tests.support.traffic import ask
+from tests.support.traffic import ask, counted
 from tests.tools.monitoring.prometheus import Prometheus
+from tests.victims.etcd.stub import Stub, http
 
 pytestmark = pytest.mark.slow
 
@@ -63,13 +66,18 @@ SERVICES = {
 }
 
 
+def killed_twice(second: int) -> tuple[float, float]:
+    """It failed for 3 s in this kill, and in one that came 5 minutes earlier."""
+    return failing(0, 3)(second if second >= 0 else second + 300)
+
+
 def newly_called(second: int) -> tuple[float, float]:
     """Its traffic began 100 s before the kill, after which half of it failed for 45 s."""
     return (0, 0) if second < -100 else failing(0, 45, 5, 5)(second)
 
 
 def scrapes(killed: float) -> Iterator[str]:
-    for name, rates in (SERVICES | {"new": newly_called}).items():
+    for name, rates in (SERVICES | {"new": newly_called, "twice": killed_twice}).items():
         for index, code in enumerate((200, 502)):
             labels = f'code="{code}",service="shop-{name}-80@kubernetes"'
             series = f"traefik_service_requests_total{{{labels}}}"
@@ -134,7 +142,7 @@ class Shop:
     def __init__(self, server: Server, killed: float, victim: str = "quiet", **keys: Any) -> None:
         def fill(cluster: Cluster) -> None:
             scenarios.namespace(cluster, HELPERS)
-            for name in (*SERVICES, "uncounted"):
+            for name in dict.fromkeys((*SERVICES, "uncounted", victim)):
                 scenarios.deployment(cluster, "shop", name, 2, opt_in=True, stop_seconds=0)
                 scenarios.endpoints(cluster, "shop", name)
 
@@ -146,7 +154,8 @@ class Shop:
         self._waiting: list[Callable[[], None]] = []
         api = process.connection.api
         self.traffic = RealTraffic(process.context, api, self._waiting.append)
-        aftermath = Aftermath(process.context, ClusterClient(api), lambda do: do(), self.traffic)
+        others = BystanderTraffic(process.context, api, self._waiting.append)
+        aftermath = Aftermath(process.context, ClusterClient(api), lambda do: do(), others)
         process.context.instruments.bystanders = aftermath
         process.process.steps = {**process.process.steps, "aftermath": aftermath.step}
         process.wakes["aftermath"] = process.boot()
@@ -154,9 +163,16 @@ class Shop:
         process.attempt()
         self.scene.run(60)
 
-    def hit(self, name: str) -> None:
-        service = HitService(WorkloadKey("shop", "Deployment", name), name, self.since)
-        self.traffic.count_victims(only(self.scene).id, [service])
+    def hit(self, *names: str) -> None:
+        """End the test requests, so long ago that the real ones are counted by now."""
+        self._catch_up(130)
+        keys = (WorkloadKey("shop", "Deployment", name) for name in names)
+        services = [HitService(key, key.name, self.since, pods=2) for key in keys]
+        self.traffic.store_and_count(only(self.scene), Shown(), services)
+
+    def _catch_up(self, but: float = 0) -> None:
+        passed = self.process.connection.api.clock.boot() - self.since
+        self.scene.run(time.time() - self._killed - passed - but)
 
     def count(self) -> Shown:
         self.count_all()
@@ -164,8 +180,10 @@ class Shop:
 
     def count_all(self) -> None:
         """Let as much virtual time pass as has in Prometheus, and run the queries."""
-        passed = self.process.connection.api.clock.boot() - self.since
-        self.scene.run(time.time() - self._killed - passed)
+        self._catch_up()
+        self.run_queries()
+
+    def run_queries(self) -> None:
         for count in self._waiting:
             count()
 
@@ -259,13 +277,81 @@ def test_real_errors_outlast_a_rollback_that_drops_the_figures(
     assert bool(find_real_errors(stripped, f"shop/Deployment/{name}")) is has_errors
 
 
+def add_earlier_harm(shop: Shop, place: str) -> None:
+    """Record an eviction with real errors 5 minutes earlier, in the ledger or in the history."""
+    intent, context = only(shop.scene), shop.process.context
+    at = intent.reserved_at - timedelta(minutes=5)
+    traffic = {intent.workload: counted(30)}
+    times = dict.fromkeys(("reserved_at", "settled_at", "verdict_at", "closed_at"), at)
+    earlier = replace(intent, id="earlier", recovered_at=at, shown=Shown(traffic=traffic), **times)
+    if place == "history":
+        context.history.record([earlier], context.clock.now(), pytest.fail)
+    else:
+        context.change(lambda old: replace(old, outcomes={**old.outcomes, earlier.id: earlier}))
+
+
+@pytest.mark.parametrize(("name", "place"), [("brief", "history"), ("twice", "ledger")])
+def test_harm_in_two_kills_in_a_row_fails_the_second(
+    server: Server, killed: float, name: str, place: str
+) -> None:
+    """The first one's errors are no noise, and the second one's record needs no other."""
+    shop = Shop(server, killed, name)
+    second = only(shop.scene).id
+    shop.hit(name)
+    add_earlier_harm(shop, place)
+    shop.count_all()
+    intent = shop.process.context.store.newest().ledger.find(second)
+    assert intent is not None
+    assert assess(record_of(intent)).outcome == "failed"
+
+
+@pytest.mark.parametrize("name", ["brief", "uncounted"])
+def test_the_result_waits_until_real_traffic_is_counted(
+    server: Server, killed: float, name: str
+) -> None:
+    shop = Shop(server, killed, name)
+    clock = shop.process.context.clock
+    shop.hit(name)
+    assert not is_complete(only(shop.scene), clock.now())
+    shop.count_all()
+    assert is_complete(only(shop.scene), clock.now())
+
+
+def test_counts_that_come_after_the_result_are_dropped(server: Server, killed: float) -> None:
+    """Or the history would contradict the exit code."""
+    shop = Shop(server, killed, "brief")
+    shop.hit("brief")
+    shop.scene.run(400)
+    assert is_complete(only(shop.scene), shop.process.context.clock.now())
+    shop.run_queries()
+    assert not any(each.sources for each in only(shop.scene).shown.traffic.values())
+
+
+@pytest.mark.parametrize(
+    ("answer", "why"),
+    [
+        ({"warnings": ["a store is down"]}, "Prometheus warns: a store is down"),
+        ({"status": "error"}, "chaosd could not query Prometheus"),
+    ],
+)
+def test_a_failing_prometheus_clears_no_workload_and_ends_the_wait(
+    answer: dict[str, Any], why: str
+) -> None:
+    data = {"resultType": "vector", "result": [{"metric": {}, "value": [1, "5000"]}]}
+    with Stub(http({"status": "success", "data": data} | answer)) as stub:
+        shop = Shop(Server(url=stub.url, alerts="none"), time.time() - AFTER)
+        shop.hit("quiet")
+        shop.count_all()
+    shown = judge_figures(record_of(only(shop.scene)))
+    assert (shown.unknown, shown.passed, shown.traffic_due) == ({FAILS: why}, {}, None)
+
+
 def test_real_errors_withdraw_the_pass_of_a_drained_workload(server: Server, killed: float) -> None:
     shop = Shop(server, killed)
     names = ("brief", "sick")
     checks = {f"shop/Deployment/{name}": ServiceCheck(Served.YES) for name in names}
     shop.process.context.showed(only(shop.scene).id, Shown(checks=checks))
-    for name in names:
-        shop.hit(name)
+    shop.hit(*names)
     assert shop.count().checks == checks
     shown = judge_figures(record_of(only(shop.scene)))
     brief, sick = shown.checks.values()

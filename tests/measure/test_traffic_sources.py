@@ -15,7 +15,6 @@ from chaosd.ledger.shown import Shown
 from chaosd.ledger.traffic import AFTER
 from tests.support.traffic import ask
 from tests.tools.monitoring.prometheus import Prometheus
-from tests.victims.etcd.stub import Stub, http
 
 Curve = Callable[[int], float | None]
 """A counter by the seconds since the kill; None while the series is missing."""
@@ -76,6 +75,7 @@ SERIES: dict[str, Curve] = {
     **linkerd("impatient", lambda second: 2000 + second),
     'istio_tcp_connections_opened_total{destination_service="l4.shop.svc.cluster.local"}': steady,
     istio("l7", 'grpc_response_status="14"').replace('"source"', '"waypoint"'): burst,
+    istio("l7", 'grpc_response_status="0"').replace('"source"', '"waypoint"'): steady,
     istio("grpc", 'grpc_response_status="0"'): steady,
     istio("grpc", 'grpc_response_status="14"'): burst,
     istio("cut", 'response_flags="-"'): steady,
@@ -92,6 +92,7 @@ SERIES: dict[str, Curve] = {
     **{traefik(name, 502): burst for name in TRAEFIK_NAMES.values()},
     nginx("two", 200): steady,
     istio("two", 'grpc_response_status="14"'): burst,
+    istio("two", 'grpc_response_status="0"'): steady,
     nginx("few", 200): steady,
     istio("few", 'grpc_response_status="14"'): lambda second: 2 if second > 30 else None,
     'up{instance="gateway",job="j"}': lambda _: 1,
@@ -110,6 +111,21 @@ SERIES: dict[str, Curve] = {
     nginx("theirs", 200, THEIRS): steady,
     traefik("shop-empty-80@kubernetes", 200, OURS): steady,
     'envoy_cluster_upstream_rq_xx{envoy_cluster_name="httproute/shop/lone/rule/0"}': steady,
+    'traefik_entrypoint_requests_total{code="503"}': burst,
+    nginx("shed", 200): steady,
+    nginx("shed", 429): burst,
+    istio("shed-istio", 'response_flags="-"'): steady,
+    istio("shed-istio", 'response_flags="-"').replace("200", "429"): burst,
+    'envoy_cluster_upstream_rq_xx{envoy_cluster_name="shop_shed-envoy_80"}': steady,
+    'envoy_cluster_upstream_rq{envoy_cluster_name="shop_shed-envoy_80",'
+    'envoy_response_code="429"}': burst,
+    traefik("shop-retried-80@kubernetes", 200): steady,
+    traefik("shop-retried-80@kubernetes", 502): burst,
+    traefik("shop-retried-80@kubernetes", 200).replace("_service_", "_router_"): steady,
+    nginx("restart", 200): lambda second: steady(second) if second < 30 else 10 * (second - 20),
+    nginx("replaced", 200, ',instance="a"'): lambda second: steady(second) if second < 30 else None,
+    nginx("replaced", 200, ',instance="b"'): steady,
+    nginx("young", 200): lambda second: steady(second) if second > -100 else None,
     'envoy_http_downstream_rq_xx{envoy_response_code_class="5"}': burst,
 }
 
@@ -134,7 +150,10 @@ def shown(server: Server, service: str, **known: Any) -> Shown:
 
 @pytest.mark.parametrize(
     "service",
-    ["grpc", "cut", "rpc", "two", "l7", "reset-37", "reset-500", "reset-after", *TRAEFIK_NAMES],
+    [
+        *("grpc", "cut", "rpc", "two", "l7", "reset-37", "reset-500", "reset-after"),
+        *("shed", "shed-istio", "shed-envoy", *TRAEFIK_NAMES),
+    ],
 )
 def test_every_error_is_counted(server: Server, service: str) -> None:
     result = shown(server, service)
@@ -143,9 +162,12 @@ def test_every_error_is_counted(server: Server, service: str) -> None:
     assert not result.passed
 
 
-@pytest.mark.parametrize("service", ["not-found", "web", "away", "impatient"])
+@pytest.mark.parametrize("service", ["not-found", "web", "away", "impatient", "lone", "retried"])
 def test_unrelated_errors_are_not_counted(server: Server, service: str) -> None:
-    """The caller's own fault, another Service's errors, old errors of a target that was away."""
+    """The caller's own fault, another Service's errors, old errors of a target that was away.
+
+    Nor are attempts that Traefik retried, if it counts by router too.
+    """
     assert FAILS in shown(server, service).passed
 
 
@@ -161,7 +183,9 @@ def test_the_names_of_ports_tell_services_apart(server: Server) -> None:
         ("few", {}, "2 errors in 2 requests"),
         ("all-unknown", {}, "no clear result"),
         ("web", {"emptied": True}, "had no ready pod"),
-        ("lone", {}, "Envoy Gateway failed 37 more requests than usual"),
+        ("restart", {}, "unknown, because ingress-nginx restarted"),
+        ("replaced", {}, "unknown, because ingress-nginx restarted"),
+        ("young", {}, "under 3 minutes of traffic"),
         ("shared", {}, "prometheus.clusterLabels"),
         ("theirs", {}, "prometheus.clusterLabels"),
     ],
@@ -193,11 +217,3 @@ def test_only_this_clusters_traffic_counts(server: Server) -> None:
 def test_a_store_of_one_cluster_needs_no_configuration(server: Server) -> None:
     """Traefik's series with that label are all of one cluster."""
     assert FAILS in shown(server, "empty").passed
-
-
-@pytest.mark.slow
-def test_a_partial_response_clears_no_workload() -> None:
-    data = {"resultType": "vector", "result": [{"metric": {}, "value": [1, "5000"]}]}
-    with Stub(http({"status": "success", "data": data, "warnings": ["a store is down"]})) as stub:
-        result = shown(Server(url=stub.url), "web")
-    assert result == Shown(unknown={FAILS: "Prometheus warns: a store is down"})

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator
 from typing import Any
@@ -187,13 +188,22 @@ def report_sockets(world: World) -> Json:
     return {"sockets": {"until": HOLD - 1, "longestGap": 2, "peers": peers}}
 
 
-def count_requests(errors: Burst, promql: str, at: float) -> float | None:
-    """Answer a query for the growth of ingress-nginx's counter; None for any other."""
-    span = re.search(r"\[(\d+)s:\d+s\] offset (\d+)s\)$", promql)
-    if not span or 'requests{exported_namespace="shop",exported_service="web"' not in promql:
-        return None
-    end = at - int(span[2])
-    start = end - int(span[1])
-    if "status=~" in promql:
-        start, end = max(start, errors.start), min(end, errors.start + errors.seconds)
-    return max(0.0, end - start) * _REQUESTS_PER_SECOND
+def answer_query(errors: Burst, promql: str, at: float) -> dict[str, object]:
+    """Answer as a Prometheus that scrapes ingress-nginx every 5 s. Its time is 0 at the kill."""
+    is_ours = 'requests{exported_namespace="shop",exported_service="web"' in promql
+    if span := re.search(r"\[(\d+)s:5s\]$", promql):
+        since, until = -math.inf, math.inf
+        if "status=~" in promql:
+            since, until = errors.start, errors.start + errors.seconds
+        ends = range(math.floor(at / 5) * 5, round(at) - int(span[1]), -5)
+        seconds = ((end, max(0.0, min(end, until) - max(end - 5, since))) for end in ends)
+        values = [[end, str(each * _REQUESTS_PER_SECOND)] for end, each in seconds]
+        return {"resultType": "matrix", "result": [{"values": values}]}
+    value = None
+    if promql == "vector(time())":
+        value = at
+    elif promql == "count(nginx_ingress_controller_requests{})":
+        value = 1
+    elif is_ours and promql.startswith("max(count_over_time("):
+        value = 48
+    return {"resultType": "vector", "result": [{"value": [at, str(value)]}] if value else []}

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from functools import cache, lru_cache, partial
 from types import SimpleNamespace
 from typing import Any, NamedTuple
-from urllib.parse import unquote_plus
+from urllib.parse import parse_qsl
 
 from msgspec import convert, json
 from msgspec.structs import replace
@@ -51,7 +51,7 @@ from chaosd.victims.witness.tally import add_sample, begin_tally
 from tests.evidence import outputs
 from tests.outputs.stories import START, after, killed, step
 from tests.properties.cases import HOLD, READY_PATH, TOLERANCE, Burst, Case, Witness
-from tests.properties.cluster import Cluster, count_requests, report_sockets
+from tests.properties.cluster import Cluster, answer_query, report_sockets
 from tests.properties.network import Call, Network
 from tests.properties.virtual_time import VirtualTime
 from tests.properties.world import BEGINS, REPLICAS, SUCCESSOR_READY, VICTIM, World
@@ -313,16 +313,19 @@ class _Kill:
         self.showed(ID, Shown(witnesses={WEB: tally.shown}))
 
     def count_traffic(self, errors: Burst) -> None:
+        now = 2 * AFTER  # when nothing is left to wait for
+
         def send(tls: object, url: str, *_: object, **__: object) -> Reply:
-            promql = unquote_plus(url.partition("&")[0]) if "nginx" in url else ""
-            count = count_requests(errors, promql, AFTER)
-            series = [{"metric": {}, "value": [0, str(count)]}] if count else []
-            data = {"resultType": "vector", "result": series}
+            query = dict(parse_qsl(url.partition("?")[2]))
+            data = answer_query(errors, query["query"], float(query.get("time", now)))
             return Reply(200, {}, json.encode({"status": "success", "data": data}))
 
         client, server = SimpleNamespace(send=send), Prometheus(url="http://prometheus.invalid")
-        traffic = RealTraffic(self, self._api, _call)
-        traffic._count_victim(HitService(_KEY, "web", 0.0), client, server, ID)
+        service, sampled_at = HitService(_KEY, "web", 0.0, pods=2), self.world.recovered_at
+        self.history = SimpleNamespace(kills=lambda _: ())
+        api = SimpleNamespace(clock=SimpleNamespace(boot=lambda: now, real=float))
+        traffic = RealTraffic(self, api, _call)._count(ID, [service], client, server, sampled_at)
+        self.showed(ID, Shown(traffic=traffic))
 
 
 def _call(work: Callable[[], None]) -> None:

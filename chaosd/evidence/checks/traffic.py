@@ -1,27 +1,32 @@
-"""Withholds a pass if real users got errors, although chaosd's test requests didn't.
+"""Judges a kill by the errors that real users got, which chaosd's test requests may have missed.
 
 For example, the health check answers throughout an eviction, but the gateway's metrics count 300
-errors in that minute. The kill is then NOT MEASURED.
+errors in that minute. The kill is then NOT MEASURED. If the next eviction does the same, that one
+is NOT SURVIVED.
 """
 
 from __future__ import annotations
 
 from functools import cached_property
 
+from msgspec.structs import replace
+
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.codes import FAILS, KEEPS_FAILING
-from chaosd.evidence.traffic_findings import find_real_errors
+from chaosd.evidence.coverage import Basis, Coverage
+from chaosd.evidence.traffic_findings import describe_briefly, find_real_errors
+from chaosd.evidence.traffic_rule import is_harm_repeated, judge_traffic
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.shown import Served
-from chaosd.ledger.traffic import RealErrors
+from chaosd.ledger.traffic import Counted, RealErrors
 from chaosd.ledger.witnessed import Witnessed
 
 
 class RealTrafficCheck(AdditionalCheck):
-    """Doubts a pass if real requests failed. Metrics count errors but don't time them.
+    """Doubts a pass if real requests failed, and fails the kill if that repeats.
 
-    So they never fail a kill: single lost requests are survivable.
+    It never passes one: a gateway doesn't see the callers that bypass it.
     """
 
     @classmethod
@@ -35,14 +40,45 @@ class RealTrafficCheck(AdditionalCheck):
     def _errors(self) -> RealErrors:
         return find_real_errors(self.main.shown, self.main.workload) or RealErrors()
 
+    @property
+    def _code(self) -> str | None:
+        """The weakness that the errors amount to, if they are clear harm of this workload."""
+        return next(filter(self.main.has_weakness, (KEEPS_FAILING, FAILS)), None)
+
+    @property
+    def _counted(self) -> Counted | None:
+        return self.main.shown.traffic.get(self.main.workload)
+
+    @property
+    def awaits_repeat(self) -> bool:
+        """Whether the same harm in the next such kill would fail that one."""
+        return bool(self._code and self._counted) and self.result.effect is Effect.DOUBTS
+
     @cached_property
     def result(self) -> AdditionalResult:
-        why = f"real traffic had errors that this kill may have caused ({self._errors.why})"
-        if self.main.has_weakness(KEEPS_FAILING):
+        counted = self._counted
+        if self._code and counted and (reading := judge_traffic(counted)):
+            seen = describe_briefly(reading.counts)
+            if is_harm_repeated(counted):
+                why = f"{seen}. Real requests failed in the previous such test too"
+                return AdditionalResult(Effect.FAILS, why=why)
+            why = f"{seen}. That may be chance, but if it happens again, the next test fails"
+        elif self._code == KEEPS_FAILING:
             why = "real traffic had more errors than this kill explains"
-        elif self.main.has_weakness(FAILS):
+        elif self._code:
             why = "real traffic had errors, and the metrics don't show for how long"
+        else:
+            why = f"real traffic had errors that this kill may have caused ({self._errors.why})"
         return AdditionalResult(Effect.DOUBTS, why=why)
+
+    def is_cleared_by(self, later: Check, witnessed: Witnessed | None) -> bool:
+        """Only a kill with enough calm traffic would have shown the errors again."""
+        return self._code in later.shown.passed
+
+    def add_blind_spots(self, coverage: Coverage) -> Coverage:
+        if self.result.effect is Effect.FAILS and self.main.result.served is not Served.NO:
+            return replace(coverage, basis=Basis.REAL_TRAFFIC, port="")
+        return coverage
 
     def is_excused_by(self, witnessed: Witnessed | None) -> bool:
         """Whether the outage that a store's witness saw may explain all errors.

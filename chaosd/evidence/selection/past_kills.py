@@ -24,6 +24,7 @@ from msgspec.structs import astuple, replace
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.cascades import MAX_KILLS, Beside, Series, find_beside
 from chaosd.evidence.checks.service import follows_pod
+from chaosd.evidence.checks.traffic import RealTrafficCheck
 from chaosd.evidence.codes import CALLER_STAYS
 from chaosd.evidence.fleet.later_kills import decides_after, ends_sparing
 from chaosd.evidence.hit import Aim, Tested
@@ -93,6 +94,8 @@ class PastKill(Struct, frozen=True, gc=False):
     # For the queue.
     has_finding: bool = False
     """Whether it showed a failure or a weakness, other than a caller's."""
+    awaits_repeat: bool = False
+    """Whether real traffic showed harm, which only a second such kill can confirm."""
     dead_end: DeadEnd = DeadEnd.NO
     """Whether it would have no verdict again, with the same setup and ``check_settings``."""
     check_settings: str | None = None
@@ -233,9 +236,15 @@ def _summarize_result(
         passed_by=method_of_pass(assessed),
         is_unproxied=assessed.checks.main.result.is_unproxied,
         has_finding=has_failed or has_weakness,
+        awaits_repeat=outcome is Outcome.UNMEASURED and _awaits_repeat(assessed),
         dead_end=DeadEnd.NO if has_caveat else dead_end_of(assessed),
         check_settings=assessed.shown.check_settings,
     )
+
+
+def _awaits_repeat(assessed: WorkloadAssessment) -> bool:
+    checks = assessed.checks.additional
+    return any(isinstance(check, RealTrafficCheck) and check.awaits_repeat for check in checks)
 
 
 def _summarize_intent(intent: Intent, zone: str) -> Iterable[PastKill]:

@@ -14,7 +14,8 @@ explains the queue to users.
 
 A kill without a clear result still counts as a turn, so that no workload is killed over and over.
 Among the untested, new workloads come last. A withdrawn failure is retested first, like a possible
-fix. A custom kind without a known setup shows no change, so its fixes get no priority.
+fix, and so is harm in real traffic that has yet to repeat.
+A custom kind without a known setup shows no change, so its fixes get no priority.
 
 Workloads that are spared only once their pods are read, as by a full budget, stay at the head of
 the queue. So :mod:`chaosd.kill.attempt` limits how many of them it passes, and then picks at
@@ -51,12 +52,15 @@ class Change(IntEnum):
     SETUP = 0
     FORGIVEN = 1
     RELEASE = 2
+    NONE = 3
+    """Nothing has changed, but harm in real traffic may have been chance."""
 
 
 _RETEST_GAPS = {
     Change.SETUP: timedelta(days=7),
     Change.FORGIVEN: timedelta(0),
     Change.RELEASE: timedelta(days=14),
+    Change.NONE: timedelta(days=7),
 }
 """So that a workload which changes all the time can't keep the front of the queue."""
 
@@ -136,7 +140,8 @@ class _RetestState(Struct, gc=False):
                 return Change.SETUP
         if self._is_newly_forgiven(now):
             return Change.FORGIVEN
-        return _change_since(self.finding, revision) if self.finding else None
+        change = _change_since(self.finding, revision) if self.finding else None
+        return Change.NONE if change is None and self.last and self.last.awaits_repeat else change
 
     def _is_newly_forgiven(self, now: datetime) -> bool:
         """Whether a person has withdrawn a failure since its last turn."""

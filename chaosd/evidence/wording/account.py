@@ -161,6 +161,8 @@ def tell(
 def _describe_measuring(kill: Kill) -> str:
     if kill.shown.awaits_api_reads and kill.verdict == Verdict.INCONCLUSIVE.word:
         return "The Kubernetes API is still being measured."
+    if kill.shown.traffic_due:
+        return "It has recovered. chaosd is waiting for Prometheus to count its users' errors."
     return "It has recovered. chaosd is still measuring the effects."
 
 

@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from chaosd.evidence.assessment import Assessment, assess_intent
 from chaosd.evidence.checks.table import check_types
-from chaosd.evidence.completeness import complete_by, has_deciding_measurement
+from chaosd.evidence.completeness import complete_by, has_deciding_measurement, is_counting_traffic
 from chaosd.evidence.result import KillResult, result_of_intent
 from chaosd.evidence.wording.account import Account, details_of, tell_intent
 from chaosd.history.records import whole_record
@@ -44,7 +44,8 @@ def conclude(intent: Intent, now: datetime, *, is_measured: bool = True) -> Conc
         result = result_of_intent(intent, assessment)
         return Conclusion(result, tell_intent(intent), (), not intent.owes_undo, assessment)
     is_final = intent.verdict is not None and now >= complete_by(intent, is_measured=is_measured)
-    is_measuring = not is_final and not has_deciding_measurement(intent)
+    is_missing = not has_deciding_measurement(intent) or is_counting_traffic(intent, now)
+    is_measuring = is_missing and not is_final
     result = result_of_intent(intent, assessment, is_measuring=is_measuring)
     account = tell_intent(intent, is_measuring=is_measuring)
     kill = whole_record(intent)

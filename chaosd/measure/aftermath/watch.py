@@ -34,7 +34,7 @@ from chaosd.measure.aftermath.bystanders import (
     with_owners,
 )
 from chaosd.measure.aftermath.failover import Reading, Watched, follow_failover, unmeasured
-from chaosd.measure.traffic.watch import RealTraffic
+from chaosd.measure.traffic.bystanders import BystanderTraffic
 from chaosd.reasons import Code, Reason
 from chaosd.text import clipped
 from chaosd.victims.control_plane.instances import read_instance_pods
@@ -59,7 +59,7 @@ class Aftermath:
         context: Context,
         reads: ClusterClient,
         start: Callable[[Callable[[], None]], None],
-        traffic: RealTraffic | None = None,
+        traffic: BystanderTraffic | None = None,
     ) -> None:
         self._traffic = traffic
         self._context = context

@@ -262,8 +262,10 @@ class ServiceSampler:
             if intent.placebo or not (observed and name) or service.destination.diverted:
                 continue
             if facts_of(intent.action).keeps_pod or _full_grace(service, intent) is not None:
-                workload = service.subject.workload
-                yield HitService(workload, name, observed.sent, service.port_names, service.emptied)
+                subject, ports = service.subject, service.port_names
+                yield HitService(
+                    subject.workload, name, observed.sent, ports, service.emptied, subject.replicas
+                )
 
 
 def _full_grace(service: ServiceSamples, intent: Intent) -> float | None:

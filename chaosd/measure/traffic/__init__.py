@@ -1,5 +1,7 @@
 """What real callers saw, according to the metrics of a gateway or a mesh.
 
-Read ``watch`` first. ``count`` queries the ``sources``, and ``cost`` says which errors even a
-healthy workload can't avoid.
+Read ``watch`` first, which follows the victims. ``bystanders`` does that for other workloads.
+``store`` asks Prometheus for the counters of the ``sources``, and ``count`` reduces their growth
+to figures. ``cost`` says which errors even a healthy workload can't avoid, and ``earlier`` what
+other kills mean for this one.
 """

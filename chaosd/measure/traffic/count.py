@@ -1,4 +1,4 @@
-"""Count a Service's real requests and errors, before and after a kill.
+"""Reduce the growth of a Service's counters to the few figures that a kill's record keeps.
 
 Gateways and meshes count requests, and Prometheus stores the counts. Only these show what users
 got. :mod:`chaosd.evidence.traffic_rule` says what the figures mean.
@@ -6,270 +6,146 @@ got. :mod:`chaosd.evidence.traffic_rule` says what the figures mean.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
-from dataclasses import dataclass
-from functools import cached_property
+import math
+from collections.abc import Iterable, Sequence
+from itertools import accumulate
 
+from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.calls import CallFailed
-from chaosd.config.model import Prometheus
-from chaosd.evidence.traffic_rule import (
-    MAX_UNAVOIDABLE,
-    Level,
-    compare_costly,
-    find_unanswered,
-    is_clearly_worse,
+from chaosd.ledger.traffic import (
+    AFTER,
+    BEFORE,
+    JUST_BEFORE,
+    LATE,
+    SOON,
+    TAIL,
+    Growth,
+    Requests,
+    SourceCounts,
 )
-from chaosd.http import Client, Deadline
-from chaosd.ledger.traffic import AFTER, BEFORE, JUST_BEFORE, TAIL, Growth, Requests, SourceCounts
-from chaosd.measure.traffic.sources import SOURCES, Source, selectors_for
-from chaosd.probes.ask import query
-from chaosd.probes.judge import Series, data_warning
+from chaosd.measure.traffic.store import STEP, InDoubtError, RequestCounter, Steps, Store, Timeline
 
-_STEP = 10
-"""Seconds between the moments at which counters are compared."""
-_TIMEOUT = 10.0
-_MAX_COUNT = 1e18
-_CLUSTER_LABELS = ("cluster", "cluster_name", "k8s_cluster", "k8s_cluster_name")
-"""The labels that metrics stores commonly use to tell clusters apart."""
-_BY_CLUSTER = f"by ({', '.join(_CLUSTER_LABELS)})"
+MAX_LOOKBACK = 3 * BEFORE
+"""For how many seconds a baseline reaches back, if earlier kills took up the time since."""
+_BULK = (0.1, 0.9)
+"""The shares of the errors that have been counted when most of them begin, and end."""
 
 
-class _InDoubtError(Exception):
-    """The numbers that Prometheus gives may not be those of this Service; the message says why."""
+class Window(Struct, frozen=True):
+    """Which requests belong to a kill. Times are seconds since it.
+
+    ``settled``: when the old pod was gone and the new one Ready; None if the kill must cost errors.
+    ``earlier`` has the start and end of the workload's earlier kills.
+    """
+
+    settled: float | None = None
+    earlier: Sequence[tuple[float, float]] = ()
+
+    def seconds(self, counters: Iterable[RequestCounter]) -> float:
+        """When the last of those requests have been scraped."""
+        if self.settled is None:
+            return AFTER
+        scrape = max((counter.scrape for counter in counters), default=0)
+        return math.ceil((self.settled + LATE + scrape) / STEP + 1) * STEP
 
 
 def count_service(
-    client: Client,
-    server: Prometheus,
-    namespace: str,
-    service: str,
-    late: float = 0,
-    *,
-    ports: Sequence[str] = (),
-    is_costly: bool = False,
+    store: Store, counters: Sequence[RequestCounter], window: Window
 ) -> tuple[SourceCounts, ...]:
-    """Count the real traffic of the ``AFTER`` seconds that ended ``late`` seconds ago.
-
-    ``ports`` are the names of the Service's ports, if known. ``is_costly``: the kill must cost
-    errors. The result is empty if nothing counts its requests. Raises CallFailed.
-    """
-    store = _Store(client, server, late)
+    """Count a Service's traffic in a ``store`` as of the window's end. Raises CallFailed."""
+    seconds = window.seconds(counters)
     results = []
-    for source in SOURCES:
-        selectors = selectors_for(source, namespace, service, ports)
+    for counter in counters:
+        before = (MAX_LOOKBACK if window.earlier else BEFORE) + counter.scrape + STEP
         try:
-            if counts := store.count_source(source, selectors, is_costly=is_costly):
-                results.append(_with_hidden_errors(counts, store, source, selectors))
-        except _InDoubtError as doubt:
-            results.append(SourceCounts(source.name, why=str(doubt)))
+            counts = summarize(store.read(counter, before, seconds), counter, window, seconds)
+            results += [counts] if counts.before.total or counts.after.total else []
+        except InDoubtError as doubt:
+            results.append(SourceCounts(counter.source.name, why=str(doubt)))
     return tuple(results)
 
 
-def _with_hidden_errors(
-    counts: SourceCounts, store: _Store, source: Source, selectors: Sequence[str]
+def summarize(
+    timeline: Timeline, counter: RequestCounter, window: Window, seconds: float
 ) -> SourceCounts:
-    """Add the counters of the errors that a source leaves out. The others stand if that fails."""
-    try:
-        counts = replace(counts, unrouted=store.count_unrouted(source))
-        return replace(counts, started=store.count_started(source, selectors))
-    except (_InDoubtError, CallFailed) as error:
-        return replace(counts, why=str(error))
+    """Give the figures of the baseline, and of the ``seconds`` after the kill."""
+    source = counter.source
+    baseline, after = _choose_baseline(timeline, counter.scrape, window), steps_of(0, seconds)
+    tail = steps_of(seconds - TAIL, seconds)
+    started = timeline.started
+    counts = SourceCounts(
+        source.name,
+        count_steps(timeline, baseline),
+        count_steps(timeline, after),
+        baseline=len(baseline) * STEP,
+        seconds=seconds,
+        started=None
+        if started is None
+        else Growth(*(_add_up(started, steps) for steps in (baseline, after, tail))),
+        has_gap=timeline.has_gap,
+        has_retries=source.is_fallback,
+        lacks_unrouted=source.lacks_unrouted,
+        who=source.who,
+        why=timeline.why,
+    )
+    if window.settled is None:
+        just_before = count_steps(timeline, steps_of(-JUST_BEFORE, 0))
+        return replace(counts, just_before=just_before, tail=count_steps(timeline, tail))
+    soon, usual = steps_of(0, seconds - (LATE - SOON)), counts.before.share
+    calm, excess = (_list_excess(timeline, steps, usual) for steps in (baseline, after))
+    return replace(
+        counts,
+        soon=count_steps(timeline, soon),
+        bursts=(_find_worst_burst(calm, len(soon)), _find_worst_burst(calm, len(after))),
+        failing=_time_errors(excess, counter.scrape),
+    )
 
 
-class Survey:
-    """Counts the errors of many Services after one kill, with few queries for each.
-
-    ``late`` says for how many seconds ``AFTER`` has been over. The kill must cost all requests of
-    ``unavoidable`` seconds, and was the newest one for ``alone`` seconds. Its methods raise
-    CallFailed.
-    """
-
-    def __init__(
-        self,
-        client: Client,
-        server: Prometheus,
-        late: Callable[[], float],
-        unavoidable: float,
-        alone: float,
-    ) -> None:
-        self._alone = alone
-        self._client = client
-        self._server = server
-        self._late = late
-        self._unavoidable = unavoidable
-
-    @property
-    def can_tell(self) -> bool:
-        """Whether errors can be told from those that the kill must cost, and any are counted."""
-        return self._unavoidable <= MAX_UNAVOIDABLE and bool(self._sources)
-
-    @cached_property
-    def _sources(self) -> list[Source]:
-        store = _Store(self._client, self._server, self._late())
-        with suppress(_InDoubtError):
-            return [source for source in SOURCES if store.has_series(source)]
-        return []
-
-    def count_errors(self, namespace: str, service: str, ports: Sequence[str]) -> int | None:
-        """Count a Service's errors if the kill doesn't explain them, else 0; None if unknown."""
-        results = []
-        is_in_doubt = False
-        for source in self._sources:
-            try:
-                errors = self._count_at(source, selectors_for(source, namespace, service, ports))
-                results += [] if errors is None else [errors]
-            except _InDoubtError:
-                is_in_doubt = True
-        # Each source sees other callers, so one can't clear what another leaves in doubt.
-        return None if is_in_doubt and not any(results) else max(results, default=None)
-
-    def _count_at(self, source: Source, selectors: Sequence[str]) -> int | None:
-        """Like :meth:`count_errors`, for one source. Raises _InDoubtError."""
-        store = _Store(self._client, self._server, self._late())
-        counts = store.count_source(source, selectors, is_costly=True)
-        reading = compare_costly(counts, self._unavoidable) if counts else None
-        if counts is None or reading is None or reading.level is Level.NOTHING:
-            return None
-        if reading.level is Level.CALM:
-            counts = replace(counts, started=store.count_started(source, selectors))
-            if find_unanswered(counts, self._unavoidable) is None:
-                return 0
-        if reading.level is not Level.HARM:
-            raise _InDoubtError("no clear result")
-        if self._alone < AFTER:
-            seconds = max(1.0, self._alone)
-            first = store.count_span(source, selectors, seconds, AFTER - seconds)
-            if not is_clearly_worse(first, counts.before.share):
-                raise _InDoubtError("its requests began to fail during a later kill")
-        return round(counts.after.errors)
+def steps_of(start: float, end: float) -> range:
+    """The steps between two times, in seconds since the kill."""
+    return range(math.floor(start / STEP) + 1, math.ceil(end / STEP) + 1)
 
 
-@dataclass(frozen=True)
-class _Store:
-    """A Prometheus, asked about a kill that was ``AFTER`` and ``late`` seconds ago."""
-
-    client: Client
-    server: Prometheus
-    late: float
-
-    def count_source(
-        self, source: Source, selectors: Sequence[str], *, is_costly: bool
-    ) -> SourceCounts | None:
-        """The requests and errors that a source has counted in this cluster; None without any."""
-        totals = [0.0, 0.0, 0.0, 0.0]
-        # One at a time, so that no URL gets too long for a proxy.
-        for labels in selectors:
-            after, before = self._growth(self._requests(source, labels))
-            if not after and not before:
-                continue
-            self._check_cluster(source, [*after, *before])
-            errors_after, errors_before = self._growth(self._errors(source, labels))
-            for index, series in enumerate((before, errors_before, after, errors_after)):
-                totals[index] += _total(series)
-        if not any(totals):
-            return None
-        counts = SourceCounts(
-            source.name, Requests(*totals[:2]), Requests(*totals[2:]), who=source.who
-        )
-        if not (is_costly and (counts.after.errors or source.started)):
-            return counts
-        just_before = self.count_span(source, selectors, JUST_BEFORE, AFTER)
-        tail = self.count_span(source, selectors, TAIL, 0)
-        return replace(counts, just_before=just_before, tail=tail)
-
-    def count_span(
-        self, source: Source, selectors: Sequence[str], seconds: float, end: float
-    ) -> Requests:
-        """The requests and errors of ``seconds``, until ``end`` seconds before ``AFTER`` ends."""
-        requests = errors = 0.0
-        for labels in selectors:
-            requests += _total(self._during(self._requests(source, labels), seconds, end))
-            errors += _total(self._during(self._errors(source, labels), seconds, end))
-        return Requests(requests, errors)
-
-    def count_started(self, source: Source, selectors: Sequence[str]) -> Growth | None:
-        """The requests that began, if the source has a counter of its own for those."""
-        if source.started is None:
-            return None
-        starts = replace(source, metric=source.started)
-        counters = [self._requests(starts, labels) for labels in selectors]
-        return Growth(
-            *(
-                sum(_total(self._during(counter, seconds, end)) for counter in counters)
-                for seconds, end in ((BEFORE, AFTER), (AFTER, 0), (TAIL, 0))
-            )
-        )
-
-    def count_unrouted(self, source: Source) -> Growth | None:
-        """The errors without a Service's name, if the source has such."""
-        if source.unrouted is None:
-            return None
-        counter = source.unrouted.replace("{cluster}", self.server.cluster_labels)
-        after, before = map(_total, self._growth([counter]))
-        return Growth(before, after)
-
-    def has_series(self, source: Source) -> bool:
-        """Whether the source counts any requests in this cluster."""
-        series = f"{source.metric}{{{self.server.cluster_labels}}}"
-        return bool(self._query(f"count({series} offset {self.late + 1:.0f}s)"))
-
-    def _requests(self, source: Source, labels: str) -> list[str]:
-        return [f"{source.metric}{{{labels},{self.server.cluster_labels}}}"]
-
-    def _errors(self, source: Source, labels: str) -> list[str]:
-        cluster = self.server.cluster_labels
-        return [f"{source.metric}{{{labels},{error},{cluster}}}" for error in source.errors]
-
-    def _check_cluster(self, source: Source, requests: Sequence[Series]) -> None:
-        """Other clusters have Services of the same name."""
-        labels = sorted({name for series in requests for name in series.labels})
-        if self.server.cluster_labels or not labels:
-            return
-        by = f"group by ({', '.join(labels)})"
-        labelled = f'{{{labels[0]}!=""}} offset {self.late + 1:.0f}s'
-        scraped = self._query(f"{by} (up{labelled}) or {by} ({source.metric}{labelled})")
-        clusters = [series.labels for series in (*scraped, *requests)]
-        if len({tuple(sorted(cluster.items())) for cluster in clusters}) > 1:
-            raise _InDoubtError(
-                f"Prometheus has series of several clusters, by the label {labels[0]}:"
-                " write which is this one in prometheus.clusterLabels"
-            )
-
-    def _growth(self, counters: Sequence[str]) -> tuple[Sequence[Series], Sequence[Series]]:
-        """By how much counters have grown in each cluster, after the kill and before it."""
-        return self._during(counters, AFTER, 0), self._during(counters, BEFORE, AFTER)
-
-    def _during(self, counters: Sequence[str], seconds: float, end: float) -> Sequence[Series]:
-        steps = " or ".join(map(_step_growth, counters))
-        # Older Prometheus knows no offset of 0 s.
-        span = f"[{seconds:.0f}s:{_STEP}s] offset {end + self.late + 1:.0f}s"
-        return self._query(f"sum_over_time(sum {_BY_CLUSTER} ({steps}){span})")
-
-    def _query(self, promql: str) -> Sequence[Series]:
-        result = query(self.client, self.server, promql, Deadline(_TIMEOUT))
-        if (warning := data_warning(result.warnings)) is not None:
-            raise _InDoubtError(f"Prometheus warns: {warning}")
-        return result.series
+def count_steps(timeline: Timeline, steps: Sequence[int]) -> Requests:
+    """The requests and errors of these steps."""
+    return Requests(_add_up(timeline.requests, steps), _add_up(timeline.errors, steps))
 
 
-def _step_growth(counter: str) -> str:
-    """PromQL for what each series of a counter has grown by in the last step.
-
-    Unlike `increase`, it counts a new series, such as that of the first error ever. A series has
-    started from zero again if it has fallen, or if it was missing while its target was scraped:
-    the gateway was restarted. One whose target was only away for some minutes has not.
-    """
-    ago = f"offset {_STEP}s"
-    now = f"last_over_time({counter}[{_STEP}s])"
-    away = f"last_over_time({counter}[15m] {ago}) unless on (job, instance) (up {ago} == 1)"
-    return f"(({now} - ({counter} {ago} or ({away})) >= 0) or {now})"
+def _add_up(growth: Steps, steps: Iterable[int]) -> float:
+    return sum(growth.get(step, 0.0) for step in steps)
 
 
-def _total(series: Iterable[Series]) -> float:
-    total = sum(item.value for item in series)
-    if not 0 <= total < _MAX_COUNT:
-        raise CallFailed("Prometheus returned a request count that is not a possible number")
-    return total
+def _choose_baseline(timeline: Timeline, scrape: int, window: Window) -> list[int]:
+    """The last steps before the kill that no earlier kill can have spoiled."""
+    per_scrape = scrape // STEP
+    # A gateway's first sample has all that it counted before Prometheus began to scrape it.
+    first = min(timeline.requests, default=1) + per_scrape
+    spoiled = {step for at, end in window.earlier for step in steps_of(at, end + LATE + scrape)}
+    steps = [step for step in range(first, 1) if step not in spoiled][-round(BEFORE / STEP) :]
+    return steps[len(steps) % per_scrape :]  # whole scrapes, or the rate would be wrong
+
+
+def _list_excess(timeline: Timeline, steps: Iterable[int], usual: float) -> list[float]:
+    """For each step, its errors beyond the ``usual`` share."""
+    requests, errors = timeline.requests, timeline.errors
+    return [errors.get(step, 0.0) - usual * requests.get(step, 0.0) for step in steps]
+
+
+def _find_worst_burst(excess: Sequence[float], length: int) -> float:
+    """The most excess errors in ``length`` steps in a row."""
+    sums = (sum(excess[start : start + length]) for start in range(len(excess)))
+    return round(max((0.0, *sums)), 1)
+
+
+def _time_errors(excess: Sequence[float], scrape: int) -> tuple[int, int] | None:
+    """Between which seconds after the kill most excess errors must have come; None without any."""
+    so_far = [*accumulate(max(0.0, errors) for errors in excess)]
+    if not (so_far and so_far[-1]):
+        return None
+    first, last = (
+        next(step for step, errors in enumerate(so_far, 1) if errors >= share * so_far[-1])
+        for share in _BULK
+    )
+    # A step may end up to one step early, and a scrape has what came since the one before.
+    return max(0, (first - 2) * STEP - scrape), last * STEP

@@ -15,8 +15,30 @@ __all__ = ["SOURCES", "Source", "selectors_for"]
 
 _DNS_LABEL = re.compile("[a-z0-9-]{1,63}")
 """The names of namespaces and Services. None of these characters has a meaning in a selector."""
-_HTTP_ERRORS = "5..|499"
-"""With 499, the client gave up waiting."""
+_HTTP_ERRORS = "5..|429|499"
+"""With 429, the pods that are left may be shedding load. With 499, the client gave up waiting."""
+
+# For gRPC, `code` is the gRPC status, and Unknown where Traefik answered itself. Without a ready
+# pod it answers 503, or drops the route and answers 404.
+# pkg/middlewares/metrics/metrics.go and pkg/server/router/router.go of Traefik
+_TRAEFIK_ROUTERS = Source(
+    "Traefik",
+    "traefik_router_requests_total",
+    ('exported_service=~"{traefik}"', 'exported_service="",service=~"{traefik}"'),
+    (f'code=~"{_HTTP_ERRORS}|{GRPC_ERRORS}"',),
+    lacks_unrouted=True,
+)
+# It counts by HTTPRoute, which often has the name of its Service. Without a ready pod, the route
+# becomes a direct response of 500 or 503, which no cluster counts.
+# internal/gatewayapi/route.go of Envoy Gateway
+_ENVOY_GATEWAY = Source(
+    "Envoy Gateway",
+    "envoy_cluster_upstream_rq_xx",
+    ('envoy_cluster_name=~"httproute/{namespace}/{service}/rule/.+"',),
+    ('envoy_response_code_class="5"',),
+    other_errors=(("envoy_cluster_upstream_rq", 'envoy_response_code="429"'),),
+    lacks_unrouted=True,
+)
 
 _AS_EXPOSED = (
     # Prometheus puts `exported_` before labels that it has set itself, unless told to honor them.
@@ -33,33 +55,24 @@ _AS_EXPOSED = (
         (f'status=~"{_HTTP_ERRORS}"',),
     ),
     *(mesh.requests for mesh in MESHES if mesh.requests),
-    # For gRPC, `code` is the gRPC status, and Unknown where Traefik answered itself. Without a
-    # ready pod it answers 503, or drops the route and answers 404.
-    # pkg/middlewares/metrics/metrics.go and pkg/server/service/service.go of Traefik
-    Source(
-        "Traefik",
-        "traefik_service_requests_total",
-        ('exported_service=~"{traefik}"', 'exported_service="",service=~"{traefik}"'),
-        (f'code=~"{_HTTP_ERRORS}|{GRPC_ERRORS}"',),
-        unrouted='traefik_entrypoint_requests_total{code=~"503|404|2",{cluster}}',
-    ),
-    # It counts by HTTPRoute, which often has the name of its Service. Without a ready pod, the
-    # route becomes a direct response of 500 or 503, which no cluster counts.
-    # internal/gatewayapi/route.go of Envoy Gateway
-    Source(
-        "Envoy Gateway",
-        "envoy_cluster_upstream_rq_xx",
-        ('envoy_cluster_name=~"httproute/{namespace}/{service}/rule/.+"',),
-        ('envoy_response_code_class="5"',),
-        unrouted='envoy_http_downstream_rq_xx{envoy_response_code_class="5",{cluster}}',
+    _TRAEFIK_ROUTERS,
+    # Routers are only counted with `addRoutersLabels`, and name no Service behind an HTTPRoute.
+    replace(_TRAEFIK_ROUTERS, metric="traefik_service_requests_total", is_fallback=True),
+    _ENVOY_GATEWAY,
+    # AltStatName in Contour's source. Envoy counts "no healthy upstream" for the cluster too.
+    replace(
+        _ENVOY_GATEWAY,
+        name="Contour",
+        selectors=('envoy_cluster_name=~"{namespace}_{service}_[0-9]+"',),
+        lacks_unrouted=False,
     ),
 )
 
 
 def _with_total(source: Source) -> Source:
     """The source behind an OpenTelemetry Collector, which ends every counter's name in `_total`."""
-    unrouted = source.unrouted and source.unrouted.replace("{", "_total{", 1)
-    return replace(source, metric=f"{source.metric}_total", unrouted=unrouted)
+    other_errors = tuple((f"{metric}_total", matcher) for metric, matcher in source.other_errors)
+    return replace(source, metric=f"{source.metric}_total", other_errors=other_errors)
 
 
 SOURCES = (

@@ -27,10 +27,10 @@ PROXY = Workload("proxy", ("nginx", "-c", "/srv/nginx-proxy.conf"), 1, probe_pat
 """It keeps the address that the pod of BACKEND had when it started, and stays Ready."""
 QUIET = Workload("quiet", replicas=1, cpu="100m")
 ROUTES = {SOUND: 8001, CRASHED: 8002, PROXY: 8003, QUIET: 8004}
-_CALM_SECONDS = 75
-"""Only workloads that have been Ready for a minute are compared."""
+_CALM_SECONDS = 220
+"""An eviction is only judged after 3 minutes of traffic, from the second scrape on."""
 _COUNT_SECONDS = 360
-"""chaosd asks Prometheus four minutes after a kill."""
+"""chaosd asks Prometheus about other workloads four minutes after a kill."""
 
 
 def install(cluster: Cluster, chaosd: Release) -> None:
@@ -56,7 +56,11 @@ def read_counted(chaosd: Release, *intents: str) -> list[Json] | None:
     """What these kills showed, once chaosd has counted the real traffic of all."""
     time.sleep(10)  # each call starts a program in chaosd's pod
     shown = {kill["id"]: kill.get("shown", {}) for kill in chaosd.kills()}
-    is_counted = all(shown[intent].get("bystanders", {}).get("counted") for intent in intents)
+    is_counted = all(
+        shown[intent].get("bystanders", {}).get("counted")
+        and not any("due" in counts for counts in shown[intent].get("traffic", {}).values())
+        for intent in intents
+    )
     return [shown[intent] for intent in intents] if is_counted else None
 
 

@@ -2,7 +2,7 @@
 
 It shares no code with chaosd. It sends RATE requests a second to SERVICE, by default ten, and five
 to CONTROL, which nobody kills, each on a new connection and without waiting for the one before.
-Prints "started" after three seconds. When its input ends, or after ten minutes, it prints each
+Prints "started" after three seconds. When its input ends, or after 15 minutes, it prints each
 request's start and error as JSON.
 """
 
@@ -17,7 +17,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 TIMEOUT = 2
-MAX_ROUNDS = 6000
+MAX_ROUNDS = 9000
 
 
 def get(address, port=80):

@@ -1,12 +1,13 @@
 """Tells an owner that their gateway or mesh counted errors during a kill that seemed to pass.
 
-For example: "real traffic had more errors than this kill explains".
+For example: "Traefik counted 37 errors in 1,100 requests from real users".
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
+from chaosd.evidence.checks.additional import Effect
 from chaosd.evidence.checks.traffic import RealTrafficCheck
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry
@@ -14,7 +15,7 @@ from chaosd.evidence.wording.checks.base import AdditionalWording
 
 
 class RealTrafficWording(AdditionalWording[RealTrafficCheck]):
-    """The words for errors in real traffic. Counters have no times, so there is no timeline."""
+    """The words for errors in real traffic. Scrapes are too far apart for a timeline."""
 
     covers_main = False
 
@@ -23,6 +24,10 @@ class RealTrafficWording(AdditionalWording[RealTrafficCheck]):
         if self.check.is_excused_by(main.shown.witnesses.get(main.workload)):
             return "real traffic had errors, which the outage may explain"
         return self.check.result.why
+
+    @property
+    def has_whole_cost(self) -> bool:
+        return self.check.result.effect is Effect.FAILS
 
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         return iter(())

@@ -1,0 +1,161 @@
+"""Harm in real traffic earns a retest, fails the second kill in a row, and ends with a calm one."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from chaosd.config.model import Action
+from chaosd.evidence.assessment import assess
+from chaosd.evidence.codes import FAILS
+from chaosd.evidence.fleet.progress import Progress, Standing
+from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.result import KillResult
+from chaosd.evidence.selection.past_kills import PastKills, summarize_kills
+from chaosd.evidence.selection.queue import Change, Turns
+from chaosd.evidence.wording.conclusion import conclude
+from chaosd.history.records import Kill
+from chaosd.ledger import changes
+from chaosd.ledger.ledger import Intent, Revision
+from chaosd.ledger.shown import Moments
+from chaosd.ledger.traffic import Counted, Requests, SourceCounts
+from chaosd.measure.traffic.earlier import follows_harm
+from chaosd.outputs.metrics.new_results import NewResults
+from tests.evidence.every_kill import KILLS
+from tests.evidence.outputs import (
+    FAILED,
+    UNMEASURED,
+    gauge_labels,
+    ledger_of,
+    outputs,
+    record_of,
+    texts_of,
+)
+from tests.support.intents import WEB
+from tests.support.scenes.scene import policy
+from tests.support.traffic import counted
+
+SETUP, NEW_SETUP = Revision("1", "a", "a"), Revision("2", "b", "b")
+HARM, REPEATED, CALM = counted(90), counted(90, follows_harm=True), counted(0)
+QUIET = Counted((SourceCounts("Traefik", Requests(60), Requests(10)),))
+
+
+def with_traffic(traffic: Counted, **shown: Any) -> Intent:
+    good = KILLS["good"]
+    return replace(good, shown=replace(good.shown, traffic={WEB: traffic}, **shown))
+
+
+def kill_at(hour: float, traffic: Counted, revision: Revision = SETUP, **shown: Any) -> Kill:
+    kill = record_of(with_traffic(traffic, **shown))
+    return replace(kill, id=str(hour), at=kill.at + timedelta(hours=hour), revision=revision)
+
+
+@pytest.mark.parametrize(
+    ("traffic", "expected"), [(HARM, UNMEASURED._replace(page="open")), (REPEATED, FAILED)]
+)
+def test_all_outputs_agree(traffic: Counted, expected: object) -> None:
+    intent = with_traffic(traffic)
+    assert outputs(intent) == expected
+    texts = texts_of(intent)
+    for output in ("pipeline", "event", "page", "message", "history", "report"):
+        assert "counted 90 errors in 2,400 requests" in texts[output]
+
+
+@pytest.mark.parametrize("traffic", [CALM, replace(CALM, follows_harm=True)])
+def test_calm_traffic_changes_no_result(traffic: Counted) -> None:
+    assert outputs(with_traffic(traffic)) == outputs(KILLS["good"])
+
+
+def test_no_output_has_a_result_while_the_counts_are_due() -> None:
+    """If a restart has lost them, the test requests decide."""
+    intent = with_traffic(Counted(due=330))
+    before, after = (intent.reserved_at + timedelta(seconds=seconds) for seconds in (329, 330))
+    waiting = conclude(intent, before)
+    assert (waiting.result, waiting.is_final) == (KillResult.PENDING, False)
+    assert gauge_labels(intent, before)["outcome"] == "pending"
+    results = NewResults(ledger_of(intent), before)
+    final = conclude(KILLS["good"], after).result
+    assert conclude(intent, after).result is final
+    assert results.take(ledger_of(intent), after) == [(intent.policy, final)]
+
+
+ROLLOUT = {WEB: (changes.Change(changes.ChangeKind.ROLLOUT, 20.0, 21.0),)}
+
+
+@pytest.mark.parametrize(
+    ("earlier", "is_repeat"),
+    [
+        ([], False),
+        ([kill_at(-1, HARM)], True),
+        ([kill_at(-1, REPEATED)], True),
+        ([kill_at(-1, HARM, replace(SETUP, release="0"))], True),
+        ([kill_at(-2, HARM), replace(kill_at(-1, CALM), action=Action.CRASH)], True),
+        ([kill_at(-2, HARM), kill_at(-1, CALM)], False),
+        ([kill_at(-2, HARM), kill_at(-1, Counted())], False),
+        ([kill_at(-1, HARM, NEW_SETUP)], False),
+        ([replace(kill_at(-1, HARM), action=Action.CRASH)], False),
+        ([kill_at(-1, HARM, changes=ROLLOUT)], False),
+        ([kill_at(-0.01, HARM)], False),  # both have counted the same errors
+        ([kill_at(-24 * 91, HARM)], False),
+        ([kill_at(1, HARM)], False),
+    ],
+)
+def test_only_the_last_kill_of_that_kind_and_setup_counts(
+    earlier: list[Kill], is_repeat: bool
+) -> None:
+    kill = kill_at(0, HARM)
+    assert follows_harm(kill, [*earlier, kill], ()) is is_repeat
+
+
+def test_forgiving_ends_the_row() -> None:
+    kill = kill_at(0, HARM)
+    assert not follows_harm(kill, [kill_at(-1, HARM)], [int(kill.at.timestamp()) - 60])
+
+
+def test_one_harmful_kill_earns_one_retest() -> None:
+    def find_retest(*kills: Kill) -> Change | None:
+        past = PastKills(summarize_kills(kills))
+        return Turns(policy(), past, kills[-1].at, {}).possible_fix(WEB, SETUP)
+
+    assert find_retest(kill_at(0, HARM)) is Change.NONE
+    assert find_retest(kill_at(0, HARM), kill_at(1, REPEATED)) is None
+    assert find_retest(kill_at(0, HARM), kill_at(1, CALM), kill_at(2, HARM)) is None
+
+
+@pytest.mark.parametrize(
+    ("traffic", "revision", "standing"),
+    [
+        (CALM, NEW_SETUP, Standing.FIXED),
+        (CALM, replace(SETUP, release="2"), Standing.FIXED),
+        (CALM, SETUP, Standing.INTERMITTENT),
+        (QUIET, NEW_SETUP, Standing.UNCONFIRMED),
+        (Counted(), NEW_SETUP, Standing.UNCONFIRMED),
+    ],
+)
+def test_only_a_calm_kill_with_enough_traffic_confirms_the_fix(
+    traffic: Counted, revision: Revision, standing: Standing
+) -> None:
+    kills = [kill_at(0, HARM), kill_at(1, REPEATED), kill_at(2, traffic, revision)]
+    assert assess(kills[1]).outcome is Outcome.FAILED
+    progress = Progress.of_kills(WEB, kills, kills[-1].at, revision)
+    assert progress.standing_of_failure(kills[0].kind) is standing
+    assert [each.code for each in progress.fixed] == [FAILS] * (standing is Standing.FIXED)
+
+
+@pytest.mark.parametrize(
+    ("failing", "advice"),
+    [
+        ((0, 20), "add a preStop sleep of 10 s"),
+        ((10, 35), "Run enough pods"),
+        ((30, 55), "Make the readiness probe fail"),
+        ((0, 55), "which pod failed"),
+    ],
+)
+def test_advice_follows_the_time_of_the_errors(failing: tuple[int, int], advice: str) -> None:
+    traffic = replace(HARM, sources=(replace(HARM.sources[0], failing=failing),))
+    kill = kill_at(0, traffic, moments={WEB: Moments(ended=6, successor=40)})
+    ((_, weakness),) = assess(kill).weaknesses
+    assert advice in weakness.remedy
