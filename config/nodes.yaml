@@ -45,6 +45,7 @@ policies:
       lastOfZone: false     # never the last Ready node of a zone
       controlPlane: false   # never a node of the control plane
     pdb: respect            # leave the pods that a PodDisruptionBudget protects
+    spareFailed: true       # and those of workloads that didn't survive an eviction or a drain
     deadline: 30m           # for the drain, and the recovery of node and workloads
     cooldown: 1w            # for this long, skip a drained node, and a workload that lost a pod
 

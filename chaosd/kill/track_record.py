@@ -22,7 +22,7 @@ from functools import cache, partial
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.calls import CallFailed
+from chaosd.calls import CallFailed, Forbidden
 from chaosd.config.model import Configuration, Policy
 from chaosd.evidence.cascades import has_hurt_others
 from chaosd.evidence.outcome import EVIDENCE_SPAN
@@ -181,8 +181,7 @@ class TrackRecords:
         """Return what earlier kills mean for a policy. Raises CallFailed."""
         now, zone = self._clock.now(), configuration.windows.zone
         self._prepare_cache(zone, needs_all=policy.goes_by_results)
-        # Other policies make do with the ledger and the last copy: the history is optional.
-        stored = self._read(ledger, is_required=bool(policy.after or policy.spare_failed))
+        stored = self._read_for(policy, ledger)
         if not (policy.goes_by_results or policy.spare_failed or _has_falls(stored, ledger)):
             return TrackRecord(policy, PastKills(()), now, {})  # judging kills takes time
         past = self._add_ledger(stored, ledger, dry_run=policy.dry_run)
@@ -244,8 +243,7 @@ class TrackRecords:
         try:
             record = self.of(scope.policy, ledger, scope.configuration)
         except CallFailed as error:  # the permission to read the history is optional
-            key = "after" if scope.policy.after else "spareFailed"
-            reason = Reason(Code.UNREADABLE, f"can't read the history for `{key}`: {error}")
+            reason = Reason(Code.UNREADABLE, f"can't read the history of earlier kills: {error}")
             return lambda _: (reason,)
 
         def find_reasons(candidate: Candidate) -> Reasons:
@@ -269,6 +267,20 @@ class TrackRecords:
     def _add_ledger(self, stored: _Stored, ledger: Ledger, *, dry_run: bool = False) -> PastKills:
         summaries = self._recent or LedgerSummaries(self._zone)
         return PastKills.of(stored.kills, ledger, dry_run=dry_run, summaries=summaries)
+
+    def _read_for(self, policy: Policy, ledger: Ledger) -> _Stored:
+        """Return the history, which may spare a victim under any policy. Raises CallFailed.
+
+        Without ``after`` and ``spareFailed``, the last copy will do. So will the ledger alone, if
+        chaosd lacks the optional permission to keep a history.
+        """
+        try:
+            return self._read(ledger, is_required=True)
+        except CallFailed as error:
+            may_go_on = self._stored.last is not None or isinstance(error, Forbidden)
+            if policy.after or policy.spare_failed or not may_go_on:
+                raise
+            return self._stored.last or _Stored()
 
     def _read(self, ledger: Ledger, *, is_required: bool) -> _Stored:
         """Return the history. If it is unreadable, raise CallFailed or use the last one."""

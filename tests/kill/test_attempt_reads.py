@@ -17,6 +17,7 @@ from tests.support.sandbox import RequestRecord
 from tests.support.scenes import troubles as on
 from tests.support.scenes.scene import WRITES, Scene, codes, configured
 
+HISTORY = "/chaosd-history-"
 ERRORS: dict[str, dict[str, Any]] = {
     "500": {"do": "status", "status": 500},
     "503": {"do": "status", "status": 503, "retry_after": 1},
@@ -58,6 +59,9 @@ def test_any_read_that_fails_stops_the_attempt(error: str, workload: str) -> Non
         scene.asked()
         ended = process.attempt(workload=workload)
         where = f"{error} at read {number}, {failing.verb} {failing.path}"
+        if error == "403" and HISTORY in failing.path:  # that permission is optional
+            assert ended.result == "killed", where
+            continue
         assert ended.result == SKIPPED, where
         assert codes(ended) & {Code.UNREADABLE, Code.FORBIDDEN}, where
         assert all(reason.detail for reason in ended.reasons), where
@@ -76,6 +80,16 @@ def test_a_large_workload_that_can_spare_no_pod_costs_few_reads() -> None:
     scene.asked()
     assert Code.DISRUPTION_BUDGET in codes(process.attempt())
     assert len(scene.asked()) < 30
+
+
+def test_the_history_is_not_read_again_for_the_next_attempt() -> None:
+    scene = Scene(fill=shop)
+    process = scene.leader()
+    process.attempt()
+    scene.run(120)
+    scene.asked()
+    assert process.attempt().result == "killed"
+    assert [request.path for request in scene.asked() if HISTORY in request.path] == []
 
 
 def many(cluster: Cluster) -> None:
@@ -100,7 +114,7 @@ def test_a_slot_that_names_its_workload_reads_only_that_workload() -> None:
             for item in result
         ]
     assert asked["alone"] == asked["in a crowd"]
-    assert len(asked["alone"]) <= 20
+    assert sum(HISTORY not in item for item in asked["alone"]) <= 20
     lists = [item for item in asked["alone"] if "limit=" in item]
     assert all("/namespaces/shop/" in item for item in lists)
     pods_and_sets = [item for item in lists if "budgets" not in item]
