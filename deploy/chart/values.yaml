@@ -99,12 +99,14 @@ service:
 # One of these two for the Prometheus operator.
 podMonitor:
   enabled: false
+  namespace: ""             # where your Prometheus looks for it; empty: the release's
   interval: 30s
   labels: {}                # the labels that your Prometheus selects
   relabelings: []
   metricRelabelings: []
 serviceMonitor:
   enabled: false
+  namespace: ""             # empty: the release's
   interval: 30s
   labels: {}
   relabelings: []
@@ -113,12 +115,16 @@ serviceMonitor:
 # Alerts for the Prometheus operator (docs/monitoring.md).
 prometheusRule:
   enabled: false
+  namespace: ""             # empty: the release's
   labels: {}                # the labels that your Prometheus selects
   runbookUrl: ""            # the URL where your team can read docs/runbooks
+  overrides: {}             # changes to single alerts, by name: enabled, for, labels and annotations,
+                            # such as {ChaosdHaltedLong: {enabled: false}, ChaosdAbsent: {for: 30m}}
 
-# A ConfigMap with the Grafana dashboards, for Grafana's sidecar (kube-prometheus has it).
+# ConfigMaps with the Grafana dashboards, for Grafana's sidecar (kube-prometheus has it).
 dashboard:
   enabled: false
+  namespace: ""             # empty: the release's
   labels:
     grafana_dashboard: "1"  # what the sidecar looks for
   annotations: {}           # for example grafana_folder

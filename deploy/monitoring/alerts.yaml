@@ -3,6 +3,7 @@
 #
 # The rules group by cluster, namespace and job, which Prometheus adds when it scrapes. They also work
 # if one of those labels is missing. `namespace` is chaosd's own, except in ChaosdDataLost.
+# Without honor_labels, as on OpenShift, a workload's namespace arrives as `exported_namespace`.
 #
 # If two alerts have the same cause, the first suppresses the second (`unless ... ALERTS`), so it must
 # come earlier in this file.
@@ -93,7 +94,9 @@ groups:
       # Here, `namespace` is the workload's, so that the alert can be routed to its owner.
       - alert: ChaosdDataLost
         expr: |
-          max by (cluster, namespace, job, workload_type, workload, owner) (chaosd_data_lost_writes) > 0
+          max by (cluster, namespace, exported_namespace, job, workload_type, workload, owner) (
+            label_replace(chaosd_data_lost_writes, "namespace", "$1", "exported_namespace", "(.+)")
+          ) > 0
         for: 1m
         labels:
           severity: critical

@@ -99,6 +99,80 @@ def test_a_monitor_finds_the_pods(helm: Helm, name: str) -> None:
     }
 
 
+def test_the_service_monitor_ignores_the_label_that_argo_cd_overwrites(helm: Helm) -> None:
+    values = {"serviceMonitor": {"enabled": True}}
+    labels = helm.one("Service", values)["metadata"]["labels"]
+    labels["app.kubernetes.io/instance"] = "the-application"
+    wanted = helm.one("ServiceMonitor", values)["spec"]["selector"]["matchLabels"]
+    assert wanted
+    assert wanted.items() <= labels.items()
+
+
+@pytest.mark.parametrize("name", ["podMonitor", "serviceMonitor", "prometheusRule", "dashboard"])
+def test_monitoring_objects_can_be_in_another_namespace(helm: Helm, name: str) -> None:
+    """Their names tell releases apart there, and a monitor still looks where chaosd is."""
+    objects = helm.objects({name: {"enabled": True, "namespace": "monitoring"}}, "chaos")
+    moved = next(item for item in objects if item["metadata"].get("namespace") == "monitoring")
+    assert moved["metadata"]["name"].startswith("chaosd.chaos")
+    if name.endswith("Monitor"):
+        assert moved["spec"]["namespaceSelector"] == {"matchNames": ["chaos"]}
+
+
+def test_single_alerts_can_be_changed(helm: Helm) -> None:
+    overrides = {
+        "ChaosdHaltedLong": {"enabled": False},
+        "ChaosdAbsent": {"for": "1h", "labels": {"team": "sre"}},
+        "ChaosdDataLost": {"enabled": True, "labels": {"severity": "page"}},
+    }
+    rule = helm.one("PrometheusRule", {"prometheusRule": {"enabled": True, "overrides": overrides}})
+    expected = yaml.safe_load((ROOT / "deploy" / "monitoring" / "alerts.yaml").read_text())
+    for group in expected["groups"]:
+        group["rules"] = [it for it in group["rules"] if it.get("alert") != "ChaosdHaltedLong"]
+    alerts = {it.get("alert"): it for group in expected["groups"] for it in group["rules"]}
+    alerts["ChaosdAbsent"] |= {"for": "1h", "labels": {"severity": "warning", "team": "sre"}}
+    alerts["ChaosdDataLost"]["labels"] = {"severity": "page"}
+    assert rule["spec"] == expected
+
+
+@pytest.mark.parametrize(
+    ("overrides", "error"),
+    [
+        (
+            {"ChaosdAbsnet": {"enabled": False}},
+            'no alert "ChaosdAbsnet". Write one of ChaosdAbsent',
+        ),
+        ({"ChaosdAbsent": {"severity": "page"}}, "severity"),
+        ({"ChaosdAbsent": {"for": "1.5h"}}, "for"),
+    ],
+)
+def test_an_override_that_would_not_work_is_refused(
+    helm: Helm, overrides: Json, error: str
+) -> None:
+    with pytest.raises(Refused, match=error):
+        helm.text({"prometheusRule": {"enabled": True, "overrides": overrides}})
+
+
+@pytest.mark.parametrize("name", ["2048", "no"])
+def test_a_name_that_looks_like_another_type_stays_text(helm: Helm, name: str) -> None:
+    """The objects are those of an ordinary name, wherever the release or its values use it."""
+
+    def render(text: str) -> str:
+        helper = {"namespace": f"{text}0", "image": f"helper@sha256:{'a' * 64}"}
+        crashes = {"name": "x", "target": "pod", "action": "crash", "schedule": {"every": "1h"}}
+        config = {"dryRun": False, "windows": {"allow": "always"}, "policies": [crashes]}
+        config |= {"helper": helper, "namespaces": [text], "seed": "x"}
+        config |= {"probes": [{"name": "p", "url": "http://own"}]}
+        switches = ("serviceMonitor", "prometheusRule", "networkPolicy", "dashboard")
+        values: Json = {switch: {"enabled": True} for switch in switches}
+        drill = {"enabled": True, "etcdImage": "etcd:3", "volume": {"emptyDir": {}}}
+        values |= {"config": config, "serviceAccount": {"name": text}, "restoreDrill": drill}
+        rendered = helm.run("template", text, str(CHART), "--namespace", text, values=values)
+        objects = [item for item in parse_objects(rendered) if item["kind"] != "ConfigMap"]
+        return re.sub("[0-9a-f]{64}", "checksum", json.dumps(objects, sort_keys=True))
+
+    assert render(name) == render("plainname").replace("plainname", name)
+
+
 def test_every_metric_stays_below_the_label_limit_of_mimir(helm: Helm) -> None:
     monitor = helm.one("ServiceMonitor", {"serviceMonitor": {"enabled": True}})
     rules = monitor["spec"]["endpoints"][0]["metricRelabelings"]
@@ -159,19 +233,19 @@ def test_the_dashboard_knows_the_status_page(helm: Helm) -> None:
 
 
 def test_the_dashboard(helm: Helm) -> None:
-    """A ConfigMap that the sidecar finds, with both dashboards as they are."""
+    """ConfigMaps that the sidecar finds, with the dashboards as they are."""
     given = {"enabled": True, "labels": {"more": "x"}, "annotations": {"grafana_folder": "Chaos"}}
     maps = [item for item in helm.objects({"dashboard": given}) if item["kind"] == "ConfigMap"]
-    (result,) = (item for item in maps if item["metadata"]["name"] == "chaosd-dashboard")
-    folder = ROOT / "deploy" / "monitoring"
-    assert {key: json.loads(text) for key, text in result["data"].items()} == {
-        "chaosd.json": json.loads((folder / "dashboard.json").read_text()),
-        "chaosd-resilience.json": json.loads((folder / "resilience.json").read_text()),
-    }
-    assert len(json.dumps(result)) < 256 * 1024, "too large for kubectl apply"
-    assert {"grafana_dashboard": "1", "more": "x"}.items() <= result["metadata"]["labels"].items()
-    assert result["metadata"]["annotations"] == {"grafana_folder": "Chaos"}
-    assert len(maps) == 2
+    by_name = {item["metadata"]["name"]: item for item in maps}
+    for name, key in {"dashboard": "chaosd.json", "resilience": "chaosd-resilience.json"}.items():
+        result = by_name[f"chaosd-{name}"]
+        expected = json.loads((ROOT / "deploy" / "monitoring" / f"{name}.json").read_text())
+        assert {key: json.loads(text) for key, text in result["data"].items()} == {key: expected}
+        assert len(json.dumps(result)) < 256 * 1024, "too large for kubectl apply"
+        labels = result["metadata"]["labels"]
+        assert {"grafana_dashboard": "1", "more": "x"}.items() <= labels.items()
+        assert result["metadata"]["annotations"] == {"grafana_folder": "Chaos"}
+    assert len(maps) == 3
 
 
 # ---------------------------------------------------------------- the network

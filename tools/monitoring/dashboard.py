@@ -19,6 +19,7 @@ from grafana_foundation_sdk.models import dashboard as models
 
 from tools.monitoring import kills, resilience, results, rows
 from tools.monitoring.build import DATASOURCE, PURPLE, Row
+from tools.monitoring.exported_namespace import rewrite_dashboard
 from tools.monitoring.promql import CLUSTER, VICTIMS, selector
 
 Json = dict[str, Any]
@@ -87,9 +88,7 @@ def render() -> str:
     builder = builder.time("now-24h", "now").refresh("1m")
     page = TextBoxVariable("page").label("Status page").default_value("")
     for variable in (
-        _multi_variable(
-            "namespace", "Namespace", f"label_values({selector('kills_total')}, namespace)"
-        ),
+        _label_variable("namespace", f"last_over_time({selector('kills_total')}[$__range])"),
         _multi_variable(
             "policy", "Policy", f"label_values({selector('window_open', CLUSTER)}, policy)"
         ),
@@ -174,7 +173,7 @@ def _panels(document: Json) -> list[Json]:
 
 
 def _text(document: Json) -> str:
-    return json.dumps(document, indent=2, sort_keys=True) + "\n"
+    return json.dumps(rewrite_dashboard(document), indent=2, sort_keys=True) + "\n"
 
 
 def _variable(name: str, label: str, query: str) -> QueryVariable:
@@ -201,7 +200,11 @@ def _workload_variable(name: str) -> QueryVariable:
     ``label_values`` takes one selector, and Google's managed Prometheus refuses one that matches
     several metric names. https://cloud.google.com/stackdriver/docs/managed-prometheus/promql-differences
     """
-    series = " or ".join(map(selector, _WORKLOAD_METRICS))
+    return _label_variable(name, " or ".join(map(selector, _WORKLOAD_METRICS)))
+
+
+def _label_variable(name: str, series: str) -> QueryVariable:
+    """Build a variable for the values of a label in the result of a query."""
     query = f"query_result(count by ({name}) ({series}))"
     # Grafana escapes a choice for the regex, but a tenant's double quote could end the string.
     return _multi_variable(name, name.capitalize(), query).regex(f'/{name}="([^"]+)"}}/')

@@ -33,8 +33,12 @@ def join(expr: str, label: str, separator: str, *sources: str) -> str:
 
 
 def named(expr: str) -> str:
-    """Add the label ``name``, such as shop/deployment/web. A node's has no namespace."""
+    """Add the label ``name``, such as shop/deployment/web. A node's has no namespace.
+
+    Without ``honor_labels``, Prometheus gives it chaosd's.
+    """
     joined = join(expr, "name", "/", "namespace", "workload_type", "workload")
+    joined = replace(joined, "name", "$1", "name", "[^/]*(/(node|etcd|controlplane)/.*)")
     return replace(joined, "name", "$1", "name", "/(.*)")
 
 

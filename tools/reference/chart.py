@@ -16,6 +16,23 @@ from chaosd.loading.schema import Json, json_schema, titled
 
 VALUES = Path(__file__).parents[2] / "deploy" / "chart" / "values.yaml"
 _PORT = {"type": "integer", "minimum": 1, "maximum": 65535}
+_NAMESPACE = {"pattern": "^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)?$"}
+_TEXTS = {"type": "object", "additionalProperties": {"type": "string"}}
+_ALERT_OVERRIDE = {
+    "type": "object",
+    "additionalProperties": False,
+    "properties": {
+        "enabled": {"type": "boolean"},
+        # Prometheus' durations: whole numbers, with the largest unit first.
+        "for": {
+            "type": "string",
+            "minLength": 2,
+            "pattern": "^([0-9]+w)?([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?$",
+        },
+        "labels": _TEXTS,
+        "annotations": _TEXTS,
+    },
+}
 RULES: dict[str, Json] = {
     "image.tag": {"type": ["string", "integer"]},
     "image.digest": {"pattern": "^(sha256:[0-9a-f]{64})?$"},
@@ -32,6 +49,11 @@ RULES: dict[str, Json] = {
     "rbac.customResources": {
         "items": {"type": "string", "pattern": r"^[a-z][-a-z0-9]*(\.[a-z0-9][-a-z0-9]*){2,}$"}
     },
+    "podMonitor.namespace": _NAMESPACE,
+    "serviceMonitor.namespace": _NAMESPACE,
+    "prometheusRule.namespace": _NAMESPACE,
+    "prometheusRule.overrides": {"additionalProperties": _ALERT_OVERRIDE},
+    "dashboard.namespace": _NAMESPACE,
     "networkPolicy.apiServerPorts": {"items": _PORT},
     "restoreDrill.maxDataAge": {"pattern": f"^{duration.PATTERN}$"},
     "restoreDrill.timeoutSeconds": {"minimum": 1, "maximum": 86_400},
@@ -39,7 +61,15 @@ RULES: dict[str, Json] = {
 }
 _STRING_MAPS = re.compile(r"(labels|annotations|nodeSelector)$", re.IGNORECASE)
 """Groups with any keys, whose values are strings."""
-_FREE_FORM = ("resources", "podSecurityContext", "affinity", "global", "volume", "workVolume")
+_FREE_FORM = (
+    "resources",
+    "podSecurityContext",
+    "affinity",
+    "global",
+    "volume",
+    "workVolume",
+    "overrides",
+)
 """The last keys of groups with any keys and values."""
 _TYPES = {str: "string", bool: "boolean", int: "integer"}
 

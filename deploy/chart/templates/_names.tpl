@@ -24,6 +24,15 @@ names, because a cloud role may trust the ServiceAccount by name. Empty for othe
 {{- include "chaosd.name" . }}.{{ .Release.Namespace -}}
 {{- end -}}
 
+{{/* The name and namespace of an object that users may put elsewhere. Called with the root, its values and a suffix. */}}
+{{- define "chaosd.place" -}}
+{{- $root := first . -}}
+{{- $namespace := (index . 1).namespace | default $root.Release.Namespace | toString -}}
+{{- $name := eq $namespace $root.Release.Namespace | ternary "chaosd.name" "chaosd.awayName" -}}
+name: {{ include $name $root }}{{ last . }}
+namespace: {{ toYaml $namespace }}
+{{- end -}}
+
 {{- define "chaosd.serviceAccount" -}}
 {{- (.Values.serviceAccount).name | default (include "chaosd.name" .) -}}
 {{- end -}}
@@ -31,7 +40,7 @@ names, because a cloud role may trust the ServiceAccount by name. Empty for othe
 {{/* chaosd recognizes its own pods by this name, and never kills them. */}}
 {{- define "chaosd.selector" -}}
 app.kubernetes.io/name: chaosd
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ toYaml .Release.Name }}
 {{- end -}}
 
 {{/* Called with a list: the root, then maps of more labels. Helm itself adds managed-by. */}}

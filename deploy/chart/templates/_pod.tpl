@@ -1,6 +1,6 @@
 {{/* Identity and security settings, shared by the Deployment and the pre-delete Job. */}}
 {{- define "chaosd.pod" -}}
-serviceAccountName: {{ include "chaosd.serviceAccount" . }}
+serviceAccountName: {{ include "chaosd.serviceAccount" . | toYaml }}
 automountServiceAccountToken: true
 # A Service whose name begins with chaosd would put CHAOSD_* variables into the pod.
 enableServiceLinks: false

@@ -62,7 +62,7 @@ roleRef:
   name: {{ .name }}
 subjects:
   - kind: ServiceAccount
-    name: {{ include "chaosd.serviceAccount" .root }}
-    namespace: {{ .root.Release.Namespace }}
+    name: {{ include "chaosd.serviceAccount" .root | toYaml }}
+    namespace: {{ toYaml .root.Release.Namespace }}
 {{- end }}
 {{- end -}}

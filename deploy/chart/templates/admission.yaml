@@ -28,7 +28,7 @@ spec:
   matchConstraints:
     namespaceSelector:
       matchLabels:
-        kubernetes.io/metadata.name: {{ $helper.namespace }}
+        kubernetes.io/metadata.name: {{ toYaml $helper.namespace }}
     resourceRules:
       - apiGroups: [""]
         apiVersions: [v1]

@@ -4,19 +4,37 @@
 {{- with (.Values.prometheusRule).runbookUrl }}
 {{- $rules = $rules | replace "runbook_url: docs/runbooks/" (printf "runbook_url: %s/" (trimSuffix "/" .)) }}
 {{- end }}
+{{- $spec := fromYaml $rules }}
+{{- $overrides := .Values.prometheusRule.overrides | default dict }}
+{{- $alerts := list }}
+{{- range $group := $spec.groups }}
+  {{- $kept := list }}
+  {{- range $rule := $group.rules }}
+    {{- $alerts = append $alerts $rule.alert | compact }}
+    {{- $override := get $overrides ($rule.alert | default "") | default dict }}
+    {{- if ne (toString $override.enabled) "false" }}
+      {{- $kept = append $kept (mergeOverwrite $rule (omit $override "enabled")) }}
+    {{- end }}
+  {{- end }}
+  {{- $_ := set $group "rules" $kept }}
+{{- end }}
+{{- range $name, $_ := $overrides }}
+  {{- if not (has $name $alerts) }}
+    {{- fail (printf "prometheusRule.overrides: there is no alert %q. Write one of %s" $name (sortAlpha $alerts | join ", ")) }}
+  {{- end }}
+{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ include "chaosd.name" . }}
-  namespace: {{ .Release.Namespace }}
+  {{- include "chaosd.place" (list . .Values.prometheusRule "") | nindent 2 }}
   labels:
     {{- include "chaosd.labels" (list . (.Values.prometheusRule).labels) | nindent 4 }}
 spec:
-  {{- $rules | nindent 2 }}
+  {{- toYaml $spec | nindent 2 }}
 {{- end }}
 {{- if (.Values.dashboard).enabled }}
-{{- $dashboards := dict }}
+{{- /* One ConfigMap for each, because `kubectl apply` copies it into an annotation of at most 256 KiB. */}}
 {{- range $key, $file := dict "chaosd.json" "dashboard.json" "chaosd-resilience.json" "resilience.json" }}
 {{- $text := $.Files.Get (print "files/" $file) }}
 {{- $dashboard := fromJson $text }}
@@ -33,24 +51,19 @@ spec:
 {{- end }}
 {{- end }}
 {{- end }}
-{{- /* Compact, because `kubectl apply` copies the ConfigMap into an annotation of at most 256 KiB. */}}
-{{- $_ := set $dashboards $key (toJson $dashboard) }}
-{{- end }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "chaosd.name" . }}-dashboard
-  namespace: {{ .Release.Namespace }}
+  {{- include "chaosd.place" (list $ $.Values.dashboard (trimSuffix ".json" $file | print "-")) | nindent 2 }}
   labels:
-    {{- include "chaosd.labels" (list . (.Values.dashboard).labels) | nindent 4 }}
-  {{- with (.Values.dashboard).annotations }}
+    {{- include "chaosd.labels" (list $ $.Values.dashboard.labels) | nindent 4 }}
+  {{- with $.Values.dashboard.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 data:
-  {{- range $key, $json := $dashboards }}
   {{ $key }}: |
-    {{- $json | nindent 4 }}
-  {{- end }}
+    {{- toJson $dashboard | nindent 4 }}
+{{- end }}
 {{- end }}

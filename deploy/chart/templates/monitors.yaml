@@ -5,14 +5,16 @@
 apiVersion: monitoring.coreos.com/v1
 kind: {{ $kind }}
 metadata:
-  name: {{ include "chaosd.name" $ }}
-  namespace: {{ $.Release.Namespace }}
+  {{- include "chaosd.place" (list $ $values "") | nindent 2 }}
   labels:
     {{- include "chaosd.labels" (list $ $values.labels) | nindent 4 }}
 spec:
+  namespaceSelector:
+    matchNames: [{{ toYaml $.Release.Namespace }}]
+  # A namespace has only one release. Argo CD may overwrite the Service's instance label.
   selector:
     matchLabels:
-      {{- include "chaosd.selector" $ | nindent 6 }}
+      {{- omit (include "chaosd.selector" $ | fromYaml) "app.kubernetes.io/instance" | toYaml | nindent 6 }}
   {{ $endpoints }}:
     - port: http
       path: /metrics

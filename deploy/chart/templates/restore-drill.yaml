@@ -20,7 +20,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: chaosd-restore-drill
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ toYaml .Release.Namespace }}
   labels:
     {{- $labels | nindent 4 }}
 ---
@@ -28,7 +28,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ toYaml .Release.Namespace }}
   labels:
     {{- $labels | nindent 4 }}
   {{- with $drill.serviceAccountAnnotations }}
@@ -48,7 +48,7 @@ kind: {{ .kind }}
 metadata:
   name: {{ .name }}
   {{- if eq .kind "Role" }}
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ toYaml $.Release.Namespace }}
   {{- end }}
   labels:
     {{- $labels | nindent 4 }}
@@ -63,7 +63,7 @@ kind: {{ .kind }}Binding
 metadata:
   name: {{ .name }}
   {{- if eq .kind "Role" }}
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ toYaml $.Release.Namespace }}
   {{- end }}
   labels:
     {{- $labels | nindent 4 }}
@@ -73,8 +73,8 @@ roleRef:
   name: {{ .name }}
 subjects:
   - kind: ServiceAccount
-    name: {{ .account }}
-    namespace: {{ $.Release.Namespace }}
+    name: {{ toYaml .account }}
+    namespace: {{ toYaml $.Release.Namespace }}
 {{- end }}
 {{- end }}
 ---
@@ -82,7 +82,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ toYaml .Release.Namespace }}
   labels:
     {{- $labels | nindent 4 }}
 spec:
@@ -185,7 +185,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ toYaml .Release.Namespace }}
   labels:
     {{- $labels | nindent 4 }}
 spec:

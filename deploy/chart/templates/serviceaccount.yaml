@@ -2,8 +2,8 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ include "chaosd.serviceAccount" . }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ include "chaosd.serviceAccount" . | toYaml }}
+  namespace: {{ toYaml .Release.Namespace }}
   labels:
     {{- include "chaosd.labels" (list .) | nindent 4 }}
   {{- with (.Values.serviceAccount).annotations }}

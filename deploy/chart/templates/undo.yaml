@@ -8,7 +8,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ include "chaosd.name" . }}-undo
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ toYaml .Release.Namespace }}
   labels:
     {{- include "chaosd.labels" (list .) | nindent 4 }}
   annotations:

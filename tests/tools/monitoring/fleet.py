@@ -141,11 +141,14 @@ def scrapes() -> Iterator[tuple[datetime, dict[str, str], list[Sample]]]:
         yield now, target, list(_process(cluster, now, is_leader=is_leader))
 
 
-def write(path: Path) -> None:
+def write(path: Path, *, honor_labels: bool = True) -> None:
     """Write all samples to a file that `promtool tsdb create-blocks-from` takes."""
     with path.open("w") as file:
         for now, target, samples in scrapes():
             for name, labels, value in samples:
-                pairs = (f'{key}="{text}"' for key, text in {**target, **labels}.items() if text)
+                stored = {**target, **labels}
+                if not honor_labels:
+                    stored |= {**target, "exported_namespace": labels.get("namespace", "")}
+                pairs = (f'{key}="{text}"' for key, text in stored.items() if text)
                 file.write(f"chaosd_{name}{{{','.join(pairs)}}} {float(value)} {now.timestamp()}\n")
         file.write("# EOF\n")

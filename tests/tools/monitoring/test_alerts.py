@@ -386,6 +386,19 @@ CASES = (
             {"namespace": "shop", "workload_type": "statefulset", "workload": "db", "owner": "dba"},
         ),
     ),
+    Case(
+        "without honor_labels",
+        "ChaosdDataLost",
+        {LOST.replace("namespace=", "exported_namespace="): "3x9"},
+        "2m",
+        Fires(
+            "shop/db lost data in a chaosd kill",
+            "It lost 3 acknowledged write(s) of its witness, so it may have lost writes of its "
+            "users too. chaosd spares it until it is forgiven. `chaosd status` has the commands.",
+            {"workload_type": "statefulset", "workload": "db", "owner": "dba"}
+            | {"namespace": "shop", "exported_namespace": "shop"},
+        ),
+    ),
     Case("forgiven", "ChaosdDataLost", {LOST: "3x5 stale"}, "7m"),
 )
 

@@ -22,12 +22,14 @@ from tools.monitoring.resilience import EVERY_CLUSTER
 NOTES = "Are the lists complete? A"
 
 
-@pytest.fixture(scope="module")
-def prometheus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]:
+@pytest.fixture(scope="module", params=[True, False], ids=["honor_labels", "as on OpenShift"])
+def prometheus(
+    tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest
+) -> Iterator[Prometheus]:
     """A server that has recorded the fleet."""
     program("prometheus")
     folder = tmp_path_factory.mktemp("fleet")
-    fleet.write(folder / "samples")
+    fleet.write(folder / "samples", honor_labels=request.param)
     with Prometheus(folder, folder / "samples") as server:
         yield server
 
@@ -165,6 +167,8 @@ def test_the_manual_marks_each_kill_once_at_any_zoom(
     """Grafana rounds both ends down to a step, and marks the values of each series."""
     chosen = {"__from": f"{ms(start):.0f}", "__to": f"{ms(end):.0f}"}
     query = documented_annotation("shop", "web").asked_with(chosen)
+    if prometheus.during('chaosd_kill_timestamp_seconds{exported_namespace!=""}', END, END):
+        query = query.replace("{namespace=", "{exported_namespace=")  # as the manual says
     seconds = step.total_seconds()
     first, last = (time - timedelta(seconds=time.timestamp() % seconds) for time in (start, end))
     result = prometheus.during(query, first, last, step=seconds)
