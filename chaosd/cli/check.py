@@ -32,7 +32,7 @@ from chaosd.loading.document import Problem, read, render_path
 from chaosd.loading.load import read_file
 from chaosd.measure.kubernetes_api.foresight import describe_api_readiness
 from chaosd.notify.send import describe_invalid_addresses, read_addresses
-from chaosd.outputs.pages.outlook import list_warnings, outlook
+from chaosd.outputs.pages.outlook import Outlook, list_warnings, outlook
 from chaosd.probes.hypothesis import translate
 from chaosd.schedule.windows import opening
 from chaosd.text import local, several
@@ -124,9 +124,7 @@ def _check_cluster(
     unreadable_kinds = find_unreadable_kinds(connection.api, kinds)
     absent += unreadable_kinds
     targets, account = connection.targets, connection.account
-    records = TrackRecords(connection.history, connection.clock)
-    survey = records.with_past(session.store, targets[TargetKind.POD])
-    forecast = None if lacks_required else outlook(configuration, targets, at, survey)
+    forecast = None if lacks_required else _read_outlook(session, configuration, connection, at)
     describe_helper = partial(describe_helper_readiness, is_chaosd=connection.in_cluster)
     helper = () if lacks_required else describe_helper(session.reads, configuration)
     etcd = () if lacks_required else check_etcd_clusters(connection, configuration, at)
@@ -165,6 +163,15 @@ def _check_cluster(
         session.point_to_pod("check", "--cluster")
     if lacks_required:
         raise Failed("can't tell what it would do without these permissions")
+
+
+def _read_outlook(
+    session: Session, configuration: Configuration, connection: Connection, now: datetime
+) -> Outlook:
+    """Forecast each policy's kills, without the workloads that earlier kills spare."""
+    records = TrackRecords(connection.history, connection.clock)
+    read = records.with_past(session.store, connection.targets[TargetKind.POD])
+    return outlook(configuration, connection.targets, now, read)
 
 
 def _find_absent_permissions(

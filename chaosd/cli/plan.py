@@ -68,11 +68,7 @@ def plan(
     session.use_file(bare)
     configuration = session.configuration
     after = parse_time("--from", start, configuration.windows.zone)
-    if seed and configuration.seed and seed != configuration.seed:
-        file_seed = configuration.seed
-        raise UsageError(
-            f"--seed {seed!r} differs from the file's seed, {file_seed!r}: leave it out"
-        )
+    _check_seed(seed, configuration.seed)
     has_options = bool(seed or workloads)
     seed = seed or configuration.seed
     rates = _read_rates(configuration, workloads, after)
@@ -90,9 +86,7 @@ def plan(
     uses_cluster = ledger is not None and not session.json
     shortages = _find_shortages(session, counts, after, reader.read, uses_cluster=uses_cluster)
     _note_takes(configuration, takes, rates)
-    if reader.spared:
-        names = listed(sorted(reader.spared))
-        note(f"earlier kills spare {names} until a fix or chaosd forgive. See: chaosd explain")
+    reader.name_spared()
     session.print_report(
         kills,
         "plan.txt",
@@ -104,18 +98,30 @@ def plan(
     )
 
 
+def _check_seed(seed: str | None, file_seed: str | None) -> None:
+    if seed and file_seed and seed != file_seed:
+        raise UsageError(
+            f"--seed {seed!r} differs from the file's seed, {file_seed!r}: leave it out"
+        )
+
+
 class _CandidateReader:
     """Reads candidates as the daemon sees them, and notes those that earlier kills spare."""
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self.spared: set[str] = set()
+        self._spared: set[str] = set()
 
     def read(self, scope: Scope, target: Target) -> Iterator[Candidate]:
         for candidate in self._read_with_past(scope, target):
             if is_awaiting_fix(candidate):
-                self.spared.add(str(candidate.workload))
+                self._spared.add(str(candidate.workload))
             yield candidate
+
+    def name_spared(self) -> None:
+        if self._spared:
+            names = listed(sorted(self._spared))
+            note(f"earlier kills spare {names} until a fix or chaosd forgive. See: chaosd explain")
 
     @cached_property
     def _read_with_past(self) -> ReadCandidates:

@@ -393,7 +393,6 @@ def _summarize_kinds(judged: Sequence[Judgement]) -> Iterator[KindSummary]:
 
 
 def _judge_workload(workload: str, owner: str | None, running: Running, past: _Kills) -> Judgement:
-    cascades = past.fallen.get(workload, ())
     risks = running.nightly.get(workload, ())
     profile = running.profiles.get(workload) or Profile()
     revision = running.workloads.get(workload, UNKNOWN)
@@ -406,13 +405,8 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _K
     typical, slowest = recovery_times(counted)
     last = datetime.fromtimestamp(older_kills.last, UTC) if older_kills else None
     progress = Progress(assessments, revision, running.withdrawals(workload))
-    # These come from none of its own recent kills.
-    others = (*_find_expired_loss(running.losses.get(workload), assessments), *cascades)
-    status = ServiceStatus.NEEDS_FIX if others else progress.status
-    others_to_fix = (
-        ToFix(weakness.code, has_failed=weakness.code == LOSES_DATA, remedy=weakness.remedy)
-        for weakness in others
-    )
+    lost = _find_expired_loss(running.losses.get(workload), assessments)
+    others = (*lost, *past.fallen.get(workload, ()))  # none of its own recent kills showed these
     expired = past.expired.get(workload, last)
     changes = _with_earlier_statuses(progress.changes, max(past.begins, profile.created), expired)
     judgement = Judgement(
@@ -435,9 +429,9 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _K
         owner=owner,
         is_witness=workload in running.witnesses,
         failing_check=running.failing_checks.get(workload),
-        status=status,
+        status=ServiceStatus.NEEDS_FIX if others else progress.status,
         chart=profile.chart,
-        to_fix=(*progress.to_fix, *others_to_fix),
+        to_fix=(*progress.to_fix, *map(_as_to_fix, others)),
         to_retest=progress.to_retest,
         fixed=progress.fixed,
         withdrawn=tuple(sorted(progress.withdrawn_kinds)),
@@ -447,6 +441,10 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _K
         status_changes=running.statuses.correct(workload, changes),
     )
     return with_caller_fixes(judgement, past.stuck, running.zone)
+
+
+def _as_to_fix(weakness: Weakness) -> ToFix:
+    return ToFix(weakness.code, has_failed=weakness.code == LOSES_DATA, remedy=weakness.remedy)
 
 
 def _find_expired_loss(
