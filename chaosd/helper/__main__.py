@@ -142,11 +142,11 @@ def _reboot(order: Namespace, world: World) -> str:
     _check_boot_id(order, world)
     now = world.now()
     _check_time_window(order, now)
-    if not order.no_sync:
-        # Otherwise a young pod loses its file in /var/lib/cni/results, and can't be removed.
-        world.sync(min(_MAX_SYNC, (order.not_after - now) / 2).total_seconds())
-        _check_time_window(order, world.now())
     try:
+        if not order.no_sync:
+            # Otherwise a young pod loses its file in /var/lib/cni/results, and can't be removed.
+            world.sync(min(_MAX_SYNC, (order.not_after - now) / 2).total_seconds())
+            _check_time_window(order, world.now())
         world.restart()
     except OSError as error:
         raise Refused(f"the machine was not restarted: {error}") from None

@@ -6,9 +6,11 @@ import ctypes
 import errno
 import os
 import signal
-import threading
+import subprocess
+import sys
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import NamedTuple
@@ -66,9 +68,10 @@ def _system_call(number: int, *arguments: int) -> int:
 
 def _sync(seconds: float) -> None:
     """Write all cached data to the disks. Waits at most ``seconds``: a dead mount hangs sync(2)."""
-    thread = threading.Thread(target=os.sync, daemon=True)
-    thread.start()
-    thread.join(seconds)
+    # Not `subprocess.run`, which would go on waiting for a process that no signal can end.
+    child = subprocess.Popen([sys.executable, "-I", "-S", "-c", "import os; os.sync()"])
+    with suppress(subprocess.TimeoutExpired):
+        child.wait(seconds)
 
 
 def _restart() -> None:

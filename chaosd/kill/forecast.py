@@ -18,7 +18,7 @@ from chaosd.kill.cooldown import gap_reasons
 from chaosd.kill.limits import Reservations
 from chaosd.ledger.ledger import LastKill, Ledger, workload_hash
 from chaosd.schedule.times import EVERY_WORKLOAD, MeanTime, Rate, Slot, slots
-from chaosd.victims.pod.take import never_fits
+from chaosd.victims.take_limits import never_fits
 from chaosd.victims.target import Scope
 
 WEEK = timedelta(weeks=1)

@@ -166,7 +166,8 @@ def nodes(cluster: Cluster) -> Cluster:
         add(cluster, "pods", "shop", "toolbox", {"spec": bare_pod}, {"app": "toolbox"})
         disk = {"name": "index", "hostPath": {"path": "/disks/index"}}
         pinned = {"nodeName": "general-3", "volumes": [disk]}
-        small("deployments.apps", "shop", "search", replicas=1, pod=pinned)
+        writes = {**_SMALL, "volumeMounts": [{"name": "index", "mountPath": "/index"}]}
+        small("deployments.apps", "shop", "search", replicas=1, pod=pinned, container=writes)
         small("deployments.apps", "shop", "web", replicas=6, labels=_OPTED_IN)
         with cluster.edit("deployments.apps", "shop", "web") as item:  # it has no Service
             item["metadata"]["annotations"] = {"chaosd.io/actions": "evict, crash, freeze"}

@@ -64,7 +64,9 @@ def test_a_loss_spares_the_sibling_until_it_is_forgiven_once(
         if (name := pod["metadata"]["name"]).startswith("db-witness"):
             scene.cluster.remove("pods", "shop", name)
     scene.run(30)
-    assert process.attempt(workload=SECOND).reasons[-1].detail.endswith(f"chaosd forgive {DB}")
+    detail = process.attempt(workload=SECOND).reasons[-1].detail
+    assert detail.endswith(f"chaosd forgive {DB}")
+    assert "same service" not in detail, "its own witness objects, whatever its relatives are"
     assert process.attempt(workload=OTHER).result == "killed"
     scene.rewrite(partial(forgive_loss, workload=DB))
     scene.run(30)

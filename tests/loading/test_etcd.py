@@ -80,6 +80,7 @@ def test_every_key_of_a_policy_is_mapped() -> None:
     assert (kill.clusters, kill.member) == (("events", "main"), "leader")
     assert (kill.pdb, kill.grace_period_seconds) == (BudgetMode.BYPASS, 5)
     assert (kill.deadline, kill.hold) == (timedelta(minutes=10), timedelta(0))
+    assert kill.spare_failed
     assert (move.action, move.clusters, move.member) == (
         Action.MOVE_LEADER,
         ("main",),

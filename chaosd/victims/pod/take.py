@@ -17,7 +17,7 @@ from itertools import islice
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.config.model import BudgetMode
-from chaosd.config.take import MAX_PODS, Take
+from chaosd.config.take import Take
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.owner_keys import WITNESS_FOR, read_key
 from chaosd.k8s.pods import Pod
@@ -32,6 +32,7 @@ from chaosd.victims.pod.eviction import removal_action
 from chaosd.victims.recovery import spec_change
 from chaosd.victims.serving import list_serving
 from chaosd.victims.tainted_nodes import TaintedNodes
+from chaosd.victims.take_limits import never_fits
 from chaosd.victims.target import Next, Scope, pod_victim
 from chaosd.victims.unseen import read_budgets
 from chaosd.victims.workloads import WorkloadPods
@@ -105,23 +106,6 @@ def _read_shortage(drawn: DrawnWorkload, victims: Sequence[Pod]) -> Reason | Non
         return no_majority
     remaining = list_serving(drawn.rules.scope, drawn, without={pod.uid for pod in victims})
     return next(iter(drawn.nodes.reasons(drawn.workload, remaining)), None)
-
-
-def never_fits(scope: Scope, count: int) -> Reason | None:
-    """The limit that ``count`` pods exceed even when nothing else was killed."""
-    bounds: list[tuple[Code, str, int | None]] = [
-        (Code.LIMIT_CONCURRENT, "chaosd's own limit", MAX_PODS)
-    ]
-    for limits in (scope.configuration.limits, scope.policy.limits):
-        bounds += [
-            (Code.LIMIT_CONCURRENT, "limits.concurrent", limits.concurrent),
-            (Code.LIMIT_PER_HOUR, "limits.perHour", limits.per_hour),
-            (Code.LIMIT_PER_DAY, "limits.perDay", limits.per_day),
-        ]
-    for code, name, bound in bounds:
-        if bound is not None and count > bound:
-            return Reason(code, f"the policy takes {count} pods, and {name} is {bound}")
-    return None
 
 
 def _choose_pods(
