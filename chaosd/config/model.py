@@ -466,12 +466,11 @@ class Policy(Keys):
     """Measure each kill of pods or nodes:
     [failed requests](clear-result.md#name-a-real-page) at the Service, and
     [how an evicted pod stops](fixes.md). Only HTTP and gRPC ports are checked."""
-    service_check: ServiceCheckMode = "connections"
-    """What the [Service check](clear-result.md#name-a-real-page) sends: only `connections`, or also
-    `requests` for the path of the application's HTTP probe: two a second, or ten
-    [behind a proxy](clear-result.md#behind-nginx-or-another-proxy), where connections prove
-    nothing. With `freeze` the default is `requests`, because a frozen server still accepts
-    connections."""
+    service_check: ServiceCheckMode = "requests"
+    """What the [Service check](clear-result.md#name-a-real-page) sends without a `check-path`:
+    `requests` for the application's HTTP or gRPC probe (two a second, or ten
+    [behind a proxy](clear-result.md#behind-nginx-or-another-proxy)), or only `connections`. Without
+    such a probe, it only connects."""
     limits: Limits = Limits()
     """Limits for this policy, in addition to the global ones."""
 

@@ -212,8 +212,6 @@ def _with_failure_defaults(policy: Policy, written: Json) -> Policy:
     spares = hold or policy.take or policy.has_role or hits_others
     if spares and "spareFailed" not in written:
         policy = replace(policy, spare_failed=True)
-    if is_for_pods and facts.hangs and "serviceCheck" not in written:
-        policy = replace(policy, service_check="requests")
     if hold and "hold" not in written:
         policy = replace(policy, hold=hold)
     return policy
