@@ -11,6 +11,7 @@ from chaosd.ledger.callers import RealCallers
 from chaosd.ledger.changes import Change
 from chaosd.ledger.cut_shown import CutOff, CutPod
 from chaosd.ledger.dead_node import DeadPods, HungCaller, HungCallers
+from chaosd.ledger.noise import Noise
 from chaosd.ledger.partial_drain import PartialDrain
 from chaosd.ledger.proxied import Alternative, HitContainer, Proxied
 from chaosd.ledger.sampling import Sampling
@@ -128,6 +129,8 @@ class CheckCause(OpenEnum):
     """The check failed, and requests to a remaining pod hung although its network worked."""
     SLOW_PODS = "slowPods"
     """The remaining pods timed out too, but chaosd can't tell that the kill was the cause."""
+    NOISE = "noise"
+    """The owner's path also fails without a kill, and that may hide or explain the failures."""
     NODE_LOCAL = "nodeLocal"
     """The check failed because a node-local Service had no pod on the victim's node."""
     BEYOND_SHARE = "beyondShare"
@@ -216,6 +219,8 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     """Whether it is known that only some ``tries`` were requests, and the others connected."""
     dead: DeadPods | None = None
     """None unless a node went down without a drain."""
+    noise: Noise | None = None
+    """None unless the owner's path failed without the kill too. ``unexplained`` includes those."""
 
     @property
     def went_wrong(self) -> int:

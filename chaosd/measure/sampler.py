@@ -31,6 +31,7 @@ from chaosd.measure.freeze.sampler import FreezeSampler
 from chaosd.measure.front_door.sampler import NO_BASELINE, FrontDoorSampler, extra_baseline_seconds
 from chaosd.measure.own_pod import read_why_blind
 from chaosd.measure.rollout_cost import with_rollout_cost
+from chaosd.measure.service.baseline import longest_baseline
 from chaosd.measure.service.sampler import ServiceSampler
 from chaosd.measure.shutdown.holders import longest_wait
 from chaosd.measure.shutdown.samples import POD_TIMEOUT
@@ -158,7 +159,7 @@ class KillMeter:
         ready = _Baseline(seconds, clock.boot() + seconds)
         self._start_sampler(plan, ready)
         first_try = TIMEOUT if plan.needs_good_baseline else 0.0
-        baseline = clock.real(seconds + extra_baseline_seconds(plan))
+        baseline = clock.real(max(seconds + extra_baseline_seconds(plan), longest_baseline(plan)))
         ready.wait(baseline + POD_TIMEOUT + first_try + longest_wait(plan, clock))
         ready.set()
         if ready.has_died:

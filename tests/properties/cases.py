@@ -70,6 +70,14 @@ class Burst(NamedTuple):
         return self.start <= at < self.start + self.seconds
 
 
+class Noise(NamedTuple):
+    """The shares of requests that any pod fails or leaves hanging, at any time."""
+
+    seed: int
+    errors: float = 0.0
+    hangs: float = 0.0
+
+
 class Caller(NamedTuple):
     """A real client of a frozen pod."""
 
@@ -107,6 +115,7 @@ class Case(Struct, frozen=True, repr_omit_defaults=True):
     in_traffic: Burst | None = None
     callers: tuple[Caller, ...] = ()
     witness: Witness | None = None
+    noise: Noise | None = None
 
     def __hash__(self) -> int:
         return hash((self.action, self.pod, *self.names.values()))

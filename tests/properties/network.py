@@ -6,6 +6,7 @@ import errno
 import os
 from functools import cache
 from itertools import count
+from random import Random
 from typing import NamedTuple, Self
 
 from hpack import Encoder
@@ -13,7 +14,7 @@ from hyperframe.frame import HeadersFrame, SettingsFrame
 
 from tests.properties.cases import PORTS, READY_PATH
 from tests.properties.virtual_time import VirtualTime
-from tests.properties.world import World
+from tests.properties.world import REPLICAS, World
 
 SERVICE_IP = "127.80.1.1"
 OWN_PATH = "/ping"
@@ -69,12 +70,27 @@ class Network:
         self.world = world
         self.time = time
         self.calls: list[Call] = []
+        self._dice = Random(world.case.noise.seed) if world.case.noise else None
 
     def connect(self, address: str, port: int, timeout: float) -> _Socket:
         return _Socket(self, address, port)
 
     def start_tls(self, connection: _Socket, host: str, protocol: str) -> _Socket:
         return connection
+
+    def route(self) -> int:
+        """Choose the pod for a connection to the Service. With noise, that is random too."""
+        turn = self._dice.randrange(REPLICAS) if self._dice else None
+        return self.world.route(self.time.now, turn)
+
+    def add_noise(self, answer: Answer) -> Answer:
+        noise = self.world.case.noise
+        if noise is None or answer.is_error:
+            return answer
+        dice = self._dice.random()
+        if dice < noise.errors:
+            return Answer(500)
+        return Answer("hangs") if dice < noise.errors + noise.hangs else answer
 
     def answer(self, number: int, part: str, path: str) -> Answer:
         """Answer a request that arrives at one part of a pod."""
@@ -107,12 +123,12 @@ class _Socket:
         self._network = network
         self._world = network.world
         self._unread = b""
-        self._is_http2 = False
+        self._is_http2 = self._hangs = False
         self._streams = count(1, 2)
         self._injected: int | str | None = None
         case, now = self._world.case, network.time.now
         if address == SERVICE_IP:
-            self._view, self._pod, self._part = "service", self._world.route(now), case.pod.listener
+            self._view, self._pod, self._part = "service", network.route(), case.pod.listener
             self._injected = case.at_service.error if case.at_service.covers(now) else None
         else:
             self._view, self._pod = "pod", int(address.rpartition(".")[2]) - 1
@@ -128,7 +144,7 @@ class _Socket:
             return
         self._is_http2 |= data.startswith(b"PRI")
         path = "*" if self._is_http2 else data.split()[1].decode()
-        answer = self._network.answer(self._pod, self._part, path)
+        answer = self._network.add_noise(self._network.answer(self._pod, self._part, path))
         if self._pod not in self._world.list_pods(self._network.time.now):
             answer = Answer("reset")
         elif self._view == "kept" and self._world.case.lingers and answer.status == "reset":
@@ -138,6 +154,7 @@ class _Socket:
         self._note(answer)
         self._unread = _as_grpc(answer, next(self._streams)) if self._is_http2 else _as_http(answer)
         self._view = "kept"
+        self._hangs = answer.status == "hangs"
 
     def _note(self, answer: Answer) -> None:
         self._network.calls.append(Call(self._network.time.now, self._view, answer))
@@ -145,6 +162,10 @@ class _Socket:
             raise OSError(number, os.strerror(number))
 
     def recv(self, size: int) -> bytes:
+        if self._hangs:
+            if self._network.time.may_sleep:
+                self._network.time.sleep(2.0)
+            raise TimeoutError
         if self._is_http2 and not self._unread:  # an idle channel
             self._network.time.sleep(1.0)
             raise TimeoutError

@@ -27,7 +27,12 @@ from chaosd.http import Reply
 from chaosd.k8s.default_container import name_default_container
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod
-from chaosd.kill.measurement_plan import MeasurementPlan, follows_shutdown, measured_subject
+from chaosd.kill.measurement_plan import (
+    BASELINE,
+    MeasurementPlan,
+    follows_shutdown,
+    measured_subject,
+)
 from chaosd.ledger.action_state import Freeze, Thaw
 from chaosd.ledger.bounds import bound_ledger
 from chaosd.ledger.ledger import Intent, Ledger, StepAction, Victim
@@ -41,6 +46,7 @@ from chaosd.measure.callers.watch import CallerWatch
 from chaosd.measure.client.dial import Dialer
 from chaosd.measure.front_door import check as front_door
 from chaosd.measure.sampler import SAMPLERS, KillMeter
+from chaosd.measure.service.baseline import LONG_BASELINE
 from chaosd.measure.shutdown.check import Sample
 from chaosd.measure.traffic.watch import HitService, RealTraffic
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
@@ -102,8 +108,13 @@ def run(case: Case, *, are_sockets_lost: bool = False) -> Result:
 @lru_cache(maxsize=1)
 def _sample(case: Case) -> _Kill:
     """Run the samplers, and again if a busy machine may have made a call time out."""
-    kill = _Kill(case, -_BASELINE)
-    kill.sample_service()
+    baseline = BASELINE if case.noise else _BASELINE
+    kill = _Kill(case, -baseline)
+    kill.sample_service(baseline)
+    # The kill is always at 0. So if chaosd made it wait, the same draws begin earlier.
+    if any(it.at < 0 and it.view == "service" and it.answer.is_error for it in kill.network.calls):
+        kill = _Kill(case, -LONG_BASELINE)
+        kill.sample_service(baseline)
     return kill if kill.time.longest_turn < _MAX_REAL_PAUSE else _sample(case)
 
 
@@ -167,7 +178,9 @@ class _Clock(ServerClock):
         while self._workers:
             work = self._workers.pop()
             work.__self__._waiting.put(None)
+            self._time.may_sleep = False
             work()
+            self._time.may_sleep = True
         self._time.sleep(seconds)
         return 0.0
 
@@ -245,7 +258,7 @@ class _Kill:
     def showed(self, intent_id: str, shown: Shown) -> None:
         self.closed = note_shown(self.closed, intent_id, shown)
 
-    def sample_service(self) -> None:
+    def sample_service(self, baseline: float) -> None:
         policy = self.policy("web")
         scope = Scope(self.configuration, policy, START)
         target = PodTarget(ClusterClient(self._api))
@@ -267,7 +280,7 @@ class _Kill:
             next(starts, self.clock.start)(work)
 
         try:
-            KillMeter(self, self._api, start, samplers=samplers).begin(plan, _BASELINE)
+            KillMeter(self, self._api, start, samplers=samplers).begin(plan, baseline)
         finally:
             self.time.finish()
 

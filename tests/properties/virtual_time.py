@@ -16,6 +16,8 @@ class VirtualTime:
 
     def __init__(self, now: float) -> None:
         self.now = now
+        self.may_sleep = True
+        """False while work runs on the thread of another, which a sleep would hold up."""
         self.longest_turn = 0.0
         """The most real seconds between two sleeps."""
         self._turn_began = time.monotonic()

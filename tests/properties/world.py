@@ -56,9 +56,9 @@ class World:
         is_back = not self.is_eviction and at >= self.recovered_at
         return pod != VICTIM or at < self._unready_at or is_back
 
-    def route(self, at: float) -> int:
+    def route(self, at: float, turn: int | None = None) -> int:
         """Choose the pod for a new connection. Pods take turns, and the rules lag behind."""
-        turn = round(at * 10) % REPLICAS
+        turn = round(at * 10) % REPLICAS if turn is None else turn
         if turn != VICTIM or self.is_ready(VICTIM, at - _ROUTING_LAG[self.case.action]):
             return turn
         return SUCCESSOR if SUCCESSOR in self.list_pods(at) and self.is_ready(SUCCESSOR, at) else 1

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import re
+import time
 from collections.abc import Callable, Mapping
 from contextlib import closing, suppress
 from functools import partial
@@ -187,6 +188,10 @@ class Dialer:
         """Of the tries of the Service that have failed, the one that began first."""
         self.trial: Sample | None = None
         """The request that settled the route behind a proxy. It is not among the tries."""
+        self.timeout = TIMEOUT
+        """Real seconds for each try that begins from now on."""
+        self.slowest = 0.0
+        """The real seconds that the slowest request to the Service took, of those served."""
         self._route = route
         self._pod_port = pod_port
         self._clock = clock
@@ -194,7 +199,7 @@ class Dialer:
         self._is_permitted = is_permitted
         self._send = send
         self._controls_only_connect = controls_only_connect
-        self._dial = partial(dial, timeout=TIMEOUT, sockets=sockets)
+        self._sockets = sockets
         self._stopped = Event()
         self._changed = Condition()
         self._in_flight = 0
@@ -222,6 +227,11 @@ class Dialer:
         finally:
             for _ in range(self._threads):
                 self._waiting.put(None)
+
+    def _dial(
+        self, at: float, address: str, port: int, request: Request | None, linger: float = 0.0
+    ) -> Sample | None:
+        return dial(at, address, port, request, self.timeout, linger, sockets=self._sockets)
 
     def _settle_route(self) -> None:
         route = self._route
@@ -297,7 +307,11 @@ class Dialer:
             else:
                 if request and control is not None:
                     request = request.to_pod(address)
+                began = time.monotonic()
                 tried = self._dial(self._clock.boot(), address, port, request, linger=_RESET_WITHIN)
+                if tried and tried.is_served and control is None:
+                    with self._changed:
+                        self.slowest = max(self.slowest, time.monotonic() - began)
                 tried = tried and replace(tried, is_request=request is not None)
         finally:
             self._end(control, tried)
@@ -345,7 +359,7 @@ class Dialer:
     def join(self) -> None:
         """Wait for the tries under way."""
         with self._changed:
-            self._changed.wait_for(lambda: not self._in_flight, 2 * TIMEOUT)
+            self._changed.wait_for(lambda: not self._in_flight, 2 * self.timeout)
 
     def tries(self) -> list[Sample]:
         """List the finished tries of the Service, in the order in which they began."""

@@ -24,6 +24,8 @@ from msgspec.structs import replace
 
 from chaosd.evidence.figures import in_seconds
 from chaosd.evidence.limits import CRASH_LIMIT, EVICTION_LIMIT
+from chaosd.evidence.noise_rule import NoiseVerdict, judge_noise
+from chaosd.ledger.noise import Noise
 from chaosd.ledger.proxied import Reach
 from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck
 from chaosd.measure.service.containers import HTTP2_ONLY
@@ -95,6 +97,9 @@ class Observed(Struct, frozen=True):
     """Whether the tries ended before the kill, because one failed. The kill may follow at once."""
     is_readiness_path: bool = False
     """Whether the tries were of a path that may fail while an evicted pod stops."""
+    noise: Noise = Noise()
+    noisy_tries: Sequence[Sample] = ()
+    """The failures that were taken out of ``tries``, because the service has such ones anyway."""
 
     @property
     def sent(self) -> float:
@@ -177,6 +182,7 @@ def check_service(
     if route.method is Method.ENDPOINTS:
         return _check_by_endpoints(check, serving, observed)
     check = count_other_answers(_check_by_tries(check, serving, observed), observed)
+    check = _allow_for_noise(check, observed)
     outage = longest_outage(observed)
     if check.served is Served.NO or outage is None:
         return check
@@ -234,6 +240,36 @@ def _check_by_tries(check: ServiceCheck, serving: Serving, observed: Observed) -
     if not _is_covered(observed):
         return _too_slow(check, "chaosd's checks of it had gaps")
     return _pass_if_answered(check, serving, observed)
+
+
+def _allow_for_noise(check: ServiceCheck, observed: Observed) -> ServiceCheck:
+    """Count the failures that were taken out, and withhold a result that noise puts in doubt."""
+    noise = observed.noise
+    verdict = judge_noise(noise, observed.limit.near)
+    if noise.is_seen and check.tries:
+        more = sum(tried.at >= observed.sent - IN_FLIGHT for tried in observed.noisy_tries)
+        check = replace(
+            check, noise=noise, tries=check.tries + more, unexplained=check.unexplained + more
+        )
+    share = f"{noise.failed:,} of {noise.tries:,} test requests failed"
+    if verdict is NoiseVerdict.SUSPECTED and check.served is Served.NO:
+        if noise.failed < check.failed:  # others were of another kind, or too dense for chance
+            return check
+        why = f"{share}, so far apart that the kill may not be the cause"
+    elif verdict is NoiseVerdict.HIDES_LIMIT and check.served is Served.YES:
+        why = f"{share}, also without the kill, which is enough to hide an outage"
+    elif verdict is NoiseVerdict.UNCLEAR and check.served is Served.YES:
+        dense = f"{noise.stretch_failed:,} of them within {in_seconds(noise.stretch_seconds)}"
+        why = f"{share}, also without the kill, but {dense}"
+    else:
+        return check
+    return _not_measured(check, why, CheckCause.NOISE)
+
+
+def is_near_limit(observed: Observed) -> bool:
+    """Whether tries failed for too long to pass."""
+    failures = [tried.at for tried in observed.during if tried.error]
+    return _measure_failures(failures, observed)[0] >= observed.limit.near
 
 
 def with_overload(check: ServiceCheck, observed: Observed) -> ServiceCheck:

@@ -18,7 +18,8 @@ from chaosd.measure.client.dial import Start
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
 from chaosd.measure.moments import with_listing
 from chaosd.measure.results import merge, with_check, with_grace, with_lost_tries
-from chaosd.measure.service.check import KillTimes, count_lost_at_stop
+from chaosd.measure.service.baseline import longest_baseline
+from chaosd.measure.service.check import Observed, count_lost_at_stop
 from chaosd.measure.service.containers import Patchable
 from chaosd.measure.service.destination import describe_read_failure
 from chaosd.measure.service.hit import with_hit
@@ -78,7 +79,13 @@ class ServiceSampler:
         victim = self._plan.victim
         node = victim.name if victim.kind == "Node" else None
         return ServiceSamples(
-            self._api, subject, node, start, connects=self._plan.shutdown, sockets=self._sockets
+            self._api,
+            subject,
+            node,
+            start,
+            connects=self._plan.shutdown,
+            sockets=self._sockets,
+            longest_baseline=longest_baseline(self._plan),
         )
 
     def close(self) -> None:
@@ -195,7 +202,7 @@ class ServiceSampler:
             elif observed.crash and self._crash and not costs_an_outage:
                 shown = self._crash.evaluate(observed.sent)
             elif not observed.crash and not costs_an_outage:
-                shown = self._evaluate_pods(service, intent, observed.kills[0])
+                shown = self._evaluate_pods(service, intent, observed)
                 has_failed = check.failed and not service.why_sibling_suspect
                 if has_failed and not service.serving.is_cut_short(grace):
                     shown = with_lost_tries(shown, service.serving, count_lost_at_stop(observed))
@@ -228,11 +235,11 @@ class ServiceSampler:
             by_workload[name] = moments
         return by_workload
 
-    def _evaluate_pods(self, service: ServiceSamples, intent: Intent, kill: KillTimes) -> Shown:
+    def _evaluate_pods(self, service: ServiceSamples, intent: Intent, observed: Observed) -> Shown:
         """Evaluate the victim and its successor, if they were followed."""
         if self._shutdown is None or self._end is None or self._in_flight is None:
             return Shown()
-        shown = self._shutdown.evaluate(intent, kill)
+        shown = self._shutdown.evaluate(intent, observed.kills[0], is_noisy=observed.noise.is_seen)
         if (grace := _full_grace(service, intent)) is None:
             return shown
         ending = self._end.evaluate(grace, self._shutdown.closed_container(grace))

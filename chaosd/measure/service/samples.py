@@ -18,13 +18,16 @@ from chaosd.measure.client.dial import TIMEOUT, Dialer, Start
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
 from chaosd.measure.moments import service_moments
 from chaosd.measure.service.application_port import ApplicationPort
+from chaosd.measure.service.baseline import NoisyBaseline
 from chaosd.measure.service.check import (
     FAILOVER_SECONDS,
+    IN_FLIGHT,
     MAX_CHECK_SECONDS,
     KillTimes,
     Observed,
     allow_for_failover,
     check_service,
+    is_near_limit,
     is_too_short,
     longest_outage,
     odd_baseline,
@@ -34,6 +37,7 @@ from chaosd.measure.service.check import (
 )
 from chaosd.measure.service.destination import Destination
 from chaosd.measure.service.late_kubelet import ExitReport, allow_for_late_kubelet
+from chaosd.measure.service.noise import separate_noise, without_lone_failures
 from chaosd.measure.service.overload import as_sibling, mark_overload
 from chaosd.measure.service.reach import ASK_VICTIM_SECONDS, with_reach_in_crash
 from chaosd.measure.service.readiness_path import Senders, is_readiness_path
@@ -55,13 +59,17 @@ _ENDPOINTS_LAG = 2.0
 CALM_SECONDS = 4.0
 """Seconds without a failure after the workload is back: a pod that is Ready too early fails only
 from then on."""
+_NOISE_SECONDS = 30.0
+"""For how much longer tries go on if the failures so far may be noise. Two in three services with
+2% errors show that in a short baseline, and nearly all in this time."""
 
 
 class ServiceSamples:
     """Collects the Service check's samples of one workload.
 
     ``node`` is the node being drained, if any. With ``connects``, the shutdown probe connects to
-    its pods. The constructor can raise CallFailed.
+    its pods. A baseline with failures may last ``longest_baseline`` seconds. The constructor can
+    raise CallFailed.
     """
 
     controls_only_connect = False
@@ -76,6 +84,7 @@ class ServiceSamples:
         *,
         connects: bool = False,
         sockets: Sockets = SYSTEM_SOCKETS,
+        longest_baseline: float = 0.0,
     ) -> None:
         self._api = api
         self._clock = api.clock
@@ -106,8 +115,13 @@ class ServiceSamples:
         self._touched: set[str] = set()
         self._touched_at = math.inf
         self._began = self._clock.boot()
+        self._baseline = None
+        if longest_baseline and self.route.method is Method.PATH:
+            self._baseline = NoisyBaseline(self._dialer, self._began + longest_baseline)
+        self._noise_until: float | None = None
         self._staying_at: dict[str, float] = {}  # when a pod was last seen to stay on the node
         self._note_staying(self._began)
+        self._has_followed = False
         self._crash = False
         self._hits_application = False
         self._costs_an_outage = False
@@ -184,11 +198,15 @@ class ServiceSamples:
         now, tries = self._clock.boot(), self._dialer.tries()
         if self._kills or not (self.is_dialing and tries):
             return False
+        if self._baseline and self._baseline.is_lengthened(now):
+            return True
         return is_too_short(Observed([KillTimes(now, now)], tries).baseline)
 
     @property
     def first_error(self) -> str | None:
-        """The error of the first try that has failed."""
+        """The error of the first try that has failed, unless all failures may be noise."""
+        if self._baseline and not (self.has_given_up or self._baseline.is_hopeless):
+            return None
         failure = self._dialer.first_failure
         return failure.error if failure else None
 
@@ -253,7 +271,9 @@ class ServiceSamples:
         self._dialer.stop()
 
     def give_up_if_failing(self) -> None:
-        """Stop if a try has failed before the kill: later failures would prove nothing."""
+        """Stop if tries have failed before the kill: later failures would prove nothing."""
+        if self._baseline:
+            self._baseline.update(self._clock.boot())
         is_owners = self.route.method is Method.PATH
         if self.first_error or (is_owners and refusals(self._dialer.tries())):
             self.has_given_up = True
@@ -395,6 +415,9 @@ class ServiceSamples:
     def follow(self, intent: Intent) -> None:
         """Record what the intent has done to the workload, and set ``done`` when it is over."""
         self._stop_if_diverted()
+        if self._baseline and not self._has_followed:
+            self._baseline.end()
+        self._has_followed = True
         self._costs_an_outage = kind_of_failure(intent).costs_an_outage
         for step in intent.steps:
             if step.victim.kind == "Pod" and (step.workload or intent.workload) == self._name:
@@ -483,14 +506,26 @@ class ServiceSamples:
             return True
         since = max(self._recovered_at, now - CALM_SECONDS)
         tried_since = any(tried.at >= since for tried in self._dialer.tries())
-        return tried_since and not self._has_recent_failure(now)
+        if not tried_since or self._has_recent_failure(now):
+            return False
+        if self._noise_until is None:
+            self._noise_until = now + _NOISE_SECONDS * self._may_have_unseen_noise()
+        return now >= self._noise_until
+
+    def _may_have_unseen_noise(self) -> bool:
+        """Whether failures would cost a pass, which a short baseline may have missed by luck."""
+        observed = self._baseline and not self._baseline.has_failures and self.observed()
+        if not (observed and observed.noise.failed):
+            return False
+        has_hung = any(tried.has_hung for tried in observed.tries)
+        return observed.noise.is_seen or has_hung or is_near_limit(observed)
 
     def observed(self) -> Observed | None:
         """Return all samples so far; None if the workload has lost no pod."""
         if not self.is_dialing:
             self._dialer.join()
         kills = sorted(self._kills.values(), key=lambda kill: kill.sent)
-        tries = self._dialer.tries()
+        tries = self._baseline.tries if self._baseline else self._dialer.tries()
         if not kills:
             return None
         # Later samples may be of something else than the workload.
@@ -498,7 +533,7 @@ class ServiceSamples:
         observed = Observed(
             kills=kills,
             tries=[tried for tried in tries if tried.at < until],
-            controls=self._list_controls(kills[0].sent),
+            controls=self._list_controls(kills[0].sent, is_noisy=False),
             snapshots=tuple(snapshot for snapshot in self._snapshots if snapshot.at <= until),
             recovered_at=self._recovered_at,
             crash=self._crash,
@@ -507,22 +542,35 @@ class ServiceSamples:
         )
         evicted = self._evicted if self.is_readiness_path else ()
         ends = ((self._kills[uid], self._ended.get(uid, math.inf)) for uid in evicted)
-        return observed.with_senders(self.senders, ends)
+        return self._without_noise(observed.with_senders(self.senders, ends))
 
-    def _list_controls(self, sent: float) -> list[Sample]:
+    def _without_noise(self, observed: Observed) -> Observed:
+        if self._baseline is None or self.has_given_up:
+            return observed
+        kill = observed.sent - IN_FLIGHT, observed.recovered_at or math.inf
+        tries, noise, taken_out = separate_noise(
+            observed.tries, kill, observed.limit.near, is_seen=self._baseline.has_failures
+        )
+        controls = self._list_controls(observed.sent, is_noisy=noise.is_seen)
+        return replace(observed, tries=tries, controls=controls, noise=noise, noisy_tries=taken_out)
+
+    def _list_controls(self, sent: float, *, is_noisy: bool) -> list[Sample]:
         """List the tries of the remaining pods. Only the workload's own can be overloaded."""
+        by_pod: dict[str, list[Sample]] = {}
+        for uid, tried in sorted(self._dialer.control_tries(), key=lambda pair: pair[1].at):
+            if uid not in self._touched:
+                by_pod.setdefault(uid, []).append(tried)
         own: dict[str, list[Sample]] = {}
-        others = []
-        for uid, tried in self._dialer.control_tries():
-            if uid in self._touched:
-                continue
+        others: list[Sample] = []
+        for uid, of_pod in by_pod.items():
+            tries = without_lone_failures(of_pod) if is_noisy else of_pod
             if uid in self.destination.siblings.uids:
-                others.append(as_sibling(tried))
+                others += map(as_sibling, tries)
             # chaosd's own sidecar accepts each connection, and a drain may take a dependency too.
             elif self.subject.why_blind or self._node:
-                others.append(tried)
+                others += tries
             else:
-                own.setdefault(uid, []).append(tried)
+                own[uid] = tries
         return [*mark_overload(own, sent, self._recovered_at), *others]
 
     def has_slow_controls(self, at: float) -> bool:

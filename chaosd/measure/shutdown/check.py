@@ -74,6 +74,12 @@ class Sample(Struct, frozen=True):
         return not self.error and self.status is not None and 200 <= self.status < 300
 
     @property
+    def may_be_noise(self) -> bool:
+        """Whether it failed as some requests to a healthy application do: with a 5xx, or a hang."""
+        is_own_error = (self.status or 0) >= 500 and not self.is_from_proxy
+        return bool(self.error) and (is_own_error or self.has_hung)
+
+    @property
     def is_temporary_error(self) -> bool:
         """Whether the try went wrong in a way that may end by itself, unlike a login or a 404."""
         if self.status is None:

@@ -26,6 +26,7 @@ from chaosd.measure.shutdown.holder import Peer, VictimClient
 from chaosd.measure.shutdown.in_flight import Stop
 from chaosd.measure.shutdown.proxied import Calls
 
+DIRECT_CALLERS = 3
 _BACKOFF_SHARE = 0.01  # the pause grows to this share of the time since the kill
 
 
@@ -153,13 +154,13 @@ class PooledCaller(VictimClient):
 
 
 class DirectCaller(PooledCaller):
-    """One of two callers of an application without a proxy.
+    """One of three callers of an application without a proxy.
 
     A request that happens to hang occupies its connection, and the pod may stop meanwhile. The
-    other caller then still sees how.
+    other callers then still see how.
     """
 
-    every = 2 * PooledCaller.every
+    every = DIRECT_CALLERS * PooledCaller.every
 
     @property
     def calls(self) -> Calls:

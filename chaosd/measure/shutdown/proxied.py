@@ -40,6 +40,7 @@ from chaosd.measure.shutdown.check import (
 from chaosd.measure.shutdown.stop_order import StopOrder
 
 _MIN_ERRORS = 2
+_MAX_NOISE = 0.25  # of the calls before a kill
 _NO_POOL = "gRPC calls on open connections weren't checked"
 _REDIRECTS = range(300, 400)
 
@@ -57,12 +58,11 @@ class Calls(Struct, frozen=True):
 
     @classmethod
     def merge(cls, of_callers: Sequence[Calls]) -> Calls:
-        """Combine the calls of several callers. The end is unknown only if each one's is."""
-        samples = sorted(chain(*(calls.samples for calls in of_callers)), key=lambda call: call.at)
-        ends = [calls.ended for calls in of_callers if calls.ended != math.inf]
-        ended = (
-            None if None in ends else max((at for at in ends if at is not None), default=math.inf)
-        )
+        """Combine the calls of several callers. One that lost track counts only if all did."""
+        known = [calls for calls in of_callers if calls.ended != math.inf] or of_callers
+        samples = sorted(chain(*(calls.samples for calls in known)), key=lambda call: call.at)
+        ends = [calls.ended for calls in known if calls.ended is not None]
+        ended = max(ends) if len(ends) == len(known) else None
         return cls(samples, ended, all(calls.is_pooled for calls in of_callers))
 
     def since(self, killed_at: float) -> Calls:
@@ -78,6 +78,8 @@ class Calls(Struct, frozen=True):
             return MISSED_STOP
         # The Service check may not have added the path's last slash yet.
         settled = [*dropwhile(lambda sample: sample.status in _REDIRECTS, before)] or before
+        if sum(sample.may_be_noise for sample in settled) <= _MAX_NOISE * len(settled):
+            settled = [sample for sample in settled if not sample.may_be_noise]
         odd = next((sample for sample in settled if not sample.is_served), None)
         return f"a request to the pod failed before the kill ({odd.describe()})" if odd else None
 

@@ -12,13 +12,14 @@ from chaosd.ledger.shown import Method, Shown
 from chaosd.measure.client.dial import Start
 from chaosd.measure.service.check import KillTimes
 from chaosd.measure.service.containers import ServingPod
+from chaosd.measure.service.noise import without_lone_failures
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.samples import ServiceSamples
 from chaosd.measure.shutdown.check import MISSED_STOP, Timeline
 from chaosd.measure.shutdown.holders import peer_of
 from chaosd.measure.shutdown.in_flight import Stop
 from chaosd.measure.shutdown.kept import record_calls
-from chaosd.measure.shutdown.pooled import DirectCaller, PooledCaller
+from chaosd.measure.shutdown.pooled import DIRECT_CALLERS, DirectCaller, PooledCaller
 from chaosd.measure.shutdown.proxied import Calls, with_calls, without_calls
 from chaosd.measure.shutdown.stop_order import stop_order_of
 
@@ -49,7 +50,7 @@ class ProxySamples:
                 is_relayed=self.is_relayed,
                 on_answer=service.application_port.compare,
             )
-            for caller in ((DirectCaller, DirectCaller) if self._is_direct else (PooledCaller,))
+            for caller in ([DirectCaller] * DIRECT_CALLERS if self._is_direct else [PooledCaller])
         ]
         if self._next_request():
             for each in self._callers:
@@ -104,6 +105,8 @@ class ProxySamples:
     @property
     def _all_calls(self) -> Calls:
         calls = Calls.merge([caller.calls for caller in self._callers])
+        if self._service.route.method is Method.PATH:
+            calls = replace(calls, samples=without_lone_failures(calls.samples))
         stops = [(self._sent, math.inf)] if self._service.is_readiness_path else []
         return replace(calls, samples=self._service.senders.attribute(calls.samples, stops))
 

@@ -235,10 +235,14 @@ class ShutdownSamples:
                     return pod
         return None
 
-    def evaluate(self, intent: Intent, kill: KillTimes) -> Shown:
-        """Evaluate how the victim stopped and its successor started."""
+    def evaluate(self, intent: Intent, kill: KillTimes, *, is_noisy: bool) -> Shown:
+        """Evaluate how the victim stopped and its successor started.
+
+        With ``is_noisy``, one request that hangs doesn't show a cold start.
+        """
+        is_noise = is_noisy and sum(tried.has_hung for tried in self._timeline.successor) == 1
         successor = [
-            replace(tried, has_hung=False) if self._may_not_be_its_own(tried) else tried
+            replace(tried, has_hung=False) if is_noise or self._may_not_be_its_own(tried) else tried
             for tried in self._timeline.successor
         ]
         timeline = replace(self._timeline, successor=successor).since(kill.known)

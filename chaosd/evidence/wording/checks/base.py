@@ -36,6 +36,9 @@ _STEPS: dict[CheckCause | None, str] = {
         "check the load of its pods and of their dependencies at that time, before you repeat the"
         " test"
     ),
+    CheckCause.NOISE: (
+        "repeat the test, or name a path that fails less often in chaosd.io/check-path"
+    ),
     CheckCause.LATE_KUBELET: "check the load on the pod's node, and repeat the test",
 }
 

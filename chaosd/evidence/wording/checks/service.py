@@ -32,6 +32,7 @@ from chaosd.ledger.shown import CheckCause, Method, Routing, Served
 from chaosd.ledger.witnessed import Witnessed
 
 _ONLY_ENDPOINTS = "only its Service's endpoints were watched"
+_USUAL = "some also fail without a kill"
 _ADD_PROBE = "add a readiness probe that sends a request"
 _FIX_SELECTOR = "make the Service select only pods that answer at its port"
 
@@ -88,6 +89,10 @@ class ServingWording(CheckWording[ServingCheck]):
         result = self.check.result
         tries = describe_tries(result, in_full=in_full)
         cost = describe_failed(result.went_wrong, tries, result.seconds)
+        if result.noise and result.went_wrong and not result.failed:
+            return f"{cost}, which is normal for this path: {_USUAL}"
+        if result.noise and result.went_wrong:
+            cost = f"{cost} ({_USUAL})"
         if in_full:  # there, the outcome says whether that is within the limit
             return cost
         if result.went_wrong:
