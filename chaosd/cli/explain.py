@@ -6,6 +6,7 @@ from typing import Annotated
 
 import typer
 
+from chaosd.cli.explain_check import check_workload
 from chaosd.cli.namespace_option import find_meant_target, narrow_target
 from chaosd.cli.options import AllNamespaces, NameArgument, join_name
 from chaosd.cli.output import Failed, OtherCommandMeant, UsageError, note
@@ -21,6 +22,8 @@ from chaosd.victims.rights import find_missing_permissions, forbidden_namespace_
 _TARGET = "namespace/Kind/name, namespace/pod-name, Node/NAME or Etcd/NAME. Default: all."
 
 Target = Annotated[str, typer.Argument(metavar="TARGET", help=_TARGET)]
+_CHECK = "Send the workload the test requests that precede a kill, and show what they got."
+Check = Annotated[bool, typer.Option("--check", help=_CHECK)]
 
 
 @command
@@ -29,6 +32,7 @@ def explain(
     target: Target = "",
     name: NameArgument = "",
     all_namespaces: AllNamespaces = False,
+    check: Check = False,
 ) -> None:
     """Show what could be killed and what couldn't, with every reason.
 
@@ -37,6 +41,10 @@ def explain(
     nothing.
     """
     target = join_name(target, name)
+    if check and not target:
+        raise UsageError(
+            "--check needs a workload, as in: chaosd explain shop/Deployment/web --check"
+        )
     if target and not all_namespaces:
         session, target = narrow_target(session, target)
     elif not target and _asks_about_namespace(session):
@@ -45,6 +53,9 @@ def explain(
     configuration = session.configuration
     connection = session.connection.for_command()
     status, ledger = read_status(session)
+    if check:
+        check_workload(session, target, ledger)
+        return
     forbidden = _find_forbidden_namespaces(connection, configuration)
     try:
         explanation = explain_target(

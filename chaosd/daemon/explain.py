@@ -609,6 +609,16 @@ def _as_invalid_target() -> Iterator[None]:
         raise InvalidTargetError(str(error)) from None
 
 
+def find_workload(
+    target: str, connection: Connection, configuration: Configuration, ledger: Ledger
+) -> WorkloadKey:
+    """Find the workload that ``target`` names. It raises what :func:`explain` does."""
+    with _as_invalid_target():
+        key, _ = _resolve(target, connection, configuration, ledger)
+    _check_exists(key, connection, configuration)
+    return key
+
+
 def _resolve(
     target: str, connection: Connection, configuration: Configuration, ledger: Ledger
 ) -> tuple[WorkloadKey, str]:

@@ -201,7 +201,8 @@ def _worst_outcome(
     lacks_proof = any(
         assessed.outcome is not Outcome.SURVIVED for assessed in _assess_doubted(kill)
     )
-    if lacks_proof and Outcome.SURVIVED in outcomes:
+    # A caller that hung changes no other workload's result, since nobody knows whom it calls.
+    if (lacks_proof or kill.shown.hung) and Outcome.SURVIVED in outcomes:
         outcomes.add(Outcome.RECOVERED)
     return next((outcome for outcome in _WORST_FIRST if outcome in outcomes), undecided)
 

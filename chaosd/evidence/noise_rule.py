@@ -49,10 +49,15 @@ def judge_noise(noise: Noise, near_limit: float) -> NoiseVerdict:
     if not noise.is_seen:
         is_dense = noise.stretch_failed >= _DENSE_SHARE * noise.stretch_tries
         return NoiseVerdict.ABSENT if is_unusual or is_dense else NoiseVerdict.SUSPECTED
-    if noise.failed > _MAX_RATE * noise.tries:
+    if hides_limit(noise.failed, noise.tries):
         return NoiseVerdict.HIDES_LIMIT
     is_unclear = is_unusual and noise.stretch_seconds >= near_limit
     return NoiseVerdict.UNCLEAR if is_unclear else NoiseVerdict.EXPLAINED
+
+
+def hides_limit(failed: int, tries: int) -> bool:
+    """Whether there is so much noise that no kill can pass."""
+    return failed > _MAX_RATE * tries
 
 
 def chance_of_stretch(noise: Noise) -> float:

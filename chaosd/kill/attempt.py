@@ -16,7 +16,7 @@ Later steps and the workload's recovery are in :mod:`chaosd.kill.observer`.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -81,6 +81,8 @@ _MAX_REDRAW_TIME = MAX_LATE / 3
 """Attempts run one at a time, and those of other policies must not become too late."""
 _MAX_REQUEUE_TIME = _MAX_REDRAW_TIME / 2
 """The rest is left for a draw by chance."""
+_MAX_SEARCH_FOR_CALLERS = timedelta(seconds=3)
+"""It comes out of the time for the baseline."""
 _LASTING_OBSTACLES = {Code.GONE, Code.NO_HELPER, Code.NO_CAPACITY}
 _MAX_PODS_EXAMINED = 5
 """Per workload. If none of these may be killed, the others are unlikely to differ."""
@@ -490,7 +492,11 @@ class Attempt:
         pods, scope = self._context.targets[TargetKind.POD], self._scope()
         hit = drained_subjects(pods, scope, impact)
         places = MAX_MEASURED_PER_NODE - len(hit) if hit and skips_drain(self._policy) else 0
-        return hit + choose_possible_callers(pods, scope, impact, places, seed, self._action_id)
+        draw = seed, self._action_id
+        until = self._context.clock.now() + _MAX_SEARCH_FOR_CALLERS
+        return hit + choose_possible_callers(
+            pods, scope, impact, places, draw, lambda: self._context.clock.now() < until
+        )
 
     def _take_baseline(self, workload: Candidate, plan: MeasurementPlan) -> Reason | None:
         """Measure for up to 5 s how the workloads serve. Returns a reason to draw another.

@@ -1,15 +1,16 @@
 """Choose the workloads that may hang on a dead node's pods, although they have none there.
 
-chaosd doesn't know who calls whom. So it takes the neighbors of the workloads that are hit: those
-in the same namespaces that have opted in, and have named a path for test requests.
+chaosd doesn't know who calls whom. So it draws from all workloads that have opted in, and have
+named a path for test requests. Neighbors are the likeliest callers, so every other place goes to a
+workload in the namespaces that are hit.
 """
 
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from itertools import islice
+from itertools import chain, islice, takewhile, zip_longest
 
 from msgspec.structs import replace
 
@@ -27,35 +28,51 @@ from chaosd.kill.measurement_plan import (
     scope_for_pods,
 )
 from chaosd.ledger.fair_bound import in_turns
-from chaosd.victims.draw import lowest
+from chaosd.victims.draw import rank
 from chaosd.victims.target import Candidate, Impact, Scope, Target
 
 
 def choose_possible_callers(
-    pod_target: Target, scope: Scope, impact: Impact, places: int, seed: str, action_id: str
+    pod_target: Target,
+    scope: Scope,
+    impact: Impact,
+    places: int,
+    draw: tuple[str, str],
+    has_time: Callable[[], bool],
 ) -> tuple[Subject, ...]:
-    """Fill at most so many ``places``. Namespaces take turns, and each kill draws again."""
+    """Fill at most so many ``places``. Namespaces take turns, and each kill draws again.
+
+    ``draw`` is the seed and the action's ID. Other namespaces are searched only while ``has_time``.
+    """
     if places <= 0:
         return ()
-    drawn = lowest(_survey(pod_target, scope, impact), seed, action_id, 50 * MAX_MEASURED_PER_NODE)
-    in_order = in_turns(drawn, lambda workload: workload.workload.namespace)
+
+    def order(surveyed: Iterable[Candidate]) -> list[WorkloadKey]:
+        keys = (
+            it.workload for it in surveyed if _asks(it) and str(it.workload) not in impact.workloads
+        )
+        drawn = sorted(keys, key=lambda key: rank(*draw, str(key)))
+        return in_turns(drawn, lambda key: key.namespace)
+
+    hit = {WorkloadKey.parse(name).namespace for name in impact.workloads}
+    near = _survey(pod_target, scope, Select(namespaces=tuple(sorted(hit))))
+    neighbors = order(it for it in near if it.workload.namespace in hit)
+    everywhere = takewhile(lambda _: has_time(), _survey(pod_target, scope, Select()))
+    others = order(it for it in everywhere if it.workload.namespace not in hit)
+    in_order = filter(None, chain(*zip_longest(neighbors, others)))
     subjects = (
-        _read_subject(pod_target, scope, impact, workload)
-        for workload in in_order[:MAX_MEASURED_PER_NODE]
+        _read_subject(pod_target, scope, impact, key)
+        for key in islice(in_order, MAX_MEASURED_PER_NODE)
     )
     return tuple(islice(filter(None, subjects), places))
 
 
-def _survey(pod_target: Target, scope: Scope, impact: Impact) -> Iterator[Candidate]:
-    """Yield the workloads that qualify by their own objects. A failed read spares no node."""
-    namespaces = sorted({WorkloadKey.parse(name).namespace for name in impact.workloads})
+def _survey(pod_target: Target, scope: Scope, select: Select) -> Iterator[Candidate]:
+    """Yield workloads as their own objects show them. A failed read spares no node."""
     scope = scope_for_pods(scope)
-    policy = dataclasses.replace(scope.policy, select=Select(namespaces=tuple(namespaces)))
+    policy = dataclasses.replace(scope.policy, select=select)
     with suppress(CallFailed):
-        for workload in pod_target.candidates(replace(scope, policy=policy), None):
-            is_neighbor = workload.workload.namespace in namespaces
-            if is_neighbor and str(workload.workload) not in impact.workloads and _asks(workload):
-                yield workload
+        yield from pod_target.candidates(replace(scope, policy=policy), None)
 
 
 def _asks(candidate: Candidate) -> bool:
@@ -64,11 +81,11 @@ def _asks(candidate: Candidate) -> bool:
 
 
 def _read_subject(
-    pod_target: Target, scope: Scope, impact: Impact, surveyed: Candidate
+    pod_target: Target, scope: Scope, impact: Impact, key: WorkloadKey
 ) -> Subject | None:
     """Read a workload and its pods. None unless all have opted in, and none is on the node."""
     with suppress(CallFailed):
-        for workload in filter(_asks, read_named_workload(pod_target, scope, surveyed.key)):
+        for workload in filter(_asks, read_named_workload(pod_target, scope, str(key))):
             pods = workload.seen.pods if workload.seen else ()
             ready = next((pod for pod in pods if pod.ready and not pod.deleting), None)
             if ready is None or any(pod.node in impact.nodes for pod in pods):

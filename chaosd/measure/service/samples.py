@@ -520,12 +520,16 @@ class ServiceSamples:
         has_hung = any(tried.has_hung for tried in observed.tries)
         return observed.noise.is_seen or has_hung or is_near_limit(observed)
 
-    def observed(self) -> Observed | None:
-        """Return all samples so far; None if the workload has lost no pod."""
+    def finished_tries(self) -> list[Sample]:
+        """List the tries that count. Once the traffic has stopped, wait for those under way."""
         if not self.is_dialing:
             self._dialer.join()
+        return self._baseline.tries if self._baseline else self._dialer.tries()
+
+    def observed(self) -> Observed | None:
+        """Return all samples so far; None if the workload has lost no pod."""
         kills = sorted(self._kills.values(), key=lambda kill: kill.sent)
-        tries = self._baseline.tries if self._baseline else self._dialer.tries()
+        tries = self.finished_tries()
         if not kills:
             return None
         # Later samples may be of something else than the workload.
@@ -572,6 +576,12 @@ class ServiceSamples:
             else:
                 own[uid] = tries
         return [*mark_overload(own, sent, self._recovered_at), *others]
+
+    def has_slow_tail(self, observed: Observed) -> bool:
+        """Whether requests also hung before the kill, or after the workload had settled."""
+        settled = observed.recovered_at or math.inf
+        hangs = (tried.at for tried in self._dialer.tries() if tried.has_hung)
+        return observed.noise.is_seen and any(not observed.sent <= at < settled for at in hangs)
 
     def has_slow_controls(self, at: float) -> bool:
         """Whether a remaining pod timed out while a request that began ``at`` then waited."""

@@ -235,14 +235,20 @@ class ShutdownSamples:
                     return pod
         return None
 
-    def evaluate(self, intent: Intent, kill: KillTimes, *, is_noisy: bool) -> Shown:
+    def evaluate(self, intent: Intent, kill: KillTimes, *, has_slow_tail: bool) -> Shown:
         """Evaluate how the victim stopped and its successor started.
 
-        With ``is_noisy``, one request that hangs doesn't show a cold start.
+        With ``has_slow_tail``, one request that hangs doesn't show a cold start.
         """
-        is_noise = is_noisy and sum(tried.has_hung for tried in self._timeline.successor) == 1
+        if has_slow_tail and sum(tried.has_hung for tried in self._timeline.successor) == 1:
+            # Timed by its end, or the wait for it would pass for a gap in chaosd's samples.
+            tries = [
+                replace(tried, at=tried.at + TIMEOUT, has_hung=False) if tried.has_hung else tried
+                for tried in self._timeline.successor
+            ]
+            self._timeline = replace(self._timeline, successor=tries)
         successor = [
-            replace(tried, has_hung=False) if is_noise or self._may_not_be_its_own(tried) else tried
+            replace(tried, has_hung=False) if self._may_not_be_its_own(tried) else tried
             for tried in self._timeline.successor
         ]
         timeline = replace(self._timeline, successor=successor).since(kill.known)

@@ -107,6 +107,7 @@ def with_neighbors(cluster):
         ("shop", "private"): (None, PATH),
         ("shop", "unmeasured"): (True, PATH | {"chaosd.io/shutdown-probe": "false"}),
         ("other", "stranger"): (True, PATH),
+        ("other", "secret"): (None, PATH),
     }
     for (namespace, name), (opt_in, notes) in neighbors.items():
         scenarios.deployment(cluster, namespace, name, pod_spec=away, opt_in=opt_in)
@@ -134,8 +135,8 @@ def callers_of(planned):
     return [subject.workload.name for subject in planned.subjects if subject.is_bystander]
 
 
-def test_only_neighbors_that_opted_in_and_named_a_path_get_requests():
-    assert callers_of(plan(with_neighbors, **BYPASS)) == ["caller"]
+def test_callers_in_any_namespace_get_requests_if_they_opted_in_and_named_a_path():
+    assert callers_of(plan(with_neighbors, **BYPASS)) == ["caller", "stranger"]
     assert callers_of(plan(with_neighbors)) == []
 
 
@@ -155,3 +156,4 @@ def test_callers_get_only_the_places_that_are_left():
 
     planned = plan(fill, **BYPASS)
     assert (len(planned.subjects), len(callers_of(planned))) == (20, 15)
+    assert "stranger" in callers_of(planned)

@@ -1,0 +1,44 @@
+"""The timeout of the owner's path follows the baseline's slowest answers. Real sockets."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from itertools import count
+from threading import Event
+
+import pytest
+
+from chaosd.api_client.clock import ServerClock
+from chaosd.ledger.shown import Method
+from chaosd.measure.client.dial import TIMEOUT, Dialer
+from chaosd.measure.service.baseline import NoisyBaseline
+from chaosd.measure.service.routes import Request, Route
+from chaosd.sandbox.listener import Listener
+from tests.measure.servers import HOST, OK, free_port, threads
+from tests.support.waiting import until
+
+SLOW = 2.5
+
+
+@pytest.mark.slow
+def test_a_slow_tail_gets_a_longer_timeout_and_is_then_no_failure():
+    numbers = count()
+
+    def serve(connection):
+        connection.recv(4096)
+        if next(numbers) % 10 == 0:
+            Event().wait(SLOW)
+        connection.sendall(OK)
+
+    port, clock = free_port(), ServerClock()
+    route = Route(Method.PATH, address=HOST, port=port, request=Request("/", "web", strict=True))
+    with closing(Listener((HOST, port), serve)), threads() as start:
+        dialer = Dialer(route, port, clock, start)
+        baseline = NoisyBaseline(dialer, clock.boot() + 600)
+        start(dialer.run)
+        until(lambda: baseline.update(clock.boot()) or dialer.slowest >= SLOW)
+        baseline.end()
+        dialer.stop()
+    assert dialer.timeout > SLOW > TIMEOUT
+    assert baseline.has_failures
+    assert all(tried.is_served for tried in baseline.tries)
