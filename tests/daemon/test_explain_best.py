@@ -83,7 +83,7 @@ def explained(fill, fields, target="", **fault):
     },
 )
 def test_an_eligible_workload_has_its_best_result(fill, fields, best):
-    (workload,) = explained(fill, fields).policies[0].eligible
+    (workload,) = explained(fill, {"service_check": "connections"} | fields).policies[0].eligible
     said = workload.at_best.text
     assert said.startswith(best) if "." in best else said == best
 

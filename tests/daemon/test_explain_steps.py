@@ -114,7 +114,8 @@ class Setup:
         return self.explain().at_best
 
     def explain(self, target=""):
-        kills = policy(select=Select(min_age=timedelta(0), names="^web$"), **self.policy)
+        keys = {"service_check": "connections"} | self.policy  # so that each step has a case
+        kills = policy(select=Select(min_age=timedelta(0), names="^web$"), **keys)
         scene = Scene(configured(kills, helper=HELPER, front_door=self.door), self.fill)
         connection = scene.leader(without=("plan",)).connection
         scene.run(2)
@@ -293,6 +294,12 @@ CASES = {
     ),
     "a route to another Service": (
         replace(BEHIND_INGRESS, services={"web": {}, "www": {}}, routes=(ingress(service="www"),)),
+        [],
+    ),
+    "a route to another Service than its owner chose": (
+        replace(
+            BEHIND_INGRESS, services={"web": {}, "www": {}}, routes=(ingress(service="www"),)
+        ).annotated(CHECK_SERVICE, "web:http"),
         [Step.NAME_DOOR_SERVICE],
     ),
     "a rival route": (

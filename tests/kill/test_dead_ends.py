@@ -77,7 +77,7 @@ def test_a_person_or_a_random_draw_may_repeat_it():
         "a new image": ({"image": "web:2"}, {}, {}, False),
         "a new probe": (PROBED, {}, {}, True),
         "a path": ({}, {"chaosd.io/check-path": "/"}, {}, True),
-        "requests": ({}, {}, {"service_check": "requests"}, True),
+        "another check": ({}, {}, {"service_check": "connections"}, True),
     },
 )
 def test_a_change_that_can_help_earns_another(container, notes, keys, is_repeated):

@@ -168,6 +168,7 @@ def test_the_best_result_depends_on_its_own_pod(own, is_denied, notes, fields, o
         scenarios.settle(cluster)
 
     select = Select(min_age=timedelta(0), names="^web$")
+    fields = {"service_check": "connections"} | fields
     scene = Scene(configured(policy(select=select, **fields), helper=HELPER), fill)
     connection = in_own_pod(scene.leader(without=("plan",)).connection, scene.cluster, own)
     if is_denied:

@@ -239,9 +239,9 @@ class ServiceSampler:
         """Evaluate the victim and its successor, if they were followed."""
         if self._shutdown is None or self._end is None or self._in_flight is None:
             return Shown()
-        shown = self._shutdown.evaluate(
-            intent, observed.kills[0], has_slow_tail=service.has_slow_tail(observed)
-        )
+        if observed.noise.is_seen:
+            self._shutdown.allow_for_noise(has_slow_tail=service.has_slow_tail(observed))
+        shown = self._shutdown.evaluate(intent, observed.kills[0])
         if (grace := _full_grace(service, intent)) is None:
             return shown
         ending = self._end.evaluate(grace, self._shutdown.closed_container(grace))

@@ -581,7 +581,7 @@ class ServiceSamples:
         """Whether requests also hung before the kill, or after the workload had settled."""
         settled = observed.recovered_at or math.inf
         hangs = (tried.at for tried in self._dialer.tries() if tried.has_hung)
-        return observed.noise.is_seen and any(not observed.sent <= at < settled for at in hangs)
+        return any(not observed.sent <= at < settled for at in hangs)
 
     def has_slow_controls(self, at: float) -> bool:
         """Whether a remaining pod timed out while a request that began ``at`` then waited."""

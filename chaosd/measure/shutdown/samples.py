@@ -235,18 +235,20 @@ class ShutdownSamples:
                     return pod
         return None
 
-    def evaluate(self, intent: Intent, kill: KillTimes, *, has_slow_tail: bool) -> Shown:
-        """Evaluate how the victim stopped and its successor started.
-
-        With ``has_slow_tail``, one request that hangs doesn't show a cold start.
-        """
-        if has_slow_tail and sum(tried.has_hung for tried in self._timeline.successor) == 1:
-            # Timed by its end, or the wait for it would pass for a gap in chaosd's samples.
-            tries = [
-                replace(tried, at=tried.at + TIMEOUT, has_hung=False) if tried.has_hung else tried
-                for tried in self._timeline.successor
-            ]
+    def allow_for_noise(self, *, has_slow_tail: bool) -> None:
+        """Don't hold one failed request against the successor of a service that has such anyway."""
+        tries = self._timeline.successor
+        failures = [tried for tried in tries if tried.error]
+        if len(failures) != 1 or not (lone := failures[0]).may_be_noise:
+            return
+        if has_slow_tail or not lone.has_hung:
+            # Without its status, it neither clears nor accuses. The wait for it was no gap.
+            unclear = Sample(lone.at + TIMEOUT * lone.has_hung, lone.error)
+            tries = [unclear if tried is lone else tried for tried in tries]
             self._timeline = replace(self._timeline, successor=tries)
+
+    def evaluate(self, intent: Intent, kill: KillTimes) -> Shown:
+        """Evaluate how the victim stopped and its successor started."""
         successor = [
             replace(tried, has_hung=False) if self._may_not_be_its_own(tried) else tried
             for tried in self._timeline.successor

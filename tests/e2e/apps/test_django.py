@@ -56,7 +56,7 @@ def evict(chaosd: Release) -> Json:
 
 
 def test_django_survives_by_requests_and_refuses_none(chaosd: Release) -> None:
-    chaosd.install(chaosd.live(chaosd.policy("evict", serviceCheck="requests")))
+    chaosd.install(chaosd.live(chaosd.policy("evict")))
     deploy(chaosd, COUNTS)
     deploy(chaosd, MENU)
     menu = ("-n", chaosd.shop, "deployment/menu")

@@ -43,8 +43,6 @@ class Case:
     hides: tuple[str, ...] = ()
     best: Literal["survived", "recovered"] = "survived"
     """The result if its callers were served."""
-    policy: str | None = None
-    """By default the one that is named after the action."""
     slow_callers: int = 0
     """How many callers keep a connection busy with slow requests."""
     advice: tuple[str, ...] = ()

@@ -53,7 +53,7 @@ def _http(name: str, command: Command, **changes: object) -> Case:
 
 def _grpc(name: str, command: Command) -> Case:
     workload = _server(name, command, probe="grpc", pre_stop=8)
-    return Case(workload, "evict", "yes", slow_callers=_CALLERS, policy="requests")
+    return Case(workload, "evict", "yes", slow_callers=_CALLERS)
 
 
 def _flawed(case: Case, *has: str, fix: Command, advice: str = "SIGTERM") -> Case:

@@ -106,7 +106,6 @@ class Table:
         policy = self._chaosd.policy
         policies = (
             policy("evict"),
-            policy("evict", name="requests", serviceCheck="requests"),
             policy("crash"),
             policy("drain", hold="20s"),
             policy("freeze", hold="25s", tolerance="10s"),
@@ -137,9 +136,8 @@ class Table:
             target = cases[0].workload.key(self._shop)
             if action == "drain":
                 target = f"Node/{self._cluster.spare_node}"
-            policy = cases[0].policy or action
             intent, asked_at = until(
-                lambda: self._attempt(policy, target), f"the turn of {target}", PATIENCE
+                lambda: self._attempt(action, target), f"the turn of {target}", PATIENCE
             )
             for case, processes in zip(cases, before, strict=True):
                 self._intents[case.workload.key(self._shop)] = intent

@@ -54,7 +54,7 @@ class Shop:
         pods = [bare_pod(pod, image, SLEEP, node, "300m") for node, pod in self.clients.items()]
         cluster.apply(self.name, pods)
         cluster.deploy(self.name, CONTROL, opt_in=False)
-        policy = chaosd.policy("evict", serviceCheck="requests")
+        policy = chaosd.policy("evict")
         policy["select"]["kinds"] = ["Deployment", "DaemonSet"]
         chaosd.install(chaosd.live(policy))
         for pod in self.clients.values():
