@@ -22,6 +22,8 @@ _MIN_ROOM = 60
 _BREAK = "\N{ZERO WIDTH SPACE}"
 # Not the @ of image@sha256:... or of an e-mail address, which people may copy.
 _MENTION = re.compile(r"(?<![A-Za-z0-9])@|@(?=everyone|here)|<(?=[!#]|users/|at |[a-z]{1,16}:)")
+_INDENT = re.compile(r"^ +", re.MULTILINE)
+_LINE_BREAK = re.compile(r"(?<=.)\n(?=.)")
 
 
 class Markup(Enum):
@@ -31,6 +33,8 @@ class Markup(Enum):
     """Mail and webhooks show it as it is."""
     PLAIN = auto()
     """Apprise escapes it, but the service may act on mentions."""
+    CARD = auto()
+    """Like PLAIN, in the TextBlock of an Adaptive Card, whose Markdown has no code blocks."""
     FENCED = auto()
     """In a Markdown code block."""
     HTML = auto()
@@ -73,6 +77,10 @@ def mark_up(title: str, text: str, layout: Layout) -> tuple[str, str]:
     """Put a part into the block that keeps it literal."""
     if layout.markup in (Markup.RAW, Markup.PLAIN):
         return title, text
+    if layout.markup is Markup.CARD:
+        # Markdown drops a line's leading spaces, and joins lines unless they end in two spaces.
+        text = _INDENT.sub(lambda indent: "\N{NO-BREAK SPACE}" * len(indent[0]), text)
+        return title, _LINE_BREAK.sub("  \n", text)
     if not layout.has_title:
         text = f"{title}\n\n{text}"
         title = ""
@@ -86,4 +94,5 @@ def _defuse(line: str, markup: Markup) -> str:
     if markup is Markup.RAW:
         return line
     line = _MENTION.sub(rf"\g<0>{_BREAK}", line)
-    return line if markup is Markup.PLAIN else re.sub("`(?=`)", f"`{_BREAK}", line)
+    has_block = markup in (Markup.FENCED, Markup.HTML)
+    return re.sub("`(?=`)", f"`{_BREAK}", line) if has_block else line

@@ -61,7 +61,8 @@ class Messenger:
         self._stored: Document | None = None
         self._sent: SentLog | None = None
         self._saved: SentLog | None = None  # what the ConfigMap holds
-        self._not_before: dict[str, float] = {}  # by recipient, on the boot clock
+        # By recipient and `has_failure`, so that a routine message's retry delays no failure.
+        self._not_before: dict[tuple[str, bool], float] = {}  # on the boot clock
         self._owners: dict[str, str] = {}  # of workloads with pending notifications
 
     def step(self) -> datetime:
@@ -111,14 +112,15 @@ class Messenger:
         self._owners = {notification.workload: owner for notification, owner in pending}
         for message in compose_messages(pending, sent, addresses, now):
             boot = context.clock.boot()
-            if not context.leading or boot < self._not_before.get(message.to, boot):
+            queue = message.to, message.has_failure
+            if not context.leading or boot < self._not_before.get(queue, boot):
                 continue
             if self._deliver(message, addresses[message.to], configuration.cluster):
                 sent = sent.plus(message, now)
                 self._sent = sent
                 self._sync_sent_log()
             else:
-                self._not_before[message.to] = boot + _RETRY_SECONDS
+                self._not_before[queue] = boot + _RETRY_SECONDS
 
     def _sync_sent_log(self) -> SentLog:
         """Load the log of sent notifications, or save it if it has changed; raises CallFailed.

@@ -27,6 +27,7 @@ from chaosd.evidence.completeness import (
 )
 from chaosd.evidence.fleet.progress import Progress, Standing
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.result import FAILURES, result_of
 from chaosd.evidence.stuck_callers import (
     Stay,
     StayState,
@@ -57,7 +58,9 @@ from chaosd.text import as_sentence, listed, one_line, several
 from chaosd.victims.witness.roll import Roll
 
 MIN_INTERVAL = timedelta(minutes=15)
-"""The time between two messages to one recipient. What happens meanwhile is bundled."""
+"""The time between two messages to one recipient. What happens meanwhile is bundled.
+
+A failure waits only for a message about another failure."""
 RESEND_AFTER = timedelta(days=90)
 """A problem that still exists after this long is reported again."""
 _RECOVERED_PREFIX = "recovered "
@@ -105,14 +108,23 @@ class Notification(Struct, frozen=True):
     """What ``text`` says beyond the account of that kill; None if it doesn't begin with one."""
     note: str | None = None
     """Its news, to follow a title that doesn't tell it."""
+    is_failure: bool = False
+    """Whether it says that a workload failed, or lost data. All others are routine."""
 
 
-class SentLog(Struct, frozen=True):
+class SentLog(Struct, frozen=True, omit_defaults=True):
     """When each notification was sent (by key), and the last message to each recipient."""
 
     # The stored names are those of the first release.
     notifications: Mapping[str, datetime] = field(default_factory=dict, name="news")
     last_message: Mapping[str, datetime] = field(default_factory=dict, name="letters")
+    last_failure: Mapping[str, datetime] = field(default_factory=dict, name="failures")
+    """The last message to each recipient that reported a failure."""
+
+    def is_due(self, message: Message, now: datetime) -> bool:
+        """Whether the last message that this one has to wait for is old enough."""
+        last = (self.last_failure if message.has_failure else self.last_message).get(message.to)
+        return last is None or now - last >= MIN_INTERVAL
 
     def plus(self, message: Message, now: datetime) -> SentLog:
         """Add a message that was just sent, and drop expired keys."""
@@ -125,7 +137,10 @@ class SentLog(Struct, frozen=True):
             and now - at
             < (2 * _MAX_RECOVERY_AGE if key.startswith(_RECOVERED_PREFIX) else RESEND_AFTER)
         }
-        return SentLog(kept, {**self.last_message, message.to: now})
+        failure = {message.to: now} if message.has_failure else {}
+        return SentLog(
+            kept, {**self.last_message, message.to: now}, {**self.last_failure, **failure}
+        )
 
     def encode(self) -> str:
         """Encode the log for a ConfigMap. To make it fit, forget huge keys, then the oldest.
@@ -138,7 +153,9 @@ class SentLog(Struct, frozen=True):
             kept = [key for key in sent if len(key) <= _MAX_KEY_LENGTH]
             if len(kept) == len(sent):
                 kept = sorted(sent, key=sent.__getitem__)[len(sent) // 4 + 1 :]
-            log = SentLog({key: sent[key] for key in kept}, self.last_message if sent else {})
+            log = (
+                replace(log, notifications={key: sent[key] for key in kept}) if sent else SentLog()
+            )
         return text
 
     @classmethod
@@ -157,6 +174,11 @@ class Message(Struct, frozen=True):
     title: str
     text: str
     notifications: tuple[Notification, ...]
+
+    @property
+    def has_failure(self) -> bool:
+        """Whether any of its notifications is about a failure."""
+        return any(notification.is_failure for notification in self.notifications)
 
 
 _SENT_LOG_DECODER = msgspec.json.Decoder(SentLog)
@@ -242,27 +264,29 @@ def compose_messages(
 ) -> Iterator[Message]:
     """Bundle notifications, each given with its owner, into the messages to send now.
 
-    Each recipient in ``addresses`` gets at most one.
+    Each recipient in ``addresses`` gets at most one. Failures come first, among the messages and
+    within each.
     """
     recipients = frozenset(addresses)
     by_recipient: dict[str, list[Notification]] = {}
-    for notification, owner in pending:
+    for notification, owner in sorted(pending, key=lambda pair: not pair[0].is_failure):
         if owner in recipients:
             by_recipient.setdefault(owner, []).append(notification)
         elif not notification.owner:
             by_recipient.setdefault(PLATFORM, []).append(notification)
     for recipient, waiting in by_recipient.items():
-        notifications = _fill_bundle(waiting)
-        last = sent.last_message.get(recipient)
-        if recipient not in recipients or (last is not None and now - last < MIN_INTERVAL):
+        if recipient not in recipients:
             continue
+        notifications = _fill_bundle(waiting)
         sections = _sections(notifications)
         title, text = sections[0]
         more = len(sections) - 1
         if more:
             title = f"{title}, and {several(more, 'more message')}"
             text = "\n\n\n".join("\n\n".join(section) for section in sections)
-        yield Message(recipient, title, text, tuple(notifications))
+        message = Message(recipient, title, text, tuple(notifications))
+        if sent.is_due(message, now):
+            yield message
 
 
 def _sections(notifications: Iterable[Notification]) -> list[tuple[str, str]]:
@@ -286,13 +310,17 @@ def _fill_bundle(waiting: Sequence[Notification]) -> list[Notification]:
     sections: set[tuple[str, str]] = set()
     length = 0
     # Problems go before kills that went well, which may be many.
-    for item in sorted(waiting, key=lambda item: item.key.startswith(_RECOVERED_PREFIX)):
+    for item in sorted(waiting, key=_has_gone_well):
         if (item.title, item.text) not in sections:
             length += len(item.title) + len(item.text)
             if sections and length > _MAX_BUNDLE_LENGTH:
                 break
             sections.add((item.title, item.text))
     return [item for item in waiting if (item.title, item.text) in sections]
+
+
+def _has_gone_well(notification: Notification) -> bool:
+    return notification.key.startswith(_RECOVERED_PREFIX) and not notification.is_failure
 
 
 def _about_kill(
@@ -308,7 +336,19 @@ def _about_kill(
     text = "\n\n".join(
         filter(None, ("\n".join(account.body), _describe_kill(intent, zone), addition))
     )
-    return Notification(key, account.headline, text, workload, kill=intent.id, addition=addition)
+    assessment = assess_intent(intent)
+    if workload != intent.workload:
+        assessment = assessment.of_workload(workload)
+    is_failure = result_of(assessment) in FAILURES
+    return Notification(
+        key,
+        account.headline,
+        text,
+        workload,
+        kill=intent.id,
+        addition=addition,
+        is_failure=is_failure,
+    )
 
 
 def _notify_losses(situation: Situation) -> Iterator[Notification]:
@@ -330,7 +370,7 @@ def _notify_losses(situation: Situation) -> Iterator[Notification]:
             name = _short_name(workload)
             writes = several(loss.writes, "test write")
             text = f"In a kill by chaosd, {name} lost {writes} of {_WITNESS}.\n\n{spared}"
-            yield Notification(key, f"{name} lost data in a kill", text, workload)
+            yield Notification(key, f"{name} lost data in a kill", text, workload, is_failure=True)
             continue
         intent, witnessed = causes[workload]
         weakness = next(witness_weaknesses(witnessed, kind_of_failure(intent)))
@@ -341,7 +381,8 @@ def _notify_losses(situation: Situation) -> Iterator[Notification]:
         if witnessed.revised_at:
             texts.append("The loss was found late. This replaces any earlier result of the kill.")
         text = "\n\n".join((*texts, spared))
-        yield _about_kill(key, intent, situation.zone, text, (workload, account))
+        loss_notification = _about_kill(key, intent, situation.zone, text, (workload, account))
+        yield replace(loss_notification, is_failure=True)  # even if the kill was inconclusive
 
 
 def _notify_unblamed_losses(situation: Situation) -> Iterator[Notification]:
@@ -354,7 +395,8 @@ def _notify_unblamed_losses(situation: Situation) -> Iterator[Notification]:
             f"\n\nchaosd won't test this workload again until you run: chaosd forgive {workload}"
         )
         key = f"dataLostUnblamed {workload} {loss.at.timestamp():.0f}"
-        yield Notification(key, f"{name} lost test writes, cause unknown", text, workload)
+        title = f"{name} lost test writes, cause unknown"
+        yield Notification(key, title, text, workload, is_failure=True)
 
 
 def _notify_unreadable(situation: Situation, sent: SentLog) -> Iterator[Notification]:
@@ -611,7 +653,9 @@ def _notify_callers(situation: Situation, sent: SentLog) -> Iterator[Notificatio
                 f"Suggested fix: {suggest_caller_fix(stay.seen)}\n\nDetails: chaosd report {caller}"
             )
             title = f"{name} stayed connected to {pod}"
-            yield Notification(stuck_key, title, text, caller, ends=fixed_key, kill=intent.id)
+            yield Notification(
+                stuck_key, title, text, caller, ends=fixed_key, kill=intent.id, is_failure=True
+            )
         elif stuck_key in sent.notifications and _is_caller_cleared(situation, intent, caller):
             text = f"This time, {caller} closed its connection in time.\n\n{kill_text}"
             title = f"{name} disconnected from {pod} (your fix works)"
@@ -636,6 +680,7 @@ def _notify_cascades(situation: Situation) -> Iterator[Notification]:
             f"{name} keeps failing while chaosd kills something else",
             f"chaosd watched {name} during other kills, and {weakness.said}.\n\n{weakness.remedy}",
             workload,
+            is_failure=True,
         )
 
 

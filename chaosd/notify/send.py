@@ -35,11 +35,15 @@ _TOO_LARGE = ("400", "413", "422")
 """How services refuse a message that is too long."""
 _SMALL_LIMIT = 1000
 """The length to fall back to, for a service whose limit Apprise doesn't know."""
+_CARD_LIMIT = 4000
+"""Teams takes 28 KB, and JSON needs 6 bytes for a no-break space. Apprise's own limit of 1,000
+characters would cut a patch in two."""
 _MARKUP = {
     **dict.fromkeys(("Email", "JSON", "XML", "Form"), Markup.RAW),
     **dict.fromkeys(("Discord", "Guilded", "Mattermost", "Zulip"), Markup.FENCED),
     **dict.fromkeys(("Slack", "GoogleChat", "RocketChat", "WebexTeams"), Markup.FENCED),
     "Telegram": Markup.HTML,
+    "Workflows": Markup.CARD,  # Teams
 }
 """By the name of Apprise's class. All others are PLAIN."""
 
@@ -135,6 +139,8 @@ def deliver(service: Any, title: str, text: str) -> str | None:
     import apprise  # noqa: PLC0415
 
     markup = _MARKUP.get(type(service).__name__.removeprefix("Notify"), Markup.PLAIN)
+    if markup is Markup.CARD:
+        service.body_maxlen = _CARD_LIMIT
     has_title = service.title_maxlen > 0
     layout = Layout(markup, service.body_maxlen, has_title)
     parts = split(title, text, layout)

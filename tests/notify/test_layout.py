@@ -124,3 +124,17 @@ def test_a_backlog_is_sent_in_bounded_messages() -> None:
     assert sorted(re.findall(r"NOT RECOVERED  shop/Deployment/(w\d+),", "".join(texts))) == sorted(
         name.rpartition("/")[2] for name in names
     )
+
+
+def test_teams_keeps_the_lines_and_indentation_of_a_patch() -> None:
+    """In one card, though the message is longer than Apprise's own limit for Teams."""
+    service: Any = apprise.Apprise.instantiate("workflows://127.0.0.1:1/flow/signature?image=no")
+    cards = []
+    # Its address is always https, so take the card where Apprise would post it.
+    service.send = lambda **message: cards.append(service.gen_payload(**message)) or True
+    assert deliver(service, "shop/web", f"{LONG[:990]}\n\n{YAML}\n\n<at>all</at> @all") is None
+    (card,) = cards
+    text = re.sub(r"\\(.)", r"\1", max(strings(card), key=len))
+    assert YAML.replace("  ", 2 * "\N{NO-BREAK SPACE}").replace("\n", "  \n") in text
+    assert "@all" not in text
+    assert "entities" not in json.dumps(card)

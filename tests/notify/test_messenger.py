@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -63,3 +65,23 @@ def test_the_owner_is_notified_once_whoever_leads(tmp_path: Path) -> None:
         failed = result.daemon.said("a message could not be sent")
         assert {(line["to"], line["level"]) for line in failed} == {("platform", "warning")}
         assert "secret-path" not in str(result.daemon.lines)
+
+
+@pytest.mark.slow
+def test_a_failure_does_not_wait_for_the_retry_of_a_routine_message(tmp_path: Path) -> None:
+    posts: list[dict[str, Any]] = []
+    folder = tmp_path / "addresses"
+    folder.mkdir()
+    text = f"seed: x\nmessages: {{addresses: {folder}, kills: true}}\n{FILE}"
+    with webhook(posts, status=503) as hook, served(tmp_path, text) as result:
+        context = result.daemon.context
+        result.until(lambda: context.leading and context.current is not None, "it leads")
+        (folder / "platform").write_text(hook)
+        sender, now = messenger(result), context.clock.now()
+        good = kill(now - timedelta(minutes=40), closed_at=now)
+        bad = kill(now, verdict=Verdict.NOT_RECOVERED, closed_at=now)
+        for outcomes in ({good.id: good}, {good.id: good, bad.id: bad}):
+            context.store.change(partial(replace, outcomes=outcomes))
+            sender.step()
+            sender.step()
+        assert ["NOT RECOVERED" in post["title"] for post in posts] == [False, True]
