@@ -70,7 +70,9 @@ def test_a_dry_run_names_the_workloads_that_would_have_no_ready_pod() -> None:
     assert tell_intent(intent).next_step.startswith("Next: before you set dryRun: false, check")
     assert "label it chaosd.io/enabled=false" in tell_intent(intent).next_step
     assert "whether it can have a pod on another node" in tell_intent(intent).next_step
-    assert forecast in build_events(intent, verdict=False)[0].message
+    event = build_events(intent, verdict=False)[0].message
+    assert "would leave 5 workloads without a Ready pod" in event
+    assert "shop/" not in event
 
 
 def test_a_budget_that_is_bypassed_keeps_no_pod() -> None:
