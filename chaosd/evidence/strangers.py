@@ -7,7 +7,7 @@ unless the record says that they have opted in.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
 
@@ -15,12 +15,17 @@ from chaosd.config.model import TargetKind
 from chaosd.evidence.cascades import explain_hurt
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.ledger.ledger import Intent
+from chaosd.ledger.ledger import Intent, Verdict
 from chaosd.ledger.partial_drain import SomeWorkloads
 from chaosd.ledger.shown import CheckCause, ServiceCheck, Shown
+from chaosd.reasons import facts_of_reason
 
-_OBJECT = re.compile(r"(?<![\w./-])(?!pods/)([a-z0-9-]+)/(?:[A-Z][\w.]*/)?([a-z0-9](?:[\w.-]*\w)?)")
-"""``namespace/name`` or ``namespace/Kind/name``, but no label's key and no subresource."""
+_OBJECT = re.compile(r"(?<![\w./-])[a-z0-9-]+/(?:[A-Z][\w.]*/)?[a-z0-9](?:[\w.-]*\w)?")
+"""``namespace/name`` or ``namespace/Kind/name``, but no label's key."""
+_NO_OBJECT = re.compile(r"\d+/\d+|pods/(?:eviction|status)")
+_CODE = re.compile(r" \[(\w+)\]$")
+_TIMED_OUT = "not drained in time: "
+_WITHHELD = "only chaosd history shows the reason, which names another workload"
 _SHARED_SERVICE = "its Service also leads to a workload that hasn't agreed to this check"
 
 
@@ -32,18 +37,36 @@ def without_strangers(intent: Intent) -> Intent:
     if intent.target is not TargetKind.NODE:
         return intent
     # Any pod on the node can be the reason why its drain has stopped.
-    keys = [WorkloadKey.parse(name) for name in hit]
+    known = {*hit, *_list_pods(intent)}
+    steps = tuple(
+        replace(step, detail=_withhold(step.detail, known))
+        # No eviction's detail is published, but `shortfall` compares it with the intent's.
+        if step.victim.kind != "Pod" or step.detail == intent.detail
+        else replace(step, detail="")
+        for step in intent.steps
+    )
+    is_about_recovery = intent.verdict in (Verdict.NOT_RECOVERED, Verdict.INCONCLUSIVE)
+    seen = intent.seen if is_about_recovery else _withhold(intent.seen, known)
+    return replace(intent, detail=_withhold(intent.detail, known), seen=seen, steps=steps)
 
-    def hide(match: re.Match[str]) -> str:
-        is_hit = any(key.namespace == match[1] and _is_own(match[2], key) for key in keys)
-        return match[0] if is_hit else "(see chaosd history)"
 
-    steps = tuple(replace(step, detail=_OBJECT.sub(hide, step.detail)) for step in intent.steps)
-    return replace(intent, detail=_OBJECT.sub(hide, intent.detail), steps=steps)
+def _list_pods(intent: Intent) -> Iterator[str]:
+    """Yield ``namespace/name`` of each pod that was taken."""
+    for workload, pods in intent.taken.items():
+        namespace = WorkloadKey.parse(workload).namespace
+        yield from (f"{namespace}/{pod}" for pod in pods)
 
 
-def _is_own(name: str, workload: WorkloadKey) -> bool:
-    return name == workload.name or name.startswith(f"{workload.name}-")
+def _withhold(reason: str, known: Collection[str]) -> str:
+    """Keep only the code of a reason that names an unknown pod or workload.
+
+    Hiding that name isn't enough: the reason may also name the pod's budget, Job or namespace.
+    """
+    if all(name in known or _NO_OBJECT.fullmatch(name) for name in _OBJECT.findall(reason)):
+        return reason
+    opening = _TIMED_OUT if reason.startswith(_TIMED_OUT) else ""
+    code = _CODE.search(reason)
+    return opening + _WITHHELD + (code[0] if code and facts_of_reason(code[1]).code else "")
 
 
 def _count_strangers(shown: Shown, hit: Collection[str]) -> Shown:
