@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from ipaddress import IPv6Address, ip_address, ip_network
 
-REFUSAL = "chaosd sends credentials over http only to private addresses: use https"
+REFUSAL = (
+    "chaosd sends credentials over http only to private addresses: give a Service's name that"
+    " ends in .svc, or use https"
+)
 _SERVICE_DOMAINS = (".svc", ".svc.cluster.local")
 """A cluster may give its Services any addresses, but nobody outside it has such a name."""
 _GKE_SERVICES = ip_network("34.118.224.0/20")

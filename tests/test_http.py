@@ -366,7 +366,7 @@ def test_no_credential_goes_over_http_to_a_public_address() -> None:
     """Nor on a connection that is open already."""
     with Stub(http(b"ok")) as stub, closing(Client(lambda *_: False)) as client:
         assert get(client, stub.url) == b"ok"
-        with pytest.raises(NotSent, match="use https"):
+        with pytest.raises(NotSent, match=r"ends in \.svc, or use https"):
             client.send(None, stub.url, None, Deadline(PATIENT), "Bearer secret")
         with pytest.raises(NotSent, match="use https"):
             client.send(None, stub.url, b"secret", Deadline(PATIENT), has_secret=True)
