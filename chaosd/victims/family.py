@@ -1,9 +1,9 @@
 """Workloads that are parts of one service, and so share a lock, a cooldown and their health.
 
-A *family* is the workloads of one kind that have the same controller, such as the StatefulSets
-that an operator makes for each zone or shard. A LeaderWorkerSet controls only the StatefulSet of
-its leaders, and each leader's pod that of its workers, so those are found by their label.
-Each member has its own opt-in, results and history.
+A *family* is the workloads of one kind that have the same controller and a first container of the
+same name, such as an operator's StatefulSets for each zone or shard, but not its backup server. A
+LeaderWorkerSet controls only the StatefulSet of its leaders, and each leader's pod that of its
+workers, so those are found by their label. Each member has its own opt-in, results and history.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from chaosd.api_client.cluster import ClusterClient
+from chaosd.history.revision import FullTemplateSpec
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.workloads import Workload
 from chaosd.reasons import Code, Reason, Reasons
@@ -53,14 +54,28 @@ class Family(NamedTuple):
         return ()
 
 
-def controller_of(workload: Workload) -> WorkloadKey | None:
-    """What a workload is a part of; None if it stands alone."""
-    owner = workload.owner
-    if owner is None or workload.key.kind not in _KINDS:
+class _Ties(NamedTuple):
+    """What the members of a family have in common."""
+
+    controller: WorkloadKey
+    kind: str
+    container: str | None
+
+
+def _ties_of(workload: Workload) -> _Ties | None:
+    owner, kind = workload.owner, workload.key.kind
+    if owner is None or kind not in _KINDS:
         return None
-    if owner.kind == "Pod" and (name := workload.labels.get(_SET_LABEL)):
-        return WorkloadKey(workload.namespace, _LEADER_WORKER_SET, name)
-    return owner.key(workload.namespace)
+    if owner.kind in ("Pod", _LEADER_WORKER_SET) and (name := workload.labels.get(_SET_LABEL)):
+        return _Ties(WorkloadKey(workload.namespace, _LEADER_WORKER_SET, name), kind, None)
+    return _Ties(owner.key(workload.namespace), kind, first_container(workload))
+
+
+def first_container(workload: Workload) -> str | None:
+    """The name of its first container; None if it was read without its setup."""
+    spec = workload.template.spec
+    containers = spec.containers if isinstance(spec, FullTemplateSpec) else None
+    return containers[0].name if containers else None
 
 
 def read_families(reads: ClusterClient, workloads: Iterable[Workload]) -> dict[WorkloadKey, Family]:
@@ -68,18 +83,19 @@ def read_families(reads: ClusterClient, workloads: Iterable[Workload]) -> dict[W
 
     That takes one list for each of their kinds and namespaces.
     """
-    controllers = {each.key: key for each in workloads if (key := controller_of(each))}
-    wanted = {(key.kind, controller) for key, controller in controllers.items()}
-    members: dict[tuple[str, WorkloadKey], dict[WorkloadKey, Workload]] = {}
-    for kind, namespace in dict.fromkeys((key.kind, key.namespace) for key in controllers):
-        for workload in (each for page in reads.workloads(kind, namespace, "") for each in page):
-            if (controller := controller_of(workload)) and (kind, controller) in wanted:
-                members.setdefault((kind, controller), {})[workload.key] = workload
-    families = {}
-    for key, controller in controllers.items():
-        others = members.get((key.kind, controller), {}).values()
-        families[key] = Family(controller, tuple(each for each in others if each.key != key))
-    return families
+    ties_by_key = {each.key: ties for each in workloads if (ties := _ties_of(each))}
+    members: dict[_Ties, dict[WorkloadKey, Workload]] = {ties: {} for ties in ties_by_key.values()}
+    for kind, namespace in dict.fromkeys((key.kind, key.namespace) for key in ties_by_key):
+        for page in reads.workloads(kind, namespace, "", with_setup=True):
+            for workload in page:
+                if (ties := _ties_of(workload)) and ties in members:
+                    members[ties][workload.key] = workload
+    return {
+        key: Family(
+            ties.controller, tuple(each for each in members[ties].values() if each.key != key)
+        )
+        for key, ties in ties_by_key.items()
+    }
 
 
 def read_family(reads: ClusterClient, workload: Workload) -> Family | None:

@@ -18,6 +18,7 @@ SET_LABEL = {"leaderworkerset.sigs.k8s.io/name": "llm"}
 
 
 def part(cluster, name, kind, owner, replicas=2, **options):
+    options.setdefault("container", {"name": "worker" if kind == "Pod" else "main"})
     scenarios.stateful_set(cluster, "shop", name, replicas, opt_in=True, **options)
     version = "v1" if kind == "Pod" else "example.com/v1"
     reference = {"apiVersion": version, "kind": kind, "name": owner, "uid": owner}

@@ -18,11 +18,11 @@ from functools import cached_property
 from itertools import islice
 
 from chaosd.api_client.cluster import ClusterClient
-from chaosd.history.revision import FullTemplateSpec
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.eligibility import unhealthy_reasons
+from chaosd.victims.family import first_container
 from chaosd.victims.pod.leaders import unknown_leader
 from chaosd.victims.workloads import WorkloadPods, read_workload
 
@@ -57,7 +57,7 @@ class Siblings:
         """Read the first sibling that is wanted. Raises CallFailed."""
         for instance in islice(filter(is_wanted, self.instances), _MAX_INSTANCES):
             other = self._reads.workload(instance.key)
-            if other and _first_container(other) == _first_container(self._workload):
+            if other and first_container(other) == first_container(self._workload):
                 return other
         return None
 
@@ -69,9 +69,9 @@ def read_siblings(reads: ClusterClient, drawn: WorkloadPods) -> tuple[WorkloadPo
     if len(instances) >= _MAX_INSTANCES:
         return unknown_leader(f"its owner has over {_MAX_INSTANCES} StatefulSets of one pod each")
     others = (read_workload(reads, instance.key) for instance in instances)
-    container = _first_container(workload)
+    container = first_container(workload)
     return tuple(
-        other for other in others if other and _first_container(other.workload) == container
+        other for other in others if other and first_container(other.workload) == container
     )
 
 
@@ -85,12 +85,6 @@ def _owner_of_instance(workload: Workload) -> str | None:
     """The UID of the controller of a StatefulSet with one replica."""
     is_instance = workload.key.kind == _KIND and workload.desired == 1
     return workload.owner.uid if is_instance and workload.owner else None
-
-
-def _first_container(workload: Workload) -> str | None:
-    spec = workload.template.spec
-    containers = spec.containers if isinstance(spec, FullTemplateSpec) else None
-    return containers[0].name if containers else None
 
 
 def pods_of(*workloads: WorkloadPods) -> list[Pod]:
