@@ -180,10 +180,15 @@ rules:
   - apiGroups: ["coordination.k8s.io"]
     resources: [leases]
     verbs: [create]
-  # For remembering kills, risks and messages.
+  # For remembering which kills did harm.
   - apiGroups: [""]
     resources: [configmaps]
-    resourceNames: [chaosd-history-0, chaosd-history-1, chaosd-history-2, chaosd-history-3, chaosd-history-4, chaosd-history-5, chaosd-history-6, chaosd-history-sums, chaosd-risks, chaosd-messages]
+    resourceNames: [chaosd-history-0, chaosd-history-1, chaosd-history-2, chaosd-history-3, chaosd-history-4, chaosd-history-5, chaosd-history-6, chaosd-history-sums]
+    verbs: [get, patch]
+  # For remembering risks and messages.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [chaosd-risks, chaosd-messages]
     verbs: [get, patch]
   # For checking that its configuration is up to date.
   - apiGroups: [""]

@@ -135,7 +135,9 @@ def test_a_missing_permission(tmp_path: Path) -> None:
             child.ready()
             child.says("nothing that it needs is missing any more")
     assert not child.said("a permission is missing", required=True, level="info")
-    [ledger, evict] = [line["why"] for line in child.said("a permission is missing", required=True)]
+    missing = child.said("a permission is missing", required=True)
+    ledger, history, evict = (line["why"] for line in missing)
+    assert "chaosd-history-0" in history
     assert "chaosd may not create pods/eviction in the whole cluster" in evict
     assert "chaosd may not patch configmaps in namespace chaosd" in ledger
 

@@ -144,3 +144,8 @@ def test_a_missing_permission_blocks_its_namespace(lab: Lab) -> None:
 @pytest.fixture
 def lab() -> Lab:
     return Lab()
+
+
+def test_the_history_is_required_because_it_spares_victims() -> None:
+    (history,) = (right for right in needed(policy()) if "chaosd-history-0" in right.name)
+    assert (history.required, history.verbs) == (True, ("get", "patch"))

@@ -194,7 +194,7 @@ class RealTraffic:
         if not (reading and reading.level is Level.HARM and kill and last):
             return counted
         recent, withdrawals = newest_kills(last.ledger), last.ledger.withdrawals(kill.workload)
-        with suppress(CallFailed):  # the permission to read the history is optional
+        with suppress(CallFailed):  # the ledger has the newest kills
             known = KnownKills(recent, self._process.history.kills(lambda _: None), None)
             return replace(counted, follows_harm=follows_harm(kill, known.all(), withdrawals))
         return replace(counted, follows_harm=follows_harm(kill, recent.values(), withdrawals))
