@@ -17,13 +17,23 @@ from chaosd.evidence.fleet.judged_workload import NO_OWNER
 from chaosd.evidence.fleet.judgement import Evidence
 from chaosd.evidence.wording.history_answer import judge_kills
 from chaosd.evidence.wording.history_text import describe_answer
-from chaosd.history.answer import Place, Question
+from chaosd.history.answer import DEFAULT_LIMIT, Place, Question
 from chaosd.history.links import port_forward
 from chaosd.risks.evidence import read_evidence
 from chaosd.text import clipped, closest_match, listed
 
-At = Annotated[str, typer.Option(metavar="TIME", help="Only around this time, like 14:05.")]
+_DATA_LIMIT = 1000
+"""Kills in an answer for programs. The command may share the daemon's memory limit."""
+
+At = Annotated[str, typer.Option(metavar="TIME", help="Only around this time, or on this date.")]
 Since = Annotated[str, typer.Option(metavar="DURATION", help="Only this far back, like 24h.")]
+Limit = Annotated[
+    int | None,
+    typer.Option(metavar="N", min=1, help="List this many kills. Default: 20, or 1000 in JSON."),
+]
+Continue = Annotated[
+    str, typer.Option("--continue", metavar="TOKEN", help="Go on where the last answer ended.")
+]
 Verbose = Annotated[bool, typer.Option("--verbose", help="Add each kill's full results.")]
 Tables = Annotated[bool, typer.Option("--verbose", help="Add the results of each workload.")]
 Owner = Annotated[
@@ -33,12 +43,14 @@ Owner = Annotated[
 
 
 @command
-def history(
+def history(  # noqa: PLR0913, PLR0917
     session: Session,
     target: TargetArgument = "",
     name: NameArgument = "",
     at: At = "",
     since: Since = "",
+    limit: Limit = None,
+    token: Continue = "",
     verbose: Verbose = False,
     all_namespaces: AllNamespaces = False,
 ) -> None:
@@ -52,8 +64,9 @@ def history(
     connection = session.connection
     now = session.clock.now()
     zone = session.zone
+    limit = limit or (_DATA_LIMIT if session.json else DEFAULT_LIMIT)
     try:
-        question = Question.read(target, at, since, now, zone)
+        question = Question.read(target, at, since, now, zone).paged(limit, token)
     except ValueError as error:
         raise UsageError(str(error)) from None
     ledger = session.newest()
@@ -61,11 +74,12 @@ def history(
     answer = was_it_chaosd(target, question, connection, configuration, ledger, now)
     page_url = configuration.page_url if configuration else None
     answer = judge_kills(answer.linked(page_url), ledger, now)
+    go_on = f": add --continue {answer.token}, or a higher --limit"
     session.print_report(
         answer,
         "history.txt",
         now,
-        sentences=list(describe_answer(answer, now, zone)),
+        sentences=list(describe_answer(answer, now, zone, go_on)),
         kills=answer.kills,
         verbose=verbose,
         port_forward=None if page_url else port_forward(connection.namespace),
@@ -103,7 +117,7 @@ def report(
         connection.history,
         ledger,
         session.valid_configuration,
-        Names(connection, session.valid_configuration, ledger).place(target),
+        Names(connection, session.valid_configuration, ledger).place_of_workloads(target),
     )
     if target and not evidence.workloads and not evidence.unread:
         advice = "write one like shop/Deployment/web, or a namespace, or run `chaosd report`"

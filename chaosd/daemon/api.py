@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import datetime, timedelta
 from http import HTTPStatus
-from threading import Lock
+from threading import BoundedSemaphore, Lock
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -60,6 +60,8 @@ _NO_SUCH_KILL = (
 _MAX_PODS_EXPLAINED = 20
 _QUESTION_TIMEOUT = 20.0
 """Real seconds that one question may spend on requests to the API server."""
+MAX_QUESTIONS = 8
+"""How many such questions may be answered or waiting. Each holds one of the server's threads."""
 _BAD_QUERY = HTTPStatus.UNPROCESSABLE_ENTITY
 _UNAVAILABLE = HTTPStatus.SERVICE_UNAVAILABLE
 _MEMORY_ERRORS = (_BAD_QUERY, _UNAVAILABLE)
@@ -89,6 +91,7 @@ class Api:
         self._connection = connection
         self.question = Lock()
         """Held while answering a question that needs the API server."""
+        self.queue = BoundedSemaphore(MAX_QUESTIONS)
         self._forecast_lock = Lock()
         self._cached_forecast: tuple[object, Forecast] | None = None  # with its cache key
         self._days_lock = Lock()
@@ -261,6 +264,7 @@ class Api:
         now = self.now
         with self._exclusive_connection() as connection:
             question = Question.read(query.target, query.at, query.since, now, self.zone)
+            question = question.paged(query.limit or question.limit, query.token)
             ledger = self._ledger_or_empty()
             answer = was_it_chaosd(query.target, question, connection, configuration, ledger, now)
         page_url = configuration.page_url if configuration else None
@@ -271,7 +275,7 @@ class Api:
         ledger = self._ledger_or_empty()
         configuration = self._context.loaded.configuration
         with self._exclusive_connection() as connection:
-            place = Names(connection, configuration, ledger).place(query.target)
+            place = Names(connection, configuration, ledger).place_of_workloads(query.target)
             return read_evidence(
                 connection.api,
                 connection.namespace,
@@ -285,7 +289,11 @@ class Api:
     @contextmanager
     def _exclusive_connection(self) -> Iterator[Connection]:
         """Provide the connection to one question at a time, and map its errors to HTTP."""
-        if not self.question.acquire(blocking=False):
+        if not self.queue.acquire(blocking=False):
+            raise _busy()
+        # A browser that is clicked twice drops the first request, but that is still answered.
+        if not self.question.acquire(timeout=_QUESTION_TIMEOUT):
+            self.queue.release()
             raise _busy()
         try:
             yield self._connection.for_one_question(_QUESTION_TIMEOUT)
@@ -295,6 +303,7 @@ class Api:
             raise _unreachable(error) from None
         finally:
             self.question.release()
+            self.queue.release()
 
     @property
     def now(self) -> datetime:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections import defaultdict
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from datetime import datetime
 from functools import cached_property
@@ -13,7 +14,15 @@ from chaosd.config.model import Configuration, TargetKind
 from chaosd.daemon.wiring import Connection
 from chaosd.history.answer import Place, read_known
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.k8s.names import POD, Name, find_kind, is_kind, parse_name, parse_workload
+from chaosd.k8s.names import (
+    CLUSTER_SCOPED,
+    POD,
+    Name,
+    find_kind,
+    is_kind,
+    parse_name,
+    parse_workload,
+)
 from chaosd.ledger.ledger import Ledger
 from chaosd.text import listed
 from chaosd.victims.target import Scope, Target
@@ -40,13 +49,24 @@ class Names:
     @cached_property
     def recorded(self) -> frozenset[WorkloadKey]:
         """The workloads that the ledger and the history name."""
+        return frozenset(self.recorded_pods)
+
+    @cached_property
+    def recorded_pods(self) -> Mapping[WorkloadKey, Collection[str]]:
+        """Those workloads, each with the names of the pods that it lost."""
         connection = self._connection
         names = {*self._ledger.losses, *(it.workload for it in self._ledger.all_intents())}
+        pods: defaultdict[str, set[str]] = defaultdict(set)
         with suppress(Forbidden):
             known = read_known(connection.history, self._ledger, connection.clock.now(), "UTC")
             names.update(known.sums.workloads if known.sums else ())
-            names.update(name for kill in known.all() for name in (*kill.workloads, *kill.maybe))
-        return frozenset(map(WorkloadKey.parse, names))
+            for kill in known.all():
+                names.update(kill.workloads, kill.maybe, kill.affected)
+                if "/" in kill.victim and not kill.workload.startswith(CLUSTER_SCOPED):
+                    pods[kill.workload].add(kill.victim.rpartition("/")[2])
+                for workload, lost in (*kill.others.items(), *kill.left.items()):
+                    pods[workload].update(lost)
+        return {WorkloadKey.parse(name): pods[name] for name in {*names, *pods}}
 
     def find_kind(self, written: str) -> str | None:
         """The kind that this spells, if it is well known, selected by a policy or on record."""
@@ -79,6 +99,15 @@ class Names:
 
     def place(self, text: str) -> Place:
         return Place.of(self.resolve(text))
+
+    def place_of_workloads(self, text: str) -> Place:
+        """Like :meth:`place`, but a single word that is no namespace names workloads."""
+        place = self.place(text)
+        word = place.namespace
+        if place.name or not word or self.is_namespace(word):
+            return place
+        is_name = self.read_existence(word) is False or any(it.name == word for it in self.recorded)
+        return Place(name=word) if is_name else place
 
     def workload(self, text: str) -> WorkloadKey:
         """The one workload, node or etcd cluster that is named."""

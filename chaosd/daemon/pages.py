@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from datetime import date
 from http import HTTPStatus
 from importlib.metadata import version
@@ -35,8 +35,9 @@ from chaosd.daemon.queries import (
 from chaosd.daemon.workloads_page import WorkloadsPage
 from chaosd.evidence.completeness import kills_being_measured
 from chaosd.evidence.wording.history_text import describe_answer
-from chaosd.history.answer import newest_kills
+from chaosd.history.answer import Answer, Place, newest_kills
 from chaosd.history.days import Days
+from chaosd.history.records import Kill
 from chaosd.k8s.names import parse_name
 from chaosd.kill.context import Context
 from chaosd.kill.forecast import Forecast
@@ -48,6 +49,7 @@ from chaosd.risks.scan import format_remedy
 
 _VARY = {"Vary": "Accept"}
 _MAX_TIME_LENGTH = 40
+_NAME_ERRORS = (HTTPStatus.NOT_FOUND, HTTPStatus.UNPROCESSABLE_ENTITY)
 
 
 def wants_html(accept: str) -> bool:
@@ -173,7 +175,10 @@ class Pages:
             "at": at[:_MAX_TIME_LENGTH],
             "history_lines": [],
             "kills": (),
+            "near": (),
+            "older": None,
             "explanation": None,
+            "unexplained": "",
             "trouble": "",
         }
         if not target:  # an empty field is not a question yet
@@ -182,14 +187,33 @@ class Pages:
             query = read_query(ExplainQuery, parameters)
             history = self._api.history(read_query(HistoryQuery, parameters))
             fields["history_lines"] = list(describe_answer(history, self._api.now, self._api.zone))
-            fields["kills"] = history.kills
-            # A namespace or a past time has a history, but nothing to explain.
-            if parse_name(query.target).name and not at:
-                fields["explanation"] = self._api.explain(query)
+            fields |= {"kills": history.kills, "near": history.near, "older": history.token}
+            if not history.known:
+                return self._render("why.html", "./", fields, HTTPStatus.NOT_FOUND)
+            if not at:  # a past time has a history, but nothing to explain
+                fields |= self._explain(query, history)
         except HTTPException as error:
             fields["trouble"] = error.detail
             return self._render("why.html", "./", fields, error.status_code)
         return self._render("why.html", "./", fields)
+
+    def _explain(self, query: ExplainQuery, history: Answer) -> dict[str, Any]:
+        """The fields that explain a target. A pod that was killed stands for its workload."""
+        parsed = parse_name(history.target)
+        targets = [query.target] if parse_name(query.target).name else []  # not a namespace
+        name = parsed.name or parsed.namespace
+        owners = {owner for kill in history.kills for owner in _find_owners(name, kill)}
+        if len(owners) == 1:
+            targets += owners
+        why = ""
+        for target in targets:
+            try:
+                return {"explanation": self._api.explain(ExplainQuery(target))}
+            except HTTPException as error:
+                if error.status_code not in _NAME_ERRORS:
+                    raise
+                why = error.detail
+        return {"unexplained": why}
 
     def failure(
         self, request: Request, code: HTTPStatus, headers: Mapping[str, str], detail: str
@@ -237,6 +261,15 @@ class Pages:
         }
         text = html(template, self._api.now, self._api.zone, root, {**common, **fields})
         return HTMLResponse(text, code, headers)
+
+
+def _find_owners(name: str, kill: Kill) -> Iterator[str]:
+    """Yield the workloads of a kill that have this name, or lost a pod of this name."""
+    place = Place(name=name)
+    pods = {kill.workload: (kill.victim.rpartition("/")[2],), **kill.left, **kill.others}
+    for workload in (*kill.workloads, *kill.left, *kill.affected):
+        if place.has(workload, pods.get(workload, ())):
+            yield workload
 
 
 def _plan_of(policy: str | None, plan: Forecast) -> Forecast:

@@ -16,6 +16,7 @@ from starlette.datastructures import QueryParams
 from starlette.exceptions import HTTPException
 
 from chaosd.config.model import Configuration
+from chaosd.history.answer import DEFAULT_LIMIT
 from chaosd.kill.forecast import MAX_FORECAST_DAYS, MAX_FORECAST_KILLS
 from chaosd.ledger.ledger import Result
 
@@ -55,6 +56,7 @@ _Month = Annotated[
     ),
 ]
 _Place = Annotated[str, Meta(description="a namespace, workload, pod or node, such as shop/web")]
+_Token = Annotated[str, Meta(max_length=100, description="the `continue` of the last answer")]
 TARGET_EXPECTED = (
     "namespace/Kind/name, namespace/pod-name, Node/NAME or Etcd/NAME, in"
     f" {MAX_TARGET} characters at most"
@@ -128,8 +130,10 @@ class HistoryQuery(Struct, frozen=True):
     """Whose history to search, and for which time."""
 
     target: _Place = ""
-    at: Annotated[str, Meta(description="a time, such as 14:05 or 2026-12-24 14:05")] = ""
+    at: Annotated[str, Meta(description="a time or a date, such as 2026-12-24 14:05")] = ""
     since: Annotated[str, Meta(description="a duration, such as 24h, in place of `at`")] = ""
+    limit: _Limit = DEFAULT_LIMIT
+    token: _Token = field(default="", name="continue")
 
 
 class WorkloadsQuery(Struct, frozen=True):

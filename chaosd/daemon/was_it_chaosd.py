@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import COMPONENTS, Configuration
 from chaosd.daemon.names import Names
+from chaosd.daemon.near_names import NearNames
 from chaosd.daemon.wiring import Connection
 from chaosd.history.answer import Answer, Place, Question, look_up
 from chaosd.k8s.meta import API_GROUPS, CONTROL_PLANE, SYSTEM_NAMESPACE
@@ -40,12 +41,36 @@ def was_it_chaosd(
         return answer
     doubts = [*_describe_doubts(place, names)]
     other = _find_other_meaning(place, names)
+    near: tuple[str, ...] = ()
     if other and (other_answer := ask(other)).has_kills:
         if _is_printed_as(other, place, names):
             return other_answer
-        hit = next(iter(other_answer.earlier), None) or other_answer.kills[0].workload
-        doubts.append(f"chaosd hit {hit}: did you mean that?")
-    return replace(answer, unsure=(*answer.unsure, *doubts))
+        near = (_name_match(other, other_answer),)
+        did = "hit" if other_answer.by_chaosd else "may have harmed"
+        doubts.append(f"chaosd {did} {near[0]}: did you mean that?")
+    near_names = NearNames(connection.api, names, configuration)
+    is_known = near_names.is_known(place)
+    if not (is_known or near):
+        near = near_names.find_near(place)
+        if near:
+            doubts.append(f"did you mean {' or '.join(near)}?")
+        elif not doubts:
+            doubts.append("is the name right? No kill of it is on record")
+    elif not near and (workload := near_names.read_workload_of(place)):
+        # The records name no new pod, and no pod of a workload that fell with a victim.
+        owner = Place(workload.namespace, workload.kind, workload.name)
+        if ask(owner).count:
+            near = (str(workload),)
+            doubts.append(f"a kill may have replaced or harmed this pod: ask about {workload}")
+    return replace(answer, unsure=(*answer.unsure, *doubts), known=is_known, near=near)
+
+
+def _name_match(place: Place, answer: Answer) -> str:
+    """Name a workload that is or has this place, and that the answer is about."""
+    kills = answer.kills
+    workloads = (name for kill in kills for name in (*kill.workloads, *kill.affected))
+    match = next(filter(place.has, (*answer.earlier, *workloads)), None)
+    return match or (kills[0].workload if kills else str(place))
 
 
 def _is_printed_as(meant: Place, typed: Place, names: Names) -> bool:
@@ -77,9 +102,9 @@ def _find_other_meaning(place: Place, names: Names) -> Place | None:
         return None
     if place.namespace == SYSTEM_NAMESPACE and place.name in COMPONENTS:
         return Place(kind=CONTROL_PLANE, name=place.name)
-    if not names.is_namespace(place.namespace):
+    if not place.name or not names.is_namespace(place.namespace):
         return Place(name=place.name or place.namespace)
-    kind = names.find_kind(place.namespace) if place.name else None
+    kind = names.find_kind(place.namespace)
     return Place(kind=kind, name=place.name) if kind else None
 
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from datetime import UTC, datetime, time, timedelta
+from datetime import UTC, date, datetime, time, timedelta
+from enum import Enum, auto
 from heapq import nlargest
 from zoneinfo import ZoneInfo
 
-from msgspec import Struct
+from msgspec import Struct, field
 from msgspec.structs import replace
 
 from chaosd import duration
@@ -26,6 +28,11 @@ from chaosd.text import several
 
 AROUND = timedelta(minutes=15)
 """How far before and after a given time the answer reaches."""
+DEFAULT_LIMIT = 20
+"""How many kills an answer lists."""
+_DATE = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
+_SHORT_HOUR = re.compile(r"(^|[ T])([0-9]:)")
+_TOKEN = re.compile(r"([0-9]{1,11})-(.+)")
 _TIME_OF_DAY = re.compile(r"[0-9]{2}:[0-9]{2}(:[0-9]{2})?")
 _ON_EVERY_NODE = ("", POD, "DaemonSet", ETCD)
 """The kinds whose pods may stay on a drained node; "" is any kind."""
@@ -84,6 +91,10 @@ class Place(Struct, frozen=True):
         """Whether a pod of this place left the kill's node without chaosd's eviction."""
         return any(self.has(workload, pods) for workload, pods in kill.left.items())
 
+    def is_affected_by(self, kill: Kill) -> bool:
+        """Whether a workload of this place had trouble during a kill that didn't hit it."""
+        return any(map(self.has, kill.affected))
+
     def may_have_unnamed_pods_in(self, kill: Kill) -> bool:
         """Whether a kill may have taken down pods of this place without recording their names.
 
@@ -102,18 +113,31 @@ class Place(Struct, frozen=True):
 
 
 class Question(Struct, frozen=True):
-    """What is asked: did chaosd touch ``place`` between two instants?"""
+    """What is asked: did chaosd touch ``place`` between two instants?
+
+    The answer lists at most ``limit`` kills. ``before`` is the position of the last one that an
+    earlier answer has listed.
+    """
 
     place: Place
     since: datetime
     until: datetime
+    limit: int = DEFAULT_LIMIT
+    before: tuple[int, str] | None = None
+
+    def paged(self, limit: int, token: str) -> Question:
+        """Ask for the kills after an answer's ``continue`` token; raises ValueError with a hint."""
+        match = _TOKEN.fullmatch(token)
+        if token and not match:
+            raise ValueError(f"continue {token[:60]!r}: write the `continue` of the last answer")
+        return replace(self, limit=limit, before=(int(match[1]), match[2]) if match else None)
 
     @classmethod
     def read(cls, target: str, at: str, since: str, now: datetime, zone: str) -> Question:
         """Parse a question as a user types it; raises ValueError with a hint.
 
-        ``at`` is the most recent ``14:05``, or a time with a date. ``since`` is a duration such as
-        ``24h`` that ends now. With neither, the question is about all time.
+        ``at`` is the most recent ``14:05``, a time with a date, or a whole day. ``since`` is a
+        duration such as ``24h`` that ends now. With neither, the question is about all time.
         """
         place = Place.parse(target)
         if at and since:
@@ -125,17 +149,25 @@ class Question(Struct, frozen=True):
                 raise ValueError(f"since {since!r}: {error}") from None
         if not at:
             return cls(place, EPOCH, now)
-        then = _read_time(at.strip(), now, ZoneInfo(zone))
+        local = ZoneInfo(zone)
+        then = _read_time(at.strip(), now, local)
+        if _DATE.fullmatch(at.strip()):
+            end = datetime.combine(then.astimezone(local), time.max, local).astimezone(UTC)
+            return cls(place, then, min(end.replace(microsecond=0), now))
         return cls(place, then - AROUND, min(then + AROUND, now))
 
 
 def _read_time(text: str, now: datetime, zone: ZoneInfo) -> datetime:
+    padded = _SHORT_HOUR.sub(r"\g<1>0\2", text)
     try:
-        if _TIME_OF_DAY.fullmatch(text):
-            clock = time.fromisoformat(text)
+        if _TIME_OF_DAY.fullmatch(padded):
+            clock = time.fromisoformat(padded)
             then = datetime.combine(now.astimezone(zone), clock, zone)
             return then if then <= now else datetime.combine(then - timedelta(days=1), clock, zone)
-        then = parse_instant(text)
+        is_day = _DATE.fullmatch(text)
+        then = (
+            datetime.combine(date.fromisoformat(text), time()) if is_day else parse_instant(padded)
+        )
     except ValueError:
         raise ValueError(f"at {text!r}: not a time: write 14:05 or 2026-12-24 14:05") from None
     then = then if then.tzinfo else then.replace(tzinfo=zone)
@@ -147,9 +179,14 @@ def _read_time(text: str, now: datetime, zone: ZoneInfo) -> datetime:
 class Answer(Struct, frozen=True, rename="camel"):
     """What chaosd did to ``target`` ("" for everything) between two instants.
 
-    ``count`` is the number of kills and ``kills`` are the newest of them. A kill counts until its
-    workload has recovered. ``unclear`` is how many of them may or may not have hit the target. If
-    there are none, ``nearest`` is the closest kill of something else.
+    ``count`` is the number of kills and ``kills`` are the newest of them. ``more`` are older: to
+    get those, ask again with ``continue``. A kill counts until its workload has recovered.
+    ``unclear`` is how many of them may or may not have harmed the target. ``affected`` of those hit
+    something else while the target had trouble. If there is no kill, ``nearest`` is the closest
+    kill of something else.
+
+    ``known`` is false if the target neither exists nor is on record. ``near`` has the names that
+    may have been meant.
 
     Old kills are only kept as totals: ``earlier_workloads`` is how many workloads have some, and
     ``earlier`` has those hit most recently. ``unsure`` lists why the answer may be incomplete.
@@ -165,6 +202,11 @@ class Answer(Struct, frozen=True, rename="camel"):
     earlier_workloads: int = 0
     unsure: tuple[str, ...] = ()
     unclear: int = 0
+    affected: int = 0
+    more: int = 0
+    token: str | None = field(default=None, name="continue")
+    known: bool = True
+    near: tuple[str, ...] = ()
 
     @property
     def has_kills(self) -> bool:
@@ -246,33 +288,35 @@ def newest_kills(ledger: Ledger) -> Mapping[str, Kill]:
     return {kill.id: kill for kill in kills if kill is not None}
 
 
-def answer(question: Question, known: KnownKills, now: datetime, most: int = 20) -> Answer:
-    """Answer a question, listing at most ``most`` kills. Memory is bounded by that number."""
-    place = question.place
+def answer(question: Question, known: KnownKills, now: datetime) -> Answer:
+    """Answer a question. Memory is bounded by its limit."""
+    place, most = question.place, question.limit
     hits: list[Kill] = []
     widened = _widen(question, now)
-    count = 0
-    unclear = beside = 0  # the latter are drains in which somebody else took the pod
+    links = Counter[_Link]()
+    unlisted = 0
     nearest: Kill | None = None
     unnamed: Kill | None = None
     first_known = began = known.begins or (known.sums.began if known.sums else now)
     for kill in known.all():
         is_in_range = not _time_apart(kill, widened)
-        is_hit = is_in_range and place.hit_by(kill)
-        is_doubted = place.is_maybe_hit_by(kill)
-        if is_hit or (is_in_range and (is_doubted or place.has_lost_pods_in(kill))):
-            count += 1
-            unclear += kill.unclear or not is_hit
-            beside += not (is_hit or is_doubted)
+        if is_in_range and (link := _find_link(place, kill)):
+            links[link] += 1
             first_known = min(first_known, kill.at)
-            hits.append(kill)
+            if question.before is None or _position(kill) < question.before:
+                unlisted += 1
+                hits.append(kill)
             if len(hits) >= 2 * most:
                 hits = _newest(hits, most)
             continue
-        if is_in_range and place.may_have_unnamed_pods_in(kill):
+        has_hurt_more = kill.shown.bystanders is not None and kill.shown.bystanders.more > 0
+        if is_in_range and (has_hurt_more or place.may_have_unnamed_pods_in(kill)):
             unnamed = kill
         if nearest is None or _distance(kill, question) < _distance(nearest, question):
             nearest = kill
+    count = links.total()
+    hits = _newest(hits, most)
+    unlisted -= len(hits)
     sums = known.sums.workloads if known.sums else {}
     earlier = _summed_hits(question, sums)
     unsure = known.describe_gaps(question.since, question.until)
@@ -280,7 +324,7 @@ def answer(question: Question, known: KnownKills, now: datetime, most: int = 20)
     # A question about all time that finds kills needs no reminder of when chaosd was installed.
     if question.since < began and not (question.since == EPOCH and has_kills):
         unsure.append(f"the history begins at {to_minute(began, known.zone)}")
-    unsure += _describe_doubts(unclear - beside, beside)
+    unsure += _describe_doubts(links)
     if not has_kills:
         unsure += _describe_unnamed(question, known, unnamed)
     return Answer(
@@ -288,13 +332,36 @@ def answer(question: Question, known: KnownKills, now: datetime, most: int = 20)
         since=first_known if question.since == EPOCH else question.since,
         until=question.until,
         count=count,
-        kills=tuple(_newest(hits, most)),
+        kills=tuple(hits),
         nearest=None if count else nearest,
         earlier={workload: sums[workload] for _, workload in nlargest(most, earlier)},
         earlier_workloads=len(earlier),
         unsure=tuple(unsure),
-        unclear=unclear,
+        unclear=count - links[_Link.HIT],
+        affected=links[_Link.AFFECTED],
+        more=unlisted,
+        token="{}-{}".format(*_position(hits[-1])) if unlisted else None,
     )
+
+
+class _Link(Enum):
+    """What a kill has to do with a place."""
+
+    HIT = auto()
+    UNCLEAR = auto()
+    LEFT = auto()
+    """Somebody else took its pod during a drain."""
+    AFFECTED = auto()
+
+
+def _find_link(place: Place, kill: Kill) -> _Link | None:
+    if place.hit_by(kill):
+        return _Link.UNCLEAR if kill.unclear else _Link.HIT
+    if place.is_maybe_hit_by(kill):
+        return _Link.UNCLEAR
+    if place.has_lost_pods_in(kill):
+        return _Link.LEFT
+    return _Link.AFFECTED if place.is_affected_by(kill) else None
 
 
 def _widen(question: Question, now: datetime) -> Question:
@@ -302,12 +369,14 @@ def _widen(question: Question, now: datetime) -> Question:
     return replace(question, until=question.until + AHEAD) if question.until >= now else question
 
 
-def _describe_doubts(unclear: int, beside: int) -> Iterator[str]:
-    if unclear:
+def _describe_doubts(links: Counter[_Link]) -> Iterator[str]:
+    if unclear := links[_Link.UNCLEAR]:
         yield f"the outcome of {several(unclear, 'kill')} is not known"
-    if beside:
-        drains = several(beside, "drain")
+    if left := links[_Link.LEFT]:
+        drains = several(left, "drain")
         yield f"the pods that it lost during {drains} were not evicted by chaosd"
+    if links[_Link.AFFECTED]:
+        yield "trouble during a kill of something else may be a coincidence"
 
 
 def _summed_hits(question: Question, sums: Mapping[str, Sum]) -> list[tuple[int, str]]:
@@ -322,7 +391,11 @@ def _summed_hits(question: Question, sums: Mapping[str, Sum]) -> list[tuple[int,
 
 
 def _newest(kills: list[Kill], most: int) -> list[Kill]:
-    return sorted(kills, key=lambda kill: (kill.at, kill.id), reverse=True)[:most]
+    return sorted(kills, key=_position, reverse=True)[:most]
+
+
+def _position(kill: Kill) -> tuple[int, str]:
+    return int(kill.at.timestamp()), kill.id
 
 
 def _time_apart(kill: Kill, question: Question) -> timedelta:

@@ -116,6 +116,19 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
         return tuple(dict.fromkeys((self.workload, *self.others)))
 
     @property
+    def affected(self) -> tuple[str, ...]:
+        """The workloads that it didn't hit, but that had trouble meanwhile, perhaps by chance."""
+        shown = self.shown
+        callers = shown.callers.seen if shown.callers else ()
+        limit = shown.callers.limit if shown.callers else 0.0
+        names = (
+            *(hurt.workload for hurt in (shown.bystanders.hurt if shown.bystanders else ())),
+            *(caller.workload for caller in shown.hung),
+            *(it.workload for it in callers if it.workload and it.shows_harm(limit)),
+        )
+        return tuple(name for name in dict.fromkeys(names) if name not in self.workloads)
+
+    @property
     def dependency(self) -> str | None:
         """What its victim was cut off from; None for other actions."""
         return self.shown.cut.dependency if self.shown.cut else None

@@ -47,7 +47,9 @@ def test_an_unknown_name_gets_no_clear_no(shop: Shop) -> None:
     assert "no ledger" in shop.say("history", "shop", "-f", shop.file).err
     shop.write(Ledger())
     answer = shop.say("history", "shpo", "--since", "1h", "-f", shop.file)
-    assert "But there is no namespace shpo now: is the name right?" in answer.out
+    assert answer.out.startswith("shpo is unknown")
+    assert "There is no namespace shpo now" in answer.out
+    assert "Did you mean shop?" in answer.out
 
 
 @pytest.mark.parametrize(

@@ -160,9 +160,70 @@ def test_only_a_name_without_doubt_gets_a_clear_no(shop, may_read_namespaces):
         shop.server.api.access.deny(Denial(resource="namespaces"))
     doubtful = ["shop/deplyment/web", "shop/Service/web", "svc/web", "svc web", "shop/deploy/pay"]
     doubtful.append("shop/deplyment/api")  # no kill has this name, so only its kind is in doubt
-    for name in (*doubtful, "shop/sts/web", "deploy/api", "shop/api", "node/node-a"):
+    doubtful += ["shop/sts/web", "deploy/nobody", "jobs/web", "node/node-z", "Etcd/main", "shpo"]
+    for name in (
+        *doubtful,
+        "shop/shy",
+        f"shop/{shop.pods('api')[0]}",
+        "deploy/api",
+        "shop/api",
+        "node/node-a",
+    ):
         answer = ask(shop, f"history {name} --since 1h")
         assert (answer["count"], bool(answer["unsure"])) == (0, name in doubtful), name
+
+
+@pytest.mark.parametrize(
+    ("name", "near"),
+    [
+        ("deployment/db", "shop/StatefulSet/db"),  # another kind
+        ("chaosd/web", WEB),  # another namespace
+        ("chaosd/shy", "shop/Deployment/shy"),  # that was never hit
+        ("shop/apis", "shop/Deployment/api"),
+        ("shop/nightl", "shop/CronJob/nightly"),
+        ("shop/web-6c9d", "shop/web-6c9d-x2k4p"),
+        ("x2k4p", "shop/web-6c9d-x2k4p"),
+        ("shop/api-5b8c-zzzzz", "shop/Deployment/api"),  # a pod that is gone
+        ("node/node-c", "Node/node-a"),
+    ],
+)
+def test_an_unknown_name_gets_the_near_ones(shop, name, near):
+    record(shop, *VICTIMS)
+    answer = ask(shop, f"history {name} --since 1h")
+    assert (answer["known"], answer["count"], answer["near"][0]) == (False, 0, near)
+    assert near in " ".join(answer["unsure"])
+
+
+def test_a_name_like_no_other_is_unknown(shop):
+    record(shop, WEB)
+    text = shop.say("history", "shop/lighthouse", "--since", "1h", "-f", shop.file).out
+    assert text.startswith("shop/lighthouse is unknown")
+    assert "did not touch" not in text
+
+
+def test_a_new_pod_leads_to_the_kills_of_its_workload(shop):
+    record(shop, WEB)
+    answer = ask(shop, f"history shop/{shop.pods('web')[0]} --since 1h")
+    assert (answer["known"], answer["near"], bool(answer["unsure"])) == (True, [WEB], True)
+
+
+def test_a_report_takes_a_name_alone(shop):
+    record(shop, WEB)
+    assert [entry["workload"] for entry in ask(shop, "report web")["workloads"]] == [WEB]
+
+
+def test_the_history_says_how_to_go_on(shop):
+    record(shop, *VICTIMS)
+    whole = ask(shop, "history")
+    assert (whole["more"], whole["continue"]) == (0, None)
+    first = ask(shop, "history --limit 7")
+    rest = ask(shop, f"history --limit 7 --continue {first['continue']}")
+    assert (first["more"], rest["continue"]) == (len(VICTIMS) - 7, None)
+    assert [it["id"] for it in first["kills"] + rest["kills"]] == [
+        it["id"] for it in whole["kills"]
+    ]
+    assert first["continue"] in shop.say("history", "--limit", 7, "-f", shop.file).out
+    assert shop.say("history", "--continue", "next", "-f", shop.file).code == 2
 
 
 def test_a_namespace_comes_before_a_kind(shop):
@@ -196,4 +257,6 @@ def test_a_component_is_found_in_the_namespace_of_its_pods(shop):
 @pytest.mark.parametrize("name", ["shop web", "Shop/web", "shop/svc/web"])
 def test_an_unknown_kind_points_to_the_kills_of_that_name(shop, name):
     record(shop, WEB)
-    assert f"chaosd hit {WEB}: did you mean that?" in ask(shop, f"history {name}")["unsure"]
+    *_, kind, meant = ask(shop, f"history {name}")["unsure"]
+    assert "is not a known kind" in kind
+    assert meant == f"chaosd hit {WEB}: did you mean that?"

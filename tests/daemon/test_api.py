@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import ExitStack
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -13,6 +14,7 @@ import pytest
 from jsonschema import Draft202012Validator
 from starlette.datastructures import QueryParams
 
+from chaosd.daemon.api import MAX_QUESTIONS
 from chaosd.daemon.queries import BadQuery, KillsQuery, read_query
 from chaosd.ledger.ledger import Halt, Result, Verdict
 from chaosd.ledger.rules import halt
@@ -205,10 +207,12 @@ def test_explaining_one_pod_reads_only_that_pod(crowd: Served) -> None:
 
 
 def test_queries_that_cost_api_requests_are_limited(tmp_path: Path) -> None:
-    """One at a time, with when to come again; nobody waits, and the API server is not asked."""
+    """With a full queue it says when to come again, and the API server is not asked."""
     with served(tmp_path, started=False) as result:
         before = result.daemon.total("chaosd_api_requests_total")
-        with result.web.api.question:
+        with ExitStack() as waiting:
+            for _ in range(MAX_QUESTIONS):
+                waiting.enter_context(result.web.api.queue)
             busy = result.get("/api/v1/explain", **EXPLAINED)
         assert result.daemon.total("chaosd_api_requests_total") == before
     assert "busy with another request" in problem(busy, 429)["detail"]

@@ -199,15 +199,15 @@ def test_only_the_headline_is_read_out(shop: Served) -> None:
 @pytest.mark.parametrize(
     ("path", "status", "words"),
     [
-        ("/why?target=wep", 200, "there is no namespace wep now: is the name right?"),
+        ("/why?target=wep", 404, "Did you mean shop/Deployment/web?"),
         ("/why?target=a/b/c/d", 422, "names nothing"),
         ("/why?target=shop&at=late", 422, "write 14:05"),
-        ("/why?target=shop/web-nobody", 404, "there is no pod web-nobody"),
+        ("/why?target=shop/web-nobody", 404, "shop/web-nobody is unknown"),
         ("/why?target=" + "x" * 601, 422, "600 characters"),
         ("/why?target=", 200, "A namespace, a workload, a pod, a node"),
-        ("/why?target=shop/Deployment/nobody", 404, "there is no Deployment nobody"),
-        ("/why?target=node/nobody", 404, "there is no node nobody"),
-        ("/why?target=Etcd/nobody", 404, "no etcd cluster nobody is declared"),
+        ("/why?target=shop/Deployment/nobody", 404, "shop/Deployment/nobody is unknown"),
+        ("/why?target=node/nobody", 404, "Node/nobody is unknown"),
+        ("/why?target=Etcd/nobody", 404, "Etcd/nobody is unknown"),
     ],
 )
 def test_an_unknown_target_is_reported(shop: Served, path: str, status: int, words: str) -> None:

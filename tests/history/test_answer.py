@@ -12,7 +12,9 @@ from chaosd.config.model import Action
 from chaosd.evidence.wording.history_text import describe_answer
 from chaosd.history.answer import Answer, KnownKills, Place, Question, answer
 from chaosd.history.records import PERIOD, PIECES, Kill, Sum, Sums, period_of
-from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
+from chaosd.ledger.callers import Caller, Conduct, RealCallers
+from chaosd.ledger.dead_node import HungCaller, HungCallers
+from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, Shown
 from tests.support.accounts import in_history
 
 NOW = datetime(2026, 12, 3, 16, 0, tzinfo=UTC)
@@ -200,13 +202,57 @@ def test_a_time_on_another_day_has_its_date(since: str, until: str, words: str) 
     assert words in " ".join(describe_answer(result, NOW, "UTC"))
 
 
+_CART = "store/Deployment/cart"
+
+
+@pytest.mark.parametrize("place", ["store", "store/cart", _CART])
+@pytest.mark.parametrize(
+    "shown",
+    [
+        Shown(bystanders=Bystanders(3, (Hurt(_CART, restarts=1),))),
+        Shown(hung_callers=HungCallers(1, (HungCaller(_CART, 9, 9),))),
+        Shown(callers=RealCallers((Caller(Conduct.KEPT_SENDING, _CART),))),
+    ],
+    ids=["fell", "hung", "stuck"],
+)
+def test_a_workload_that_fell_with_a_victim_leads_to_that_kill(place: str, shown: Shown) -> None:
+    result = asked(place, kill("14:00", shown=shown), kill("14:10"))
+    assert (result.by_chaosd, [it.id for it in result.kills]) == (None, ["14:00web-1"])
+    assert next(describe_answer(result, NOW, "UTC")).startswith(
+        f"{place} had trouble during 1 kill"
+    )
+    assert asked("bank", kill("14:00", shown=shown)).by_chaosd is False
+
+
+def test_a_kill_that_hurt_more_than_it_names_leaves_a_doubt() -> None:
+    shown = Shown(bystanders=Bystanders(30, (Hurt(_CART, restarts=1),), more=2))
+    assert asked("bank", kill("14:00", shown=shown)).by_chaosd is None
+
+
+@pytest.mark.parametrize(
+    ("at", "since", "until"),
+    [
+        ("9:05", "2026-12-03 07:50:00", "2026-12-03 08:20:00"),
+        ("2026-12-01 9:05", "2026-12-01 07:50:00", "2026-12-01 08:20:00"),
+        ("2026-12-01", "2026-11-30 23:00:00", "2026-12-01 22:59:59"),
+        ("2026-12-03", "2026-12-02 23:00:00", "2026-12-03 16:00:00"),
+    ],
+)
+def test_times_as_people_type_them(at: str, since: str, until: str) -> None:
+    question = Question.read("", at, "", NOW, "Europe/Berlin")
+    assert [f"{it.astimezone(UTC):%F %T}" for it in (question.since, question.until)] == [
+        since,
+        until,
+    ]
+
+
 def test_only_the_newest_of_many_kills_are_listed() -> None:
     """In memory for those, and each once: the ledger knows the last ones, too."""
     many = [kill("14:00", pod=f"web-{number:03}") for number in range(100)]
     question = Question(Place.parse("shop"), NOW - timedelta(hours=3), NOW)
     old = {f"shop/Deployment/{n}": Sum(1, 1, 0, 9, 9, n, 2_000_000_000) for n in range(9)}
     known = KnownKills({many[-1].id: many[-1]}, many, Sums(BEGAN.began, workloads=old))
-    result = answer(question, known, NOW, most=5)
+    result = answer(question.paged(5, ""), known, NOW)
     assert result.count == 100
     assert [kill.victim for kill in result.kills] == [f"shop/web-{n:03}" for n in range(99, 94, -1)]
     words = list(describe_answer(result, NOW, "UTC"))

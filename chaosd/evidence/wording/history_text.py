@@ -17,8 +17,11 @@ from chaosd.k8s.names import find_kind
 from chaosd.text import several
 
 
-def describe_answer(result: Answer, now: datetime, zone: str) -> Iterator[str]:
-    """Describe an answer in sentences. Each of its ``kills`` has an account of its own."""
+def describe_answer(result: Answer, now: datetime, zone: str, go_on: str = "") -> Iterator[str]:
+    """Describe an answer in sentences. Each of its ``kills`` has an account of its own.
+
+    ``go_on`` ends the sentence that counts the kills that aren't listed.
+    """
     local_zone = ZoneInfo(zone)
 
     def clock(at: datetime, day: datetime = now) -> str:
@@ -33,8 +36,10 @@ def describe_answer(result: Answer, now: datetime, zone: str) -> Iterator[str]:
     span += f" {zone}"
     if result.count:
         yield _describe_hits(result, span)
-        if more := result.count - len(result.kills):
-            yield f"and {more} more before"
+        if result.more:
+            yield f"and {result.more} more before{go_on}"
+    elif not result.known:
+        yield f"{result.target} is unknown: chaosd can't find it in the cluster or in its records"
     elif not result.earlier:
         if result.nearest:
             nearest = (
@@ -53,18 +58,22 @@ def describe_answer(result: Answer, now: datetime, zone: str) -> Iterator[str]:
         )
     if more := result.earlier_workloads - len(result.earlier):
         yield f"and {several(more, 'more workload')} before"
-    yield from (f"But {why}" for why in result.unsure)
+    for why in result.unsure:
+        yield f"But {why}" if result.known else why[0].upper() + why[1:]
 
 
 def _describe_hits(result: Answer, span: str) -> str:
     target = result.target or "something"
     certain = result.count - result.unclear
-    if not certain:
-        return f"chaosd may have hit {target} {several(result.count, 'time')} {span}"
-    text = f"chaosd hit {target} {several(certain, 'time')} {span}"
-    if result.unclear:
-        text += f", and may have {several(result.unclear, 'more time')}"
-    return text
+    doubted = result.unclear - result.affected
+    trouble = f"had trouble during {several(result.affected, 'kill')} of something else"
+    if not (certain or doubted):
+        return f"{target} {trouble} {span}"
+    did = "hit" if certain else "may have hit"
+    text = f"chaosd {did} {target} {several(certain or doubted, 'time')} {span}"
+    if certain and doubted:
+        text += f", and may have {several(doubted, 'more time')}"
+    return f"{text}; it also {trouble}" if result.affected else text
 
 
 def _describe_no_hit(result: Answer) -> str:
