@@ -13,6 +13,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, Self
 
 from chaosd.api_client.clock import ServerClock
+from chaosd.calls import CallFailed
 from chaosd.cli.sandbox_etcd import make_members
 from chaosd.daemon.process import make_process
 from chaosd.daemon.web import listen, serve
@@ -21,6 +22,7 @@ from chaosd.interfaces import Loaded
 from chaosd.loading.load import FileSettings
 from chaosd.outputs.logs.reporter import Reporter
 from chaosd.outputs.metrics.metrics import Metrics
+from chaosd.risks.night import NightlyScanner
 from chaosd.sandbox import examples, scenarios
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.controllers import Controllers
@@ -119,6 +121,18 @@ class Stage:
 
     def __exit__(self, *_: object) -> None:
         self._cleanup.close()
+
+    def scan_for_risks(self) -> bool:
+        """Run the nightly scan now, because nobody waits for the night. False if it can't yet."""
+        configuration = self.context.loaded.configuration
+        if configuration is None or not self.context.leading:
+            return False
+        scanner = NightlyScanner(self.context, self.connection.api, NAMESPACE, self.server.url)
+        try:
+            scanner.scan(configuration)
+        except CallFailed:
+            return False
+        return True
 
 
 class _PacedServerClock(ServerClock):

@@ -21,6 +21,9 @@ from chaosd.outputs.logs.reporter import Reporter
 from chaosd.outputs.metrics.metrics import Metrics
 from chaosd.sandbox.server import AcceleratedClock
 
+_SCAN_SECONDS = 60.0
+"""Real seconds between scans for risks, so that the page soon shows a patch's effect."""
+
 
 def run_sandbox(
     speed: float | None,
@@ -54,7 +57,9 @@ def run_sandbox(
             if isinstance(stage.reporter, Commentary):
                 run_own_demo(stage, stage.reporter, ended)
                 return 0
-            ended.wait()
+            pause = 0.0
+            while not ended.wait(pause):
+                pause = _SCAN_SECONDS if stage.scan_for_risks() else 1.0
             with suppress(OSError):  # the terminal is gone
                 out.print("\nstopping")
     except OSError as error:

@@ -37,15 +37,19 @@ from chaosd.daemon.queries import (
 from chaosd.daemon.was_it_chaosd import was_it_chaosd
 from chaosd.daemon.wiring import Connection
 from chaosd.evidence.fleet.judgement import Evidence
+from chaosd.evidence.fleet.progress import Progress
+from chaosd.evidence.fleet.recent_assessments import RecentAssessments
 from chaosd.evidence.wording.history_answer import JudgedAnswer, judge_kills
 from chaosd.findings import Risks
 from chaosd.history.answer import Question, read_known
 from chaosd.history.days import Days, count_days
 from chaosd.history.gaps import EPOCH
+from chaosd.history.records import Kill
 from chaosd.kill.context import Context
 from chaosd.kill.forecast import Forecast, quick_forecast
 from chaosd.ledger.ledger import Ledger
 from chaosd.outputs.pages.agenda import Agenda, PolicyAgenda
+from chaosd.outputs.pages.recent import describe_fixed
 from chaosd.outputs.pages.story import Story, story_of_intent, story_of_kill
 from chaosd.outputs.status import KillView, PolicyNow, Status, current_status, kills
 from chaosd.risks.evidence import read_evidence
@@ -169,6 +173,24 @@ class Api:
             gaps = [as_sentence(gap) for gap in known.describe_gaps(EPOCH, now)]
             raise HTTPException(HTTPStatus.NOT_FOUND, " ".join([_NO_SUCH_KILL, *gaps[:3]]))
         return story_of_kill(kill, now)
+
+    def list_confirmed(self, kill: Kill) -> list[str]:
+        """The fixes that a kill has confirmed, in words. That takes its workloads' older kills."""
+        now, ledger = self.now, self._ledger_or_empty()
+        workloads = set(kill.workloads)
+        with self._exclusive_connection() as connection:
+            known = read_known(connection.history, ledger, now, self.zone).all()
+            kills = [it for it in known if it.at <= kill.at and workloads & {*it.workloads}]
+        assessments = RecentAssessments(kills, now)
+        return [
+            describe_fixed(fixed, workload)
+            for workload in kill.workloads
+            if workload in assessments
+            for fixed in Progress(
+                assessments[workload], withdrawals=ledger.withdrawals(workload)
+            ).fixed
+            if fixed.kill == kill.id
+        ]
 
     def plan(self, query: PlanQuery) -> Forecast:
         """The part of the forecast that is asked for."""

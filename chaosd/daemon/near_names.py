@@ -17,11 +17,13 @@ from chaosd.daemon.names import Names
 from chaosd.history.answer import Place
 from chaosd.k8s.meta import CONTROL_PLANE, ETCD, NODE, Object, WorkloadKey
 from chaosd.k8s.names import CLUSTER_SCOPED, POD, is_kind
+from chaosd.text import closest_match
 from chaosd.victims.workloads import read_workload, read_workload_key
 
 MAX_NEAR = 5
 _MIN_LIKENESS = 0.75
 """One wrong letter in four."""
+_TYPO_LIKENESS = 0.9
 _MIN_PART_LENGTH = 3
 """Anything shorter is a part of too many names."""
 
@@ -133,6 +135,8 @@ def _compare(typed: str, name: str) -> float:
     is_part = len(typed) >= _MIN_PART_LENGTH and typed in name
     if is_part or typed.startswith(f"{name}-"):  # the latter may be one of its pods
         return _MIN_LIKENESS + 0.2 * min(len(typed), len(name)) / max(len(typed), len(name))
+    if closest_match(typed, (name,)):
+        return _TYPO_LIKENESS
     matcher = SequenceMatcher(None, typed, name)
     if matcher.real_quick_ratio() < _MIN_LIKENESS or matcher.quick_ratio() < _MIN_LIKENESS:
         return 0.0

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from datetime import date
 from http import HTTPStatus
 from importlib.metadata import version
@@ -42,8 +43,10 @@ from chaosd.k8s.names import parse_name
 from chaosd.kill.context import Context
 from chaosd.kill.forecast import Forecast
 from chaosd.outputs.pages.axis import Axis
+from chaosd.outputs.pages.blackouts import list_blackouts
 from chaosd.outputs.pages.calendar import MONTHS, add_months, twelve_months
 from chaosd.outputs.pages.recent import describe_recent, recently_killed
+from chaosd.outputs.pages.story import Story
 from chaosd.outputs.status import current_status
 from chaosd.risks.scan import format_remedy
 
@@ -106,10 +109,18 @@ class Pages:
         configuration = self._context.loaded.configuration
         fields = {
             "story": story,
+            "confirmed": self._list_confirmed(story),
             "axis": Axis.of(story.timeline),
             "has_policy": bool(configuration and configuration.policy(story.policy)),
         }
         return self._render("kill.html", "../", fields)
+
+    def _list_confirmed(self, story: Story) -> list[str]:
+        """Only a final page reads the history, because the others are fetched again and again."""
+        if story.kill and story.is_final:
+            with suppress(HTTPException):  # the result must show without the API server too
+                return self._api.list_confirmed(story.kill)
+        return []
 
     def _risks(self, _: Request) -> Response:
         return self._render(
@@ -156,6 +167,7 @@ class Pages:
         later = add_months(first, MONTHS)
         fields |= {
             "months": twelve_months(first, policies, counted, planned, now, zone),
+            "blackouts": list_blackouts(policies, now),
             "today": today,
             "counted": counted,
             "trouble": trouble,

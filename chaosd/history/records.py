@@ -129,6 +129,14 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
         return tuple(name for name in dict.fromkeys(names) if name not in self.workloads)
 
     @property
+    def kind_under_way(self) -> FailureKind:
+        """Its :attr:`kind`, or the reboot or termination that a drain is still leading up to."""
+        is_open = self.ended is None and not (self.verdict or self.shortfall)
+        if is_open and self.planned in (Action.REBOOT, Action.TERMINATE):
+            return FailureKind(self.planned)
+        return self.kind
+
+    @property
     def dependency(self) -> str | None:
         """What its victim was cut off from; None for other actions."""
         return self.shown.cut.dependency if self.shown.cut else None

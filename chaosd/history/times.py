@@ -24,6 +24,8 @@ class Times(Struct, frozen=True, omit_defaults=True):
     """By when a frozen container ran again or had ended, or a node's taint was removed."""
     healed: float | None = None
     """By when a workload that had missed its deadline was healthy again."""
+    told: float | None = None
+    """When chaosd began to reboot or terminate a node. It learns of the effect only at ``hit``."""
 
     @classmethod
     def of(cls, intent: Intent) -> Times:
@@ -41,6 +43,12 @@ class Times(Struct, frozen=True, omit_defaults=True):
             and step.state is StepState.KILLED
             and step.number > 1
         ]
+        told = [
+            step.reserved_at
+            for step in intent.steps
+            if step.action in (StepAction.REBOOT, StepAction.TERMINATE)
+            and step.state in (StepState.RESERVED, StepState.KILLED)
+        ]
         undone = intent.undo.done_at if intent.undo else None
         return cls(
             deadline=intent.deadline,
@@ -48,6 +56,7 @@ class Times(Struct, frozen=True, omit_defaults=True):
             emptied=since(evictions[-1]) if evictions else None,
             undone=since(intent.fault.thawed_at if intent.fault else undone),
             healed=since(intent.healed_at),
+            told=since(told[-1]) if told else None,
         )
 
 

@@ -23,7 +23,7 @@ from chaosd.ledger.callers import MAX_CALLERS, Caller, RealCallers
 from chaosd.ledger.changes import MAX_CHANGES
 from chaosd.ledger.dead_node import MAX_HUNG, HungCallers
 from chaosd.ledger.ledger import Intent, Ledger, Placebos, Step, Victim
-from chaosd.ledger.node_pods import MAX_NOTED, Fate, NodePods, Wait
+from chaosd.ledger.node_pods import MAX_NOTED, Fate, NodePods, Wait, bound_daemons
 from chaosd.ledger.packing import to_json
 from chaosd.ledger.partial_drain import MAX_CHOSEN, MAX_NAMED, PartialDrain
 from chaosd.ledger.shown import Bystanders, Shown, Weakness
@@ -134,6 +134,7 @@ def bound_node_pods(pods: NodePods, own: str, most: int = MAX_TEXT_BYTES) -> Nod
             for workload, names in _by_valid_key(pods.noted, own).items()
         },
         finite=tuple(filter(_are_short, pods.finite)),
+        daemons=bound_daemons(pods.daemons),
         fates={workload: _bound_fate(fate, most) for workload, fate in fates.items()},
         awaited=tuple(_by_valid_key(dict.fromkeys(pods.awaited), own)),
     )

@@ -6,18 +6,29 @@ predict that. It notes the node's pods when it reserves the kill, and records wh
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Annotated
 
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from chaosd.k8s.meta import is_workload_key
+
 MAX_NOTED = 256
 """Pods of one node that are watched. Most nodes run at most 110."""
 MAX_NOTED_LENGTH = 40_000
 """Characters of their names, UIDs and workloads together. Usual names need about 120 a pod."""
+MAX_DAEMONS = 20
+MAX_DAEMON_LENGTH = 100
+"""A workload with a longer key is only counted."""
 MAX_REASON_LENGTH = 200
 _Count = Annotated[int, Meta(ge=0, le=1_000_000_000)]
+
+
+def bound_daemons(workloads: Iterable[str]) -> tuple[str, ...]:
+    """Keep as many of a node's DaemonSets and static pods as a record has room for."""
+    fitting = (it for it in workloads if len(it) <= MAX_DAEMON_LENGTH and is_workload_key(it))
+    return tuple(dict.fromkeys(fitting))[:MAX_DAEMONS]
 
 
 class Wait(Struct, frozen=True):
@@ -75,12 +86,16 @@ class NodePods(Struct, frozen=True, rename="camel", omit_defaults=True):
     """How many more pods there were. Nobody would see them leave."""
     daemon_pods: _Count = 0
     """How many DaemonSet and static pods ran there. They stay for as long as the node does."""
+    daemons: tuple[str, ...] = ()
+    """The workloads of at most :data:`MAX_DAEMONS` of those."""
     is_of_karpenter: bool = False
     """Whether Karpenter manages the node, and so decides how many nodes its pool needs."""
     is_node_gone: bool = False
     """Whether somebody else has removed the node, or has begun to."""
     has_rebooted: bool = False
     """Whether the node was seen Ready with a new boot ID."""
+    back_seconds: _Count | None = None
+    """From the start of the kill until then, if that is known."""
     fates: dict[str, Fate] = {}
     """By workload. The node has an entry too, for its own verdict."""
     awaited: tuple[str, ...] = ()

@@ -12,9 +12,9 @@ def test_the_calendar_has_todays_kills_and_claims_nothing_of_earlier_days(visito
     page = visitor.opened("/", java_script_enabled=False)
     page.get_by_role("navigation", name="Pages").get_by_role("link", name="Calendar").click()
     page.wait_for_url("**/calendar")
-    assert page.get_by_role("table").count() == 12
+    assert page.locator(".month").count() == 12
     assert page.get_by_role("cell", name=re.compile(r"at least \d+ kill")).count() == 1
-    last_month = page.get_by_role("table").first
+    last_month = page.locator(".month").first
     assert last_month.get_by_role("cell", name="kills not known").count() >= 28
     assert "the history begins" in page.get_by_role("list", name="Incomplete records").inner_text()
 

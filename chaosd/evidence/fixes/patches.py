@@ -33,7 +33,7 @@ _BLOCK_LEVELS = 5
 _MAX_LEVELS = 10
 _COMMENT_WIDTH = 70
 _SETTING_WIDTH = 74
-_PATCHABLE_KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet")
+PATCHABLE_KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet")
 
 
 def write_patch(spec: Settings) -> str:
@@ -85,7 +85,7 @@ def for_kind_of(weakness: Weakness, workload: str) -> Weakness:
     Those take only JSON merge patches, which would replace the list of containers.
     """
     kind = workload.partition("/")[2].partition("/")[0]
-    if kind in _PATCHABLE_KINDS or "  template:\n" not in weakness.remedy:
+    if kind in PATCHABLE_KINDS or "  template:\n" not in weakness.remedy:
         return weakness
     note = "Edit the pod template by hand: kubectl patch can't merge this."
     return replace(weakness, remedy=with_note(weakness.remedy, note))

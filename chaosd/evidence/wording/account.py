@@ -134,7 +134,7 @@ def tell(
     name = workload or kill.workload
     if name != kill.workload:
         assessment = assessment.of_workload(name)
-    title = _title(name, kill.kind, kill.victim, checks_of(kill)[0].subject)
+    title = _title(name, kill.kind_under_way, kill.victim, checks_of(kill)[0].subject)
     if kill.kind is FailureKind.KILL and (api := kill.shown.kubernetes_api) and api.role:
         title = f"{name}, kill of the {api.role} {kill.victim.rpartition('/')[2]}"
     if (drain := kill.shown.partial_drain) and kill.action != TAINT:

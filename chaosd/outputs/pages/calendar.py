@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from calendar import Calendar
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from enum import StrEnum
 from zoneinfo import ZoneInfo
@@ -14,12 +14,14 @@ from msgspec import Struct
 from chaosd.config.model import Policy
 from chaosd.history.days import Days
 from chaosd.kill.forecast import PlannedKill
+from chaosd.outputs.pages.blackouts import blackouts_by_day
 from chaosd.schedule.windows import merge, open_intervals
 from chaosd.text import several
 
 MONTHS = 12
 _DAY = timedelta(days=1)
 _HOUR = timedelta(hours=1)
+_MINUTE = timedelta(minutes=1)
 
 
 class Openness(StrEnum):
@@ -42,12 +44,18 @@ class Day(Struct, frozen=True):
     incomplete: bool
     planned: int
     planned_dry_runs: int
+    blackouts: tuple[str, ...] = ()
+    """The name and the hours of each."""
 
     def describe(self, today: date) -> str:
         """Describe the day in words."""
-        hours = f"open {self.open_for / _HOUR:.3g} h"
+        # Rounded down: a day with a short blackout isn't open for 24 h.
+        hours = f"open {self.open_for * 10 // _HOUR / 10:g} h"
+        if self.open_for < _HOUR:
+            hours = f"open {self.open_for / _MINUTE:.0f} min"
         windows = {Openness.CLOSED: "closed", Openness.ALL_DAY: "open all day"}
         parts = [windows.get(self.openness, hours)]
+        parts += self.blackouts
         if self.incomplete:
             at_least = f"at least {several(self.kills, 'kill')}"
             parts.append(at_least if self.kills else "kills not known")
@@ -75,7 +83,7 @@ def add_months(day: date, count: int) -> date:
 
 def twelve_months(
     first: date,
-    policies: Iterable[Policy],
+    policies: Sequence[Policy],
     counted: Days | None,
     planned: Iterable[PlannedKill],
     now: datetime,
@@ -89,6 +97,7 @@ def twelve_months(
     local = ZoneInfo(zone)
     today = now.astimezone(local).date()
     open_time = _open_time(policies, first, add_months(first, MONTHS), local)
+    blackouts = blackouts_by_day(policies, first, add_months(first, MONTHS), local)
     kills = {day.day: day.kills for day in counted.days} if counted else {}
     planned_counts = Counter((kill.at.astimezone(local).date(), kill.dry_run) for kill in planned)
 
@@ -103,6 +112,7 @@ def twelve_months(
             incomplete=is_incomplete and day <= today,
             planned=planned_counts[day, False],
             planned_dry_runs=planned_counts[day, True],
+            blackouts=blackouts.get(day, ()),
         )
 
     def make_month(start: date) -> Month:

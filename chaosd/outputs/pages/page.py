@@ -193,14 +193,20 @@ def _environment(*, for_browsers: bool) -> Environment:
     )
     environment.filters |= {
         "away": away,
+        "change_command": _imported_on_use(
+            "chaosd.evidence.fixes.patch_command:command_for_change"
+        ),
         "clock": clock,
         "counts": describe_counts,
         "details": _imported_on_use("chaosd.evidence.wording.account:details_of"),
         "few": few,
+        "fixed": _imported_on_use("chaosd.outputs.pages.recent:describe_fixed"),
         "heading_and_detail": heading_and_detail,
         "headline": _imported_on_use("chaosd.outputs.pages.banner:headline"),
         "kind_of": _imported_on_use("chaosd.victims.kinds:kind_of"),
         "others": _imported_on_use("chaosd.evidence.wording.history_text:describe_others"),
+        "patch_command": _imported_on_use("chaosd.evidence.fixes.patch_command:command_for_fix"),
+        "possible_kills": _imported_on_use("chaosd.outputs.pages.next_kills:list_possible"),
         "problem": _imported_on_use("chaosd.evidence.fixes.weaknesses:name_problem"),
         "refusal": describe_refusal,
         "seconds": seconds,

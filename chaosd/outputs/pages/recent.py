@@ -10,8 +10,8 @@ from msgspec import Struct
 from chaosd.evidence.assessment import Assessment, assess
 from chaosd.evidence.codes import LOSES_DATA, WEAKNESSES
 from chaosd.evidence.coverage import name_blind_spots
-from chaosd.evidence.fixes.weaknesses import fixes_of
-from chaosd.evidence.fleet.progress import Progress, Standing
+from chaosd.evidence.fixes.weaknesses import fixes_of, name_problem
+from chaosd.evidence.fleet.progress import Fixed, Progress, Standing
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.stuck_callers import StayState, StuckCallers, summarize_freeze
 from chaosd.evidence.timeline.rows import Tone, whole_seconds
@@ -34,7 +34,7 @@ class Killed(Struct, frozen=True):
     and ``failed_before`` an earlier failure that still counts. ``unchecked`` names its blind spots.
     ``fixes`` has the title of each fix, with the id of the kill that showed the need.
     ``is_measured`` is false if no fix could have been found. ``is_old``: the last kill is more than
-    a day old, and still open.
+    a day old, and still open. ``confirmed`` are the fixes that these kills have confirmed.
     """
 
     workload: str
@@ -49,6 +49,7 @@ class Killed(Struct, frozen=True):
     unchecked: str | None
     failed_before: Kill | None
     account: Account
+    confirmed: tuple[Fixed, ...] = ()
 
     @property
     def has_failed(self) -> bool:
@@ -58,7 +59,7 @@ class Killed(Struct, frozen=True):
     @property
     def failure(self) -> str:
         """The kind of its last kill, as a noun."""
-        noun = nouns(self.last.kind, without_drain=self.last.shown.without_drain)[0]
+        noun = nouns(self.last.kind_under_way, without_drain=self.last.shown.without_drain)[0]
         return f"unconfirmed {noun}" if self.last.unclear else noun
 
 
@@ -93,6 +94,12 @@ def recently_killed(
             _WORST_FIRST.index(row.tone),
         ),
     )
+
+
+def describe_fixed(fixed: Fixed, workload: str) -> str:
+    """Say in a sentence which problem a kill has shown to be gone."""
+    problem = name_problem(fixed.code, fixed.action)
+    return f"Fix confirmed for {workload}: this test no longer finds “{problem}”."
 
 
 def describe_recent(rows: Sequence[Killed]) -> str:
@@ -192,7 +199,7 @@ def _summarize(
             failed = kill
     last, assessment = hits[0]
     assessed = assessment.workloads.get(workload)
-    tone, back = _is_back(last, workload)
+    tone, back = describe_return(last, workload)
     outcome = assessment.of_workload(workload).outcome
     spots = assessed.coverage.blind_spots if assessed and assessed.is_decided and not failed else ()
     return Killed(
@@ -208,10 +215,12 @@ def _summarize(
         unchecked=name_blind_spots(spots),
         failed_before=None if failed is last else failed,
         account=tell(last, workload, is_measuring=last.id in measuring, assessment=assessment),
+        confirmed=progress.fixed,
     )
 
 
-def _is_back(kill: Kill, workload: str) -> tuple[Tone, str]:
+def describe_return(kill: Kill, workload: str) -> tuple[Tone, str]:
+    """Answer "Ready again?" for one of a kill's workloads."""
     fate = kill.fate_of(workload)
     if workload == kill.workload and kill.is_node_gone and fate.verdict == Verdict.RECOVERED:
         return Tone.NEUTRAL, "it was removed"

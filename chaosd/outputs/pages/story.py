@@ -19,6 +19,7 @@ from chaosd.evidence.wording.conclusion import conclude
 from chaosd.history.records import Kill
 from chaosd.ledger.ledger import Intent, Verdict
 from chaosd.ledger.verbs import from_dependency, verb
+from chaosd.outputs.pages.node_fates import WorkloadFate, count_unlisted, list_workload_fates
 from chaosd.outputs.pages.timeline import build_timeline
 from chaosd.outputs.status import KillView
 from chaosd.text import as_sentence, several
@@ -33,7 +34,8 @@ class Story(Struct, frozen=True, rename="camel"):
     why, and ``command`` makes chaosd stop waiting.
 
     ``kill_result`` is what the kill showed, and ``outcome`` is coarser. ``coverage`` says how it
-    was measured, and ``blind_spots`` what that can't see.
+    was measured, and ``blind_spots`` what that can't see. A node's kill has the ``fates`` of its
+    workloads, except for ``unlisted`` pods.
     """
 
     id: str
@@ -56,6 +58,8 @@ class Story(Struct, frozen=True, rename="camel"):
     outcome: Outcome | None = None
     coverage: str | None = None
     blind_spots: tuple[BlindSpot, ...] = ()
+    fates: tuple[WorkloadFate, ...] = ()
+    unlisted: int = 0
 
     @property
     def did(self) -> str:
@@ -65,12 +69,16 @@ class Story(Struct, frozen=True, rename="camel"):
             return f"chose {self.victim}"
         forms = verb(kill.kind.action)
         did = f"may have {forms.did}" if kill.unclear else forms.past
+        if kill.kind_under_way is not kill.kind:
+            return f"began to {verb(kill.kind_under_way.action).do} {kill.victim}"
         name = kill.victim.rpartition("/")[2]
         more = sum(pod != name for pods in kill.others.values() for pod in pods)
         if not more:
             return f"{did} {kill.victim}{from_dependency(checks_of(kill)[0].subject)}"
         if kill.workload in kill.others:
             return f"{did} {kill.victim} and {several(more, 'more pod')}"
+        if kill.shown.without_drain:
+            return f"{did} {kill.victim} with {several(more, 'pod')} on it"
         return f"{did} {kill.victim} and evicted {several(more, 'pod')}"
 
 
@@ -134,4 +142,6 @@ def story_of_kill(
         outcome=CODES[result].outcome,
         coverage=assessment.describe_coverage(),
         blind_spots=assessment.blind_spots,
+        fates=list_workload_fates(kill, assessment, is_measuring=is_measuring),
+        unlisted=count_unlisted(kill),
     )

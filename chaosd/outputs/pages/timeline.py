@@ -27,6 +27,7 @@ from chaosd.evidence.timeline.rows import (
     Unmeasured,
     by_time,
     point,
+    sampled_time,
     time_span,
     whole_seconds,
 )
@@ -44,6 +45,7 @@ from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import as_sentence, several
 
 _MAX_NAMED = 10
+_STEPS = ("emptied", "signal", "down", "back", "undone", "recovered")
 
 
 def build_timeline(
@@ -60,7 +62,19 @@ def build_timeline(
         if isinstance(entry, Unmeasured):
             by_reason.setdefault(entry.why, []).append(entry.what)
     rows = tuple(entry for entry in entries if isinstance(entry, Row))
+    if kill.planned:  # a node's steps come in no fixed order
+        rows = _in_order(rows)
     return rows, tuple(Unmeasured(_join(names), why) for why, names in by_reason.items())
+
+
+def _in_order(rows: tuple[Row, ...]) -> tuple[Row, ...]:
+    """Sort chaosd's steps and the recovery by time. Other rows keep their places."""
+    steps = iter(sorted(filter(_is_step, rows), key=lambda row: row.marks[-1].end))
+    return tuple(next(steps) if _is_step(row) else row for row in rows)
+
+
+def _is_step(row: Row) -> bool:
+    return row.code in _STEPS and bool(row.marks)
 
 
 def _end_fault_by_recovery(kill: Kill) -> Kill:
@@ -139,6 +153,8 @@ class _Timeline:
             return Row(
                 "signal", label, f"at about {whole_seconds(hit)}", (Mark(Shape.SIGNAL, hit, hit),)
             )
+        if self._action is Action.REBOOT and self._kill.seconds:  # it is confirmed only afterwards
+            hit = min(hit, self._kill.seconds)
         return Row("signal", label, by_time(hit), (Mark(Shape.SIGNAL, 0.0, hit),))
 
     def _changes(self) -> Iterator[Row]:
@@ -193,12 +209,29 @@ class _Timeline:
             return
         if times.emptied is not None:
             yield self._last_eviction(times.emptied)
-        if self._action not in (Action.DRAIN, TAINT):
+        if times.told is not None:
+            yield from self._machine(times.told, times.hit)
+        elif self._action not in (Action.DRAIN, TAINT):
             yield self._signal()
         if times.undone is not None:
             marks = (Mark(Shape.SIGNAL, times.undone, times.undone),)
             label = "Taint or node gone" if self._kill.is_node_gone else "Taint removed"
             yield Row("undone", label, by_time(times.undone), marks)
+
+    def _machine(self, told: float, confirmed: float | None) -> Iterator[Row]:
+        """Nothing reports when a machine goes down. Only its return proves a reboot."""
+        action = self._kill.planned or self._action
+        label = f"Told to {facts_of(action).told_to or verb(action).do}"
+        yield Row("signal", label, f"at {sampled_time(told)}", (Mark(Shape.SIGNAL, told, told),))
+        back = self._kill.node_pods.back_seconds if self._kill.node_pods else None
+        seen = [at for at in (confirmed, back) if at is not None]
+        if seen and action is Action.REBOOT:
+            end = max(told, min(seen))
+            when = f"between {sampled_time(told)} and {whole_seconds(end)}"
+            yield Row("down", "Node went down", when, (Mark(Shape.SOMETIME, told, end),))
+        if back is not None:
+            at = max(told, back)
+            yield Row("back", "Node Ready again", f"about {whole_seconds(at)}", point(at))
 
     def _etcd(self) -> Iterator[Entry]:
         for name, cost in self._kill.etcd.items():

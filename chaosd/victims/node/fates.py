@@ -20,13 +20,14 @@ from chaosd.ledger.node_pods import (
     Fate,
     NodePods,
     Wait,
+    bound_daemons,
 )
 from chaosd.ledger.node_rules import unsettled_workloads
 from chaosd.text import clipped
 from chaosd.victims.node.blockers import Owned, is_left_by_drain
 from chaosd.victims.node.machine import boot_id_before_reboot, was_terminated
 from chaosd.victims.recovery import is_unschedulable, judge_recovery
-from chaosd.victims.timing import seconds_until
+from chaosd.victims.timing import ready_since, seconds_until
 from chaosd.victims.workloads import BARE, pods_on, read_workload
 
 _MAY_HAVE_EVICTED = (StepState.KILLED, StepState.UNCLEAR, StepState.RESERVED)
@@ -38,7 +39,7 @@ def note_pods(node: Node, pods: Sequence[Pod], owned: Iterable[Owned]) -> NodePo
     entries = []
     for pod, key in in_turns(running, lambda pair: pair[0].namespace)[:MAX_NOTED]:
         has_workload = key is not None and is_workload_key(str(key))
-        workload = key if has_workload else WorkloadKey(pod.namespace, BARE, pod.name)
+        workload = key if has_workload else _own_key(pod)
         entries.append((str(workload), pod.uid, pod.name))
     # The longest names go first, so a tenant can't crowd out the pods of others.
     while sum(len(text) for entry in entries for text in entry) > MAX_NOTED_LENGTH:
@@ -47,13 +48,23 @@ def note_pods(node: Node, pods: Sequence[Pod], owned: Iterable[Owned]) -> NodePo
     for workload_key, uid, name in entries:
         noted.setdefault(workload_key, {})[uid] = name
     finite = {pod.uid for pod, _ in running if _is_finite(pod)}
+    staying = [pod for pod in pods if (pod.of_daemon_set or pod.mirror) and not pod.finished]
+    daemons = [
+        str(pod.owner.key(pod.namespace) if pod.owner and pod.of_daemon_set else _own_key(pod))
+        for pod in in_turns(staying, lambda pod: pod.namespace)
+    ]
     return NodePods(
         noted=noted,
         finite=tuple(uid for _, uid, _ in entries if uid in finite),
         unnoted=len(running) - len(entries),
-        daemon_pods=sum((pod.of_daemon_set or pod.mirror) and not pod.finished for pod in pods),
+        daemon_pods=len(staying),
+        daemons=bound_daemons(daemons),
         is_of_karpenter=node.is_of_karpenter,
     )
+
+
+def _own_key(pod: Pod) -> WorkloadKey:
+    return WorkloadKey(pod.namespace, BARE, pod.name)
 
 
 def read_fates(
@@ -67,6 +78,9 @@ def read_fates(
     known = replace(known, is_node_gone=is_gone and not was_terminated(intent))
     if (old_boot_id := boot_id_before_reboot(intent)) and node and node.uid == intent.victim.uid:
         is_back = node.ready and node.boot_id != old_boot_id
+        if is_back and known.back_seconds is None:
+            since = ready_since([node], 1, intent.steps[-1].reserved_at)
+            known = replace(known, back_seconds=seconds_until(intent, since or now, now))
         known = replace(known, has_rebooted=known.has_rebooted or is_back)
     if intent.undo is None:  # without a drain, the pods went down with the machine
         return known

@@ -32,14 +32,42 @@
     return selection && !selection.isCollapsed && selection.containsNode(part, true);
   }
 
-  // Swaps what is inside, so that a part stays the same element; keeps focus, open details, and how
-  // far tables are scrolled.
+  // Makes the children of `old` equal to those of `fresh`, and leaves alone those that already are.
+  // A selection survives only in nodes that are neither replaced nor moved.
+  function merge(old, fresh) {
+    const wanted = [...fresh.childNodes];
+    let next = old.firstChild;
+    wanted.forEach((node, nth) => {
+      let same = next;
+      // Blanks between elements are all alike, so they can't tell where to go on.
+      if (node.textContent.trim()) while (same && !same.isEqualNode(node)) same = same.nextSibling;
+      if (same && same.isEqualNode(node)) {
+        while (next !== same) { next = next.nextSibling; next.previousSibling.remove(); }
+      } else if (next && next.tagName && next.tagName === node.tagName && next.id === node.id
+          && !wanted.slice(nth).some((later) => later.isEqualNode(next))) {
+        for (const name of next.getAttributeNames()) if (!node.hasAttribute(name)) next.removeAttribute(name);
+        for (const { name, value } of node.attributes) next.setAttribute(name, value);
+        merge(next, node);
+      } else if (next && next.nodeType === Node.TEXT_NODE && node.nodeType === Node.TEXT_NODE) {
+        next.data = node.data;
+      } else {
+        old.insertBefore(node, next);
+        return;
+      }
+      next = next.nextSibling;
+    });
+    while (next) { const gone = next; next = next.nextSibling; gone.remove(); }
+  }
+
+  // Swaps what is inside, so that a part stays the same element; keeps focus, selected text, open
+  // details, and how far tables are scrolled.
   function updatePart(part, fresh) {
-    if (part.innerHTML === fresh.innerHTML || hasSelection(part)) return;
+    if (part.innerHTML === fresh.innerHTML) return;
     const where = focusPosition(part);
     const opened = [...part.querySelectorAll("details[open][id]")].map((element) => element.id);
     const scrolled = [...part.querySelectorAll(".scroll")].map((element) => element.scrollLeft);
-    part.replaceChildren(...fresh.childNodes);
+    if (hasSelection(part)) merge(part, fresh);
+    else part.replaceChildren(...fresh.childNodes);
     for (const id of opened) {
       const details = document.getElementById(id);
       if (details) details.open = true;
