@@ -51,4 +51,4 @@ def home(*kills: KillView, recent: list[Killed] | None = None, **changes: object
 
 def page(story: Story) -> Page:
     axis = Axis.of(story.timeline)
-    return shown("kill.html", LATER, "../", story=story, axis=axis, has_policy=True)
+    return shown("kill.html", LATER, "../", story=story, axis=axis, has_policy=True, confirmed=())
