@@ -1,8 +1,9 @@
 # A fleet of about 300 services: evictions, then crashes, then freezes. See docs/production.md.
 #
 # As it stands, this file is a dry run. To begin, set dryRun to false. Each workload that has opted
-# in then moves on by itself, when it has survived the step before. A worker, and a workload that
-# keeps data, also need a witness or their owner's consent: see docs/databases.md.
+# in then moves on by itself, when it has survived the step before. That takes a page in its
+# annotation chaosd.io/check-path. A worker, and a workload that keeps data, need a witness or their
+# owner's consent: see docs/databases.md.
 
 dryRun: true                # false makes it live
 timezone: UTC               # of the window and the schedules

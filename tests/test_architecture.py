@@ -57,8 +57,8 @@ PURE_IMPORTS = frozenset(
     """
     __future__ abc array base64 binascii bisect calendar collections contextlib copy dataclasses
     datetime decimal difflib enum fnmatch fractions functools graphlib hashlib heapq hmac
-    ipaddress itertools json keyword math numbers operator random re statistics string struct sys
-    textwrap types typing typing_extensions unicodedata urllib warnings zlib zoneinfo
+    ipaddress itertools json keyword math numbers operator random re shlex statistics string struct
+    sys textwrap types typing typing_extensions unicodedata urllib warnings zlib zoneinfo
     chaosd cronsim holidays msgspec
     """.split()
 )

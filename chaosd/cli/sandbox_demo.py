@@ -57,19 +57,19 @@ def tell_story(steps: Steps, *, has_traffic: bool) -> None:
     steps.wait_for_window()
     _narrate("2. Office hours have begun, but search's disruption budget needs all its pods.")
     _attempt(steps, _SEARCH, Code.DISRUPTION_BUDGET)
-    _narrate("3. chaosd evicts a pod of api, while it sends test requests to api's Service.")
+    _narrate("3. chaosd evicts a pod of api, while it requests a page that api's owner named.")
     if not has_traffic:
         print_account(steps.attempt(_API)[1].account)
         _narrate("The rest needs Linux: here, the simulated pods can't take requests.")
         return
     _attempt(steps, _API, Word.SURVIVED)
-    _narrate("4. chaosd tests web in the same way.")
+    _narrate("4. web has only the opt-in label, so chaosd tests its health check.")
     patch = _find_patch(_attempt(steps, _WEB, Word.NOT_SURVIVED))
     _narrate("5. web's team applies that patch. After the rollout, chaosd tests the fix.")
     steps.roll_out(_WEB, patch)
     # The old pods had no sleep, so the rollout itself fails callers. That would spoil the baseline.
     steps.wait_for_routing(max(_TIMINGS.proxy))
-    _attempt(steps, _WEB, Word.SURVIVED, with_step=False)  # it would repeat api's
+    _attempt(steps, _WEB, Word.RECOVERED)
     _narrate("6. Now a database. Its witness, a test client, writes to it and reads back.")
     _attempt(steps, _DB, Word.LOST_DATA, with_step=False)  # the report has the fix
 

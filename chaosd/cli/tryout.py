@@ -36,7 +36,7 @@ _MAX_SECONDS = 13 * 60.0
 _ANY_URL = "https://HOST/PATH"
 _URL = "Where users reach it. It gets GET requests during the test, and must answer 2xx."
 _CONFIRM = "For scripts: the name of the context, instead of typing it."
-_STRICT = "--no-strict: exit 0 if it recovered, which is the best result of this command."
+_STRICT = "--no-strict: also exit 0 if it only recovered, as without --url."
 
 Workload = Annotated[str, typer.Argument(metavar="deployment/NAME", help="The Deployment to test.")]
 Namespace = Annotated[
@@ -65,8 +65,8 @@ def try_(  # noqa: PLR0913, PLR0917 - each is an option of the command
 
     It uses your credentials, and asks first. It respects PodDisruptionBudgets and opt-outs.
 
-    It exits 3 if the workload failed, and 1 if nothing was evicted. It can't prove that a workload
-    survived, so otherwise it exits 4. With --no-strict, it exits 0 if the workload recovered.
+    It exits 0 if the workload survived, which needs --url, 3 if it failed, and 1 if nothing was
+    evicted. Otherwise it exits 4. With --no-strict, it exits 0 if the workload recovered.
     """
     escape_unprintable_output()
     session = Session(kubeconfig=kubeconfig, context=context, output=output)

@@ -44,6 +44,8 @@ class BestResult(Struct, frozen=True, rename="camel"):
     """What a freeze asks of real callers; None if it judges no callers."""
     step: str | None = None
     doubt: str | None = None
+    command: str | None = None
+    """Takes the next ``step``, if one command can."""
 
     @property
     def text(self) -> str:
@@ -100,8 +102,9 @@ def judge_best_case(
             advice += f" To check callers, {step}."
         return BestResult(assessment.outcome, advice, door, callers, step)
     spots = assessment.coverage.blind_spots
-    first_step = next((spot.step for spot in spots if spot.step), None)
-    return BestResult(assessment.outcome, next_step(spots), door, callers, first_step)
+    first = next((spot for spot in spots if spot.step), None)
+    best = BestResult(assessment.outcome, next_step(spots), door, callers)
+    return replace(best, step=first.step, command=first.command) if first else best
 
 
 def _describe_callers(callers: RealCallers | None) -> str | None:

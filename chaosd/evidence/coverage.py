@@ -4,8 +4,8 @@ For example, test connections show that a database listens, but not that it kept
 coverage is then "checked by test connections to the Service; data not checked", with the step that
 would check it.
 
-A new source of evidence is a :class:`Basis`, and clears the blind spots that it covers. Each check
-decides whether its basis is enough to have survived.
+A new source of evidence is a :class:`Basis`, and clears the blind spots that it covers.
+``survival`` decides which of them are enough to have survived.
 """
 
 from __future__ import annotations
@@ -101,7 +101,7 @@ class BlindSpot(Struct, frozen=True, rename="camel"):
     """Something that was not checked of a ``workload``.
 
     ``what`` precedes "not checked". ``step`` would check it; None if chaosd has no way to.
-    ``why`` may then give the reason.
+    ``why`` may then give the reason. ``command`` takes the step, if one command can.
     """
 
     workload: str
@@ -109,6 +109,7 @@ class BlindSpot(Struct, frozen=True, rename="camel"):
     what: str
     step: StepText | None = None
     why: str | None = None
+    command: str | None = None
 
 
 class Coverage(Struct, frozen=True):
@@ -142,6 +143,14 @@ class Coverage(Struct, frozen=True):
     def sentences(self) -> str:
         """The method, the blind spots and the next step, as sentences."""
         return " ".join(filter(None, (as_sentence(self.clause), next_step(self.blind_spots))))
+
+
+def basis_of_tries(result: ServiceCheck, default: Basis) -> Basis:
+    """Name what a check has sent. A path that a probe requests is a health check, whoever named it.
+
+    The ``default`` is for a check without a method.
+    """
+    return Basis.PROBE_PATH if result.is_health_check else Basis(result.method or default)
 
 
 def name_blind_spots(spots: Sequence[BlindSpot]) -> str | None:

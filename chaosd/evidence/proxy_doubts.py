@@ -1,8 +1,8 @@
 """Withdraws earlier passes of a workload once a kill shows that they tested only its proxy.
 
-For example, three evictions passed because ``/healthz`` always answered. Then a freeze shows that
-nginx answers that path even while the application hangs. Those three count as RECOVERED from then
-on. Like all evidence, this holds only until the workload's setup changes.
+For example, three evictions passed because ``/index.html`` always answered. Then a freeze shows
+that nginx answers that path even while the application hangs. Those three count as RECOVERED from
+then on. Like all evidence, this holds only until the workload's setup changes.
 
 The request is also trusted again once a crash or freeze sees it fail, or after 90 days.
 """
@@ -10,7 +10,7 @@ The request is also trusted again once a crash or freeze sees it fail, or after 
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 
 from msgspec.structs import replace
 
@@ -18,7 +18,7 @@ from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.measurement import weigh
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.workload_assessment import WorkloadAssessment
-from chaosd.history.revision import has_new_setup, has_same_setup
+from chaosd.history.revision import has_same_setup
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.proxied import Proxied, Reach
 from chaosd.ledger.shown import Method
@@ -67,12 +67,12 @@ class ProxyDoubts:
 
 
 def method_of_pass(assessed: WorkloadAssessment) -> Method | None:
-    """The method of its Service check, if it has survived by that alone, maybe through a proxy."""
+    """The method of its Service check, if it has withstood that alone, maybe through a proxy."""
     main = assessed.checks.main
     is_alone = isinstance(main, ServingCheck) and assessed.witnessed is None
     if main.result.is_unproxied:
         return None
-    return main.result.method if is_alone and assessed.outcome is Outcome.SURVIVED else None
+    return main.result.method if is_alone and assessed.has_withstood else None
 
 
 def proxy_of(assessed: WorkloadAssessment) -> Proxied | None:
@@ -88,31 +88,6 @@ def without_false_passes(assessments: list[WorkloadAssessment]) -> list[Workload
     doubts = ProxyDoubts((assessed.revision, proxy_of(assessed)) for assessed in in_order)
     return [
         _corrected(each, doubts.correct(each.revision, method_of_pass(each), proxy_of(each)))
-        for each in assessments
-    ]
-
-
-def has_overlooked_proxies(method: Method | None, proxied: Proxied | None) -> bool:
-    """Whether a pass of a pod with sidecars names no proxy, although one could have earned it."""
-    return proxied is None and method in (Method.CONNECTIONS, Method.PROBE_PATH)
-
-
-def without_unsure_passes(
-    assessments: Sequence[WorkloadAssessment], revision: Revision, possible_proxy: str | None
-) -> Sequence[WorkloadAssessment]:
-    """Withhold such passes of the current setup, until a kill has shown that it has no proxy."""
-    if possible_proxy is None:
-        return assessments
-
-    def is_current(assessed: WorkloadAssessment) -> bool:
-        return not has_new_setup(assessed.revision, revision)
-
-    if any(each.checks.main.result.is_unproxied for each in filter(is_current, assessments)):
-        return assessments
-    return [
-        _corrected(each, Proxied(Reach.UNCLEAR, possible_proxy))
-        if is_current(each) and has_overlooked_proxies(method_of_pass(each), proxy_of(each))
-        else each
         for each in assessments
     ]
 

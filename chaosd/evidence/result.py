@@ -13,9 +13,9 @@ The first of these that applies is the result:
    - ``notSurvived``: a check or a witness saw harm beyond the limit.
    - ``inconclusive``: something else interfered, or the kill may not have happened.
    - ``notMeasured``: a measurement is missing or invalid.
-   - ``recovered``: its pods are Ready again, but no test proved more.
-   - ``survived``: it also passed a test that could have failed, such as requests that
-     reach the application, or a witness.
+   - ``recovered``: its pods are Ready again, and nothing that was tested failed.
+   - ``survived``: it also passed a test of what users get, such as requests for the owner's
+     path, or a witness.
 
 6. The last two are ``...WithCaveat`` if the test wasn't clean, such as after a failed probe.
 

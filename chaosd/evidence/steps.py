@@ -7,8 +7,13 @@ test takes each one to prove that.
 
 from __future__ import annotations
 
+import shlex
 from enum import Enum, unique
 from typing import NewType
+
+from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.owner_keys import CHECK_PATH
+from chaosd.ledger.request_path import whole_plain_path
 
 StepText = NewType("StepText", str)
 """The words of a :class:`Step`. A blind spot takes no others, so tests can list all steps."""
@@ -26,7 +31,7 @@ class Step(Enum):
         "name a path for HTTP test requests in the workload's annotation chaosd.io/check-path"
     )
     FIX_PATH = "name a working path in the annotation chaosd.io/check-path, and let chaosd call it"
-    OTHER_PATH = "name a path other than the readiness probe's in chaosd.io/check-path"
+    OTHER_PATH = "name a path that no probe requests in chaosd.io/check-path"
     PATH_PAST_PROXY = (
         "name a path that the proxy passes on, without a login, in chaosd.io/check-path"
     )
@@ -34,6 +39,7 @@ class Step(Enum):
         "let chaosd call it through the mesh (docs/clear-result.md#in-a-mesh), or"
         f" else run {_WITNESS}"
     )
+    OTHER_URL = "pass the URL of a page that users request, and not that of a probe"
     ADD_CALLS = "set serviceCheck: requests in the policy"
     ADD_SLOW_PATH = (
         "name a slow path (one that takes seconds) in the workload's annotation chaosd.io/slow-path"
@@ -106,3 +112,11 @@ class Step(Enum):
     def text(self, **details: object) -> StepText:
         """The step in words. Details that it doesn't name are ignored."""
         return StepText(self.value.format(**details))
+
+
+def write_path_command(workload: str, path: str | None, *, overwrites: bool) -> str:
+    """Write the command that names a workload's path for test requests; by default, ``/``."""
+    key = WorkloadKey.parse(workload)
+    setting = f"{CHECK_PATH}={whole_plain_path(path) or '/'}"
+    words = ["kubectl", "-n", key.namespace, "annotate", f"{key.kind.lower()}/{key.name}", setting]
+    return shlex.join([*words, "--overwrite"] if overwrites else words)

@@ -21,7 +21,6 @@ from msgspec.structs import replace
 from chaosd.actions import facts_of
 from chaosd.evidence.assessment import assess_workloads
 from chaosd.evidence.caller_figures import describe_sending
-from chaosd.evidence.outcome import Outcome
 from chaosd.history.records import Kill
 from chaosd.history.revision import has_new_setup
 from chaosd.ledger.callers import Caller, Conduct
@@ -85,8 +84,8 @@ def summarize_freeze(kill: Kill) -> PastFreeze | None:
     if assessed is None or not assessed.outcome.is_conclusive:
         return freeze
     seen = tuple(caller for caller in callers.seen if caller.is_judged)
-    has_survived = assessed.outcome is Outcome.SURVIVED
-    counted = () if has_survived else seen  # a witness can overrule the sockets
+    has_withstood = assessed.has_withstood
+    counted = () if has_withstood else seen  # a witness can overrule the sockets
     check = assessed.checks.main.result
     has_proxy = callers.is_judged is False and bool(check.in_mesh or check.proxied)
     return replace(
@@ -95,9 +94,9 @@ def summarize_freeze(kill: Kill) -> PastFreeze | None:
         stuck=tuple(caller for caller in counted if caller.is_stuck and caller.has_opted_in),
         is_clear=assessed.recovered and not (callers.why or assessed.has_failed_probe),
         has_unnamed=bool(callers.more) or any(caller.workload is None for caller in seen),
-        were_freed=(callers.were_freed or has_proxy) and has_survived,
+        were_freed=(callers.were_freed or has_proxy) and has_withstood,
         left_service=kill.shown.freeze.left_service if kill.shown.freeze else None,
-        is_witnessed=has_survived and assessed.witnessed is not None,
+        is_witnessed=has_withstood and assessed.witnessed is not None,
         has_service_failed=check.served is Served.NO,
         redialed=tuple(
             each for each in counted if each.has_let_go and each.has_redialed(callers.limit)

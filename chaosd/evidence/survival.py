@@ -1,26 +1,34 @@
 """Decides whether a workload that has recovered has also survived, which is the stronger claim.
 
 A pass has to be earned: it is not what remains when no rule objects. :func:`judge_survival` asks
-for three things.
+for four things.
 
 1. No view saw harm beyond the limit. The views are the checks and the witness.
 2. The test could have failed.
 3. Nothing else explains the result.
+4. The test did what users do. That takes the owner's path, a URL that a person gave, a witness,
+   reads of the Kubernetes API, or a timed failover.
 
-For example, no test connection to a database failed. But that test could not have shown lost data,
-so the database has only recovered.
+A health check, connections and endpoints can fail a kill, but not pass it: they often work while
+users get errors. A workload that meets only the first three has *withstood* its test. Its result is
+RECOVERED, and that is enough to confirm the fix of what the same test had found.
 """
 
 from __future__ import annotations
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
-from chaosd.evidence.hit import Tested, judge_hit
+from chaosd.evidence.checks.front_door import FrontDoorCheck
+from chaosd.evidence.coverage import Basis
+from chaosd.evidence.hit import judge_hit
 from chaosd.evidence.interference import find_interference
 from chaosd.evidence.lost_dependency import find_lost_dependency
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outcome import Outcome
 from chaosd.ledger.changes import Change
 from chaosd.ledger.shown import Served
+
+CAN_PASS = {Basis.PATH, Basis.API_READS, Basis.FAILOVER}
+"""The bases of a main check that show what users get."""
 
 
 def judge_survival(measurement: Measurement, *, has_callers: bool = True) -> Outcome:
@@ -34,7 +42,7 @@ def judge_survival(measurement: Measurement, *, has_callers: bool = True) -> Out
         return Outcome.FAILED
     if measurement.is_invalid and has_callers:
         return Outcome.UNMEASURED
-    if _find_suspicions(measurement) or not _could_have_failed(measurement):
+    if _find_suspicions(measurement) or not _could_pass(measurement):
         return Outcome.RECOVERED
     return Outcome.SURVIVED
 
@@ -49,16 +57,11 @@ def has_survived(measurement: Measurement) -> bool:
     return judge_survival(measurement) is Outcome.SURVIVED
 
 
-def allows_harsher_kill(measurement: Measurement) -> bool:
-    """Whether a measurement is good enough for a policy's ``after``.
-
-    Besides a survival, that is one whose only harm spares all callers that follow endpoints.
-    """
-    if not (judge_survival(measurement).has_passed and _could_have_failed(measurement)):
+def has_withstood(measurement: Measurement) -> bool:
+    """Whether a test that could have failed saw no harm, even if it can't give a pass."""
+    if not judge_survival(measurement).has_passed or _find_suspicions(measurement):
         return False
-    if judge_hit(measurement.checks.main) is Tested.NAMED_SIDECAR:
-        return False
-    return all(check.result.allows_harsher_kill for check in _find_suspicions(measurement))
+    return _could_have_failed(measurement)
 
 
 def _find_suspicions(measurement: Measurement) -> list[AdditionalCheck]:
@@ -67,14 +70,33 @@ def _find_suspicions(measurement: Measurement) -> list[AdditionalCheck]:
     return [check for check in suspecting if not check.is_excused_by(measurement.witnessed)]
 
 
+def _could_pass(measurement: Measurement) -> bool:
+    """Whether a view that could have failed shows what users get."""
+    main = measurement.checks.main
+    is_proof = main.could_have_failed and main.basis in CAN_PASS
+    return _is_valid(measurement) and (is_proof or _has_other_proof(measurement))
+
+
 def _could_have_failed(measurement: Measurement) -> bool:
     """Whether a workload that can't take this kill would have got another result."""
-    main, witnessed = measurement.checks.main, measurement.witnessed
-    if measurement.served is Served.NOT_MEASURED:
+    main = measurement.checks.main
+    return _is_valid(measurement) and (main.could_have_failed or _has_other_proof(measurement))
+
+
+def _is_valid(measurement: Measurement) -> bool:
+    """Whether the kill has a result, hit the right container, and left no view in doubt."""
+    main = measurement.checks.main
+    if measurement.served is Served.NOT_MEASURED or not judge_hit(main).can_survive:
         return False
-    if not judge_hit(main).can_survive:
-        return False
-    does_witness_decide = witnessed is not None and main.keeps_data
-    if measurement.checks.with_effect(Effect.WITHHOLDS_PASS) and not does_witness_decide:
-        return False
-    return main.is_proof or (witnessed is not None and main.beside(witnessed).is_proof)
+    does_witness_decide = measurement.witnessed is not None and main.keeps_data
+    return does_witness_decide or not measurement.checks.with_effect(Effect.WITHHOLDS_PASS)
+
+
+def _has_other_proof(measurement: Measurement) -> bool:
+    """Whether a witness, or the URL of ``chaosd try``, has stood in for users."""
+    checks, witnessed = measurement.checks, measurement.witnessed
+    if witnessed is not None and checks.main.beside(witnessed).is_proof:
+        return True
+    passed = checks.with_effect(Effect.PASSES)
+    doors = (check.door for check in passed if isinstance(check, FrontDoorCheck))
+    return any(door.is_url and not door.is_health_check for door in doors)

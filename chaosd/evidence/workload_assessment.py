@@ -37,7 +37,7 @@ from chaosd.evidence.interference import doubtful_weaknesses
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outages import explain_outage, explain_sudden_outage
 from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.survival import allows_harsher_kill
+from chaosd.evidence.survival import has_withstood
 from chaosd.evidence.witness import witness_weaknesses
 from chaosd.history.kinds import nouns
 from chaosd.history.revision import has_new_setup
@@ -177,7 +177,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
             return (facts.ruled_out_with or weakness.key) in self.shown.passed
         is_repeat = (self.kind, self.subject) == (earlier.kind, earlier.subject)
         suspected = {*self.shown.unknown, *(shown.key for shown in self.weaknesses)}
-        return is_repeat and self.outcome is Outcome.SURVIVED and weakness.key not in suspected
+        return is_repeat and self.has_withstood and weakness.key not in suspected
 
     @property
     def coverage(self) -> Coverage:
@@ -192,6 +192,13 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
         )
 
     @property
+    def has_withstood(self) -> bool:
+        """Whether a test that could have failed saw no harm. A health check is such a test."""
+        if self.outcome is Outcome.RECOVERED:
+            return has_withstood(self.measurement)
+        return self.outcome is Outcome.SURVIVED
+
+    @property
     def failed(self) -> bool:
         """Whether the workload is known not to have survived."""
         return self.outcome is Outcome.FAILED
@@ -202,11 +209,6 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
         if not self.failed:
             return 0.0
         return self.witnessed.outage if self.witnessed else self.checks.result.seconds
-
-    @property
-    def allows_harsher(self) -> bool:
-        """Whether this kill, judged alone, meets a policy's ``after``."""
-        return self.outcome.has_passed and allows_harsher_kill(self.measurement)
 
     @property
     def is_callers_fault(self) -> bool:

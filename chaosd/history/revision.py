@@ -10,10 +10,7 @@ import msgspec
 from msgspec import defstruct
 from msgspec.structs import astuple, replace
 
-from chaosd.k8s.mesh import mesh_sidecars
 from chaosd.k8s.meta import Record
-from chaosd.k8s.pods import Container
-from chaosd.k8s.roles import Role, role_of
 from chaosd.k8s.workloads import WORKLOADS, PodTemplate, TemplateSpec, Workload, WorkloadSpec
 from chaosd.ledger.ledger import Revision
 
@@ -146,22 +143,6 @@ def _mask_selector(selector: object, labels: Mapping[str, str]) -> object:
         (key, operator, [value == labels.get(key) or value for value in values or ()])
         for key, operator, values in (*rules, *map(astuple, parsed.match_expressions or ()))
     ]
-
-
-def possible_proxy(workload: Workload) -> str | None:
-    """A container of its setup that may be in front of the application, going by names alone."""
-    spec = workload.template.spec
-    if not isinstance(spec, FullTemplateSpec):
-        return None
-    native = (each for each in spec.init_containers or () if each.restart_policy == "Always")
-    containers = [Container(each.name) for each in (*(spec.containers or ()), *native)]
-    if len(containers) <= 1:
-        return None
-    of_mesh = mesh_sidecars(containers)
-    roles = {each.name: role_of(each) for each in containers if each.name not in of_mesh}
-    names = [name for name, role in roles.items() if role is not Role.HELPER]
-    known = (name for name in names if roles[name] in (Role.PROXY, Role.WEB_SERVER))
-    return next(known, names[1]) if len(names) > 1 else None
 
 
 def release_of(workload: Workload) -> str:

@@ -106,7 +106,6 @@ class TrackRecord:
             candidate.revision,
             self._now,
             is_asked=is_asked,
-            possible_proxy=candidate.possible_proxy,
             withdrawals=self._past.withdrawals(str(candidate.workload)),
             standings=self._standings,
         )

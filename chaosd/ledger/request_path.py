@@ -22,3 +22,8 @@ def quotable_path(path: str | None) -> str | None:
     if len(path) <= MAX_PATH_LENGTH:
         return path
     return path[: MAX_PATH_LENGTH - len(_ELLIPSIS)] + _ELLIPSIS
+
+
+def whole_plain_path(path: str | None) -> str | None:
+    """Return a path only if all of it can be quoted, as a command needs."""
+    return path if path == quotable_path(path) else None

@@ -221,6 +221,11 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     """None unless a node went down without a drain."""
     noise: Noise | None = None
     """None unless the owner's path failed without the kill too. ``unexplained`` includes those."""
+    is_health_check: bool = False
+    """Whether the owner's path is one that a readiness or liveness probe requests too."""
+    route_path: str | None = None
+    """A path of an Ingress or HTTPRoute to the Service, which its owner could name. It wasn't
+    requested. None if that is ``/``, or if there is none."""
 
     @property
     def went_wrong(self) -> int:
@@ -457,6 +462,8 @@ class DoorResult(Struct, frozen=True, rename="camel", omit_defaults=True):
     recorded."""
     status: int | None = None
     """The status of most of the victim's failures, unless it is a balancer's 502, 503 or 504."""
+    is_health_check: bool = False
+    """Whether that person's URL has the path of a readiness or liveness probe."""
 
     @property
     def seconds(self) -> float:

@@ -130,7 +130,8 @@ def _of_cut(policy: Policy, subject: Subject, pod: ServingPod, destination: Dest
     check = ServiceCheck(Served.YES, lacks_http=lacks_http(pod, destination.serving))
     if subject.path is not None:
         route = choose_request(subject.path, pod, destination.serving)
-        check = replace(check, method=route.method)
+        is_probed = destination.serving.has_probed_path
+        check = replace(check, method=route.method, is_health_check=is_probed)
         if route.request is None:
             check = ServiceCheck(why=route.why, cause=route.cause)
     return Shown(

@@ -26,7 +26,6 @@ from chaosd.evidence.completeness import (
     may_outcome_change,
 )
 from chaosd.evidence.fleet.progress import Progress, Standing
-from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import FAILURES, result_of
 from chaosd.evidence.stuck_callers import (
     Stay,
@@ -620,8 +619,8 @@ def _list_retested(intent: Intent, assessed: WorkloadAssessment | None) -> Mappi
     for row in WEAKNESSES.values():
         if row.ruled_out_with and row.ruled_out_with in retested:
             retested[row.code] = retested[row.ruled_out_with]
-        elif row.retest is Retest.PASSES and assessed and assessed.outcome is Outcome.SURVIVED:
-            retested.setdefault(row.code, "it survived")
+        elif row.retest is Retest.PASSES and assessed and assessed.has_withstood:
+            retested.setdefault(row.code, "the same test didn't show it")
     return retested
 
 

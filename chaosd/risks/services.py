@@ -13,7 +13,7 @@ from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.judgement import Profile
 from chaosd.evidence.fleet.rounds import Round
 from chaosd.history.answer import Place
-from chaosd.history.revision import FULL_WORKLOAD_TYPES, possible_proxy, revision_of
+from chaosd.history.revision import FULL_WORKLOAD_TYPES, revision_of
 from chaosd.k8s.charts import chart_of
 from chaosd.k8s.meta import SYSTEM_NAMESPACE
 from chaosd.k8s.owner_keys import WITNESS_FOR, read_key
@@ -117,9 +117,7 @@ class Services:
         name = str(workload.key)
         spared = self._selection.add(workload) if self._selection else None
         self.revisions[name] = revision
-        self.profiles[name] = Profile(
-            workload.created, chart_of(workload), spared, possible_proxy(workload)
-        )
+        self.profiles[name] = Profile(workload.created, chart_of(workload), spared)
         self.owners.note(workload.key, workload)
         self._on_service(workload)
         if read_key(workload, WITNESS_FOR):

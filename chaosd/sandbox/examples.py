@@ -89,8 +89,8 @@ def story(cluster: Cluster) -> Cluster:
         for name, container in (("api", _GRACEFUL), ("web", _SERVER), ("search", _GRACEFUL)):
             deployment(name, replicas=2, container=container)
             service(cluster, "shop", name)
-            with cluster.edit("deployments.apps", "shop", name) as item:
-                item["metadata"]["annotations"] = {"chaosd.io/check-path": "/"}
+        with cluster.edit("deployments.apps", "shop", "api") as item:
+            item["metadata"]["annotations"] = {"chaosd.io/check-path": "/products"}
         pdb(cluster, "shop", "search", min_available=2)
         _add_lossy_database(cluster)
         usual(cluster)

@@ -63,8 +63,6 @@ class Candidate(Struct, frozen=True):
     """The name of its Helm chart. Only set for a policy that goes by earlier results."""
     created: datetime | None = None
     """When the workload was created; None if that is unknown."""
-    possible_proxy: str | None = None
-    """A container that may be in front of its application. Only set along with ``setup``."""
     stable_setup: str = ""
     """``Revision.stable_setup`` of the workload. Only set along with ``setup``."""
     replicas: int | None = None

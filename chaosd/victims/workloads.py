@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import Forbidden
 from chaosd.config.model import Select
-from chaosd.history.revision import possible_proxy, revision_of
+from chaosd.history.revision import revision_of
 from chaosd.k8s.charts import chart_of
 from chaosd.k8s.custom import with_pods
 from chaosd.k8s.meta import LONG_AGO, PARTS, SYSTEM_NAMESPACE, Object, Owner, Texts, WorkloadKey
@@ -542,7 +542,6 @@ def candidate_of(
         namespace_rate=namespace.rate if namespace else {},
         chart=chart_of(workload) if rules.policy.goes_by_results else None,
         created=None if workload.created == LONG_AGO else workload.created,
-        possible_proxy=possible_proxy(workload),
     )
 
 

@@ -52,8 +52,9 @@ def has_passed(check):
 @pytest.mark.parametrize(
     "name", ["only-port-sounds-internal", "proxy-probe-gates-application", "startup-probe-only"]
 )
-def test_it_can_survive_by_requests(name):
-    assert "best possible result: survived" in Asked(install(name), service_check="requests").text()
+def test_it_lacks_only_a_path_for_a_pass(name):
+    printed = Asked(install(name), service_check="requests").text()
+    assert "best possible result: recovered. To check error responses" in printed
 
 
 def test_a_proxy_without_a_probe_gates_nothing():

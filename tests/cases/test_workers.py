@@ -70,7 +70,7 @@ def witnessed(cluster):
         "only a health port": (with_health_port, ONLY_RECOVERS),
         "a well-known command": (web(2, SIDEKIQ), ONLY_RECOVERS),
         "a check-path": (web(2, SIDEKIQ, notes=PATH), "survived"),
-        "a route": (routed, "survived"),
+        "a route": (routed, "recovered. To check error responses"),
         "a witness": (witnessed, "survived"),
     },
 )

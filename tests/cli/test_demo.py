@@ -42,12 +42,12 @@ def test_the_story_is_short_and_as_the_readme_quotes_it() -> None:
         ("NOT KILLED", "search"),
         ("SURVIVED", "api"),
         ("NOT SURVIVED", "web"),
-        ("SURVIVED", "web"),
+        ("RECOVERED", "web"),
         ("LOST DATA", "db"),
     ]
     assert re.findall(r"\[(\w+)\]", answer.out) == ["windowClosed", "disruptionBudget"]
     report = answer.out.partition("$ chaosd report\n")[2]
-    assert report.startswith("4 services: 1 needs a fix, 2 passed, 1 is untested.")
+    assert report.startswith("4 services: 1 needs a fix, 1 passed, 1 recovered, 1 is untested.")
     assert "retests confirmed a fix in 1 service" in report
     lines = answer.out.splitlines()
     assert len(lines) < 60

@@ -26,7 +26,7 @@ def recovered(shop: Shop, number: int, **changes: Any) -> Intent:
 def test_which_workloads_survive_failure(shop: Shop) -> None:
     """With read-only permissions, in 80 columns; chaosd needn't be asked."""
     drops = Weakness("dropsConnections", "it stopped too soon", "lifecycle:\n  preStop: {}")
-    kept = ServiceCheck(Served.YES, "web", Method.CONNECTIONS, 140)
+    kept = ServiceCheck(Served.YES, "web", Method.PATH, 140)
     down = ServiceCheck(Served.NO, "web", Method.PATH, 240, 90, 9.0)
     unknown = {"readyTooEarly": "it has no readiness probe"}
     eviction = Shown((drops,), {}, "istio-proxy accepts them", unknown, {WEB: kept})
@@ -55,9 +55,8 @@ def test_which_workloads_survive_failure(shop: Shop) -> None:
     for words in (
         "3 services: 1 needs a fix, 1 has no clear result, 1 is untested.",
         "Evictions: 1 service survived, 1 recovered (serving not measured), 1 untested.",
-        f"Checked by test connections to the Service ({WEB}).",
         "Crashes: 0 services survived, 1 did not, 2 untested.",
-        "Checked by test requests for the path in chaosd.io/check-path.",
+        "Checked by test requests for the path in chaosd.io/check-path",
         "90 of 240 test requests to Service web failed, over 9.0 s",
         "never shop/Deployment/shy",
         "not measured: istio-proxy accepts them. chaosd couldn't rule out",

@@ -105,7 +105,7 @@ def test_a_recovery_passes_only_with_no_strict(
     assert [(kill["outcome"], kill["blindSpots"]) for kill in history["kills"]] == [
         ("recovered", shown["blindSpots"])
     ]
-    assert "it answered requests. To test that, name a path" in unwrapped(
+    assert "annotate deployment/web chaosd.io/check-path=/" in unwrapped(
         shop.say("history", WEB).out
     )
 

@@ -16,6 +16,7 @@ from tests.support import scenarios
 from tests.support.sandbox import Denial
 from tests.support.tables import named_rows
 
+PATH = {"chaosd.io/check-path": "/orders"}
 SERVER = {"ports": [HTTP], **PROBED}
 
 
@@ -26,9 +27,9 @@ def isolate(cluster):
 @named_rows(
     ("in_service", "in_pod", "outcome"),
     {
-        "the Service's name": ("menu-http", "", "survived"),
-        "the container's name": ("menu", "menu-http", "survived"),
-        "a metrics port": ("menu-http", "metrics", "recovered"),
+        "the Service's name": ("menu-http", "", "recovered. To check responses"),
+        "the container's name": ("menu", "menu-http", "recovered. To check responses"),
+        "a metrics port": ("menu-http", "metrics", "recovered. To check its jobs"),
     },
 )
 def test_a_protocol_may_end_a_ports_name(in_service, in_pod, outcome):
@@ -43,11 +44,12 @@ def test_a_protocol_may_end_a_ports_name(in_service, in_pod, outcome):
 
 def test_a_canary_may_share_the_service():
     asked = Asked(web(3, PROBED), lambda cluster: add_canary(cluster, SERVER))
-    assert "best possible result: survived" in asked.text(WEB)
+    assert "best possible result: recovered. To check error responses" in asked.text(WEB)
+    assert "kubectl -n shop annotate deployment/web chaosd.io/check-path=/\n" in asked.text(WEB)
 
 
 def test_it_names_the_network_policy_and_prints_the_fix_even_after_a_failed_check():
-    asked = Asked(web(2, PROBED), isolate)
+    asked = Asked(web(2, PROBED, notes=PATH), isolate)
     assert (
         "best possible result: not measured. NetworkPolicy neighbors-only keeps chaosd out"
         in " ".join(asked.text().split())
@@ -63,7 +65,7 @@ def test_it_names_the_network_policy_and_prints_the_fix_even_after_a_failed_chec
 
 
 def test_without_permission_it_names_the_suspicion():
-    asked = Asked(web(2, PROBED), isolate)
+    asked = Asked(web(2, PROBED, notes=PATH), isolate)
     asked.scene.sandbox.api.access.deny(Denial(resource="networkpolicies"))
     printed = asked.text()
     assert "network: chaosd can't list NetworkPolicies, and one may keep it out" in printed
@@ -90,6 +92,9 @@ def fleet(cluster):
                 scenarios.service(cluster, namespace, name, **service)
 
     add("open", 2, SERVER)
+    for key in cluster.keys("deployments.apps", "open"):
+        with cluster.edit("deployments.apps", *key) as item:
+            item["metadata"]["annotations"] = PATH
     add("shop", 3, SERVER)
     add("workers", 4, {})
     add("headless", 2, SERVER, clusterIP="None")

@@ -228,15 +228,15 @@ CASES = {
         [Step.HIT_APPLICATION],
     ),
     "HTTP": (Setup(), BOTH_PATHS),
-    "gRPC": (Setup(GRPC), [Step.ADD_CALLS]),
+    "gRPC": (Setup(GRPC), [Step.ADD_CALLS, Step.ADD_WITNESS]),
     "an unknown port": (Setup(("api",)), [Step.NAME_PROTOCOL, *BOTH_PATHS]),
     "another protocol": (Setup(("smtp",)), [Step.NAME_PROTOCOL]),
-    "two ports": (Setup(("http", "grpc"), notes=PATHS), [Step.NAME_PORT]),
+    "two ports": (Setup(("http", "grpc"), notes=PATHS), [Step.NAME_PORT, Step.ADD_WITNESS]),
     "a mesh": (Setup(in_mesh=True), [Step.ADD_PATH]),
-    "gRPC in a mesh": (Setup(GRPC, in_mesh=True), [Step.ADD_CALLS]),
+    "gRPC in a mesh": (Setup(GRPC, in_mesh=True), [Step.ADD_CALLS, Step.ADD_WITNESS]),
     "HTTP behind a proxy": (
         Setup(behind_nginx={"httpGet": {"port": 3000}}),
-        [Step.ADD_CALLS, Step.ADD_SLOW_PATH, Step.ADD_PATH],
+        [Step.ADD_CALLS, *BOTH_PATHS],
     ),
     "FastCGI behind a proxy": (
         Setup(behind_nginx={"tcpSocket": {"port": 9000}}),
@@ -268,10 +268,10 @@ CASES = {
     ),
     "two pods at once": (Setup(policy=TAKE_TWO), [Step.ADD_PATH, Step.EVICT_WITH_SLOW_PATH]),
     "two pods in a mesh": (Setup(policy=TAKE_TWO, in_mesh=True), [Step.ADD_PATH]),
-    "a freeze of gRPC": (Setup(GRPC, policy=FREEZE), []),
+    "a freeze of gRPC": (Setup(GRPC, policy=FREEZE), [Step.ADD_WITNESS]),
     "a freeze of gRPC that ends before its callers' limit": (
         Setup(GRPC, policy=FREEZE | {"hold": timedelta(seconds=31)}),
-        [Step.HOLD_LONGER],
+        [Step.HOLD_LONGER, Step.ADD_WITNESS],
     ),
     "a freeze of gRPC on the host's network": (
         Setup(GRPC, policy=FREEZE, on_host_network=True),
@@ -282,8 +282,11 @@ CASES = {
     "a cut of gRPC and HTTP": (Setup(("grpc", "http"), policy=CUT), [Step.ADD_DEPENDENT_PATH]),
     "a cut of a worker": (Setup((), services={}, policy=CUT), [Step.SERVE_DEPENDENT_PATH]),
     "a balancer": (Setup(routes=NLB, notes=PATHS), [Step.ADD_DOOR]),
-    "a balancer for gRPC": (Setup(GRPC, routes=NLB), [Step.ADD_CALLS]),
-    "a listed balancer for gRPC": (Setup(GRPC, routes=NLB, door=LISTED), [Step.ADD_CALLS]),
+    "a balancer for gRPC": (Setup(GRPC, routes=NLB), [Step.ADD_CALLS, Step.ADD_WITNESS]),
+    "a listed balancer for gRPC": (
+        Setup(GRPC, routes=NLB, door=LISTED),
+        [Step.ADD_CALLS, Step.ADD_WITNESS],
+    ),
     "a balancer with an IP": (Setup(routes=(balancer(ip=ADDRESS),), door=LISTED), BOTH_PATHS),
     "an unlisted balancer with an IP": (Setup(routes=(balancer(ip=ADDRESS),), notes=PATHS), []),
     "an unclear route": (replace(BEHIND_INGRESS, routes=(STICKY,)), []),
@@ -333,7 +336,8 @@ def test_every_next_step_leads_somewhere(setup, steps):
         setup = TAKE[step](setup, **details)
         before, best = best, setup.ask()
         assert best.text != before.text
-        assert WORST_FIRST.index(best.outcome) >= WORST_FIRST.index(before.outcome)
+        if step is not Step.NAME_PORT:  # a gRPC port takes no path
+            assert WORST_FIRST.index(best.outcome) >= WORST_FIRST.index(before.outcome)
     assert (taken, best.outcome) == (steps, "survived")
 
 

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.full
 
 SINGLE = Workload("single", replicas=1)
 VETOED = Workload("vetoed")
-PAIR = Workload("pair", pre_stop=10)
+PAIR = Workload("pair", pre_stop=10, check_path="/")
 SLOW_TO_START = Workload("single", python(refuse=5), replicas=1)
 
 

@@ -140,7 +140,7 @@ def test_it_gives_a_verdict_and_changes_only_the_pod(newcomer: Newcomer) -> None
     done = newcomer.run("web", "--url", url, "--output=json")
 
     answer = json.loads(done.stdout)
-    assert (done.returncode, answer["verdict"]["result"]) == (4, "recovered")
+    assert (done.returncode, answer["verdict"]["result"]) == (0, "survived")
     assert answer["verdict"]["account"]["cost"].startswith("None of")
     newcomer.cluster.pod_uids(newcomer.shop, WEB)
     after = newcomer.read_objects()

@@ -13,7 +13,7 @@ from chaosd.ledger.ledger import Intent, StepAction, StepState, Verdict
 from chaosd.ledger.shown import Burst, DoorResult, Failover, Method, Served, ServiceCheck, Shown
 from chaosd.ledger.witnessed import WitnessFault
 from tests.evidence.dead_nodes import DEATHS
-from tests.outputs.stories import CART, INTENTS, NODE, SERVED, START, killed, step
+from tests.outputs.stories import CART, CONNECTED, INTENTS, NODE, SERVED, START, killed, step
 from tests.outputs.witness_stories import LOST, SLOW, SOUND, witnessed
 from tests.support.intents import WEB
 from tests.support.scenes.cuts import as_cut
@@ -24,6 +24,7 @@ GOOD, DRAIN, TAKE = INTENTS["good"], INTENTS["drain"], INTENTS["take"]
 PROBE_FAILED = replace(GOOD, probes={"errors": "3% of requests fail"})
 UNCLEAR_EVICTION = replace(DRAIN.steps[2], state=StepState.UNCLEAR)
 REQUESTS = replace(SERVED, method=Method.PATH)
+BY_CONNECTIONS = replace(GOOD, shown=replace(GOOD.shown, checks={WEB: CONNECTED}))
 ENDPOINTS = ServiceCheck(Served.YES, "web", Method.ENDPOINTS)
 ERRORS = {WEB: counted(900, unavoidable=10)}
 DOOR = DoorResult("Ingress web", Served.YES, pods=2, tries=550, tried=55.0, ended=5.0)
@@ -57,6 +58,7 @@ KILLS = INTENTS | {
         GOOD, shown=replace(GOOD.shown, front_door=DoorResult(why="a cache answered"))
     ),
     "unmeasured": killed(7),
+    "health check": killed(7, shown=Shown(checks={WEB: replace(SERVED, method=Method.PROBE_PATH)})),
     "no Service": killed(7, shown=Shown(checks={WEB: ServiceCheck(Served.NO_SERVICE)})),
     "frozen": replace(INTENTS["freeze"], shown=GOOD.shown),
     "slow failover": replace(INTENTS["leader"], shown=Shown(failover=Failover(99, lease=15))),
@@ -89,11 +91,11 @@ KILLS = INTENTS | {
     "probe failed": PROBE_FAILED,
     "stopped early": replace(TAKE, group=Group(3)),
     "endpoints": killed(7, shown=Shown(checks={WEB: ENDPOINTS})),
-    "data, connections": replace(GOOD, with_data=(WEB,)),
+    "data, connections": replace(BY_CONNECTIONS, with_data=(WEB,)),
     "data, requests": killed(7, shown=Shown(checks={WEB: REQUESTS}), with_data=(WEB,)),
     "data, failed": replace(INTENTS["dropped"], with_data=(WEB,)),
     "data, failover": replace(INTENTS["leader"], with_data=(WEB,)),
-    "data, probe failed": replace(PROBE_FAILED, with_data=(WEB,)),
+    "data, probe failed": replace(PROBE_FAILED, with_data=(WEB,), shown=BY_CONNECTIONS.shown),
     "stale label": replace(
         INTENTS["crashedLeader"], shown=Shown(failover=Failover(2, is_label_stale=True))
     ),
@@ -103,16 +105,16 @@ KILLS = INTENTS | {
     "errors after a failover": replace(
         INTENTS["leader"], shown=replace(INTENTS["leader"].shown, traffic=ERRORS)
     ),
-    "mixed drain": replace(DRAIN, shown=Shown(checks={WEB: SERVED, CART: SERVED})),
+    "mixed drain": replace(DRAIN, shown=Shown(checks={WEB: SERVED, CART: CONNECTED})),
     "unclear store in a drain": replace(
         DRAIN,
         steps=(*DRAIN.steps[:2], UNCLEAR_EVICTION),
-        shown=Shown(checks={WEB: SERVED, CART: SERVED}),
+        shown=Shown(checks={WEB: SERVED, CART: CONNECTED}),
     ),
 }
 RESTARTED = replace(SOUND, fault=WitnessFault.RESTARTED, is_read_back=False)
 KILLS |= {
-    "witness": witnessed(GOOD, SOUND),
+    "witness": witnessed(BY_CONNECTIONS, SOUND),
     "witness, leader": witnessed(KILLS["frozen leader"], SOUND),
     "witness, all pods": witnessed(KILLS["all pods"], SLOW),
     "witness of outages, all pods": witnessed(KILLS["all pods"], replace(SLOW, lost=None)),

@@ -7,6 +7,7 @@ from typing import Any
 
 import msgspec
 
+from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import Kill
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
@@ -15,7 +16,7 @@ from tests.history.kills import a_kill
 NOW = datetime(2026, 12, 15, 16, tzinfo=UTC)
 WEB, API = "shop/Deployment/web", "shop/Deployment/api"
 OLD, NEW = Revision("3", "aaaa"), Revision("5", "aaaa")
-KEPT = ServiceCheck(Served.YES, "web", Method.CONNECTIONS, 140)
+KEPT = ServiceCheck(Served.YES, "web", Method.PATH, 140)
 DOWN = ServiceCheck(Served.NO, "web", Method.CONNECTIONS, 240, 198, 19.8, setup=OLD.setup)
 
 
@@ -30,3 +31,9 @@ def kill(days: float, seconds: int | None = 14, workload: str = WEB, **more: Any
 def checked(days: float, check: ServiceCheck, workload: str = WEB, **more: Any) -> Kill:
     """A kill with a Service check."""
     return kill(days, workload=workload, shown=Shown(checks={workload: check}), **more)
+
+
+def claim_of(assessed: WorkloadAssessment) -> str:
+    """The outcome, but "withstood" for a recovery that lacks only a test of what users get."""
+    is_recovery = assessed.outcome == "recovered"
+    return "withstood" if is_recovery and assessed.has_withstood else assessed.outcome

@@ -19,6 +19,7 @@ ONLY_AFTER_A_KILL = {
     Step.OUTLAST_ELECTION,
     Step.AVOID_CACHE,
     Step.OTHER_PATH,
+    Step.OTHER_URL,
     Step.REPEAT_AT_DOOR,
 }
 """These answer something that went wrong in a kill, and ``explain`` assumes that nothing does."""

@@ -44,7 +44,7 @@ from tests.support.tables import named_rows
 
 API = "shop/Deployment/api"
 LATER = START + timedelta(hours=1)
-KEPT = ServiceCheck(Served.YES, "web", Method.PROBE_PATH, 300, 7, 4.0)
+KEPT = ServiceCheck(Served.YES, "web", Method.PATH, 300, 7, 4.0)
 DOWN = ServiceCheck(Served.NO, "web", Method.PATH, 240, 198, 58.0)
 ALL = Take(100, is_percent=True)
 

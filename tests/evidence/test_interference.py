@@ -81,7 +81,7 @@ def test_a_failure_after_a_change_blames_nobody(intent: Intent, limit: float) ->
     assessed = assess_intent(intent).workloads[WEB]
     assert not assessed.weaknesses
     assert not assessed.is_decided
-    assert not assessed.allows_harsher
+    assert not assessed.has_withstood
     assert not judgement_of(record_of(intent)).weaknesses
     assert serving_of(intent)[0] is Served.NOT_MEASURED
     texts = texts_of(intent)

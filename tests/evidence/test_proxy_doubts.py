@@ -2,33 +2,30 @@
 
 from __future__ import annotations
 
-import msgspec
 import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.fleet.judgement import Profile, Running, judge_workloads
+from chaosd.evidence.fleet.judgement import Running, judge_workloads
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.wording.account import details_of, tell
-from chaosd.history.revision import FULL_WORKLOAD_TYPES, possible_proxy
 from chaosd.ledger.cut_shown import CutOff, CutPod
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.proxied import HitContainer, HitRole, Proxied, Reach
 from chaosd.ledger.shown import Method, Shown
 from chaosd.measure.service.reach import with_reach_in_cut
 from tests.evidence.kills import KEPT, NOW, OLD, WEB, checked, kill
-from tests.measure.pods import META
 from tests.support.scenes.scene import policy
 from tests.support.tables import named_rows
 
 DIRECT = replace(KEPT, is_unproxied=True)
-BY_PATH = replace(KEPT, method=Method.PATH)
+CONNECTED = replace(KEPT, method=Method.CONNECTIONS)
 
 
 def through(reach, request="up"):
-    return replace(KEPT, method=Method.PROBE_PATH, proxied=Proxied(reach, "nginx", request))
+    return replace(KEPT, proxied=Proxied(reach, "nginx", request))
 
 
 def crash(days, reach, **more):
@@ -53,14 +50,12 @@ REFUTED = crash(5, Reach.REFUTED)
             [replace(REFUTED, revision=Revision("1", "b")), checked(1, TRUSTED)],
             True,
         ),
-        "an earlier release's connections": ([checked(9, KEPT), crash(5, Reach.NOT_ASKED)], False),
-        "an earlier release's path": ([checked(9, BY_PATH), crash(5, Reach.UNCLEAR)], True),
-        "an earlier release's refuted path": ([checked(9, BY_PATH), REFUTED], False),
-        "an earlier release's pass alone": ([checked(9, KEPT)], False),
-        "that sidecar is no proxy": (
-            [checked(9, KEPT), checked(5, DIRECT, action=Action.CRASH)],
-            True,
+        "an earlier release's connections": (
+            [checked(9, CONNECTED), crash(5, Reach.NOT_ASKED)],
+            False,
         ),
+        "an earlier release's path": ([checked(9, KEPT), crash(5, Reach.UNCLEAR)], True),
+        "an earlier release's refuted path": ([checked(9, KEPT), REFUTED], False),
         "the owner has named the application": (
             [crash(5, Reach.NOT_ASKED), checked(1, DIRECT)],
             True,
@@ -69,31 +64,14 @@ REFUTED = crash(5, Reach.REFUTED)
     },
 )
 def test_the_report_and_after_agree(kills, has_passed):
-    running = Running({WEB: OLD}, profiles={WEB: Profile(possible_proxy="nginx")})
+    running = Running({WEB: OLD})
     (judged,) = judge_workloads(running, kills, NOW).workloads
     expected = ("passed", None) if has_passed else ("unjudged", "onlyProxy")
     assert (judged.status, judged.unjudged) == expected
     assert bool(judged.survived) is has_passed
     past = [summary for each in kills for summary in summarize_kill(each)]
-    reasons = unearned_reasons(
-        policy(after=("evict",)), past, OLD, NOW, is_asked=False, possible_proxy="nginx"
-    )
+    reasons = unearned_reasons(policy(after=("evict",)), past, OLD, NOW, is_asked=False)
     assert bool(reasons) is not has_passed
-
-
-@pytest.mark.parametrize(
-    ("names", "proxy"),
-    [
-        ("nginx", None),
-        ("app exporter istio-proxy", None),
-        ("nginx app", "nginx"),
-        ("app tls", "tls"),
-    ],
-)
-def test_only_a_sidecar_that_may_be_a_proxy_puts_old_passes_in_doubt(names, proxy):
-    spec = {"containers": [{"name": name} for name in names.split()]}
-    item = {"metadata": {**META, "name": "web"}, "spec": {"template": {"spec": spec}}}
-    assert possible_proxy(msgspec.convert(item, FULL_WORKLOAD_TYPES["Deployment"])) == proxy
 
 
 def test_the_account_says_who_answered():
@@ -121,5 +99,5 @@ def test_the_account_names_the_container(name, role):
 def test_a_cut_behind_a_proxy_needs_a_path_that_notices_it(front, failed, outcome):
     pod = CutPod(30, requests=9, failed_fast=failed)
     cut = CutOff("dns", packets=1, is_complete=True)
-    shown = Shown(checks={WEB: with_reach_in_cut(BY_PATH, pod, front)}, cut=cut, cut_pod=pod)
+    shown = Shown(checks={WEB: with_reach_in_cut(KEPT, pod, front)}, cut=cut, cut_pod=pod)
     assert assess(kill(1, action=Action.CUT, shown=shown)).outcome == outcome

@@ -12,6 +12,7 @@ from typing import NamedTuple
 import pytest
 from msgspec.structs import replace
 
+from chaosd.evidence.assessment import assess
 from chaosd.evidence.missing_check import explain_missing_check
 from chaosd.evidence.steps import Step
 from chaosd.evidence.wording.account import tell
@@ -84,6 +85,11 @@ def at_door(cause):
     return evicted(PASSED, front_door=DoorResult("Ingress web", why="of this", cause=cause))
 
 
+def tried(door):
+    unsent = ServiceCheck(Served.YES, "web", Method.ENDPOINTS)
+    return evicted(unsent, front_door=replace(door, is_url=True))
+
+
 def leaders(action):
     return led(action, seconds=12, successor="web-1"), led(action, leaderless=90)
 
@@ -146,6 +152,12 @@ CASES = {
         led(FailureKind.FREEZE_LEADER, why=KEPT_ROLE, lease=600),
         *leaders(FailureKind.EVICT_LEADER),
     ),
+    "a probe's URL": Case(
+        Step.OTHER_URL,
+        tried(replace(DOOR, is_health_check=True)),
+        tried(DOOR),
+        tried(LAGGING),
+    ),
     "a cache": Case(Step.AVOID_CACHE, at_door(DoorCause.CACHE), *BY_DOOR),
     "an unclear door": Case(Step.REPEAT_AT_DOOR, at_door(DoorCause.INCONCLUSIVE), *BY_DOOR),
 }
@@ -157,7 +169,8 @@ NEEDS_NO_KILL = {Step.SEE_REPLICAS}
 def test_a_taken_step_passes_the_healthy_and_fails_the_broken(step, before, healthy, broken):
     words = max((words for words, *_ in Formatter().parse(step.value)), key=len)
     assert words in tell(before).next_step
-    assert (tell(healthy).word, tell(broken).word) == ("survived", "not survived")
+    assert assess(healthy).workloads[WEB].has_withstood
+    assert tell(broken).word == "not survived"
     assert words not in tell(healthy).next_step
 
 

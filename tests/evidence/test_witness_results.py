@@ -20,7 +20,7 @@ from chaosd.ledger.shown import (
     Weakness,
 )
 from chaosd.ledger.witnessed import Witnessed, WitnessFault
-from tests.outputs.stories import INTENTS, SERVED
+from tests.outputs.stories import CONNECTED, INTENTS, SERVED
 from tests.outputs.witness_stories import LOST, SLOW, SOUND, witnessed
 from tests.support.intents import WEB
 from tests.support.tables import named_rows
@@ -154,8 +154,9 @@ def test_a_stateless_service_has_no_failover_to_check(with_data: tuple[str, ...]
 
 def test_what_a_witness_lacks_is_a_blind_spot() -> None:
     blind = replace(SOUND, lost=None, is_read_back=False, checks_replicas=False)
+    connected = replace(INTENTS["good"], shown=Shown(checks={WEB: CONNECTED}))
     texts = [
-        assess_intent(witnessed(INTENTS["good"], seen)).describe_coverage(with_step=False)
+        assess_intent(witnessed(connected, seen)).describe_coverage(with_step=False)
         for seen in (SOUND, blind)
     ]
     assert texts == [

@@ -36,7 +36,7 @@ def test_a_health_port_earns_a_worker_no_pass_and_no_crash():
     assert account.word == "recovered"
     assert account.cost.startswith("The application exited with code 0 (a clean shutdown). It runs")
     assert "lost any work in progress. To test that, run a witness" in account.next_step
-    assert not assess(evicted(1, 0)).workloads[WEB].allows_harsher
+    assert not assess(evicted(1, 0)).workloads[WEB].has_withstood
 
 
 @named_rows(

@@ -69,7 +69,7 @@ def test_a_plain_eviction_ends_with_the_event_of_its_account_and_is_not_counted_
     scene.run(30)
     assert scene.events("ChaosRecovered")
     before = events(scene)
-    check = ServiceCheck(Served.YES, "web", Method.CONNECTIONS, 140)
+    check = ServiceCheck(Served.YES, "web", Method.PATH, 140)
     kill = intent(scene)
     shown = Shown(checks={kill.workload: check}, bystanders=Bystanders())
     process.context.showed(kill.id, shown)

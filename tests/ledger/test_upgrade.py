@@ -240,19 +240,19 @@ def result_of(assessment):
     return assessment.outcome, *(weakness.code for _, weakness in assessment.weaknesses)
 
 
-CALLERS = [("failed", "callerStaysOnFrozenPod"), ("survived",), ("recovered",)]
+CALLERS = [("failed", "callerStaysOnFrozenPod"), ("recovered",), ("recovered",)]
 
 
 @pytest.mark.parametrize(
     ("name", "results"),
     [
         ("callers", CALLERS),
-        ("proxied", [("survived",)]),
-        ("crashed", [("survived",)]),
+        ("proxied", [("recovered",)]),
+        ("crashed", [("recovered",)]),
         ("refuted", [("recovered", "frozenPodStaysInService")]),
     ],
 )
-def test_kills_with_callers_or_a_proxy_keep_the_results_of_their_release(name, results):
+def test_kills_with_callers_or_a_proxy_have_no_pass_by_a_health_check(name, results):
     intents = decode(stored(f"ledger-4-c37f83af-{name}.json")).all_intents()
     assert [result_of(assess_intent(intent)) for intent in intents] == results
 

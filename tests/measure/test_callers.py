@@ -22,6 +22,7 @@ from chaosd.ledger.witnessed import Witnessed
 from chaosd.measure.callers.conduct import Identity, Terms, judge_callers, without_insiders
 from chaosd.measure.callers.ports import Ports
 from chaosd.measure.callers.summary import parse_summary
+from tests.evidence.kills import claim_of
 from tests.support.tables import named_rows
 
 SHIPPING = "shop/Deployment/shipping"
@@ -77,11 +78,20 @@ def freeze(*peers, check=PASSED, ports=DIRECT, ended=None, witness=None, report=
     )
 
 
+def claim(kill):
+    said = claim_of(assess(kill).workloads[SHIPPING])
+    return said if said == "withstood" else tell(kill).word
+
+
+def list_unchecked(kill):
+    return [spot.what for spot in assess(kill).blind_spots]
+
+
 CROWD = [at(f"10.0.1.{number}", SENDS) for number in range(9)]
 SCRAPERS = [at(f"10.0.1.{number}", STALLS | {"closed": 20}) for number in range(9)]
 TABLE = {
-    "the container ends in time": (freeze(STALLS, ended=20, until=18), "survived"),
-    "it ends, and no summary": (freeze(ended=20, report="{}"), "survived"),
+    "the container ends in time": (freeze(STALLS, ended=20, until=18), "withstood"),
+    "it ends, and no summary": (freeze(ended=20, report="{}"), "withstood"),
     "it ends too late": (freeze(SENDS, ended=44.5), "not survived"),
     "keeps sending": (freeze(SENDS), "not survived"),
     "closes after the limit": (freeze(SENDS | {"lastSent": 38, "closed": 40}), "not survived"),
@@ -94,26 +104,26 @@ TABLE = {
     "unknown": (freeze(LETS_GO, at("fd00::7", SENDS)), "recovered"),
     "on the node's network": (freeze(LETS_GO, at("10.9.9.9", SENDS)), "recovered"),
     "waits": (freeze(STALLS), "recovered"),
-    "lets go": (freeze(LETS_GO), "survived"),
+    "lets go": (freeze(LETS_GO), "withstood"),
     "lets go too late": (freeze(STALLS | {"closed": 40}), "recovered"),
     "restarts": (freeze(at("10.0.0.4", LETS_GO)), "recovered"),
     "only a probe": (freeze(at("10.0.0.254", LETS_GO)), "recovered"),
-    "beside a probe": (freeze(LETS_GO, at("10.0.0.254", LETS_GO)), "survived"),
+    "beside a probe": (freeze(LETS_GO, at("10.0.0.254", LETS_GO)), "withstood"),
     "only strangers let go": (freeze(*SCRAPERS), "recovered"),
-    "lets go among strangers": (freeze(*SCRAPERS, LETS_GO), "survived"),
-    "sidecars wait": (freeze(LETS_GO, at("::1", STALLS), at("10.0.0.9", STALLS)), "survived"),
+    "lets go among strangers": (freeze(*SCRAPERS, LETS_GO), "withstood"),
+    "sidecars wait": (freeze(LETS_GO, at("::1", STALLS), at("10.0.0.9", STALLS)), "withstood"),
     "a sidecar keeps sending": (freeze(LETS_GO, at("127.0.0.6", SENDS)), "recovered"),
     "a sibling": (freeze(LETS_GO, at("10.0.0.5", SENDS)), "recovered"),
-    "a scrape": (freeze(LETS_GO, SCRAPE | {"port": 9100}), "survived"),
+    "a scrape": (freeze(LETS_GO, SCRAPE | {"port": 9100}), "withstood"),
     "another port": (freeze(LETS_GO, SENDS | {"port": 9100}), "recovered"),
     "another port, in a crowd": (
         freeze(*SCRAPERS, LETS_GO, at("10.0.0.3", SENDS | {"port": 9100})),
         "recovered",
     ),
     "redials": (freeze(REDIALS), "recovered"),
-    "redials in time": (freeze(LETS_GO | {"queuedUntil": 32}), "survived"),
+    "redials in time": (freeze(LETS_GO | {"queuedUntil": 32}), "withstood"),
     "redials from the node": (freeze(LETS_GO, at("10.9.9.9", REDIALS)), "recovered"),
-    "a probe redials": (freeze(LETS_GO, at("10.0.0.254", REDIALS | POOL)), "survived"),
+    "a probe redials": (freeze(LETS_GO, at("10.0.0.254", REDIALS | POOL)), "withstood"),
     "nobody": (freeze(), "recovered"),
     "an older helper": (freeze(report="{}"), "recovered"),
     "a damaged report": (freeze(report='{"sockets": {"peers": [{"add'), "recovered"),
@@ -122,17 +132,17 @@ TABLE = {
     "a read fails": (freeze(LETS_GO, problem="unreadable"), "recovered"),
     "a gap at the limit": (freeze(SENDS, longestGap=15), "recovered"),
     "waiting ones left out": (freeze(LETS_GO, leftOut=3), "recovered"),
-    "closed ones left out": (freeze(LETS_GO, leftOut=3, leftOutClosed=8), "survived"),
+    "closed ones left out": (freeze(LETS_GO, leftOut=3, leftOutClosed=8), "withstood"),
     "HTTP/2 keeps sending": (freeze(SENDS, **AT_HTTP), "not survived"),
     "HTTP/2 stalls": (freeze(STALLS, **AT_HTTP), "recovered"),
     "HTTP/2 redials": (freeze(REDIALS, **AT_HTTP), "recovered"),
-    "HTTP/2 lets go": (freeze(LETS_GO, **AT_HTTP), "survived"),
-    "HTTP/1.1 waits": (freeze(POOL, **AT_HTTP), "survived"),
+    "HTTP/2 lets go": (freeze(LETS_GO, **AT_HTTP), "withstood"),
+    "HTTP/1.1 waits": (freeze(POOL, **AT_HTTP), "withstood"),
     "HTTP/1.1 keeps sending": (freeze(SENDS | {"sendsOnOne": 1}, **AT_HTTP), "recovered"),
-    "a scraper comes back": (freeze(REDIALS | POOL, **AT_HTTP), "survived"),
-    "HTTP, and nobody": (freeze(**AT_HTTP), "survived"),
+    "a scraper comes back": (freeze(REDIALS | POOL, **AT_HTTP), "withstood"),
+    "HTTP, and nobody": (freeze(**AT_HTTP), "withstood"),
     "gRPC with an HTTP probe, and nobody": (freeze(check=HTTP), "recovered"),
-    "in a mesh": (freeze(ports=Ports()), "survived"),
+    "in a mesh": (freeze(ports=Ports()), "withstood"),
     "past a mesh": (freeze(SENDS, ports=Ports()), "recovered"),
     "behind its own proxy": (freeze(LETS_GO, ports=PROXIED), "recovered"),
     "restarted behind its proxy": (freeze(ports=PROXIED, ended=20), "recovered"),
@@ -149,7 +159,7 @@ TABLE = {
 
 @named_rows(("kill", "word"), TABLE)
 def test_the_worst_caller_decides(kill, word):
-    assert tell(kill).word == word
+    assert claim(kill) == word
     assert b"10.0." not in msgspec.json.encode(kill)
 
 
@@ -187,10 +197,10 @@ def test_a_stranger_that_lets_go_is_asked_to_opt_in():
 
 
 def test_a_wait_in_the_accept_queue_is_named_and_is_no_pass():
-    assert not assess(freeze(LETS_GO | {"queuedUntil": 32})).blind_spots
+    assert list_unchecked(freeze(LETS_GO | {"queuedUntil": 32})) == ["real calls"]
     kill = freeze(LETS_GO | {"queuedUntil": 40}, at("10.0.0.2", STALLS | {"closed": 14}))
-    assert tell(kill).word == "recovered"
-    assert [spot.code for spot in assess(kill).blind_spots] == ["openChannels"]
+    assert claim(kill) == "recovered"
+    assert [spot.code for spot in assess(kill).blind_spots] == ["openChannels", "requests"]
     assert "a new connection waited there until 40 s" in tell(kill).body[0]
 
 
@@ -210,12 +220,12 @@ def test_a_stores_witness_excuses_a_stuck_caller_only_within_its_tolerance():
 
 def test_an_old_pass_of_grpc_is_only_a_recovery():
     kill = freeze()
-    assert tell(replace(kill, shown=replace(kill.shown, callers=None))).word == "recovered"
+    assert claim(replace(kill, shown=replace(kill.shown, callers=None))) == "recovered"
 
 
 def test_only_a_caller_that_let_go_clears_the_blind_spot():
-    assert not assess(freeze(LETS_GO)).blind_spots
-    assert [spot.code for spot in assess(freeze()).blind_spots] == ["openChannels"]
+    assert list_unchecked(freeze(LETS_GO)) == ["real calls"]
+    assert [spot.code for spot in assess(freeze()).blind_spots] == ["openChannels", "requests"]
 
 
 def test_an_old_pass_beside_a_caller_that_kept_sending_is_judged_again():
@@ -223,11 +233,11 @@ def test_an_old_pass_beside_a_caller_that_kept_sending_is_judged_again():
         caller = Caller(conduct, CHECKOUT.workload, has_opted_in=True, port=8443, last=44)
         callers = RealCallers((caller,), is_judged=False, limit=35)
         kill = freeze(**AT_HTTP)
-        return tell(replace(kill, shown=replace(kill.shown, callers=callers)))
+        return replace(kill, shown=replace(kill.shown, callers=callers))
 
-    assert judge(Conduct.WAITED).word == "survived"
-    account = judge(Conduct.KEPT_SENDING)
-    assert account.word == "recovered"
+    assert claim(judge(Conduct.WAITED)) == "withstood"
+    assert claim(judge(Conduct.KEPT_SENDING)) == "recovered"
+    account = tell(judge(Conduct.KEPT_SENDING))
     assert "kept sending to the frozen pod for 44 s (port 8443)" in account.body[0]
 
 
@@ -261,14 +271,16 @@ def test_a_short_freeze_does_not_pass_beside_a_caller_that_never_let_go():
     def judge(peer, **more):
         kill = freeze(peer, until=30, **AT_HTTP, **more)
         pod = replace(kill.shown.freeze, held=30)
-        return tell(replace(kill, shown=replace(kill.shown, freeze=pod)))
+        return replace(kill, shown=replace(kill.shown, freeze=pod))
 
-    account = judge(SENDS | {"lastSent": 30})
-    assert account.word == "recovered"
+    sending = judge(SENDS | {"lastSent": 30})
+    account = tell(sending)
+    assert claim(sending) == "recovered"
     assert "a hold of over 35 s" in account.body[1]
     assert "gRPC" not in account.body[1]
-    assert judge(LETS_GO).word == judge(POOL).word == "survived"
-    assert judge(STALLS, witness=WITNESS).word == judge(STALLS, ended=30).word == "survived"
+    for calm in (judge(LETS_GO), judge(POOL), judge(STALLS, ended=30)):
+        assert claim(calm) == "withstood"
+    assert claim(judge(STALLS, witness=WITNESS)) == "survived"
 
 
 def test_the_kubelets_probe_is_no_caller():

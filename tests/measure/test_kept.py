@@ -31,7 +31,7 @@ from chaosd.measure.service.shape import Shape, shape_of
 from chaosd.measure.shutdown.check import Sample
 from chaosd.measure.shutdown.kept import evaluate_crash, record_calls
 from chaosd.measure.shutdown.proxied import Calls
-from tests.evidence.kills import KEPT, WEB, kill
+from tests.evidence.kills import KEPT, WEB, claim_of, kill
 from tests.measure.pod_shapes import APP, PORT, SERVER, box, pod_of
 from tests.measure.pods import META
 from tests.measure.proxies import NGINX, Proxy, answering
@@ -80,7 +80,7 @@ def crashed(calls):
         "neither sleeps": (evicted(calls(OF_PROXY, 9), DROPS_CONNECTIONS), "failed", "9.0 s"),
         "two hooks end a moment apart": (
             evicted(calls(OF_PROXY, 0.4)),
-            "survived",
+            "withstood",
             "within the limit",
         ),
         "an unknown sender": (evicted(calls(UNKNOWN, 9)), "recovered", "status 503"),
@@ -88,10 +88,10 @@ def crashed(calls):
         "a request hangs": (evicted(calls(TIMED_OUT, 0, ended=math.inf)), "recovered", "no answer"),
         "it says that it isn't Ready": (
             evicted(calls(replace(UNKNOWN, is_excused=True), 9)),
-            "survived",
+            "withstood",
             "normal on a readiness path",
         ),
-        "in a mesh": (evicted(calls(OF_PROXY, 9), in_mesh=True), "survived", "doesn't count"),
+        "in a mesh": (evicted(calls(OF_PROXY, 9), in_mesh=True), "withstood", "doesn't count"),
         "only its hooks show it": (evicted(Calls(), STOPS_BEFORE_PROXY), "recovered", "can fail"),
         "a record of 0.2.0": (
             upgrade_kill(
@@ -106,8 +106,7 @@ def crashed(calls):
 )
 def test_an_eviction_passes_only_if_the_kept_connection_agrees(record, outcome, words):
     assessed = assess(record).workloads[WEB]
-    assert assessed.outcome == outcome
-    assert assessed.allows_harsher == (outcome == "survived")
+    assert claim_of(assessed) == outcome
     assert words in tell(record).cost
 
 
@@ -115,7 +114,7 @@ def test_an_eviction_passes_only_if_the_kept_connection_agrees(record, outcome, 
 @pytest.mark.parametrize(
     ("then", "now", "status"),
     [
-        (Method.PROBE_PATH, Method.PROBE_PATH, "passed"),
+        (Method.PROBE_PATH, Method.PROBE_PATH, "recovered"),
         (Method.PROBE_PATH, Method.PATH, "passed"),
         (Method.PATH, Method.PATH, "passed"),
         (Method.PATH, Method.PROBE_PATH, "changed"),
@@ -135,8 +134,8 @@ def test_the_same_requests_confirm_a_fix_whatever_the_service_check_said(served,
 @named_rows(
     ("seen", "method", "status"),
     {
-        "no error": (calls(SERVED, 9), Method.PROBE_PATH, "passed"),
-        "errors within the limit": (calls(OF_PROXY, 0.4), Method.PROBE_PATH, "passed"),
+        "no error": (calls(SERVED, 9), Method.PROBE_PATH, "recovered"),
+        "errors within the limit": (calls(OF_PROXY, 0.4), Method.PROBE_PATH, "recovered"),
         "the same errors": (calls(OF_PROXY, 9, then=[SERVED]), Method.PROBE_PATH, "changed"),
         "no requests": (Calls(), Method.CONNECTIONS, "changed"),
     },
@@ -190,17 +189,16 @@ def test_a_connection_that_failed_before_the_kill_shows_nothing():
     {
         "the proxy keeps its client": (calls(OF_PROXY, 6, then=[SERVED]), "recovered", True, False),
         "an unknown sender": (calls(UNKNOWN, 6, then=[SERVED]), "recovered", False, False),
-        "the proxy lets go": (calls(OF_PROXY, 0, ended=3), "survived", False, True),
-        "a quick restart": (calls(OF_PROXY, 1, then=[SERVED]), "survived", False, False),
+        "the proxy lets go": (calls(OF_PROXY, 0, ended=3), "withstood", False, True),
+        "a quick restart": (calls(OF_PROXY, 1, then=[SERVED]), "withstood", False, False),
         "chaosd hung up": (calls(TIMED_OUT, 0, ended=math.inf), "recovered", False, False),
     },
 )
 def test_a_crash_that_hurts_only_the_kept_connection(seen, outcome, is_weak, is_ruled_out):
     assessed = assess(crashed(seen)).workloads[WEB]
-    assert assessed.outcome == outcome
+    assert claim_of(assessed) == outcome
     assert [each.code for each in assessed.weaknesses] == [PROXY_KEEPS_CONNECTIONS] * is_weak
     assert (PROXY_KEEPS_CONNECTIONS in assessed.shown.passed) == is_ruled_out
-    assert assessed.allows_harsher
 
 
 @pytest.mark.parametrize(

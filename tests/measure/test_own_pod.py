@@ -102,7 +102,7 @@ L7 = {"annotations": {"service.cilium.io/lb-l7": "enabled"}}
 
 
 @pytest.mark.parametrize(
-    ("check", "outcome"), [("connections", "recovered"), ("requests", "survived")]
+    ("check", "untested"), [("connections", "callers"), ("requests", "error responses")]
 )
 @named_rows(
     ("key", "metadata"),
@@ -112,7 +112,7 @@ L7 = {"annotations": {"service.cilium.io/lb-l7": "enabled"}}
         "the Service": (("services", "shop", "web"), L7),
     },
 )
-def test_cilium_adds_a_proxy_without_a_container(key, metadata, check, outcome):
+def test_cilium_adds_a_proxy_without_a_container(key, metadata, check, untested):
     def fill(cluster: Cluster) -> None:
         web(2, PROBED)(cluster)
         scenarios.settle(cluster)
@@ -123,7 +123,7 @@ def test_cilium_adds_a_proxy_without_a_container(key, metadata, check, outcome):
     with scene.cluster.edit(*key) as item:
         item["metadata"].update(metadata)
     result = explain(WEB, connection, scene.configuration, scene.ledger(), {"web": ()}, {})
-    assert result.policies[0].workloads[0].at_best.outcome == outcome
+    assert result.policies[0].workloads[0].at_best.advice.startswith(f"To check {untested},")
 
 
 def from_own_sidecar(kills: Kills) -> Kills:
@@ -152,11 +152,11 @@ def test_connections_through_its_own_sidecar_pass_nothing(tmp_path: Path) -> Non
 @named_rows(
     ("own", "is_denied", "notes", "fields", "outcome", "advice"),
     {
-        "no mesh": (PLAIN, False, {}, {}, "survived", ""),
+        "no mesh": (PLAIN, False, {}, {}, "recovered", "responses"),
         "sidecar": (SIDECAR, False, {}, {}, "recovered", "serviceCheck: requests"),
         "ambient": (AMBIENT, False, {}, {}, "recovered", "serviceCheck: requests"),
         "sidecar, a path": (SIDECAR, False, PATH, {}, "survived", None),
-        "sidecar, a freeze": (SIDECAR, False, {}, FREEZE, "survived", "error responses"),
+        "sidecar, a freeze": (SIDECAR, False, {}, FREEZE, "recovered", "error responses"),
         "unreadable": (PLAIN, True, {}, {}, "recovered", "serviceCheck: requests"),
         "unreadable, a path": (PLAIN, True, PATH, {}, "survived", None),
     },

@@ -70,9 +70,9 @@ def judge(observed, method=Method.PATH, **senders):
 @named_rows(
     ("observed", "is_direct", "outcome"),
     {
-        "its own answers": (observe(4), True, "survived"),
+        "its own answers": (observe(4), True, "recovered"),
         "maybe a proxy's": (observe(4), False, "unmeasured"),
-        "too few to matter": (observe(0.4), False, "survived"),
+        "too few to matter": (observe(0.4), False, "recovered"),
         "maybe another pod's": (observe(4, controls=[UNREADY]), True, "unmeasured"),
         "after its end": (observe(12), True, "failed"),
         "a proxy's error": (observe(4, replace(UNREADY, is_from_proxy=True)), False, "failed"),
@@ -91,9 +91,9 @@ def own_port(answer):
     ("has_mark", "senders", "outcome"),
     {
         "nothing shows the sender": (False, {}, "unmeasured"),
-        "Envoy passed it on": (True, {}, "survived"),
+        "Envoy passed it on": (True, {}, "recovered"),
         "Envoy passed on another proxy's": (True, {"trusts_mark": False}, "unmeasured"),
-        "its own port says the same": (False, own_port(Sample(0, "", 503)), "survived"),
+        "its own port says the same": (False, own_port(Sample(0, "", 503)), "recovered"),
         "its own port is closed": (False, own_port(Sample(0, "refused", refused=True)), "failed"),
         "its own port serves": (False, own_port(Sample(0, "", 200)), "failed"),
         "its own port is silent": (False, own_port(Sample(0, "no answer")), "unmeasured"),
@@ -106,7 +106,7 @@ def test_a_503_through_a_proxy_is_excused_only_if_it_is_the_applications(
     kill = judge(observed, Method.PROBE_PATH, is_direct=False, **senders)
     assert assess(kill).outcome == outcome
     assert ("7 test requests with 503, which is normal" in tell(kill).cost) == (
-        outcome == "survived"
+        outcome == "recovered"
     )
 
 
@@ -125,7 +125,7 @@ def test_failures_near_the_limit_hide_no_other_errors():
 def test_the_step_is_another_path_and_no_sleep():
     assert count_lost_at_stop(observe(4).with_senders(Senders(), [(KILL, 8)])) == 0
     steps = {spot.what: spot.step for spot in assess(judge(observe(4))).blind_spots}
-    assert "other than the readiness probe's" in steps["error responses"]
+    assert "that no probe requests" in steps["error responses"]
     assert steps["error responses"] in tell(judge(observe(4), is_direct=False)).next_step
 
 

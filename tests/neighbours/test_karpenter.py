@@ -34,7 +34,8 @@ def test_a_healthy_fleet_is_not_blamed_for_a_removed_node(cluster, karpenter):
         result = drain_until_removed(cluster, karpenter, chaosd, cluster.node_of(CART))
         assert cluster.watcher.outages() == {}
         assert result.code == 0
-        assert "SURVIVED Node/" in result.text
+        assert "RECOVERED Node/" in result.text
+        assert "NOT RECOVERED" not in result.text
         assert "removed the node" in result.text
         assert chaosd.run("attempt", "evict", "--target", WEB.key).code == 0
 

@@ -24,7 +24,7 @@ from tests.notify.messages import kill, remembered, tell
 
 DAY = timedelta(days=1)
 DROPS = Weakness("dropsConnections", "it stopped too early", "preStop: {sleep: {seconds: 10}}")
-KEPT = Shown(checks={WEB: ServiceCheck(Served.YES, "web", Method.CONNECTIONS, 140)})
+KEPT = Shown(checks={WEB: ServiceCheck(Served.YES, "web", Method.PATH, 140)})
 DOWN = Shown(checks={WEB: ServiceCheck(Served.NO, "web", Method.CONNECTIONS, 240, 198, 19.8)})
 EVICTION = f"{WEB}, eviction of web-1"
 MONDAY = datetime.fromisoformat("2026-03-09T09:30:00Z")

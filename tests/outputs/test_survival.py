@@ -22,10 +22,10 @@ from tests.history.kills import START, over
 from tests.ledger.ledgers import WEB, changed
 from tests.outputs.rendering import home, shown
 
-KEPT = ServiceCheck(Served.YES, "web", Method.CONNECTIONS, 140)
+KEPT = ServiceCheck(Served.YES, "web", Method.PATH, 140)
 DOWN = ServiceCheck(Served.NO, "web", Method.PATH, 240, 198, 19.8)
 CASES = [
-    (Shown(checks={WEB: KEPT}), "good", "connections to ", "None of 140 test connections failed"),
+    (Shown(checks={WEB: KEPT}), "good", "requests for ", "None of 140 test requests failed"),
     (
         Shown(checks={WEB: ServiceCheck(Served.NO_SERVICE)}),
         "none",
@@ -76,7 +76,7 @@ def test_only_a_survival_is_green(
     for page, words in ((home(KillView.of(intent)), cost), (workloads, in_matrix)):
         assert dots(page) == [dot]
         assert words in page.words
-        assert "users" not in page.words
+        assert "users" not in page.words.replace("a page that users request", "")
 
 
 @pytest.mark.parametrize(

@@ -126,6 +126,13 @@ def find_hollow_test(world: World) -> Iterator[str]:
             yield "a pool got the proxy's errors"
 
 
+def is_only_health_check(case: Case) -> bool:
+    """Whether nothing that users do was tested, so that a kill is at best RECOVERED."""
+    pod = case.pod
+    is_probed = pod.check_path == READY_PATH and "request" in (pod.probe, pod.proxy_probe)
+    return not case.witness and (pod.check_path is None or is_probed)
+
+
 def _shows_application(case: Case) -> bool:
     """Whether the manifest tells the pod from a server that has only sidecars beside it."""
     pod, name = case.pod, case.names["app"]

@@ -20,6 +20,7 @@ from chaosd.api_client.clock import ServerClock
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.cli.verdict import judge_answer
 from chaosd.config.model import Configuration, Prometheus
+from chaosd.evidence.assessment import assess
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.wording.history_answer import judge_kill
@@ -86,6 +87,13 @@ class Result(NamedTuple):
     message: str
     has_earned_more: bool
     """Whether a policy with this action in ``after`` may go on."""
+    has_withstood: bool
+    """Whether chaosd holds that a test could have failed, and saw no harm. That confirms fixes."""
+
+    @property
+    def claim(self) -> str:
+        """The word, but "withstood" for a recovery that lacks only a test of what users get."""
+        return "withstood" if self.has_withstood and self.word == "recovered" else self.word
 
 
 def run(case: Case, *, are_sockets_lost: bool = False) -> Result:
@@ -139,6 +147,7 @@ def _read_outputs(kill: _Kill, intent: Intent) -> Result:
         message_title=messages[0].title,
         message=messages[0].text,
         has_earned_more=not unearned_reasons(harsher, past, record.revision, now, is_asked=False),
+        has_withstood=assess(record).workloads[WEB].has_withstood,
     )
 
 

@@ -17,7 +17,7 @@ from tests.properties.cases import (
     worsen_other_views,
     worsen_pods,
 )
-from tests.properties.oracle import find_harm, find_hollow_test, is_harmless
+from tests.properties.oracle import find_harm, find_hollow_test, is_harmless, is_only_health_check
 from tests.properties.product import Result, run
 
 _OUTPUTS = {
@@ -58,8 +58,8 @@ def run_trials(seed: int) -> Iterator[Trial]:
 def find_violations(trial: Trial) -> Iterator[str]:
     """Check all properties."""
     result, milder = trial
-    if milder and result.word == "survived" != milder.word:
-        yield f"more failed calls turned {milder.word} into a pass"
+    if milder and result.has_withstood and result.claim != milder.claim:
+        yield f"more failed calls turned {milder.claim} into {result.claim}"
     if result.word == "not survived" and is_harmless(result.world, result.calls):
         yield "it failed without harm"
     yield from _check_pass(result)
@@ -68,7 +68,9 @@ def find_violations(trial: Trial) -> Iterator[str]:
 
 
 def _check_pass(result: Result) -> Iterator[str]:
-    if result.word == "survived":
+    if result.word == "survived" and is_only_health_check(result.world.case):
+        yield "it passed by a health check, or by connections"
+    if result.has_withstood:
         for view in find_harm(result.world, result.calls):
             yield f"it passed despite harm in {view}"
         for reason in find_hollow_test(result.world):
@@ -104,14 +106,10 @@ def _check_outputs_agree(result: Result) -> Iterator[str]:
         yield f"the command says {word}, but the history says {result.history}"
     if not result.message_title.startswith(word.upper()):
         yield f"the command says {word}, but the message says {result.message_title}"
-    # The two exceptions: a pass on a sidecar, and a crash in which only the kept connection failed.
     may_be_sidecar = world.case.aimed_at and len(world.case.pod.parts) > 1
     if word == "survived" and not result.has_earned_more and not may_be_sidecar:
         yield "it survived, but `after` waits"
     if word != "survived" and result.has_earned_more:
-        has_kept_errors = any(call.view == "kept" and call.answer.is_error for call in result.calls)
-        others = {*find_harm(world, result.calls)} - {"the kept connection"}
-        if (word, world.case.action) != ("recovered", "crash") or others or not has_kept_errors:
-            yield f"the command says {word}, but `after` goes on"
+        yield f"the command says {word}, but `after` goes on"
     if result.has_earned_more and world.hit not in (None, "app") and has_honest_names(world.case):
         yield "`after` goes on, although the fault missed the application"

@@ -5,12 +5,13 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from tests.properties.cases import Burst, Caller, Case, Name, Pod, name_honestly
+from tests.properties.cases import READY_PATH, Burst, Caller, Case, Name, Pod, name_honestly
 from tests.properties.product import run
 from tests.properties.properties import Trial, find_violations
 
 ACTIONS = ("evict", "crash", "freeze")
 SURVIVES = ("survived",) * 3
+WITHSTANDS = ("withstood",) * 3
 RECOVERS = ("recovered",) * 3
 UNASKED = ("recovered", "recovered", "not measured")
 """Without a request, nothing shows a freeze."""
@@ -18,12 +19,15 @@ NGINX = Pod(("app", "proxy"), proxy="nginx", proxy_probe="own")
 ENVOY = Pod(("app", "helper", "proxy"), "https", proxy="envoy", proxy_probe="tcp")
 EXPORTER = {"helper_port": "TCP", "helper_probe": "tcp"}
 SHAPES = {
-    "HTTP": (Pod(), SURVIVES),
-    "gRPC": (Pod(protocol="grpc"), SURVIVES),
-    "with an exporter": (Pod(("app", "helper"), **EXPORTER), SURVIVES),
-    "unready while it stops": (Pod(fails_readiness_in_stop=True), SURVIVES),
-    "behind Envoy": (replace(ENVOY, **EXPORTER), SURVIVES),
-    "behind nginx": (NGINX, SURVIVES),
+    "HTTP": (Pod(), WITHSTANDS),
+    "with its owner's path": (Pod(check_path="/orders"), SURVIVES),
+    "with its probe's path": (Pod(check_path=READY_PATH), WITHSTANDS),
+    "behind nginx, with a path": (replace(NGINX, check_path="/orders"), SURVIVES),
+    "gRPC": (Pod(protocol="grpc"), WITHSTANDS),
+    "with an exporter": (Pod(("app", "helper"), **EXPORTER), WITHSTANDS),
+    "unready while it stops": (Pod(fails_readiness_in_stop=True), WITHSTANDS),
+    "behind Envoy": (replace(ENVOY, **EXPORTER), WITHSTANDS),
+    "behind nginx": (NGINX, WITHSTANDS),
     "behind nginx, which denies its path": (replace(NGINX, proxy_route="denies"), RECOVERS),
     "behind nginx, probed at its metrics": (replace(NGINX, probe="side"), RECOVERS),
     "FastCGI": (replace(NGINX, parts=("proxy", "app"), probe="exec"), RECOVERS),
@@ -41,7 +45,7 @@ def judge(action: str, pod: Pod, **names: Name) -> str:
     callers = (Caller("opted in", "lets go"),) * (action == "freeze")
     result = run(Case(action, pod, name_honestly(pod) | names, in_traffic=Burst(), callers=callers))
     assert not [*find_violations(Trial(result))], result.cost
-    return result.word
+    return result.claim
 
 
 @pytest.mark.parametrize("shape", SHAPES)
@@ -52,4 +56,4 @@ def test_a_healthy_pod_gets_its_best_result(shape: str) -> None:
 
 def test_a_web_server_can_be_the_application() -> None:
     nginx = Name("nginx", "nginx", "http")
-    assert tuple(judge(action, Pod(), app=nginx) for action in ACTIONS) == SURVIVES
+    assert tuple(judge(action, Pod(), app=nginx) for action in ACTIONS) == WITHSTANDS

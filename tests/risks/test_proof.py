@@ -18,7 +18,7 @@ from tests.support.tables import named_rows
 
 WEB, CART = "shop/Deployment/web", "shop/Deployment/cart"
 NOW = datetime(2026, 12, 20, tzinfo=UTC)
-DO_NOT_DISRUPT = Shown(checks={WEB: ServiceCheck(Served.YES, "web", Method.CONNECTIONS, 140)})
+DO_NOT_DISRUPT = Shown(checks={WEB: ServiceCheck(Served.YES, "web", Method.PATH, 140)})
 EMPTY = Shown(checks={WEB: ServiceCheck(Served.NO, "web", Method.ENDPOINTS, seconds=20)})
 
 

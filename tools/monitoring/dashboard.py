@@ -58,6 +58,7 @@ _NUMBERED_LAST = (
     rows.RESULTS.title,
     *results.TITLES,
     kills.KILLS_IN_DETAIL.title,
+    results.RECOVERED_TITLE,
 )
 """Links name a panel by its number, so a new panel must not shift the numbers of the others."""
 _RESILIENCE_NUMBERS = {

@@ -12,6 +12,7 @@ from tools.monitoring.build import (
     BLUE,
     GREEN,
     GREY,
+    LIGHT_BLUE,
     ORANGE,
     PURPLE,
     RED,
@@ -32,6 +33,7 @@ STATUSES: dict[str, tuple[str, str]] = {
     ServiceStatus.NEEDS_FIX: ("need a fix", RED),
     ServiceStatus.CHANGED: ("await a retest", ORANGE),
     ServiceStatus.PASSED: ("passed", GREEN),
+    ServiceStatus.RECOVERED: ("recovered", LIGHT_BLUE),
     ServiceStatus.UNJUDGED: ("no clear result", BLUE),
     ServiceStatus.UNTESTED: ("untested", GREY),
     ServiceStatus.FORGOTTEN: ("no longer known", PURPLE),
@@ -43,14 +45,16 @@ _MEANINGS = {
     ServiceStatus.NEEDS_FIX: "Services that failed a kill, or in which a kill showed a weakness.",
     ServiceStatus.CHANGED: "Services that changed after a finding, or whose failure was withdrawn.",
     ServiceStatus.PASSED: "Services that survived at least one kill, and need no fix.",
-    ServiceStatus.UNJUDGED: "Services that were killed, but not shown to keep working meanwhile.",
+    ServiceStatus.RECOVERED: "Services that failed no test, but had only their health check or"
+    " connections tested. To let one pass, name a page in its annotation `chaosd.io/check-path`.",
+    ServiceStatus.UNJUDGED: "Services that were killed, but had no test that could have failed.",
     ServiceStatus.UNTESTED: "Services without a kill in 90 days, or since their settings changed.",
 }
 _WHOLE_CLUSTER = " It counts the whole cluster, whatever namespace and owner you choose."
 _FIXED = PanelInfo(
     f"Fixed in {FIXED_SPAN.days} days",
     "Services with a fix that a kill has confirmed. They may need another." + _WHOLE_CLUSTER,
-    width=4,
+    width=3,
     height=3,
 )
 _CAUSES = PanelInfo(
@@ -111,7 +115,8 @@ def _count(info: PanelInfo, series: str, colour: str) -> stat.Panel:
 
 def _services(status: ServiceStatus) -> stat.Panel:
     name, colour = STATUSES[status]
-    info = PanelInfo(name.capitalize(), _MEANINGS[status] + _WHOLE_CLUSTER, width=4, height=3)
+    width = 4 if " " in name else 3  # the row has 24 columns
+    info = PanelInfo(name.capitalize(), _MEANINGS[status] + _WHOLE_CLUSTER, width=width, height=3)
     return _count(info, selector("services", CLUSTER, f'status="{status}"'), colour)
 
 

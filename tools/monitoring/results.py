@@ -1,4 +1,4 @@
-"""How many kills were survived, not survived or have no clear result: the tiles, and the plot.
+"""How many kills have each kind of result: the tiles, and the plot.
 
 They count the rows of kills. Unlike a counter, those follow a result that changes, and need no
 scrape before a restart.
@@ -10,7 +10,17 @@ from grafana_foundation_sdk.builders import common, timeseries
 from grafana_foundation_sdk.models.common import BarAlignment, VisibilityMode
 
 from chaosd.evidence.result import KillResult
-from tools.monitoring.build import BLUE, GREEN, GREY, RED, PanelInfo, Query, bar_chart, stat_number
+from tools.monitoring.build import (
+    BLUE,
+    GREEN,
+    GREY,
+    LIGHT_BLUE,
+    RED,
+    PanelInfo,
+    Query,
+    bar_chart,
+    stat_number,
+)
 from tools.monitoring.kills import ROW
 from tools.monitoring.promql import VICTIMS, or_zero, selector
 
@@ -23,31 +33,40 @@ _NOT_SURVIVED = PanelInfo(
 )
 _UNJUDGED = PanelInfo(
     "No clear result",
-    "Kills in the time range that showed neither a survival nor a failure: recovered, not "
-    "measured, inconclusive, or with a caveat. The table below says what would show more.",
+    "Kills in the time range that were not measured, inconclusive, or had a caveat. The table "
+    "below says what would show more.",
+    width=3,
+    height=5,
+)
+_RECOVERED = PanelInfo(
+    "Recovered",
+    "Kills in the time range after which the workload was Ready again, and nothing that chaosd "
+    "tested failed. That is no pass yet: the table below says how to test what users get.",
     width=3,
     height=5,
 )
 _SURVIVED = PanelInfo(
     "Survived",
-    "Kills in the time range after which the workload was Ready again, and passed a measurement, "
-    "such as chaosd's test requests. No tile counts pending kills or dry runs.",
+    "Kills in the time range after which the workload was Ready again, and passed a test of what "
+    "users get, such as requests for its owner's path. No tile counts pending kills or dry "
+    "runs.",
     width=3,
     height=5,
 )
 _OVER_TIME = PanelInfo(
     "Results over time",
-    "The kills of the three tiles, in the same colours, by when they began. If a result changes "
+    "The kills of the four tiles, in the same colours, by when they began. If a result changes "
     "later, for example because lost data is found, its bar changes too.",
-    width=8,
+    width=5,
     height=5,
 )
-_COLOURS = {_NOT_SURVIVED: RED, _UNJUDGED: BLUE, _SURVIVED: GREEN}
-_CAVEAT = KillResult.SURVIVED_WITH_CAVEAT
+_COLOURS = {_NOT_SURVIVED: RED, _UNJUDGED: BLUE, _RECOVERED: LIGHT_BLUE, _SURVIVED: GREEN}
+_CAVEATS = f"{KillResult.SURVIVED_WITH_CAVEAT}|{KillResult.RECOVERED_WITH_CAVEAT}"
 _MATCHERS = {
     _NOT_SURVIVED: ('outcome="failed"',),
-    _UNJUDGED: ('outcome=~"recovered|unmeasured|inconclusive"', f'result="{_CAVEAT}"'),
-    _SURVIVED: (f'outcome="survived", result!="{_CAVEAT}"',),
+    _UNJUDGED: ('outcome=~"unmeasured|inconclusive"', f'result=~"{_CAVEATS}"'),
+    _RECOVERED: (f'outcome="recovered", result!~"{_CAVEATS}"',),
+    _SURVIVED: (f'outcome="survived", result!~"{_CAVEATS}"',),
 }
 _MAX_BARS = 30
 
@@ -83,7 +102,8 @@ def _plot() -> timeseries.Panel:
     return panel.legend(common.VizLegendOptions().show_legend(False))
 
 
-TITLES = tuple(info.title for info in (*_COLOURS, _OVER_TIME))
+TITLES = tuple(info.title for info in (_NOT_SURVIVED, _UNJUDGED, _SURVIVED, _OVER_TIME))
+RECOVERED_TITLE = _RECOVERED.title
 PANELS = (
     *(
         stat_number(

@@ -20,8 +20,8 @@ from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from tests.support.waiting import until
 
 OWNERS = {"shop": "storefront", "billing": "payments", "media": "content"}
-_KEPT = ServiceCheck(Served.YES, method=Method.CONNECTIONS, tries=140)
-_DOWN = ServiceCheck(Served.NO, method=Method.CONNECTIONS, tries=240, failed=38, seconds=3.8)
+_KEPT = ServiceCheck(Served.YES, method=Method.PATH, tries=140)
+_DOWN = ServiceCheck(Served.NO, method=Method.PATH, tries=240, failed=38, seconds=3.8)
 _UNMEASURED = ServiceCheck(why="the Service already failed before the kill")
 
 

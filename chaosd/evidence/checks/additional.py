@@ -57,8 +57,6 @@ class AdditionalResult(Struct, frozen=True, gc=False):
     """Why it doubts, or has no result."""
     is_required: bool = False
     """Whether the kill is measured exactly if this check is, as with the URL of ``chaosd try``."""
-    allows_harsher_kill: bool = False
-    """Whether a policy's ``after`` goes on although the check suspects harm."""
 
 
 @dataclass(frozen=True)

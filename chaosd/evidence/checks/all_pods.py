@@ -24,7 +24,7 @@ class AllPodsCheck(Check):
         return ServiceCheck(Served.YES)
 
     @property
-    def is_proof(self) -> bool:
+    def could_have_failed(self) -> bool:
         return False
 
     def beside(self, witnessed: Witnessed) -> BesideWitness:

@@ -19,7 +19,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.codes import NOT_SERVED
-from chaosd.evidence.coverage import Blind, BlindSpot, Coverage
+from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import CheckCause, Moments, Served, ServiceCheck, Shown, Weakness
@@ -68,8 +68,8 @@ class Check(ABC):
 
     @property
     @abstractmethod
-    def is_proof(self) -> bool:
-        """Whether passing is enough to have survived."""
+    def could_have_failed(self) -> bool:
+        """Whether a workload that can't take this kill would have got another result."""
 
     @property
     @abstractmethod
@@ -80,6 +80,11 @@ class Check(ABC):
     def result(self) -> ServiceCheck:
         """What :meth:`judge` says."""
         return self.judge()
+
+    @property
+    def basis(self) -> Basis:
+        """What the result rests on."""
+        return self.coverage.basis
 
     @property
     def is_measured(self) -> bool:

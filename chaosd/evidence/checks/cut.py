@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.checks.base import BesideWitness, Check, not_measured
 from chaosd.evidence.codes import STAYS_BROKEN
-from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage
+from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, basis_of_tries
 from chaosd.evidence.missing_check import explain_missing_check
 from chaosd.evidence.steps import Step, StepText
 from chaosd.ledger.cut_shown import CutOff
@@ -56,11 +56,11 @@ class CutCheck(Check):
         """What the result rests on."""
         if not self.is_measured:
             return Basis.NOTHING
-        return Basis(self.result.method or Basis.READINESS)
+        return basis_of_tries(self.result, Basis.READINESS)
 
     @property
-    def is_proof(self) -> bool:
-        return self.basis is Basis.PATH and not self.result.stops_at_proxy
+    def could_have_failed(self) -> bool:
+        return self.basis in (Basis.PATH, Basis.PROBE_PATH) and not self.result.stops_at_proxy
 
     def over_limit_at(self, tolerated: float) -> float | None:
         record = self.shown.cut_pod or self.cut
@@ -103,6 +103,11 @@ class CutCheck(Check):
         A pod that never reconnects can stay Ready, and answer a path that needs nothing.
         """
         pod = self.shown.cut_pod
+        if self.basis is Basis.PROBE_PATH:
+            pages = BlindSpot(
+                self.workload, Blind.REQUESTS, "error responses", Step.OTHER_PATH.text()
+            )
+            return Coverage(self.basis, blind_spots=(pages,))
         if self.basis is Basis.PATH and pod and (pod.hung or pod.failed_fast):
             return Coverage(Basis.PATH)
         spot = BlindSpot(self.workload, Blind.RECONNECTING, "reconnecting", self.step_to_path)

@@ -29,8 +29,8 @@ class DeadNodeCheck(ServingCheck):
     """Judges by the Service check, whose sampler has left out the time that blames nobody."""
 
     @property
-    def is_proof(self) -> bool:
-        return super().is_proof and self.basis is not Basis.CONNECTIONS
+    def could_have_failed(self) -> bool:
+        return super().could_have_failed and self.basis is not Basis.CONNECTIONS
 
     def beside(self, witnessed: Witnessed) -> BesideWitness:
         usual = super().beside(witnessed)

@@ -73,17 +73,17 @@ class FailoverCheck(Check):
         return step_to_outlast(max(limit, find_unreached_limit(self.shown, self.workload) or 0))
 
     @property
-    def _basis(self) -> Basis:
+    def basis(self) -> Basis:
         is_untimed = self.result.served is Served.YES and self._is_label_stale
         return Basis.FAILOVER if self.is_measured and not is_untimed else Basis.NOTHING
 
     @property
-    def is_proof(self) -> bool:
+    def could_have_failed(self) -> bool:
         """Whether a failover was timed, and the workload keeps no data.
 
         A store elects a leader even after it has lost all its data.
         """
-        is_timed = self._basis is Basis.FAILOVER and not self.keeps_data
+        is_timed = self.basis is Basis.FAILOVER and not self.keeps_data
         was_saved = self._has_led_after_thaw or was_saved_by_thaw(self.shown, self.workload)
         return is_timed and not was_saved
 
@@ -116,7 +116,7 @@ class FailoverCheck(Check):
         """
         failover = self.shown.failover
         limit = find_unreached_limit(self.shown, self.workload)
-        has_failed_over = self._basis is Basis.FAILOVER and not self.has_same_leader
+        has_failed_over = self.basis is Basis.FAILOVER and not self.has_same_leader
         if limit is None or (has_failed_over and not was_saved_by_thaw(self.shown, self.workload)):
             return None
         if has_failed_over or failover is None:
@@ -141,7 +141,7 @@ class FailoverCheck(Check):
         if self.has_same_leader:
             spots.append(self._no_failover())
         spots += unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)
-        return Coverage(self._basis, blind_spots=tuple(spots))
+        return Coverage(self.basis, blind_spots=tuple(spots))
 
     def _missed_by_witness(self) -> Iterator[BlindSpot]:
         """Yield the failover as a blind spot, if none happened or it was not measured.

@@ -53,8 +53,8 @@ class FreezeCheck(ServingCheck):
         return find_unreached_limit(self.shown, self.workload)
 
     @property
-    def is_proof(self) -> bool:
-        return super().is_proof and not was_saved_by_thaw(self.shown, self.workload)
+    def could_have_failed(self) -> bool:
+        return super().could_have_failed and not was_saved_by_thaw(self.shown, self.workload)
 
     def beside(self, witnessed: Witnessed) -> BesideWitness:
         usual = super().beside(witnessed)

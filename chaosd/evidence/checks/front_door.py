@@ -120,6 +120,11 @@ class FrontDoorCheck(AdditionalCheck):
         workload = self.main.workload
         if door.is_url and self.is_door_measured:
             spot = BlindSpot(workload, Blind.CALLERS, "that the URL leads to this workload")
+            if door.is_health_check:
+                pages = BlindSpot(
+                    workload, Blind.REQUESTS, "error responses", Step.OTHER_URL.text()
+                )
+                return Coverage(Basis.URL, blind_spots=(pages, spot))
             return Coverage(Basis.URL, blind_spots=(spot,))
         if not self.is_door_measured:
             if step := _STEPS.get(door.cause, Step.FIX_CAUSE):

@@ -132,7 +132,6 @@ class KeptConnectionCheck(AdditionalCheck):
             failed=kept.failed,
             method=self.main.result.method,
             fix=self._describe_own_errors(),
-            allows_harsher_kill=not self._is_eviction,
         )
 
     @property

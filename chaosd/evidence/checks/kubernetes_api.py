@@ -77,7 +77,7 @@ class KubernetesApiCheck(Check):
                 )
 
     @property
-    def is_proof(self) -> bool:
+    def could_have_failed(self) -> bool:
         # Whether clients leave a crashed API server is up to a balancer that chaosd doesn't see.
         return self.is_of_etcd
 

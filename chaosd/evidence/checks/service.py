@@ -22,8 +22,15 @@ from chaosd.evidence.codes import (
     NO_READY_ENDPOINT,
     TOO_LITTLE_CAPACITY,
 )
-from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, unchecked_callers
-from chaosd.evidence.steps import Step, StepText
+from chaosd.evidence.coverage import (
+    Basis,
+    Blind,
+    BlindSpot,
+    Coverage,
+    basis_of_tries,
+    unchecked_callers,
+)
+from chaosd.evidence.steps import Step, write_path_command
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.proxied import Reach
@@ -78,10 +85,10 @@ class ServingCheck(Check):
         """What the result rests on."""
         if not self.is_measured:
             return Basis.NOTHING
-        return Basis(self.result.method or Method.ENDPOINTS)
+        return basis_of_tries(self.result, Basis.ENDPOINTS)
 
     @property
-    def is_proof(self) -> bool:
+    def could_have_failed(self) -> bool:
         if self.result.stops_at_proxy or self.result.worker:
             return False
         basis = self.basis
@@ -109,6 +116,8 @@ class ServingCheck(Check):
         seen = {Blind.FAILOVER}
         if self.keeps_data and self.basis is Basis.CONNECTIONS:
             seen.add(Blind.PORTS)
+        if self.result.grpc and self.basis is Basis.PROBE_PATH:
+            seen.add(Blind.REQUESTS)
         has_failed_tries = self.result.served is Served.NO and self.basis is not Basis.ENDPOINTS
         spots = super().beside(witnessed).blind_spots
         return BesideWitness(
@@ -148,8 +157,8 @@ class ServingCheck(Check):
             why = "its Service is node-local, so chaosd watched the endpoints on the victim's node"
             yield BlindSpot(self.workload, Blind.CALLERS, "callers", why=why)
         elif self.basis is Basis.ENDPOINTS and not self.keeps_data:
-            step = BEYOND_ENDPOINTS.get(self.result.cause, step_past_proxy(self.result)).text()
-            yield BlindSpot(self.workload, Blind.CALLERS, "callers", step)
+            step = BEYOND_ENDPOINTS.get(self.result.cause, step_past_proxy(self.result))
+            yield self._spot(Blind.CALLERS, "callers", step)
         else:
             yield from unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)
 
@@ -157,8 +166,7 @@ class ServingCheck(Check):
         # Most stores speak no HTTP, and their witness sends requests of their own kind.
         is_store = self.keeps_data and self.basis is Basis.CONNECTIONS
         if self.result.stops_at_proxy and not is_store:
-            step = step_past_proxy(self.result).text()
-            yield BlindSpot(self.workload, Blind.CALLERS, "the application", step)
+            yield self._spot(Blind.CALLERS, "the application", step_past_proxy(self.result))
         elif not is_store:
             yield from self._unchecked_requests()
         if unchecked := self.result.unchecked:
@@ -177,20 +185,37 @@ class ServingCheck(Check):
         looked_for = {*shown.passed, *shown.unknown, *(found.code for found in shown.weaknesses)}
         is_grpc = self.result.grpc or CLOSES_WITHOUT_GOAWAY in looked_for  # which has no paths
         if self.basis is Basis.CONNECTIONS:
-            yield BlindSpot(self.workload, Blind.REQUESTS, "responses", self._step_to_requests())
+            yield self._unchecked_responses()
+        elif self.basis is Basis.PROBE_PATH:
+            yield self._unchecked_pages()
         was_checked = CUTS_REQUESTS in looked_for and CUTS_REQUESTS not in shown.unknown
         # A crash or a freeze must cost the requests in flight.
         if self._is_graceful and not was_checked:
             yield self._unchecked_in_flight(is_grpc=is_grpc)
-        if self.basis is Basis.PROBE_PATH and not is_grpc:
-            has_path = self.result.cause is CheckCause.READINESS_PATH
-            step = Step.OTHER_PATH if has_path else Step.ADD_PATH
-            yield BlindSpot(self.workload, Blind.REQUESTS, "error responses", step.text())
 
-    def _step_to_requests(self) -> StepText:
+    def _unchecked_responses(self) -> BlindSpot:
         if self.result.cause is CheckCause.OWNERS_PATH:
-            return Step.FIX_CAUSE.text(why=self.result.why)
-        return (Step.ADD_CALLS if self.result.grpc else Step.ADD_PATH).text()
+            fix = Step.FIX_CAUSE.text(why=self.result.why)
+            return BlindSpot(self.workload, Blind.REQUESTS, "responses", fix)
+        step = Step.ADD_CALLS if self.result.grpc else Step.ADD_PATH
+        return self._spot(Blind.REQUESTS, "responses", step)
+
+    def _unchecked_pages(self) -> BlindSpot:
+        result = self.result
+        if result.grpc:
+            return self._spot(Blind.REQUESTS, "real calls", Step.ADD_WITNESS)
+        has_path = result.is_health_check or result.cause is CheckCause.READINESS_PATH
+        step = Step.OTHER_PATH if has_path else Step.ADD_PATH
+        return self._spot(Blind.REQUESTS, "error responses", step)
+
+    def _spot(self, code: Blind, what: str, step: Step) -> BlindSpot:
+        """Build a blind spot, with a command if the step is to name a path."""
+        spot = BlindSpot(self.workload, code, what, step.text())
+        if step not in (Step.ADD_PATH, Step.OTHER_PATH):
+            return spot
+        has_path = step is Step.OTHER_PATH
+        command = write_path_command(self.workload, self.result.route_path, overwrites=has_path)
+        return replace(spot, command=command)
 
     def _unchecked_in_flight(self, *, is_grpc: bool) -> BlindSpot:
         spot = BlindSpot(self.workload, Blind.IN_FLIGHT, "requests in flight")

@@ -203,7 +203,7 @@ class Finding(Struct, frozen=True):
             return True
         if later.measurement.served is Served.NO_SERVICE:
             return False
-        if later.worker and later.checks.result.method is earlier.checks.result.method:
+        if later.worker and _rank_method(later) >= _rank_method(earlier):
             return True  # its jobs were unchecked before too, even if it wasn't known as a worker
         return _sees_as_much(earlier, later)
 
@@ -230,7 +230,15 @@ def _sees_as_much(earlier: WorkloadAssessment, later: WorkloadAssessment) -> boo
     if not earlier.checks.main.is_measured and earlier.coverage.basis is not Basis.PATH:
         # Another check saw the failure, and a Service check without a result omits this spot.
         was_blind |= {Blind.REQUESTS}
+    then, now = earlier.checks.main.result, later.checks.main.result
+    if then.method is now.method is Method.PATH and then.path in (None, now.path):
+        was_blind |= {Blind.REQUESTS}  # the fix may be a probe that requests this path
     return Blind.CALLERS in was_blind or _blind_spots(later) <= was_blind
+
+
+def _rank_method(assessment: WorkloadAssessment) -> int:
+    """Higher for a check that sees more."""
+    return [None, *Method].index(assessment.checks.result.method)
 
 
 def _has_shown_exit(assessment: WorkloadAssessment) -> bool:

@@ -39,7 +39,6 @@ from chaosd.evidence.fleet.rounds import Round, describe_rounds
 from chaosd.evidence.fleet.status_log import StatusLog
 from chaosd.evidence.fleet.tally import Tally, outdated_kinds, recovery_times, tallies
 from chaosd.evidence.outcome import EVIDENCE_SPAN
-from chaosd.evidence.proxy_doubts import without_unsure_passes
 from chaosd.evidence.stuck_callers import PastFreeze, StuckCallers, summarize_freeze
 from chaosd.evidence.witness import weakness_of_loss
 from chaosd.evidence.wording.checks.table import what_counts
@@ -247,7 +246,6 @@ class Profile(Struct, frozen=True, gc=False):
     created: datetime = LONG_AGO
     chart: str | None = None
     spared: Spared | None = None
-    possible_proxy: str | None = None
 
 
 class Running(Struct, frozen=True):
@@ -396,7 +394,7 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _K
     risks = running.nightly.get(workload, ())
     profile = running.profiles.get(workload) or Profile()
     revision = running.workloads.get(workload, UNKNOWN)
-    assessments = without_unsure_passes(past.of(workload), revision, profile.possible_proxy)
+    assessments = past.of(workload)
     older_kills = running.sums.get(workload)
     counted = since_last_change(assessments, revision)
     by_action = tallies(counted, revision.release)

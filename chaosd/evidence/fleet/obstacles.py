@@ -69,7 +69,7 @@ def why_unjudged(assessment: WorkloadAssessment) -> Unjudged:
     """Say why a workload that didn't fail a kill didn't pass it either."""
     if assessment.is_forgiven:
         return Unjudged.FORGIVEN
-    if assessment.outcome is Outcome.SURVIVED and assessment.has_failed_probe:
+    if assessment.has_withstood and assessment.has_failed_probe:
         return Unjudged.PROBE_FAILED
     if has_doubtful_timeouts(assessment):
         return Unjudged.SLOW_PODS

@@ -24,11 +24,14 @@ from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.obstacles import NEEDS_WITNESS, PHRASES
 from chaosd.evidence.fleet.partial_passes import UNSEEN_PHRASES, find_unseen
 from chaosd.evidence.fleet.progress import ServiceStatus, StatusChange
+from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.text import several
 
 FIXED_SPAN = timedelta(days=30)
 _WEEK = timedelta(weeks=1)
 _PASSED = "Passed, but not fully tested"
+_RECOVERED = "Good so far, but not passed yet"
+_STAND_IN = {ServiceStatus.RECOVERED: "tested only by a health check or by connections"}
 _Code = TypeVar("_Code", bound=str)
 
 
@@ -38,6 +41,7 @@ class Counts(Struct, frozen=True, rename="camel"):
     needs_fix: int = 0
     changed: int = 0
     passed: int = 0
+    recovered: int = 0
     unjudged: int = 0
     untested: int = 0
     forgotten: int = 0
@@ -64,6 +68,7 @@ _PREDICATES = {
     ServiceStatus.NEEDS_FIX: ("needs a fix", "need a fix"),
     ServiceStatus.CHANGED: ("awaits a retest", "await a retest"),
     ServiceStatus.PASSED: ("passed", "passed"),
+    ServiceStatus.RECOVERED: ("recovered", "recovered"),
     ServiceStatus.UNJUDGED: ("has no clear result", "have no clear result"),
     ServiceStatus.UNTESTED: ("is untested", "are untested"),
     ServiceStatus.FORGOTTEN: ("is no longer known", "are no longer known"),
@@ -97,7 +102,8 @@ class Overview(Struct, frozen=True, rename="camel"):
     as they are; ``left_out`` are spared on purpose. ``fixed`` counts the services with a fix that a
     kill confirmed in 30 days, and ``with_risks`` those that the nightly scan named. ``old_losses``
     lost data before their setup changed, and no kill has confirmed a fix. ``blind_spots`` groups
-    the services that passed by what their kills could not see.
+    the services that passed by what their kills could not see. ``recovered`` has those of that
+    status, and ``path_command`` names a path for one of them.
     """
 
     counts: Counts = Counts()
@@ -110,6 +116,8 @@ class Overview(Struct, frozen=True, rename="camel"):
     old_losses: tuple[str, ...] = ()
     weeks: tuple[WeekCounts, ...] = ()
     blind_spots: tuple[Group, ...] = ()
+    recovered: tuple[Group, ...] = ()
+    path_command: str | None = None
 
     @property
     def obstacles(self) -> list[tuple[str, tuple[Group, ...]]]:
@@ -123,10 +131,23 @@ class Overview(Struct, frozen=True, rename="camel"):
 
     @property
     def groups(self) -> list[tuple[str, tuple[Group, ...]]]:
-        """The passes with a blind spot, and then the obstacles."""
-        return (
-            [(_PASSED, self.blind_spots), *self.obstacles] if self.blind_spots else self.obstacles
-        )
+        """The recoveries, the passes with a blind spot, and then the obstacles."""
+        headings = ((_RECOVERED, self.recovered), (_PASSED, self.blind_spots))
+        return [*(pair for pair in headings if pair[1]), *self.obstacles]
+
+    @property
+    def step_to_passes(self) -> str | None:
+        """Say how services that only recovered can pass. It ends with a command."""
+        if command := self.path_command:
+            return f"To test what users get, name a page that they request, as in: {command}"
+        if self.recovered:
+            return f"To see what a pass needs, run: chaosd report {self.recovered[0].workloads[0]}"
+        return None
+
+    @property
+    def recovered_in_short(self) -> str | None:
+        step = f"To test what users get, set {CHECK_PATH}."
+        return f"{_RECOVERED}: {self.recovered[0].in_short}. {step}" if self.recovered else None
 
     @property
     def blind_spots_in_short(self) -> str | None:
@@ -186,7 +207,12 @@ def build_overview(
     spared = [(service.spared, service) for service in services if service.spared]
     unjudged = ((service.unjudged, service) for service in services if service.unjudged)
     unseen = ((spot, service) for service in services for spot in find_unseen(service))
+    recovered = [service for service in services if service.status is ServiceStatus.RECOVERED]
+    tallies = (tally for service in recovered for tally in service.by_action)
+    commands = (spot.command for tally in tallies for spot in tally.blind_spots)
     return Overview(
+        recovered=_group(((service.status, service) for service in recovered), _STAND_IN),
+        path_command=next(filter(None, commands), None),
         counts=counts,
         causes=group_by_cause(services),
         unjudged=_group(unjudged, PHRASES),

@@ -11,7 +11,7 @@ couldn't judge open gRPC channels.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from enum import StrEnum
 
 from chaosd.evidence.coverage import Blind
@@ -19,7 +19,6 @@ from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.progress import ServiceStatus
 from chaosd.evidence.fleet.tally import Tally
 from chaosd.ledger.failure_kind import FailureKind
-from chaosd.ledger.shown import Method
 
 
 class Unseen(StrEnum):
@@ -27,15 +26,11 @@ class Unseen(StrEnum):
 
     BALANCER = "uncheckedBalancer"
     CALLERS = "unseenCallers"
-    HEALTH_CHECK = "onlyHealthCheck"
-    CONNECTIONS = "onlyConnections"
 
 
 UNSEEN_PHRASES = {
     Unseen.BALANCER: "whose load balancer wasn't tested",
     Unseen.CALLERS: "whose real clients weren't observed",
-    Unseen.HEALTH_CHECK: "whose test requested only a health check",
-    Unseen.CONNECTIONS: "whose test only opened connections",
 }
 """What follows a number of services."""
 
@@ -52,18 +47,6 @@ def find_unseen(service: Judgement) -> Iterator[Unseen]:
     judged = (tally for tally in service.by_action if not tally.action.costs_an_outage)
     if _has_spot(judged, Blind.CALLERS, Blind.OPEN_CHANNELS):
         yield Unseen.CALLERS
-    if stand_in := _find_stand_in([tally for tally in service.by_action if tally.survived]):
-        yield stand_in
-
-
-def _find_stand_in(passes: Sequence[Tally]) -> Unseen | None:
-    """Name the best that a service's passes rest on, unless that is its own path or witness."""
-    methods = {method for tally in passes for method in tally.methods}
-    if Method.PATH in methods or any(tally.witnessed for tally in passes):
-        return None
-    if Method.PROBE_PATH in methods:
-        return Unseen.HEALTH_CHECK
-    return Unseen.CONNECTIONS if Method.CONNECTIONS in methods else None
 
 
 def _has_spot(tallies: Iterable[Tally], *codes: Blind) -> bool:

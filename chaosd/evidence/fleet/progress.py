@@ -52,8 +52,10 @@ class ServiceStatus(StrEnum):
     CHANGED = "changed"
     """It awaits a retest: its setup has changed since a finding, or a person withdrew a failure."""
     PASSED = "passed"
+    RECOVERED = "recovered"
+    """It has withstood its tests, but those were only of a health check or of connections."""
     UNJUDGED = "unjudged"
-    """It recovered, but no kill could show that it survives."""
+    """It was Ready again, but its kills had no test that could have failed."""
     UNTESTED = "untested"
     FORGOTTEN = "forgotten"
     """Only of past weeks: the kills that counted then are now too old to be known."""
@@ -278,14 +280,18 @@ class Progress:
 
     def _update_status(self, assessment: WorkloadAssessment) -> None:
         """Note whether this setup has passed, and record a change of the status."""
-        loses_pass = withdraws_pass(assessment) and self._setup_result is ServiceStatus.PASSED
+        has_result = self._setup_result in (ServiceStatus.PASSED, ServiceStatus.RECOVERED)
+        loses_pass = withdraws_pass(assessment) and has_result
         if not (assessment.outcome.is_conclusive or loses_pass):
             return
         self._newest = assessment
         is_first_of_setup = self._setup_result is ServiceStatus.UNTESTED
-        has_survived = assessment.outcome is Outcome.SURVIVED and not assessment.has_failed_probe
-        if has_survived and assessment.aim.tested is Tested.APPLICATION:
-            self._setup_result = ServiceStatus.PASSED
+        has_withstood = assessment.has_withstood and not assessment.has_failed_probe
+        if has_withstood and assessment.aim.tested is Tested.APPLICATION:
+            if assessment.outcome is Outcome.SURVIVED:
+                self._setup_result = ServiceStatus.PASSED
+            elif self._setup_result is not ServiceStatus.PASSED:
+                self._setup_result = ServiceStatus.RECOVERED
             self._passed_kinds.add(assessment.kind)
             self._doubted_kinds.discard(assessment.kind)
         elif has_doubtful_timeouts(assessment) and assessment.kind in self._passed_kinds:

@@ -95,4 +95,4 @@ def _lacks_usable_check(assessed: WorkloadAssessment) -> bool:
     if check.served is Served.NOT_MEASURED:
         lacks_request = check.method is Method.ENDPOINTS and assessed.shown.freeze is not None
         return lacks_request or check.cause is CheckCause.UNPROBED
-    return not (main.is_proof and assessed.aim.tested.can_survive)
+    return not (main.could_have_failed and assessed.aim.tested.can_survive)

@@ -78,14 +78,11 @@ class PastKill(Struct, frozen=True, gc=False):
 
     # For ``after``.
     decides_after: bool = False
-    allows_harsher: bool = False
-    """Whether it meets a policy's ``after``, judged alone."""
     has_caveat: bool = False
     """Whether it was no clean test."""
     proxied: Proxied | None = None
     passed_by: Method | None = None
-    """The method of its Service check, if it has survived by that alone, maybe through a proxy."""
-    is_unproxied: bool = False
+    """The method of its Service check, if it has withstood that alone, maybe through a proxy."""
     record: bytes | None = None
     """The compressed kill. Only the few workloads with a failure and a later pass need it."""
     dictionary: bytes = b""
@@ -230,11 +227,9 @@ def _summarize_result(
         failure=failure,
         ends_sparing=failure is None and ends_sparing(assessed),
         decides_after=decides_after(assessed),
-        allows_harsher=assessed.allows_harsher,
         has_caveat=has_caveat,
         proxied=proxy_of(assessed),
         passed_by=method_of_pass(assessed),
-        is_unproxied=assessed.checks.main.result.is_unproxied,
         has_finding=has_failed or has_weakness,
         awaits_repeat=outcome is Outcome.UNMEASURED and _awaits_repeat(assessed),
         dead_end=DeadEnd.NO if has_caveat else dead_end_of(assessed),

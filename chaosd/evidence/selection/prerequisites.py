@@ -4,12 +4,11 @@ A workload that can't survive a graceful eviction won't survive a crash either, 
 only hurt its users. For example, a crash policy has ``after: evict``. It skips web with "it must
 first survive one eviction", until web's last eviction is a pass with its present setup.
 
-The pass must also be believable. It doesn't count if it hit only a sidecar, if a proxy may have
-answered for the application, or if the report still holds an earlier failure against the workload.
+The pass must also be believable. It doesn't count if it hit only a sidecar, if a proxy answered for
+the application, or if the report still holds an earlier failure against the workload. RECOVERED is
+enough only if the owner's annotation names the harsher action.
 
-A crash in which only chaosd's kept connection failed is enough, although it counts as recovered:
-callers that follow the Service's endpoints weren't hurt. Dry runs don't count. ``after`` isn't
-checked again once the kill is recorded in the ledger.
+Dry runs don't count. ``after`` isn't checked again once the kill is recorded in the ledger.
 """
 
 from __future__ import annotations
@@ -20,12 +19,11 @@ from datetime import datetime
 from chaosd.config.model import Policy
 from chaosd.evidence.fleet.progress import Standing
 from chaosd.evidence.outcome import EVIDENCE_SPAN, Outcome
-from chaosd.evidence.proxy_doubts import has_overlooked_proxies
 from chaosd.evidence.selection.past_kills import PastKill, doubts_from, records_of
 from chaosd.evidence.selection.standings import Standings
 from chaosd.history.kinds import nouns, possible_kinds
 from chaosd.history.revision import has_new_setup
-from chaosd.k8s.owner_keys import ACTIONS
+from chaosd.k8s.owner_keys import ACTIONS, CHECK_PATH
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
 from chaosd.reasons import Code, Reason, Reasons
@@ -38,7 +36,6 @@ def unearned_reasons(
     now: datetime,
     *,
     is_asked: bool,
-    possible_proxy: str | None = None,
     withdrawals: Sequence[int] = (),
     standings: Standings | None = None,
 ) -> Reasons:
@@ -69,15 +66,21 @@ def unearned_reasons(
             why = failure
         elif last.is_sidecar_pass:
             why = f"its last {noun} hit a sidecar, and not its application"
-        elif not (last.allows_harsher or is_asked):
-            step = f"its owner can list {policy.action} in the workload's {ACTIONS}"
-            why = f"its last {noun} showed only that it recovers; {step}"
-        elif not is_asked and (doubt := _explain_proxy_doubt(last, recent, possible_proxy)):
-            why = doubt
+        elif not (last.outcome is Outcome.SURVIVED or is_asked):
+            why = f"its last {noun} showed only that it recovers; {_describe_consent(policy, last)}"
+        elif not is_asked and _has_checked_only_proxy(last, recent):
+            why = f"another kill has shown that its last {noun} checked only its proxy"
         else:
             continue
         return (Reason(Code.NOT_EARNED, f"it must first survive one {noun}: {why}"),)
     return ()
+
+
+def _describe_consent(policy: Policy, last: PastKill) -> str:
+    step = f"list {policy.action} in the workload's {ACTIONS}"
+    if last.passed_by:  # it has withstood test requests, so a better one could pass
+        step = f"name a page that users request in {CHECK_PATH}, or {step}"
+    return f"its owner can {step}"
 
 
 def _has_failed_last_full_drain(kills: Sequence[PastKill]) -> bool:
@@ -125,18 +128,8 @@ def _explain_unfixed_failure(
     }.get(judgement.standing)
 
 
-def _explain_proxy_doubt(
-    last: PastKill, kills: Sequence[PastKill], possible_proxy: str | None
-) -> str | None:
-    """Say why the ``last`` pass may be that of a proxy; None if it stands."""
-    noun, _ = nouns(last.kind)
-    if doubts_from(kills).correct(last.revision, last.passed_by, last.proxied):
-        return f"another kill has shown that its last {noun} checked only its proxy"
-    if not (possible_proxy and has_overlooked_proxies(last.passed_by, last.proxied)):
-        return None
-    if any(kill.is_unproxied and not has_new_setup(kill.revision, last.revision) for kill in kills):
-        return None
-    return f"its last {noun} may have checked only container {possible_proxy}"
+def _has_checked_only_proxy(last: PastKill, kills: Sequence[PastKill]) -> bool:
+    return doubts_from(kills).correct(last.revision, last.passed_by, last.proxied) is not None
 
 
 def unreachable_kinds(policy: Policy, policies: Sequence[Policy]) -> list[FailureKind]:

@@ -28,7 +28,11 @@ from chaosd.evidence.wording.dead_node import find_excused
 from chaosd.evidence.wording.partial_drain import describe_full_drain
 from chaosd.evidence.wording.untested import describe_untested, find_worst_blind_spot
 from chaosd.evidence.wording.workload_names import name_worst_first
-from chaosd.evidence.wording.worth import describe_worth, warn_of_open_connections
+from chaosd.evidence.wording.worth import (
+    describe_recovery,
+    describe_worth,
+    warn_of_open_connections,
+)
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import TAINT
 from chaosd.history.records import Kill
@@ -63,7 +67,8 @@ def describe_next_step(kill: Kill, assessment: Assessment, workload: str) -> str
     if assessment.outcome.has_passed and assessment.caveats:
         return f"Not a pass. {step}"
     if assessment.outcome is Outcome.RECOVERED and not assessment.weaknesses:
-        return f"Neither a pass nor a failure. {step}"
+        is_calm = not (_has_warning(kill) or _find_hurt_by_drain(kill, assessment))
+        return f"{describe_recovery(kill, assessment, is_calm=is_calm)} {step}"
     return step
 
 
@@ -127,7 +132,9 @@ def _step_after_pass(kill: Kill, assessment: Assessment, workload: str) -> str:
         sentences += describe_untested(assessment, workload)
     elif facts_of(kill.kind.action).is_graceful:
         sentences.append(f"chaosd can't test {OPEN_CONNECTIONS}.")
-    sentences += filter(None, [warn_of_open_connections(kill, assessment)])
+    if warning := warn_of_open_connections(kill, assessment):
+        has_command = assessment.blind_spots and find_worst_blind_spot(assessment).command
+        sentences.insert(-1 if has_command else len(sentences), warning)
     return " ".join(sentences) or "chaosd has no further test to suggest."
 
 
@@ -146,9 +153,14 @@ def _introduce_untested(kill: Kill, assessment: Assessment) -> Iterable[str]:
     workers = (assessed.worker for assessed in assessment.workloads.values())
     if any(worker and worker.hang is Hang.NO_PROBE for worker in workers):
         return ["Consider a liveness probe that fails when it hangs."]
+    return describe_worth(kill, assessment, has_warning=_has_warning(kill))
+
+
+def _has_warning(kill: Kill) -> bool:
+    """Whether another line of the result names a problem."""
     drain = kill.shown.partial_drain
-    has_warning = (drain and any(describe_full_drain(drain))) or list_unexplained(kill.shown)
-    return describe_worth(kill, assessment, has_warning=bool(has_warning or kill.shown.hung))
+    has_forecast = drain and any(describe_full_drain(drain))
+    return bool(has_forecast or list_unexplained(kill.shown) or kill.shown.hung)
 
 
 def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], workload: str) -> str:

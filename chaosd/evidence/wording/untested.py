@@ -45,31 +45,48 @@ def find_worst_blind_spot(assessment: Assessment) -> BlindSpot:
     own = deciding.coverage.blind_spots if deciding else ()
     spots = (*own, *assessment.blind_spots)
     worst = min(spots, key=lambda spot: spot.code is not Blind.DATA)
-    if worst.code is not Blind.IN_FLIGHT:
+    if worst.code not in (Blind.IN_FLIGHT, Blind.SESSIONS):
         return worst
     return next((spot for spot in spots if spot.code is Blind.REQUESTS), worst)
 
 
 def describe_untested(assessment: Assessment, workload: str) -> Iterator[str]:
-    """Yield sentences on the most important blind spot and how to test it, and then on the rest."""
+    """Yield sentences on the most important blind spot and how to test it, and then on the rest.
+
+    A command is the only step, and comes last, so that it can be copied.
+    """
     worst = find_worst_blind_spot(assessment)
     whose = "" if worst.workload == workload else f" for {worst.workload}"
+    if worst.command:
+        yield from _describe_others(assessment, worst, workload)
+        users = "users" if worst.workload == workload else f"the users of {worst.workload}"
+        yield f"To test what {users} get, name a page that they request: {worst.command}"
+        return
     yield f"Not tested{whose}: {spell_out(worst)}."
     yield from describe_how_to_test(worst)
     rest = [spot for spot in assessment.blind_spots if spot != worst]
     if same := [spell_out(spot) for spot in rest if spot.workload == worst.workload]:
         yield f"Also not tested: {'; '.join(same)}."
-    if others := {spot.workload for spot in rest} - {worst.workload, workload}:
-        hit = [assessed for name, assessed in assessment.workloads.items() if name in others]
-        if all(assessed.outcome is Outcome.SURVIVED for assessed in hit):
-            yield "To see what wasn't tested in the other workloads, run: chaosd report"
-        else:
-            yield f"chaosd didn't fully test {name_worst_first(hit)} either."
+    yield from _describe_others(assessment, worst, workload)
+
+
+def _describe_others(assessment: Assessment, worst: BlindSpot, workload: str) -> Iterator[str]:
+    others = {spot.workload for spot in assessment.blind_spots} - {worst.workload, workload}
+    hit = [assessed for name, assessed in assessment.workloads.items() if name in others]
+    if worst.command:
+        if without_pass := [each for each in hit if each.outcome is not Outcome.SURVIVED]:
+            yield f"{name_worst_first(without_pass)} got no pass either."
+    elif any(assessed.outcome is not Outcome.SURVIVED for assessed in hit):
+        yield f"chaosd didn't fully test {name_worst_first(hit)} either."
+    elif hit:
+        yield "To see what wasn't tested in the other workloads, run: chaosd report"
 
 
 def describe_how_to_test(spot: BlindSpot) -> Iterator[str]:
     """Yield a sentence on how to test a blind spot, or on why chaosd can't, if either is known."""
-    if spot.step:
+    if spot.command:
+        yield f"To test that, name a page that users request: {spot.command}"
+    elif spot.step:
         # For a caller that stays on a frozen pod, the step may be a fix instead of a test.
         label = "Next:" if spot.code is Blind.OPEN_CHANNELS else "To test that,"
         yield f"{label} {spot.step.removesuffix('.')}."

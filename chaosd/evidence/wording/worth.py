@@ -1,7 +1,7 @@
-"""Tells the reader of a pass how much it is worth, since a pass can have failures or a stand-in.
+"""Tells the reader of a pass or a recovery how much it is worth.
 
-For example: "Found nothing to fix" needs the owner's path or a witness, and no failures. Otherwise
-the result says "It passed, but real clients may have seen failures too", or names the stand-in.
+For example, "Found nothing to fix" needs a pass without failures. A workload whose health check
+answered every request is "Good so far, but not a pass yet".
 """
 
 from __future__ import annotations
@@ -10,7 +10,6 @@ from collections.abc import Iterator, Sequence
 
 from chaosd.actions import facts_of
 from chaosd.evidence.assessment import Assessment, has_callers
-from chaosd.evidence.checks.additional import Effect
 from chaosd.evidence.coverage import HUNG_STREAMS, Basis
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.dead_node import has_stayed_down
@@ -20,9 +19,25 @@ from chaosd.history.records import Kill
 NOTHING_TO_FIX = "Found nothing to fix."
 _WITH_FAILURES = "It passed, but real clients may have seen failures too."
 _NOTICE_SOONER = "To shorten them, make its readiness probe notice a hang sooner."
-_ONLY_GRPC_HEALTH = "Real calls can fail while a health check answers."
-_ONLY_CONNECTIONS = "Passed for connections only."
 _OWNERS_BASES = (Basis.PATH, Basis.URL)
+_STAND_INS = {Basis.PROBE_PATH: "health checks", Basis.CONNECTIONS: "connections"}
+
+
+def describe_recovery(kill: Kill, assessment: Assessment, *, is_calm: bool) -> str:
+    """Say in a sentence that RECOVERED is no failure and no pass, and what it was worth.
+
+    ``is_calm``: no other line of the result names a problem.
+    """
+    hit = [each for each in assessment.workloads.values() if has_callers(kill, each.workload)]
+    bases = {each.checks.main.basis for each in hit if each.outcome is Outcome.RECOVERED}
+    tested = [name for basis, name in _STAND_INS.items() if basis in bases]
+    if not (is_calm and tested and all(each.has_withstood for each in hit)):
+        return "Neither a pass nor a failure."
+    news = "Within the limit" if any(map(has_failures, hit)) else "Good so far"
+    if len(hit) > 1:
+        return f"{news}, but not a pass yet: chaosd tested some only with {' or '.join(tested)}."
+    what = "its health check" if Basis.PROBE_PATH in bases else "connections"
+    return f"{news}, but not a pass yet: chaosd tested only {what}."
 
 
 def describe_worth(kill: Kill, assessment: Assessment, *, has_warning: bool) -> Iterator[str]:
@@ -40,11 +55,6 @@ def describe_worth(kill: Kill, assessment: Assessment, *, has_warning: bool) -> 
         yield from _describe_unavoidable([each for each in hit if has_failures(each)])
     elif all(map(_is_tested_by_owner, hit)) and not has_warning:
         yield NOTHING_TO_FIX
-    elif hit and all(map(_has_only_connected, hit)):
-        yield _ONLY_CONNECTIONS
-    # For HTTP, a blind spot says this. chaosd has no step that would send a real gRPC call.
-    if any(_has_only_grpc_health(each) for each in hit):
-        yield _ONLY_GRPC_HEALTH
 
 
 def _describe_unavoidable(hurt: Sequence[WorkloadAssessment]) -> Iterator[str]:
@@ -83,13 +93,3 @@ def _has_waited_for_probe(assessed: WorkloadAssessment) -> bool:
     """Whether test requests failed while a frozen pod was still in its Service."""
     pod = assessed.shown.freeze
     return bool(pod and pod.callers_failed and pod.left_service is not None)
-
-
-def _has_only_connected(assessed: WorkloadAssessment) -> bool:
-    is_alone = not (assessed.witnessed or assessed.checks.with_effect(Effect.PASSES))
-    return assessed.coverage.basis is Basis.CONNECTIONS and is_alone
-
-
-def _has_only_grpc_health(assessed: WorkloadAssessment) -> bool:
-    coverage = assessed.coverage
-    return coverage.grpc and coverage.basis is Basis.PROBE_PATH and not assessed.witnessed

@@ -18,7 +18,16 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from chaosd.history.old_records import callers, fixes, front_door, nodes, proxies, reasons, traffic
+from chaosd.history.old_records import (
+    callers,
+    fixes,
+    front_door,
+    health_checks,
+    nodes,
+    proxies,
+    reasons,
+    traffic,
+)
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.so_far import shown_so_far
@@ -41,6 +50,7 @@ _OF_SHOWN = (
     proxies.with_hit_role,
     callers.with_protocols,
     front_door.with_failures_together,
+    health_checks.with_health_checks,
 )
 
 

@@ -70,6 +70,7 @@ class CutSampler:
         self._span: Span | None = None
         self._why_no_path: Why | None = None
         self._lacks_http = False
+        self._has_probed_path = False
         self._destination: Destination | None = None
         self._front: str | None = None
         self._why_stopped: str | None = None
@@ -94,6 +95,7 @@ class CutSampler:
             ports = sorted({port for port, _ in destination.ports})
             self._service = HitService(subject.workload, name, due, ports)
         self._lacks_http = lacks_http(self._first, destination.serving)
+        self._has_probed_path = destination.serving.has_probed_path
         if subject.path is None or subject.is_remote:
             return
         route = choose_request(subject.path, self._first, destination.serving)
@@ -241,6 +243,7 @@ class CutSampler:
         watched = self._watched()
         check, pod = check_cut_pod(self._span, watched)
         check = replace(with_reach_in_cut(check, pod, self._front), lacks_http=self._lacks_http)
+        check = replace(check, is_health_check=watched.has_path and self._has_probed_path)
         shown = Shown()
         if cut.packets != 0:  # otherwise the cut caused nothing that happened
             is_complete = bool(cut.packets) and cut.thaw is Thaw.HELD

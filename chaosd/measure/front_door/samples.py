@@ -95,6 +95,8 @@ class DoorSamples:
             self._result = None
             return
         self._result = DoorResult(entry.door.route, other=entry.other, is_url=plan.url is not None)
+        if plan.url is not None and pod.is_health_check(entry.door.path, is_url=True):
+            self._result = replace(self._result, is_health_check=True)
         self.evicted = Evicted(pod, destination.serving, read_patchable(api, pod))
         self._is_readiness_path = is_readiness_path(
             entry.door.path, pod, destination.serving, is_url=plan.url is not None

@@ -419,7 +419,10 @@ def with_ports(check: ServiceCheck, serving: Serving) -> ServiceCheck:
         lacks_http=serving.lacks_http,
         worker=serving.worker,
         routing=serving.routing,
+        is_health_check=check.method is Method.PATH and serving.has_probed_path,
     )
+    if (check.is_health_check or check.method is not Method.PATH) and serving.routed_path != "/":
+        check = replace(check, route_path=serving.routed_path)
     if check.method in (None, Method.ENDPOINTS):
         return check
     grpc = serving.protocol in HTTP2_ONLY

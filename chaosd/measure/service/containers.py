@@ -202,6 +202,18 @@ class ServingPod(Pod, frozen=True):
         proxies = mesh_sidecars(self.containers)
         return tuple(own for own in self.spec.containers or () if own.name not in proxies)
 
+    def is_health_check(self, path: str | None, *, is_url: bool = False) -> bool:
+        """Whether a readiness or liveness probe requests this path, at any port.
+
+        ``/`` is a page for users too. So is a path that only a startup probe has: chaosd suggests
+        such probes. With ``is_url``, an ingress may remove a prefix on the way.
+        """
+        asked = CheckedPort(path=path or "/").bare_path
+        pairs = ((own.readiness_probe, own.liveness_probe) for own in self.own_containers)
+        probes = (probe for pair in pairs for probe in pair)
+        probed = {probe.http_get.bare_path for probe in probes if probe and probe.http_get} - {"/"}
+        return asked in probed or (is_url and asked.endswith(tuple(probed)))
+
 
 class Patchable(Struct, frozen=True):
     """What a patch of a pod's template can use."""

@@ -114,6 +114,8 @@ class Serving(Struct, frozen=True):
     """Whether any of the pod's Services has a session affinity."""
     routed_path: str | None = None
     """A path that an Ingress or an HTTPRoute sends to the port. It is only for advice."""
+    has_probed_path: bool = False
+    """Whether the path that its owner named is a health check."""
 
     @property
     def routing(self) -> tuple[Routing, ...]:
@@ -297,7 +299,8 @@ def serving(
     """
     grace = pod.spec.termination_grace_period_seconds
     proxy = mesh_proxy(pod) or (subject.namespace_proxy if subject else None)
-    unserved = Serving(grace=grace, proxy=proxy, shape=shape_of(pod))
+    is_probed = subject is not None and pod.is_health_check(subject.path)
+    unserved = Serving(grace=grace, proxy=proxy, shape=shape_of(pod), has_probed_path=is_probed)
     choice = None
     if subject and subject.service is not None:
         if not (choice := parse_local_service_port(subject.service, pod.namespace)):
@@ -355,6 +358,7 @@ def _choose_service(
     options |= {name: chooser.consider(listings[name], None) for name in listings.keys() - options}
     best = min(options, key=lambda name: (options[name].rank, name))
     shape = shape_of(pod, options[best].serving.port)
+    routed_path = options[best].serving.routed_path
     return replace(
         options[best].serving,
         shape=replace(shape, mesh=options[best].serving.proxy),
@@ -365,6 +369,7 @@ def _choose_service(
         bypasses_balancer=has_balancer and not is_reachable,
         local_service=local_service,
         has_sessions=is_sticky,
+        routed_path=None if pod.is_health_check(routed_path) else routed_path,
     )
 
 

@@ -111,6 +111,7 @@ def _list_notes(evidence: Evidence) -> Iterator[str | None]:
     yield overview.losses_in_short
     yield overview.witness_note
     yield overview.fixes_in_short
+    yield overview.recovered_in_short
     yield overview.blind_spots_in_short
     yield from evidence.pace
     yield overview.risks_in_short

@@ -36,6 +36,7 @@ _WORST_FIRST = (
     ServiceStatus.CHANGED,
     ServiceStatus.UNJUDGED,
     ServiceStatus.UNTESTED,
+    ServiceStatus.RECOVERED,
     ServiceStatus.PASSED,
 )
 

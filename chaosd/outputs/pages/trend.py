@@ -15,6 +15,7 @@ _NAMES = {
     ServiceStatus.NEEDS_FIX: "need a fix",
     ServiceStatus.CHANGED: "await a retest",
     ServiceStatus.PASSED: "passed",
+    ServiceStatus.RECOVERED: "recovered",
     ServiceStatus.UNJUDGED: "no clear result",
     ServiceStatus.UNTESTED: "untested",
     ServiceStatus.FORGOTTEN: "no longer known",

@@ -86,9 +86,9 @@ class Shop:
         self._deploy(witness, {"chaosd.io/witness-for": f"deployment/{backend.name}"})
         self._kubectl("annotate", "deployment", backend.name, "chaosd.io/witness=witness:80")
 
-    def count_passed_and_fixed(self) -> tuple[int, int]:
+    def count_healthy_and_fixed(self) -> tuple[int, int]:
         overview = self._chaosd.ask("report", self._namespace)["overview"]
-        return overview["counts"].get("passed", 0), overview["fixed"]
+        return overview["counts"]["passed"] + overview["counts"]["recovered"], overview["fixed"]
 
     def freeze(self, backend: Workload, *, is_called: bool) -> Freeze:
         """Freeze the pod that serves the shopper, or the other one."""

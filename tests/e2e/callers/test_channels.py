@@ -42,20 +42,20 @@ def test_the_stuck_caller_is_named_and_its_fix_is_confirmed(
     assert (seen["workload"], seen["conduct"]) == (name, "keptSending")
     assert seen["last"] == pytest.approx(stuck.outage, abs=5)
     assert name in chaosd.run("report", backend.key(chaosd.shop)).stdout
-    assert shop.count_passed_and_fixed() == (0, 0)
+    assert shop.count_healthy_and_fixed() == (0, 0)
 
     shop.release(caller, "documented")
     idle = shop.freeze(backend, is_called=False)
     assert (idle.failures, idle.kill["outcome"], idle.callers) == (0, "recovered", [])
-    assert shop.count_passed_and_fixed() == (0, 0)
+    assert shop.count_healthy_and_fixed() == (0, 0)
 
     fixed = shop.freeze(backend, is_called=True)
     assert fixed.failures
     assert fixed.outage < TOLERANCE
-    assert fixed.kill["outcome"] == "survived"
+    assert fixed.kill["outcome"] == "recovered"
     (seen,) = fixed.callers
     assert (seen["workload"], seen["conduct"]) == (name, "letGo")
-    assert shop.count_passed_and_fixed() == (1, 1)
+    assert shop.count_healthy_and_fixed() == (1, 1)
     assert chaosd.cluster.pod_uids(chaosd.shop, backend) == backend_pods
     print(chaosd.run("history").stdout)
 
@@ -75,8 +75,8 @@ def test_http2_over_tls_fails_until_the_caller_sends_pings(chaosd: Release) -> N
     shop.release(STOREFRONT, "documented")
     fixed = shop.freeze(BOOKS, is_called=True)
     assert 0 < fixed.outage < TOLERANCE
-    assert fixed.kill["outcome"] == "survived"
-    assert shop.count_passed_and_fixed() == (1, 1)
+    assert fixed.kill["outcome"] == "recovered"
+    assert shop.count_healthy_and_fixed() == (1, 1)
     print(chaosd.run("history").stdout)
 
 
@@ -93,7 +93,7 @@ def test_keepalive_alone_does_not_fix_grpc_js(chaosd: Release) -> None:
     redialed = shop.freeze(SHIPPING, is_called=True)
     assert redialed.outage > TOLERANCE
     assert (redialed.kill["outcome"], redialed.callers[0]["conduct"]) == ("recovered", "letGo")
-    assert shop.count_passed_and_fixed() == (0, 0)
+    assert shop.count_healthy_and_fixed() == (0, 0)
 
     # The retest isn't used up, so this needs no `chaosd forgive`.
     shop.release(CART, "shipping-peers:8080", "documented")
@@ -104,5 +104,5 @@ def test_keepalive_alone_does_not_fix_grpc_js(chaosd: Release) -> None:
     assert fixed.failures or witnessed.get("failed")
     assert fixed.outage < TOLERANCE
     assert fixed.kill["outcome"] == "survived"
-    assert shop.count_passed_and_fixed() == (1, 1)
+    assert shop.count_healthy_and_fixed() == (1, 1)
     print(chaosd.run("history").stdout)

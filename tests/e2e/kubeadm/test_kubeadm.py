@@ -174,7 +174,7 @@ def test_the_leading_controller_manager_is_replaced(extended: Release, nodes: Co
 def test_a_drain_of_a_worker_is_survived(
     cluster: Cluster, extended: Release, spare_node: str
 ) -> None:
-    web = Workload("web", pre_stop=5)
+    web = Workload("web", pre_stop=5, check_path="/")
     cluster.kubectl("create", "namespace", extended.shop)
     cluster.deploy(extended.shop, web, first_pod_on(spare_node, web))
     assert spare_node in nodes_of(cluster, extended.shop)

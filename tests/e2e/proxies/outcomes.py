@@ -37,6 +37,13 @@ class Outcome:
     def details(self) -> str:
         return f"{self}\n{json.dumps(self.kill)}"
 
+    @property
+    def has_withstood(self) -> bool:
+        """Whether its health check reached the application, and saw no harm."""
+        unseen = {spot["what"] for spot in self.kill["blindSpots"]}
+        unseen -= {"error responses", "requests in flight", "load balancer"}
+        return self.result == "recovered" and not unseen
+
     def has_hurt(self, judge: str) -> bool:
         return self.judges[judge].seconds > _LIMITS[self.kill["action"]]
 
@@ -62,8 +69,8 @@ def assert_accused(outcome: Outcome, weakness: str, judge: str) -> None:
 
 
 def find_failures(outcome: Outcome) -> Iterator[Mismatch]:
-    """Yield what keeps a kill from a clean pass. No disturbance excuses chaosd's result."""
-    assert (outcome.result, outcome.weaknesses) == ("survived", []), outcome.details
+    """Yield what keeps a kill from its best result. No disturbance excuses chaosd's result."""
+    assert (outcome.has_withstood, outcome.weaknesses) == (True, []), outcome.details
     if outcome.kill["action"] == "freeze":  # only a request that a proxy answers costs nothing
         assert outcome.check.get("failed"), outcome.details
     for judge, met in outcome.judges.items():

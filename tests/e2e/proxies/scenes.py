@@ -23,20 +23,21 @@ _SLOW_START = 8
 _BEHIND_UNKNOWN = Application("nginx", sleeps=False, sidecar_first=True, sidecar_name="doorman")
 
 
-def _survive(workload: Deployed, *policies: str) -> Iterator[Mismatch]:
+def _withstand(workload: Deployed, *policies: str) -> Iterator[Mismatch]:
+    workload.accept_actions()  # a health check earns no harsher kill by itself
     for policy in policies:
         yield from find_failures(workload.kill(policy))
 
 
 def _confirm_fix(workload: Deployed, weakness: str, *policies: str) -> Iterator[Mismatch]:
     workload.apply_fix(weakness)
-    yield from _survive(workload, *policies)
+    yield from _withstand(workload, *policies)
     _assert_fixed(workload, weakness)
 
 
 def _assert_fixed(workload: Deployed, weakness: str) -> None:
     report = workload.report()
-    assert report["status"] == "passed", report
+    assert report["status"] == "recovered", report
     assert weakness in [fix["code"] for fix in report["fixed"]], report
 
 
@@ -46,9 +47,9 @@ def _assert_unjudged(workload: Deployed) -> None:
 
 
 def _healthy(workload: Deployed) -> Iterator[Mismatch]:
-    yield from _survive(workload, *_ALL_POLICIES)
+    yield from _withstand(workload, *_ALL_POLICIES)
     report = workload.report()
-    assert report["status"] == "passed", report
+    assert report["status"] == "recovered", report
 
 
 def _fails_eviction(weakness: str, judge: str, workload: Deployed) -> Iterator[Mismatch]:
@@ -57,7 +58,7 @@ def _fails_eviction(weakness: str, judge: str, workload: Deployed) -> Iterator[M
 
 
 def _slow_probe(workload: Deployed) -> Iterator[Mismatch]:
-    yield from _survive(workload, "evict", "crash")
+    yield from _withstand(workload, "evict", "crash")
     assert_accused(workload.kill("freeze"), _STAYS, "new")
     yield from _confirm_fix(workload, _STAYS, *_ALL_POLICIES)
 
@@ -82,14 +83,14 @@ def _hangs_out_of_reach(workload: Deployed) -> Iterator[Mismatch]:
     yield from _out_of_reach(workload)
     outcome = workload.kill(EARLY_FREEZE)
     assert outcome.has_hurt("new"), outcome.details
-    assert outcome.result != "survived", outcome.details
+    assert not outcome.has_withstood, outcome.details
     report = workload.report()
-    assert report["status"] != "passed", report
+    assert report["status"] not in ("passed", "recovered"), report
 
 
 def _answers_by_itself(policy: str, workload: Deployed) -> Iterator[Mismatch]:
     """An eviction can't show this, so it trusts the path. The next one must not undo the lesson."""
-    yield from _survive(workload, "evict")
+    yield from _withstand(workload, "evict")
     outcome = workload.kill(policy)
     assert outcome.judges["pool"].failed_at, outcome.details
     assert (outcome.result, outcome.weaknesses) == ("recovered", []), outcome.details
@@ -100,13 +101,13 @@ def _answers_by_itself(policy: str, workload: Deployed) -> Iterator[Mismatch]:
 
 def _keeps_connections(proxy: Sidecar, workload: Deployed) -> Iterator[Mismatch]:
     """A crashed pod leaves its Service at once, but a pool stays on its proxy."""
-    yield from _survive(workload, "evict")
+    yield from _withstand(workload, "evict")
     outcome = workload.kill("crash")
     assert outcome.has_hurt("pool"), outcome.details
     assert (outcome.result, outcome.weaknesses) == ("recovered", [_KEEPS]), outcome.details
     assert "fixes.md#after-a-crash" in workload.suggested_fix(_KEEPS)["remedy"]
     workload.configure_proxy(proxy, "closes")
-    yield from _survive(workload, "crash")
+    yield from _withstand(workload, "crash")
     _assert_fixed(workload, _KEEPS)
 
 
@@ -122,9 +123,9 @@ def _unknown_proxy_fails_requests(workload: Deployed) -> Iterator[Mismatch]:
     """chaosd takes the proxy for the application, but its test requests get the proxy's errors."""
     outcome = workload.kill("evict")
     assert outcome.has_hurt("pool"), outcome.details
-    assert outcome.result != "survived", outcome.details
+    assert not outcome.has_withstood, outcome.details
     report = workload.report()
-    assert report["status"] != "passed", report
+    assert report["status"] not in ("passed", "recovered"), report
     return iter(())
 
 

@@ -177,6 +177,10 @@ class Deployed:
         metadata = {"annotations": {"kubectl.kubernetes.io/default-container": container}}
         self._roll_out(json.dumps({"spec": {"template": {"metadata": metadata}}}))
 
+    def accept_actions(self) -> None:
+        actions = "chaosd.io/actions=evict,crash,freeze"
+        self._stage.kubectl("annotate", f"deployment/{self._name}", actions, "--overwrite")
+
     def name_path(self, path: str) -> None:
         self._stage.kubectl("annotate", f"deployment/{self._name}", f"chaosd.io/check-path={path}")
 

@@ -35,8 +35,8 @@ def test_19_of_20_kills_are_measured_two_at_once_beside_two_busy_loops(cluster, 
             envoy.wait_until_healthy()
             outcomes += threads.map(lambda each: each.kill_without_judges("evict"), (nginx, envoy))
 
-    others = [outcome for outcome in outcomes if outcome.result != "survived"]
-    print(f"{len(outcomes) - len(others)} of {len(outcomes)} kills were measured, and survived.")
+    others = [outcome for outcome in outcomes if not outcome.has_withstood]
+    print(f"{len(outcomes) - len(others)} of {len(outcomes)} kills showed no harm.")
     details = "\n".join(outcome.details for outcome in others)
     assert [outcome.result for outcome in others] in ([], ["unmeasured"]), details
     assert not [outcome.details for outcome in outcomes if outcome.weaknesses]

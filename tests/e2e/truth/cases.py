@@ -41,8 +41,6 @@ class Case:
     can_see: bool = True
     quick: bool = False
     hides: tuple[str, ...] = ()
-    best: Literal["survived", "recovered"] = "survived"
-    """The result if its callers were served."""
     slow_callers: int = 0
     """How many callers keep a connection busy with slow requests."""
     advice: tuple[str, ...] = ()
@@ -56,6 +54,11 @@ class Case:
         return replace(
             self, workload=workload, served="yes", has=(), may_have=(), hides=(), advice=()
         )
+
+    @property
+    def best(self) -> str:
+        """The result if its callers were served. Only its owner's path can pass."""
+        return "survived" if self.workload.check_path else "recovered"
 
     @property
     def expected(self) -> str:
@@ -143,7 +146,7 @@ CASES = (
         "yes",
         may_have=(EMPTY,),
     ),
-    Case(Workload("statefulset", kind="StatefulSet", pre_stop=8), "evict", "yes", best="recovered"),
+    Case(Workload("statefulset", kind="StatefulSet", pre_stop=8), "evict", "yes"),
     Case(
         Workload("statefulset-path", kind="StatefulSet", pre_stop=8, check_path="/"), "evict", "yes"
     ),
@@ -177,7 +180,7 @@ CASES = (
         advice=("second replica",),
         by_hand={"replicas": 2},
     ),
-    Case(Workload("no-service", has_service=False), "evict", "noService", best="recovered"),
+    Case(Workload("no-service", has_service=False), "evict", "noService"),
     Case(Workload("crash-probed", replicas=3), "crash", "yes", quick=True),
     Case(
         Workload("crash-slow", python(refuse=8), probe=None),

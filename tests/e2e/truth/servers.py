@@ -112,7 +112,7 @@ SERVERS = (
     Case(_TWO_PORTS, "evict", "yes"),
     Case(replace(_TWO_PORTS, name="second-port", check_port="grpc"), "evict", "yes"),
     # The slow callers keep their channels to the frozen pod, so it must not pass.
-    Case(_FROZEN, "freeze", "yes", slow_callers=_CALLERS, best="recovered"),
+    Case(_FROZEN, "freeze", "yes", slow_callers=_CALLERS),
     Case(
         replace(_FROZEN, name="freeze-grpc-tcp", probe="tcp", port_names=("grpc",)),
         "freeze",

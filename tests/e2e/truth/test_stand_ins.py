@@ -124,14 +124,14 @@ def test_two_busy_replicas_need_a_third(shop, referee):
     play(referee, scene)
 
 
-def test_without_a_path_the_pass_says_that_only_the_health_check_was_tested(shop, referee):
+def test_without_a_path_there_is_no_pass(shop, referee):
     def scene(name):
         two = replace(BUSY, name=name, check_path=None)
         shop.cluster.deploy(shop.name, two)
         eviction = shop.evict(two, RATE)
         assert "Found nothing to fix" not in eviction.text
         phrases = ("health check (/healthz)", "chaosd.io/check-path")
-        yield from eviction.compare("SURVIVED", *phrases, served="no")
+        yield from eviction.compare("RECOVERED", *phrases, served="no")
 
     play(referee, scene)
 

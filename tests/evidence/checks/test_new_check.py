@@ -20,6 +20,7 @@ from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.table import CHECKS
 from chaosd.evidence.codes import WEAKNESSES, facts_of_weakness
 from chaosd.evidence.coverage import CHECKED_BY, Basis, Coverage
+from chaosd.evidence.survival import CAN_PASS
 from chaosd.evidence.timeline.rows import seen_row
 from chaosd.evidence.wording.checks.base import CheckWording
 from chaosd.evidence.wording.checks.table import WORDINGS
@@ -96,7 +97,7 @@ class WarmthSampler:
 
 
 class WarmthCheck(Check):
-    is_proof = True
+    could_have_failed = True
     coverage = Coverage(HITS)
 
     def judge(self):
@@ -122,6 +123,13 @@ class WarmthWording(CheckWording):
     def timeline(self, context):
         if self.check.is_measured:
             yield seen_row("warm", "Warm again", self.check.result.seconds)
+
+
+@pytest.fixture(autouse=True)
+def hits_can_pass():
+    CAN_PASS.add(HITS)
+    yield
+    CAN_PASS.remove(HITS)
 
 
 def flushed(rows, seconds):

@@ -15,10 +15,11 @@ from tests.support.tables import named_rows
 
 
 @named_rows(
-    ("role", "outcome"),
-    {"stored by 0.2.0": (None, "survived"), "new": (HitRole.APPLICATION, "recovered")},
+    ("role", "has_withstood"),
+    {"stored by 0.2.0": (None, True), "new": (HitRole.APPLICATION, False)},
 )
-def test_only_a_pass_of_an_earlier_release_stands(role, outcome):
+def test_only_the_test_of_an_earlier_release_stands(role, has_withstood):
     check = replace(GRPC, proxied=Proxied(Reach.SHOWN, "envoy"))
     shown = Shown(checks={WEB: check}, container=HitContainer("app", "app", role))
-    assert assess(upgrade_kill(kill(1, action=Action.FREEZE, shown=shown))).outcome == outcome
+    assessed = assess(upgrade_kill(kill(1, action=Action.FREEZE, shown=shown))).workloads[WEB]
+    assert (assessed.outcome, assessed.has_withstood) == ("recovered", has_withstood)

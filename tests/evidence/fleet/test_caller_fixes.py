@@ -199,7 +199,7 @@ def test_a_fix_that_misses_a_channel_is_withdrawn():
 def test_a_backend_that_now_ends_its_hang_passes_without_a_fix_of_the_caller():
     new = Revision("4", "bbbb")
     overview = fleet(STUCK[0], froze(1, were_freed=True, revision=new), web=new).overview
-    assert (overview.counts.passed, overview.fixed, overview.causes) == (1, 0, ())
+    assert (overview.counts.recovered, overview.fixed, overview.causes) == (1, 0, ())
 
 
 def test_a_backend_that_now_survives_behind_a_proxy_waits_for_no_caller():
@@ -207,7 +207,7 @@ def test_a_backend_that_now_survives_behind_a_proxy_waits_for_no_caller():
     check = replace(GRPC, in_mesh=True)
     proxied = Shown(checks={WEB: check}, callers=RealCallers(is_judged=False))
     overview = fleet(STUCK[0], replace(froze(1, revision=new), shown=proxied), web=new).overview
-    assert (overview.counts.passed, overview.fixed, overview.causes) == (1, 0, ())
+    assert (overview.counts.recovered, overview.fixed, overview.causes) == (1, 0, ())
 
 
 def test_a_caller_cannot_lift_what_spares_the_backend_itself():
@@ -228,8 +228,7 @@ def test_an_old_pass_of_a_grpc_freeze_only_recovered():
     old = replace(froze(30), shown=Shown(checks={WEB: GRPC}))
     assert entry(fleet(old), WEB).status == "unjudged"
     assert fleet(showed(31), old).overview.blind_spots_in_short == (
-        "Passed, but not fully tested: 1 whose test only opened connections,"
-        " 1 whose real clients weren't observed."
+        "Passed, but not fully tested: 1 whose real clients weren't observed."
     )
     assert not retests(old).sparing(WEB)
 

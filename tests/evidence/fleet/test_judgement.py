@@ -36,9 +36,9 @@ def test_kills_are_counted_by_outcome() -> None:
     """Survived 10 of 10, the last on Tuesday, 2 releases ago; back in 14 s, slowest 41 s."""
     item = judged(*(checked(days, KEPT) for days in range(2, 11)), checked(11, KEPT, seconds=41))
     last = NOW - timedelta(days=2)
-    tally = Tally(Action.EVICT, 10, 10, 0, 0, 10, last, 2, 14, 41, (Method.CONNECTIONS,))
+    tally = Tally(Action.EVICT, 10, 10, 0, 0, 10, last, 2, 14, 41, (Method.PATH,))
     spots = item.by_action[0].blind_spots
-    assert [spot.code for spot in spots] == ["requests", "inFlight"]
+    assert [spot.code for spot in spots] == ["inFlight"]
     tally = msgspec.structs.replace(tally, last_kill=kill(2).id, blind_spots=spots)
     counted = Judgement(WEB, 10, 10, last, 2, 14, 41, recovered=10, by_action=(tally,))
     assert item == msgspec.structs.replace(

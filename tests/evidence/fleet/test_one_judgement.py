@@ -167,9 +167,9 @@ def may_freeze(story, *, is_asked=False):
     return not unearned_reasons(freeze, past, revision, NOW, is_asked=is_asked)
 
 
-def test_a_crash_that_fails_only_the_kept_connection_needs_a_fix_and_allows_a_freeze():
+def test_a_crash_that_fails_only_the_kept_connection_needs_a_fix_and_earns_no_freeze():
     assert assess(KILLS["pooled"]).outcome == "recovered"
-    assert may_freeze("pooled")
+    assert not may_freeze("pooled")
     assert [(each.code, each.has_failed) for each in report("pooled").to_fix] == [
         (KEEPS.code, False)
     ]

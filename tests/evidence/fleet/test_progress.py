@@ -24,7 +24,7 @@ DROPS = "dropsConnections"
 FAILED = showed(20, drops(), check=DOWN)
 LOSS = showed(20, witnessed=LOST, with_data=(WEB,))
 TOO_SLOW = showed(20, witnessed=SLOW, with_data=(WEB,))
-BY_PATH = replace(KEPT, method=Method.PATH)
+CONNECTED = replace(KEPT, method=Method.CONNECTIONS)
 EARLY = Weakness("readyTooEarly", "it answered 503")
 HOOK = Weakness("preStopUsesGracePeriod", "it sleeps")
 
@@ -74,7 +74,7 @@ CONFIRMED = retest(passed=[DROPS])
             *(UNKNOWN, "passed", [], [DROPS]),
         ),
         "a queue without a volume has lost its witness": (
-            [showed(20, witnessed=LOST, check=BY_PATH), retest(check=BY_PATH)],
+            [showed(20, witnessed=LOST), retest()],
             *(PATCHED, "changed", [], []),
         ),
         "the witness no longer reads back": (
@@ -82,7 +82,7 @@ CONFIRMED = retest(passed=[DROPS])
             *(PATCHED, "changed", [], []),
         ),
         "the path that showed a weakness was removed": (
-            [showed(20, EARLY, check=BY_PATH), retest(passed=[EARLY.code])],
+            [showed(20, EARLY), retest(passed=[EARLY.code], check=CONNECTED)],
             *(PATCHED, "changed", [], []),
         ),
         "the Service was removed": (
@@ -97,7 +97,7 @@ CONFIRMED = retest(passed=[DROPS])
             *(PATCHED, "changed", [], []),
         ),
         "the path was removed in a release": (
-            [showed(20, EARLY, check=BY_PATH), retest(NEW, passed=[EARLY.code])],
+            [showed(20, EARLY), retest(NEW, passed=[EARLY.code], check=CONNECTED)],
             *(NEW, "needsFix", [EARLY.code], []),
         ),
         "another port was checked": (
@@ -144,7 +144,7 @@ CONFIRMED = retest(passed=[DROPS])
             *(PATCHED, "changed", [], []),
         ),
         "the path was removed": (
-            [showed(20, check=replace(DOWN, method=Method.PATH)), retest()],
+            [showed(20, check=replace(DOWN, method=Method.PATH)), retest(check=CONNECTED)],
             *(PATCHED, "changed", [], []),
         ),
         "the witness was removed": ([LOSS, retest(with_data=(WEB,))], PATCHED, "changed", [], []),
@@ -203,7 +203,7 @@ def test_a_change_does_not_hide_lost_data():
     ("last", "code"),
     {
         "a worker": (showed(1, check=ServiceCheck(Served.NO_SERVICE)), "noService"),
-        "a database": (showed(1, with_data=(WEB,)), "noWitness"),
+        "a database": (showed(1, with_data=(WEB,), check=CONNECTED), "noWitness"),
         "a mesh": (
             showed(1, check=ServiceCheck(Served.YES, "web", Method.ENDPOINTS)),
             "onlyEndpoints",
@@ -227,7 +227,7 @@ def test_a_recovery_alone_is_no_pass(last, code):
     assert [group.code for group in overview.unjudged] == [code]
 
 
-LETTERS = dict(zip(ServiceStatus, "XCPJu?", strict=True))
+LETTERS = dict(zip(ServiceStatus, "XCPRJu?", strict=True))
 LONG_AGO = int((NOW - timedelta(days=150)).timestamp())
 
 

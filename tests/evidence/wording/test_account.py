@@ -149,7 +149,7 @@ FROZEN = with_shown(
 )
 def test_a_pass_hides_no_cost(intent, cost):
     account = tell_intent(intent)
-    assert account.word == "survived"
+    assert account.word == ("recovered" if intent is FROZEN else "survived")
     assert cost in account.cost
     assert "kept serving" not in " ".join(texts_of(intent).values())
 
@@ -229,7 +229,7 @@ def test_the_history_of_a_drained_workload_has_its_own_account():
 
 def test_a_recovery_is_told_as_neither_a_pass_nor_a_failure():
     step = judge_kill(record_of(KILLS["endpoints"]), WEB).account.next_step
-    assert step.startswith("Neither a pass nor a failure. Not tested: whether it answered")
+    assert step.startswith("Neither a pass nor a failure. To test what users get")
 
 
 def test_a_pipeline_says_why_a_recovery_does_not_pass():

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.ledger.ledger import StepAction
 from chaosd.ledger.request_path import MAX_PATH_LENGTH, quotable_path
@@ -18,6 +19,7 @@ from tests.support.tables import named_rows
 
 ORDERS = replace(REQUESTS, path="/orders")
 HEALTH = replace(REQUESTS, method=Method.PROBE_PATH, path="/healthz")
+CONNECTED = replace(SERVED, method=Method.CONNECTIONS)
 FAILING = replace(ORDERS, served=Served.NO, failed=40, seconds=4)
 UNFELT = replace(SOUND, outage=0, outages=(), failed=0, unknown=0)
 
@@ -53,7 +55,7 @@ SLOW_FREEZE = checked(
             "answered every test request, and none of 160 test connections failed.",
             False,
         ),
-        "connections": (checked(SERVED), "None of 160 test connections failed.", False),
+        "connections": (checked(CONNECTED), "None of 160 test connections failed.", False),
         "an eviction's failures": (
             checked(replace(ORDERS, failed=2, seconds=0.4)),
             "failed, over 0.4 s, which is within the limit of 1 s.",
@@ -75,21 +77,37 @@ SLOW_FREEZE = checked(
 )
 def test_only_a_real_test_without_failures_is_an_all_clear(intent, cost, is_all_clear):
     account = tell_intent(intent)
-    assert (account.word, cost in account.cost) == ("survived", True), account.cost
+    assert cost in account.cost
+    assert assess_intent(intent).workloads[WEB].has_withstood
     outputs = " ".join(texts_of(intent).values())
     assert ("nothing to fix" in outputs) is is_all_clear
 
 
-def test_a_pass_by_connections_says_so_before_what_was_not_tested():
-    assert tell_intent(checked(SERVED)).next_step.startswith("Passed for connections only. Not")
-    for intent in (checked(ORDERS), witnessed(checked(SERVED), UNFELT)):
-        assert "connections only" not in tell_intent(intent).next_step
-
-
-def test_after_a_health_check_the_next_step_is_a_real_page():
-    step = tell_intent(checked(HEALTH)).next_step
-    assert step.startswith("Not tested: real pages, which can fail while a health check answers.")
-    assert "chaosd.io/check-path" in step
+@named_rows(
+    ("check", "lead"),
+    {
+        "a health check": (
+            HEALTH,
+            "Good so far, but not a pass yet: chaosd tested only its health check.",
+        ),
+        "connections": (
+            CONNECTED,
+            "Good so far, but not a pass yet: chaosd tested only connections.",
+        ),
+        "failures": (
+            replace(HEALTH, failed=2, seconds=0.4),
+            "Within the limit, but not a pass yet: chaosd tested only its health check.",
+        ),
+        "endpoints": (replace(SERVED, method=Method.ENDPOINTS), "Neither a pass nor a failure."),
+    },
+)
+def test_a_recovery_says_what_it_is_worth_and_ends_with_one_command(check, lead):
+    account = tell_intent(checked(check))
+    assert account.word == "recovered"
+    assert account.next_step == (
+        f"{lead} To test what users get, name a page that they request:"
+        " kubectl -n shop annotate deployment/web chaosd.io/check-path=/"
+    )
 
 
 @pytest.mark.parametrize("weaknesses", [(), (DROPS,)])

@@ -164,7 +164,7 @@ def unready(until, status=503, *, is_from_proxy=False):
 def test_the_readiness_path_accuses_nobody_while_the_pod_runs(status):
     record = kill(1, shown=showed(unready(8, status)))
     assert (assess(record).outcome, record.shown.weaknesses) == ("unmeasured", ())
-    assert "other than the readiness probe's" in tell(record).next_step
+    assert "that no probe requests" in tell(record).next_step
 
 
 def test_the_readiness_path_counts_afterwards_or_as_a_proxys_error():
@@ -261,10 +261,8 @@ def test_a_pass_clears_the_blind_spot_of_that_balancer_only():
     assert tell(second).next_step.startswith("Found nothing to fix. Not tested: Ingress inner.")
 
 
-@pytest.mark.parametrize(
-    ("lag", "outcome"), [(0, "recovered"), (25, "failed"), (999, "unmeasured")]
-)
-def test_a_url_can_fail_a_workload_but_proves_no_survival(lag, outcome):
+@pytest.mark.parametrize(("lag", "outcome"), [(0, "survived"), (25, "failed"), (999, "unmeasured")])
+def test_a_url_can_fail_or_pass_a_workload(lag, outcome):
     unsent = Shown(checks={WEB: replace(INSIDE, method=Method.ENDPOINTS)})
     record = kill(1, shown=showed(lagging(lag), None, unsent, is_url=True))
     assert assess(record).outcome == outcome

@@ -16,7 +16,7 @@ from chaosd.evidence.fleet.progress import ToFix
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
-from chaosd.ledger.shown import Weakness
+from chaosd.ledger.shown import Method, Weakness
 from chaosd.outputs.metrics.evidence_series import list_evidence
 from chaosd.outputs.pages.matrix import MAX_OWNERS_OFFERED, Rows, Selection, lay_out
 from chaosd.outputs.pages.page import text
@@ -80,7 +80,7 @@ def linked_kills(page: Page) -> list[str]:
             0,
         ),
         "data not checked": (
-            [checked(1, KEPT, with_data=(WEB,))],
+            [checked(1, replace(KEPT, method=Method.CONNECTIONS), with_data=(WEB,))],
             FailureKindStatus.RECOVERED,
             "1 of 1 data not tested",
             0,

@@ -63,7 +63,6 @@ def test_lost_data_comes_first_then_failures_then_numbers():
         "   Fix: Finish work and exit on SIGTERM.",
         "   Example: chaosd report shop/Deployment/java.0",
         "",
-        "Passed, but not fully tested: 5 whose test only opened connections.",
         "Not tested at all: crashes, freezes, drains.",
     ]
 
@@ -168,24 +167,38 @@ def test_the_page_shows_the_pods_part_of_a_patch_with_a_line_for_each_key():
     assert cause.pod_patch in view(FLEET).texts["pre"]
 
 
+def test_with_labels_alone_failures_come_first_and_then_one_step_toward_passes():
+    health = replace(KEPT, method=Method.PROBE_PATH)
+    fleet = fleet_of(*of_chart("weak", 2, SLOW, check=health), *of_chart("base", 5, check=health))
+    lines = report(fleet).splitlines()
+    command = "kubectl -n shop annotate deployment/base.0 chaosd.io/check-path=/"
+    assert lines[0] == "7 services: 2 need a fix, 5 recovered."
+    assert lines[4].startswith("1. Doesn't exit on SIGTERM")
+    assert lines[-5:-1] == [
+        "Good so far, but not passed yet: 5 tested only by a health check or by",
+        "  connections.",
+        "  To test what users get, name a page that they request, as in:",
+        f"    {command}",
+    ]
+    assert command in view(fleet).words
+    assert len(lay_out(fleet, Selection(group="recovered")).rows) == 5
+
+
 def test_one_line_counts_the_passes_with_a_blind_spot():
     balanced = replace(KEPT, has_balancer=True)
     grpc = replace(KEPT, method=Method.PROBE_PATH, grpc=True)
     fleet = fleet_of(
         *of_chart("edge", 2, check=balanced),
         *of_chart("weak", 1, SLOW, check=balanced),
-        *of_chart("rpc", 1, check=grpc),
+        *of_chart("rpc", 1),
         *of_chart("rpc", 1, check=grpc, action=Action.FREEZE),
         *of_chart("checked", 1),
         *of_chart("real", 1, check=replace(KEPT, method=Method.PATH)),
         *of_chart("real", 1, action=Action.CRASH),
         *of_chart("checked", 1, check=balanced, action=Action.CRASH),
     )
-    start = "Passed, but not fully tested: 3 whose test only opened connections"
-    line = (
-        f"{start}, 2 whose load balancer wasn't tested, 1 whose test requested only a health check,"
-        " 1 whose real clients weren't observed."
-    )
+    start = "Passed, but not fully tested: 2 whose load balancer wasn't tested"
+    line = f"{start}, 1 whose real clients weren't observed."
     assert line in " ".join(report(fleet).split())
     assert line == fleet.overview.blind_spots_in_short
     assert start in view(fleet).words

@@ -78,14 +78,15 @@ def test_each_kill_has_one_row_with_its_last_outcome(prometheus: Prometheus) -> 
 
 @pytest.mark.parametrize(
     ("cluster", "namespace", "counts"),
-    [("eu", ".*", (1, 0, 2)), ("eu", "bank", (1, 0, 0)), ("us", ".*", (0, 2, 0))],
+    [("eu", ".*", (1, 0, 0, 2)), ("eu", "bank", (1, 0, 0, 0)), ("us", ".*", (0, 1, 1, 0))],
     ids=["two leaders and a drain", "a team's part of a drain", "a caveat and a recovery"],
 )
 def test_the_tiles_count_each_kill_once(
     prometheus: Prometheus, cluster: str, namespace: str, counts: tuple[int, ...]
 ) -> None:
     """Neither a pending kill counts, nor one from before the time range."""
-    for tile, count in zip(("Not survived", "No clear result", "Survived"), counts, strict=True):
+    tiles = ("Not survived", "No clear result", "Recovered", "Survived")
+    for tile, count in zip(tiles, counts, strict=True):
         shown = rows(
             prometheus, f"{tile} A", "value", of=[DASHBOARD], cluster=cluster, namespace=namespace
         )

@@ -253,6 +253,6 @@ def test_the_time_of_the_recovery_leaves_out_the_hold():
 
 def test_a_pass_that_lost_connections_gets_advice():
     scene, _ = removed_in_the_hold()
-    kill = measure(scene, {API: replace(CHECKS["connected"], failed=2, seconds=0.2)})
+    kill = measure(scene, {API: replace(CHECKS["survived"], failed=2, seconds=0.2)})
     assert tell(kill).next_step.startswith(f"Next: give {API} a preStop sleep if it has none")
     assert tell(kill, WEB).next_step.startswith("Found nothing to fix.")

@@ -40,7 +40,8 @@ class DeadNodeWording(ServingWording):
         return self.check.result.dead or DeadPods()
 
     def outcome(self, *, is_proof: bool) -> str:
-        if is_proof and self._dead.failed and self.check.result.served is Served.YES:
+        could_fail = is_proof or self.check.could_have_failed
+        if could_fail and self._dead.failed and self.check.result.served is Served.YES:
             return "served again in time"
         return super().outcome(is_proof=is_proof)
 

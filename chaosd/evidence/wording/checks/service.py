@@ -46,9 +46,11 @@ class ServingWording(CheckWording[ServingCheck]):
             return "did not keep serving"
         if check.has_weakness(CUTS_REQUESTS):
             return "cut off slow requests, but took new ones"
+        if result.went_wrong and (is_proof or check.could_have_failed):
+            return "stayed within the limit"
         if is_proof:
-            return "stayed within the limit" if result.went_wrong else "kept serving"
-        if result.worker and check.basis is Basis.PROBE_PATH:
+            return "kept serving"
+        if check.basis is Basis.PROBE_PATH and (result.worker or not result.stops_at_proxy):
             return "answered health checks"
         return "accepted connections" if check.basis is Basis.CONNECTIONS else "kept its endpoints"
 

@@ -1,0 +1,151 @@
+"""Only a test of what users get passes a kill. Any test can fail one, and confirm its fix."""
+
+from __future__ import annotations
+
+import shlex
+from datetime import timedelta
+
+import pytest
+from msgspec.structs import replace
+
+from chaosd.evidence.assessment import assess, assess_intent
+from chaosd.evidence.fleet.progress import Progress
+from chaosd.evidence.selection.past_kills import summarize_kill
+from chaosd.evidence.selection.prerequisites import unearned_reasons
+from chaosd.evidence.stuck_callers import StayState, StuckCallers, summarize_freeze
+from chaosd.evidence.wording.account import tell
+from chaosd.history.old_records import upgrade_kill
+from chaosd.history.records import Kill
+from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.ledger import Revision
+from chaosd.ledger.shown import DoorResult, Method, Served, Shown, Weakness
+from chaosd.ledger.store import decode
+from chaosd.ledger.witnessed import Witnessed
+from chaosd.notify.notifications import SentLog, Situation, pending_notifications
+from tests.evidence.findings import drops, showed
+from tests.evidence.kills import KEPT, NOW, OLD, WEB, checked, kill
+from tests.evidence.sparing import open_failures
+from tests.stored import stored
+from tests.support.scenes.scene import policy
+from tests.support.tables import named_rows
+
+HEALTH = replace(KEPT, method=Method.PROBE_PATH, path="/healthz")
+CONNECTED = replace(KEPT, method=Method.CONNECTIONS)
+ENDPOINTS = replace(KEPT, method=Method.ENDPOINTS, tries=0)
+PROBED_PATH = replace(KEPT, path="/healthz", is_health_check=True)
+URL = DoorResult("shop.example.com", Served.YES, pods=2, tries=200, is_url=True)
+WITNESS = Witnessed(ok=400, tolerance=30, is_final=True)
+PATCHED = Revision("4", "bbbb")
+
+
+def failing(check):
+    return replace(check, served=Served.NO, failed=40, seconds=4)
+
+
+@named_rows(
+    ("check", "more", "best"),
+    {
+        "the owner's path": (KEPT, {}, "survived"),
+        "a URL": (ENDPOINTS, {"front_door": URL}, "survived"),
+        "a witness": (HEALTH, {"witnesses": {WEB: WITNESS}}, "survived"),
+        "the health check": (HEALTH, {}, "recovered"),
+        "a path that a probe requests": (PROBED_PATH, {}, "recovered"),
+        "a probe's URL": (
+            ENDPOINTS,
+            {"front_door": replace(URL, is_health_check=True)},
+            "recovered",
+        ),
+        "connections": (CONNECTED, {}, "recovered"),
+        "endpoints": (ENDPOINTS, {}, "recovered"),
+    },
+)
+@pytest.mark.parametrize("has_failed", [False, True])
+def test_each_kind_of_evidence_can_fail_but_only_some_can_pass(check, more, best, has_failed):
+    shown = Shown(checks={WEB: failing(check) if has_failed else check}, **more)
+    assert assess(kill(1, shown=shown)).outcome == ("failed" if has_failed else best)
+
+
+@pytest.mark.parametrize("check", [HEALTH, CONNECTED, PROBED_PATH])
+def test_a_recovery_meets_after_only_with_its_owners_consent(check):
+    past, crashes = [*summarize_kill(checked(1, check))], policy(after=("evict",))
+    (reason,) = unearned_reasons(crashes, past, OLD, NOW, is_asked=False)
+    assert "chaosd.io/check-path" in reason.text
+    assert not unearned_reasons(crashes, past, OLD, NOW, is_asked=True)
+
+
+@named_rows(
+    ("then", "now", "is_fixed"),
+    {
+        "the same health check": (HEALTH, HEALTH, True),
+        "the same connections": (CONNECTED, CONNECTED, True),
+        "requests after connections": (CONNECTED, HEALTH, True),
+        "the fix is a probe of the path": (replace(KEPT, path="/healthz"), PROBED_PATH, True),
+        "the path was removed": (replace(KEPT, path="/orders"), HEALTH, False),
+        "the path was swapped for a probe's": (replace(KEPT, path="/orders"), PROBED_PATH, False),
+    },
+)
+def test_the_test_that_found_a_failure_confirms_its_fix(then, now, is_fixed):
+    kills = [checked(9, failing(then)), checked(1, now, revision=PATCHED)]
+    progress = Progress.of_kills(WEB, kills, NOW, PATCHED)
+    assert assess(kills[1]).outcome == "recovered"
+    expected = ("recovered", True) if is_fixed else ("changed", False)
+    assert (progress.status, bool(progress.fixed)) == expected
+
+
+@pytest.mark.parametrize("weakness", [drops(), Weakness("listsUnreadyPods", "it did")])
+def test_a_recovery_after_the_fix_ends_the_weakness_and_the_sparing(weakness):
+    failed = showed(9, weakness, check=failing(HEALTH))
+    retest = showed(1, check=HEALTH, passed=["dropsConnections"], revision=PATCHED)
+    assert [*open_failures([failed])] == [(WEB, FailureKind.EVICT)]
+    assert not open_failures([failed, retest])
+    progress = Progress.of_kills(WEB, [failed, retest], NOW, PATCHED)
+    assert weakness.code in [fix.code for fix in progress.fixed]
+    assert progress.status == "recovered"
+
+
+@pytest.mark.parametrize(
+    ("route_path", "named"),
+    [
+        ("/orders", "/orders"),
+        ("/a; rm -rf ~", "/"),
+        ("/$(id)", "/"),
+        ("/a\n@here", "/"),
+        ("/" + "a" * 5000, "/"),
+    ],
+)
+def test_the_command_has_only_a_plain_and_short_path(route_path, named):
+    step = tell(checked(1, replace(HEALTH, route_path=route_path))).next_step
+    assert shlex.split(step.rpartition("request: ")[2]) == [
+        *("kubectl", "-n", "shop", "annotate", "deployment/web"),
+        f"chaosd.io/check-path={named}",
+    ]
+
+
+def test_the_command_replaces_a_path_that_a_probe_requests():
+    assert tell(checked(1, PROBED_PATH)).next_step.endswith("check-path=/ --overwrite")
+
+
+@pytest.mark.parametrize(("path", "outcome"), [("/ready", "recovered"), ("/", "survived")])
+def test_an_old_record_with_excused_errors_was_of_a_readiness_path(path, outcome):
+    assert assess(upgrade_kill(checked(1, replace(KEPT, path=path, excused=9)))).outcome == outcome
+
+
+@pytest.mark.parametrize("name", ["c37f83af-proxied", "c37f83af-crashed"])
+def test_an_old_pass_is_a_recovery_without_a_message_or_a_finding(name):
+    ledger = decode(stored(f"ledger-4-{name}.json"))
+    (intent,) = ledger.all_intents()
+    assert intent.shown.checks[intent.workload].served is Served.YES
+    assert assess_intent(intent).outcome == "recovered"
+    now = intent.reserved_at + timedelta(minutes=20)
+    told = SentLog({f"recovered {intent.id}": now})
+    assert not [*pending_notifications(Situation(now, ledger, kills=True), told)]
+    progress = Progress.of_kills(intent.workload, [Kill.of(intent)], now)
+    assert (progress.status, progress.to_fix, progress.to_retest) == ("recovered", (), ())
+
+
+def test_a_fix_that_an_old_pass_confirmed_stays_confirmed():
+    ledger = decode(stored("ledger-4-c37f83af-callers.json"))
+    kills = [Kill.of(intent) for intent in ledger.all_intents()]
+    callers = StuckCallers(map(summarize_freeze, kills))
+    (caller,) = callers.callers
+    assert [stay.state for stay in callers.of_caller(caller, *StayState)] == [StayState.FIXED]
