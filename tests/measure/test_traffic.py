@@ -63,10 +63,10 @@ SERIES |= {
 }
 
 
-def scrapes() -> Iterator[str]:
+def scrapes(killed: float) -> Iterator[str]:
     """20 minutes of 10 requests a second to two Services of each kind. Since the kill, `web` has
     got 37 errors, and never one before. `sick` has always had as many errors as that."""
-    now, killed = time.time(), time.time() - AFTER
+    now = killed + AFTER
     for number, series in enumerate(SERIES.values()):
         for service in ("web", "sick"):
             name = f"{service}-{number}"
@@ -95,26 +95,31 @@ def scrapes_of_late_errors() -> Iterator[str]:
     now = time.time()
     for code in ("200", "502"):
         series = SERIES["ingress-nginx"].replace("SERVICE", "late").replace("CODE", code)
-        for second in range(-1200, 300, 10):
+        for second in range(-1200, 900, 10):
             value = 10 * (second + 1200 if code == "200" else max(0, second + 30))
             yield f"{series} {value} {now + second:.0f}"
 
 
 @pytest.fixture(scope="module")
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+def killed() -> float:
+    return time.time() - AFTER
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory, killed: float) -> Iterator[Server]:
     folder = tmp_path_factory.mktemp("traffic")
     path = folder / "samples"
-    path.write_text("\n".join([*scrapes(), *scrapes_of_late_errors(), "# EOF\n"]))
+    path.write_text("\n".join([*scrapes(killed), *scrapes_of_late_errors(), "# EOF\n"]))
     with Prometheus(folder, path) as result:
         yield Server(url=result.url)
 
 
 @pytest.mark.parametrize("number", range(len(SOURCES)), ids=list(SERIES))
-def test_errors_that_begin_with_the_kill(server: Server, number: int) -> None:
+def test_errors_that_begin_with_the_kill(server: Server, killed: float, number: int) -> None:
     """Are counted from the first one on; those that were always there blame nobody."""
     name = SOURCES[number].name
-    (shown,) = ask(server, f"web-{number}").weaknesses
-    fine = ask(server, f"sick-{number}")
+    (shown,) = ask(server, f"web-{number}", time.time() - killed - AFTER).weaknesses
+    fine = ask(server, f"sick-{number}", time.time() - killed - AFTER)
     assert ask(server, "unknown") == Shown()
     assert shown.code == FAILS
     assert re.match(r"(users|callers) got 37 errors in 1,\d{3} requests in", shown.said)
@@ -124,9 +129,9 @@ def test_errors_that_begin_with_the_kill(server: Server, number: int) -> None:
     assert "got no more errors than before" in fine.passed[FAILS]
 
 
-def test_a_late_query_covers_the_minutes_after_the_kill(server: Server) -> None:
+def test_a_late_query_covers_the_minutes_after_the_kill(server: Server, killed: float) -> None:
     """Here about a kill that came 5 minutes before the errors."""
-    assert FAILS in ask(server, "web-0", late=300).passed
+    assert FAILS in ask(server, "web-0", time.time() - killed - AFTER + 300).passed
 
 
 def served(cluster: Cluster) -> None:
