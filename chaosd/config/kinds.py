@@ -46,6 +46,9 @@ def find_problem(written: str) -> str | None:
     """
     if written in KINDS:
         return None
+    if written.startswith("!"):
+        example = "[Deployment, StatefulSet]"
+        return f"{written[:60]!r}: kinds can't be excluded. List the ones you want, like {example}"
     name, _, group = written.partition(".")
     is_valid = re.fullmatch(KIND_PATTERN, written)
     has_own_group = group not in ("", "apps", "batch")

@@ -29,7 +29,16 @@ from chaosd.k8s.owner_keys import ENABLED
 from chaosd.k8s.selector import Selector
 from chaosd.schedule.period import EACH_YEAR, Period, has_offset, render_boundary
 from chaosd.schedule.times import Every, MeanTime, Schedule
-from chaosd.schedule.windows import Always, Dates, Holidays, Rule, Weekly, Windows, check_holidays
+from chaosd.schedule.windows import (
+    Always,
+    Dates,
+    Holidays,
+    Monthly,
+    Rule,
+    Weekly,
+    Windows,
+    check_holidays,
+)
 from chaosd.text import OpenEnum
 
 DEFAULT_FREEZE = timedelta(seconds=60)
@@ -101,9 +110,34 @@ class WeeklyKeys(Keys):
     """The end time (exclusive). If it is before `from`, the window ends on the next day."""
 
     def mistakes(self) -> Mistakes:
-        if self.from_ == self.to % 86_400 and self.to != 86_400:
-            advice = 'write from: "00:00" and to: "24:00" for whole days'
-            yield ("to",), f"the same time as from: {advice}"
+        return _check_length(self.from_, self.to)
+
+
+@dataclass(frozen=True, slots=True)
+class MonthlyKeys(Keys):
+    """Some days of every month: whole days, or the same hours on each, as in `weekly`."""
+
+    days: types.DaysOfMonth
+    """The days of the month, such as `1-5`, `last 3 days` or `last Fri`."""
+    from_: types.Start | None = None
+    """The start time on each of these days. Without it, `00:00`."""
+    to: types.End | None = None
+    """The end time (exclusive). Without it, `24:00`. If it is before `from`, the window ends on the
+    next day."""
+
+    def rule(self, name: str = "") -> Monthly:
+        """The rule."""
+        return Monthly(self.days, self.from_ or 0, 86_400 if self.to is None else self.to, name)
+
+    def mistakes(self) -> Mistakes:
+        rule = self.rule()
+        return _check_length(rule.start, rule.end)
+
+
+def _check_length(start: int, end: int) -> Mistakes:
+    if start == end:
+        advice = 'write from: "00:00" and to: "24:00" for whole days'
+        yield ("to",), f"the same time as from: {advice}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,15 +192,17 @@ class HolidaysKeys(Keys):
 
 @dataclass(frozen=True, slots=True)
 class RuleKeys(Keys):
-    """One rule that opens or closes a window. Set exactly one of `weekly`, `dates` and
+    """One rule that opens or closes a window. Set exactly one of `weekly`, `monthly`, `dates` and
     `holidays`."""
 
-    __pydantic_config__ = one_of("weekly", "dates", "holidays")
+    __pydantic_config__ = one_of("weekly", "monthly", "dates", "holidays")
 
     name: types.PastedText = ""
     """A name for messages."""
     weekly: WeeklyKeys | None = None
     """Hours of the week."""
+    monthly: MonthlyKeys | None = None
+    """Days of each month."""
     dates: DatesKeys | None = None
     """Days of the calendar."""
     holidays: HolidaysKeys | None = None
@@ -174,11 +210,11 @@ class RuleKeys(Keys):
 
     def value(self) -> Rule:
         """The rule."""
-        match self.weekly or self.dates or self.holidays:
+        match self.weekly or self.monthly or self.dates or self.holidays:
             case WeeklyKeys(days, start, end):
                 return Weekly(days, start, end, self.name)
-            case DatesKeys() as dates:
-                return dates.rule(self.name)
+            case MonthlyKeys() | DatesKeys() as keys:
+                return keys.rule(self.name)
             case HolidaysKeys(country, subdivision):
                 return Holidays(country, subdivision, self.name)
         raise AssertionError("exactly one of them is written")

@@ -21,8 +21,9 @@ from chaosd import duration as durations
 from chaosd.config import kinds
 from chaosd.k8s.owner_keys import ENABLED
 from chaosd.k8s.selector import Selector, key_problem, value_problem
+from chaosd.schedule.month import MonthDays, parse_month_days
 from chaosd.schedule.period import BOUNDARY_PATTERN, parse_boundary
-from chaosd.schedule.times import Cron
+from chaosd.schedule.times import Cron, unwrap_weekdays
 from chaosd.schedule.week import CLOCK_PATTERN, parse_clock, parse_days
 from chaosd.schedule.windows import check_holidays
 from chaosd.schedule.zones import parse_zone
@@ -378,7 +379,7 @@ def _parse_country(code: str) -> str:
 
 
 def _parse_cron(written: str) -> Cron:
-    return Cron(_CRON_MACROS.get(written.strip().lower(), written))
+    return Cron(_CRON_MACROS.get(written.strip().lower()) or unwrap_weekdays(written))
 
 
 def _parse_days(value: object) -> object:
@@ -386,6 +387,14 @@ def _parse_days(value: object) -> object:
     if isinstance(value, list) and value and all(isinstance(day, str) for day in value):
         value = ",".join(value)
     return _DAYS_TEXT.read(value)
+
+
+def _parse_month_days(value: object) -> object:
+    """Parse days of the month in one text or number, or in a list of those."""
+    days = value if isinstance(value, list) else [value]
+    if days and all(type(day) in (str, int) for day in days):
+        value = ",".join(map(str, days))
+    return _MONTH_DAYS_TEXT.read(value)
 
 
 def _parse_regex(written: str) -> str:
@@ -463,6 +472,13 @@ _DAYS_SCHEMA = {
     "items": {"type": "string"},
     "minItems": 1,
 }
+_MONTH_DAYS_TEXT = pasted(text("list of days of the month", "last 3 days", read=parse_month_days))
+_MONTH_DAYS_SCHEMA = {
+    **_MONTH_DAYS_TEXT.schema,
+    "type": ["string", "integer", "array"],
+    "items": {"type": ["string", "integer"]},
+    "minItems": 1,
+}
 _DNS_LABEL = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"
 _GRACE = integer(
     below="; 0 would free the pod's name while its processes may still run, so write 1"
@@ -514,6 +530,9 @@ Image = Annotated[
 ]
 Zone = Annotated[str, pasted(text("time zone", "Europe/Berlin", read=parse_zone))]
 Days = Annotated[frozenset[int], Value(_DAYS_TEXT.title, _parse_days, _DAYS_SCHEMA)]
+DaysOfMonth = Annotated[
+    MonthDays, Value(_MONTH_DAYS_TEXT.title, _parse_month_days, _MONTH_DAYS_SCHEMA)
+]
 Start = Annotated[
     int, pasted(text("time of day", "09:00", f"^({CLOCK_PATTERN})$", read=parse_clock))
 ]

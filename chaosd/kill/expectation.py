@@ -16,7 +16,13 @@ from chaosd.config.model import Configuration, Limits, Policy
 from chaosd.kill.forecast import WEEK, YEAR
 from chaosd.kill.limits import DAY, rolling_limits
 from chaosd.schedule.times import Cron, Every, MeanTime, Rate, Schedule, slots
-from chaosd.schedule.windows import days_a_week, recurring, weekly_share
+from chaosd.schedule.windows import (
+    days_a_week,
+    has_monthly_rule,
+    recurring,
+    share_left_by_monthly,
+    weekly_share,
+)
 
 _MINUTE = timedelta(minutes=1)
 _MAX_SLOTS_COUNTED = WEEK // _MINUTE + 1
@@ -25,7 +31,8 @@ _MAX_SLOTS_COUNTED = WEEK // _MINUTE + 1
 def _span_to_count(schedule: Schedule) -> timedelta:
     """Four weeks are enough for a schedule whose weeks are nearly alike."""
     if isinstance(schedule, Cron):
-        is_weekly = schedule.expression.split()[2:4] == ["*", "*"]
+        _, _, day, month, weekday = schedule.expression.upper().split()
+        is_weekly = day == month == "*" and {"L", "#"}.isdisjoint(weekday)
     else:
         is_weekly = isinstance(schedule, Every) and not timedelta(hours=12) % schedule.every
     return 4 * WEEK if is_weekly else YEAR
@@ -49,8 +56,9 @@ def _scheduled_per_week(policy: Policy, now: datetime, workloads: int | None = N
     if isinstance(schedule, Every) and schedule.every < _MINUTE:
         kills_per_slot *= _MINUTE / schedule.every
         schedule = Every(_MINUTE)
-    windows = recurring(policy.windows)
-    until = now + _span_to_count(schedule)
+    # The days of a cron expression may be just those of a monthly rule, so they are counted.
+    windows = recurring(policy.windows, monthly=isinstance(schedule, Cron))
+    until = now + (YEAR if has_monthly_rule(windows) else _span_to_count(schedule))
     ordinary = dataclasses.replace(policy, schedule=schedule, windows=windows)
     times = [slot.at for slot in islice(slots(ordinary, "", (), now, until), _MAX_SLOTS_COUNTED)]
     if len(times) == _MAX_SLOTS_COUNTED:  # at least a week; count full weeks, to avoid bias
@@ -114,6 +122,9 @@ def expect(policy: Policy, eligible: float, rates: Iterable[Rate], now: datetime
             if 0 < eligible < asked:
                 with_victim = _scheduled_per_week(policy, now, int(eligible))
                 bounds += [with_victim] if with_victim < asked else []
+    if not isinstance(policy.schedule, Cron):
+        left = share_left_by_monthly(policy.windows, policy.deadline)
+        asked, bounds = asked * left, [bound * left for bound in bounds if left]
     return Expectation(asked, min(bounds, default=None) if eligible else 0.0)
 
 

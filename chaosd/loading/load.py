@@ -97,11 +97,17 @@ def _check_hours(keys: Json) -> Mistakes:
     for path, windows in _find_windows(keys):
         for key, rules in windows.items():
             for number, rule in enumerate(rules if isinstance(rules, list) else ()):
-                try:
-                    if isinstance(rule, dict) and (weekly := rule.get("weekly")):
-                        check_hours(clean_pasted(weekly["from"]), clean_pasted(weekly["to"]))
-                except ValueError as error:
-                    yield (*path, key, number, "weekly"), str(error)
+                yield from _check_rule_hours(rule, (*path, key, number))
+
+
+def _check_rule_hours(rule: object, path: KeyPath) -> Mistakes:
+    for kind in ("weekly", "monthly"):
+        if isinstance(rule, dict) and (hours := rule.get(kind)):
+            start, end = hours.get("from") or "00:00", hours.get("to") or "24:00"
+            try:
+                check_hours(clean_pasted(start), clean_pasted(end))
+            except ValueError as error:
+                yield (*path, kind), str(error)
 
 
 def _check_blank_allow(keys: Json, document: Document) -> Mistakes:

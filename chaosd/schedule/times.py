@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import math
 import random
+import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
@@ -36,6 +37,8 @@ _MOMENT = timedelta(microseconds=1)
 _DAY = timedelta(days=1)
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _BLOCK_DAYS = 16  # days planned from one evaluation of the windows
+_CRON_DAYS = ("SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT")
+_CRON_DAY = f"[0-7]|{'|'.join(_CRON_DAYS)}"
 _MAX_BLOCKED_SHARE = 0.9  # the cap on a * O in `_intensity`: near 1, the rate grows without bound
 
 
@@ -75,6 +78,26 @@ class Cron:
         if problem:
             fields = "minute, hour, day of month, month and day of week"
             raise ValueError(f"{problem}: write {fields}, such as '0 10 * * TUE'")
+
+
+def unwrap_weekdays(expression: str) -> str:
+    """List the days of each range that passes the end of cron's week, such as ``SAT-SUN``."""
+
+    def unwrap(term: str) -> str:
+        match = re.fullmatch(f"({_CRON_DAY})-({_CRON_DAY})", term.upper())
+        if match is None:
+            return term
+        first, last = (
+            int(day) if day.isdigit() else _CRON_DAYS.index(day) for day in match.groups()
+        )
+        days = (_CRON_DAYS[day % 7] for day in range(first, last + 8))
+        return ",".join(days) if first > last else term
+
+    fields = expression.split()
+    if len(fields) != 5:
+        return expression
+    before, _, after = expression.rpartition(fields[4])
+    return before + ",".join(map(unwrap, fields[4].split(","))) + after
 
 
 @dataclass(frozen=True, slots=True)

@@ -43,7 +43,7 @@ def _read_days(text: str) -> frozenset[int]:
     """Raises KeyError with the name of an unknown day."""
     days: set[int] = set()
     for part in text.split(","):
-        first, *last = (_day_number(name.strip()) for name in _RANGE.split(part, maxsplit=1))
+        first, *last = (day_number(name.strip()) for name in _RANGE.split(part, maxsplit=1))
         if last == [first]:
             advice = f"write {DAYS[first]} for the one day or Mon-Sun for all"
             raise ValueError(f"{part.strip()[:_MAX_QUOTED]!r} is not a range: {advice}")
@@ -52,7 +52,8 @@ def _read_days(text: str) -> frozenset[int]:
     return frozenset(days)
 
 
-def _day_number(name: str) -> int:
+def day_number(name: str) -> int:
+    """Read one day; 0 is Monday. Raises KeyError with the name if it is unknown."""
     if name.lower() not in _DAY_NUMBERS:
         raise KeyError(name)
     return _DAY_NUMBERS[name.lower()]

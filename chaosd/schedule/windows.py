@@ -18,6 +18,7 @@ from zoneinfo import ZoneInfo
 
 from msgspec import Struct
 
+from chaosd.schedule.month import MonthDays
 from chaosd.schedule.period import EACH_YEAR, Period
 from chaosd.schedule.week import (
     DASH,
@@ -190,6 +191,16 @@ class Weekly:
 
 
 @dataclass(frozen=True, slots=True)
+class Monthly:
+    """The same hours on some days of every month. The hours are like those of `Weekly`."""
+
+    days: MonthDays
+    start: int = 0
+    end: int = 86_400
+    name: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class Dates:
     """Local days from `first` to `last`, both included; both in `EACH_YEAR` for every year's.
 
@@ -220,7 +231,7 @@ class Always:
     name: str = ""
 
 
-Rule = Weekly | Dates | Period | Holidays | Always
+Rule = Weekly | Monthly | Dates | Period | Holidays | Always
 
 
 def describe(rule: Rule, zone: str, day: date | None = None) -> str:
@@ -239,6 +250,11 @@ def _describe_rule(rule: Rule, zone: str) -> str:
         case Weekly():
             hours = f"{render_clock(rule.start)}-{render_clock(rule.end)}"
             return f"{render_days(rule.days)} {hours} {zone}"
+        case Monthly(start=0, end=86_400):
+            return f"{rule.days.text} of each month, days in {zone}"
+        case Monthly():
+            hours = f"{render_clock(rule.start)}-{render_clock(rule.end)}"
+            return f"{rule.days.text} of each month, {hours} {zone}"
         case Dates() if rule.first.year == EACH_YEAR:
             to = f" to {rule.last:%m-%d}" if rule.last != rule.first else ""
             return f"{rule.first:%m-%d}{to} {zone} each year"
@@ -280,13 +296,13 @@ def holding(
 
 
 def _local_intervals(
-    rule: Weekly | Dates | Period | Holidays, first: date, last: date
+    rule: Weekly | Monthly | Dates | Period | Holidays, first: date, last: date
 ) -> Iterator[Interval]:
     """Yield the local intervals of the days from `first` to `last`, as they are written."""
     if isinstance(rule, Period):
         yield from rule.intervals(first.year, last.year)
         return
-    start, end = (rule.start, rule.end) if isinstance(rule, Weekly) else (0, 86_400)
+    start, end = (rule.start, rule.end) if isinstance(rule, Weekly | Monthly) else (0, 86_400)
     if isinstance(rule, Dates) and rule.first.year != EACH_YEAR:
         first = max(first, rule.first)
         last = min(last, rule.last)
@@ -298,10 +314,12 @@ def _local_intervals(
             yield begin, begin + length
 
 
-def _holds_on(rule: Weekly | Dates | Holidays, day: date) -> bool:
+def _holds_on(rule: Weekly | Monthly | Dates | Holidays, day: date) -> bool:
     """Whether a window of `rule` begins on a local day."""
     if isinstance(rule, Weekly):
         return day.weekday() in rule.days
+    if isinstance(rule, Monthly):
+        return day in rule.days
     if isinstance(rule, Holidays):
         return day in holidays_in(rule.country, rule.subdivision, day.year)
     if rule.first.year == EACH_YEAR:
@@ -515,15 +533,37 @@ class Strikeable:
         return max(self.within(edge, gap) for edge in inside)
 
 
-def recurring(windows: Windows, zone: str = "") -> Windows:
-    """Drop dates and holidays; an allow layer that has nothing else counts as always. In another
-    `zone`, such as UTC, all weeks are alike."""
+def recurring(windows: Windows, zone: str = "", *, monthly: bool = False) -> Windows:
+    """Keep the weekly rules, and optionally the `monthly` ones.
+
+    An allow layer without any counts as always. In a `zone` such as UTC, all weeks are alike.
+    """
+    kinds = (Weekly, Always, Monthly) if monthly else (Weekly, Always)
 
     def kept(rules: tuple[Rule, ...]) -> tuple[Rule, ...]:
-        return tuple(rule for rule in rules if isinstance(rule, Weekly | Always))
+        return tuple(rule for rule in rules if isinstance(rule, kinds))
 
     layers = tuple(layer for layer in map(kept, windows.allow) if layer)
     return Windows(zone or windows.zone, layers, kept(windows.deny))
+
+
+def has_monthly_rule(windows: Windows) -> bool:
+    """Tell whether one ordinary week can differ from another."""
+    rules = (rule for layer in (*windows.allow, windows.deny) for rule in layer)
+    return any(isinstance(rule, Monthly) for rule in rules)
+
+
+@lru_cache(maxsize=64)
+def share_left_by_monthly(windows: Windows, deadline: timedelta) -> float:
+    """Give the share of the weekly rules' strikeable time that the monthly rules leave, 0 to 1."""
+    if not has_monthly_rule(windows):
+        return 1.0
+    weekly, both = (
+        list(strikeable_intervals(kept, deadline, _MONDAY, _MONDAY + 52 * _WEEK))
+        for kept in (recurring(windows, "UTC"), recurring(windows, "UTC", monthly=True))
+    )
+    left = sum((end - start) / _WEEK for start, end in intersect(weekly, both))
+    return left and left / sum((end - start) / _WEEK for start, end in weekly)
 
 
 @lru_cache(maxsize=64)

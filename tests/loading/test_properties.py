@@ -27,6 +27,7 @@ WORDS = st.sampled_from(
 SCALARS = st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=9) | WORDS
 KEYS = st.sampled_from(
     "dryRun windows allow deny weekly days from to dates first last holidays country subdivision "
+    "monthly "
     "limits perHour concurrent policies name target action schedule every cron jitter minGap "
     "meanTimeBetweenKills select kinds namespaces deadline cooldown count seed".split()
 )
