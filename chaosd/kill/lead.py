@@ -28,7 +28,8 @@ from msgspec.structs import replace
 
 from chaosd.calls import CallFailed, Conflict, Forbidden
 from chaosd.kill.context import Context
-from chaosd.kill.state import LastAttempt
+from chaosd.kill.own_obstacles import find_obstacles
+from chaosd.kill.state import LastAttempt, Obstacles
 from chaosd.ledger.rules import Refusal
 from chaosd.ledger.rules import lead as begin_term
 from chaosd.ledger.store import LEDGER_UID, Document, LedgerLost, LedgerUnusable
@@ -166,6 +167,8 @@ class Lead:
             fingerprint,
             names,
             context.lag,
+            # Before its term, a process may not have finished its first checks.
+            find_obstacles(context) if context.leader.entry else Obstacles(),
         )
         return activity.text()
 
@@ -177,6 +180,7 @@ class Lead:
             activity = Activity.read(document.annotations.get(ACTIVITY))
             context.work.attempts = activity.attempts
             context.plan.next_slots = activity.next_slots
+            context.leader.obstacles = activity.obstacles
             differs = activity.configuration not in ("", context.loaded.fingerprint)
             context.leader.other_configuration = _OTHER_CONFIGURATION if differs else ""
 
@@ -345,6 +349,8 @@ class Activity(Struct, frozen=True, rename="camel"):
     """The names of all its policies; None if they are unknown or too many."""
     lag: Reason | None = None
     """Why its configuration may lag behind the ConfigMap."""
+    obstacles: Obstacles = Obstacles()
+    """What else stops its kills, and only it can know."""
 
     def text(self) -> str:
         """Encode as JSON of a few KiB: the newest attempts, with their reasons cut short."""

@@ -154,6 +154,15 @@ class ConfigState:
     """The UID of the namespace kube-system, once it was needed."""
 
 
+class Obstacles(Struct, frozen=True, rename="camel", omit_defaults=True):
+    """What stops a process from killing, and doesn't show in the ledger or the ConfigMap."""
+
+    of_all: Reasons = ()
+    """Missing permissions or plug-ins, a doubtful clock, or errors in its own configuration."""
+    forbidden_policies: tuple[str, ...] = ()
+    """The policies that lack a permission in each of their namespaces."""
+
+
 @dataclass(slots=True)
 class LeaderState:
     """Written by ``Lead``. ``Process.stop`` clears ``entry``, so that nothing that hangs kills."""
@@ -164,6 +173,8 @@ class LeaderState:
     """The boot time until which the Lease is certainly its own."""
     other_configuration: str = ""
     """A message if the leader has another configuration than this process."""
+    obstacles: Obstacles = field(default_factory=Obstacles)
+    """In a standby: what stops the leader."""
 
 
 @dataclass(slots=True)

@@ -31,6 +31,7 @@ from chaosd.kill.admission import Conditions, admit
 from chaosd.kill.context import Context
 from chaosd.kill.lead import Activity, LeaseSpec
 from chaosd.kill.limits import limit_uses
+from chaosd.kill.own_obstacles import FORBIDDEN_EVERYWHERE, find_obstacles
 from chaosd.kill.state import LastAttempt, StrayTaint, Survey
 from chaosd.ledger.ledger import Intent, Ledger, Result, StepAction, Verdict
 from chaosd.ledger.shown import Served
@@ -618,6 +619,7 @@ _NO_INPUTS = StatusInputs()
 def current_status(context: Context) -> Status:
     """Build the status from what this process knows."""
     last = context.store.last
+    obstacles = find_obstacles(context) if context.leading else context.leader.obstacles
     return status(
         last.ledger if last else None,
         context.loaded.configuration,
@@ -625,7 +627,7 @@ def current_status(context: Context) -> Status:
         ledger_problem=context.observer.ledger_error,
         known=StatusInputs(
             holder=context.holder,
-            activity=Activity(context.work.attempts, context.plan.next_slots),
+            activity=Activity(context.work.attempts, context.plan.next_slots, obstacles=obstacles),
             surveys=context.work.surveys,
             kill_intervals=context.plan.kill_intervals if context.leading else {},
             etcd=tuple((context.etcd.clusters or {}).values()),
@@ -654,7 +656,7 @@ def status(
     general = _general_reasons(leader, conditions, ledger_problem, known)
     ledger = ledger or Ledger()
     leading = bool(known.holder) and conditions.leading
-    conditions = _conditions_of_leader(conditions, ledger, leader)
+    conditions = _conditions_of_leader(conditions, ledger, leader, known.activity)
     zone = configuration.windows.zone if configuration else "UTC"
     intents = sorted(ledger.intents.values(), key=lambda intent: intent.reserved_at)
     halts = tuple(_halts(configuration, conditions, known, zone))
@@ -726,13 +728,16 @@ def _general_reasons(
 
 
 def _conditions_of_leader(
-    conditions: Conditions, ledger: Ledger, leader: LeaderNow | None
+    conditions: Conditions, ledger: Ledger, leader: LeaderNow | None, activity: Activity
 ) -> Conditions:
-    """Drop what only concerns this process: the status says whether the leader may kill."""
+    """Swap what only concerns this process for what the leader reports about itself."""
     conditions = replace(conditions, ledger=ledger, leading=True)
     if leader is not None and leader.here:
         return conditions
-    return replace(conditions, stopping=False, doubt=None)
+    known = {reason.code for reason in conditions.lacking}
+    known |= {Code.CONFIGURATION_INVALID} if conditions.problems else set()
+    reported = (reason for reason in activity.obstacles.of_all if reason.code not in known)
+    return replace(conditions, stopping=False, doubt=None, lacking=(*conditions.lacking, *reported))
 
 
 def _stuck(intents: Iterable[Intent]) -> tuple[Stuck, ...]:
@@ -911,6 +916,11 @@ def _policy(
         *admit(conditions, configuration, policy, "", now),
         *dict.fromkeys(reason for reasons in etcd_reasons for reason in reasons),
         *gate_reasons(known.restore_drill, policy),
+        *(
+            [FORBIDDEN_EVERYWHERE]
+            if policy.name in known.activity.obstacles.forbidden_policies
+            else ()
+        ),
     )
     return PolicyNow(
         name=policy.name,
