@@ -131,6 +131,12 @@ class Volume(Record, frozen=True):
     ephemeral: Record | None = None
 
 
+class Named(Record, frozen=True):
+    """An entry of a list, of which only the name is read."""
+
+    name: str = ""
+
+
 class PodSpec(Record, frozen=True):
     node_name: str = ""
     host_network: bool = False
@@ -147,6 +153,8 @@ class PodSpec(Record, frozen=True):
     resources: ResourceNeeds | None = None
     runtime_class_name: str = ""
     termination_grace_period_seconds: int | None = None
+    scheduling_gates: tuple[Named, ...] | None = None
+    resource_claims: tuple[Named, ...] | None = None
 
     @property
     def requests(self) -> Resources:

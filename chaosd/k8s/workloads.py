@@ -24,6 +24,9 @@ from chaosd.reasons import Reasons
 FAILED = frozenset({"Failed", "FailureTarget"})
 """The conditions of a Job that has failed for good."""
 _ENDED = FAILED | {"Complete", "SuccessCriteriaMet"}
+_FIRST_BACKOFF_SECONDS = 10
+_MAX_BACKOFF_SECONDS = 600
+_MAX_BACKOFF_DOUBLINGS = 6
 
 
 class Counts(Struct, frozen=True, gc=False):
@@ -95,6 +98,7 @@ class WorkloadSpec(Record, frozen=True):
     backoff_limit_per_index: int | None = None
     active_deadline_seconds: int | None = None
     pod_failure_policy: Record | None = None
+    pod_replacement_policy: str = ""
     # CronJobs
     job_template: JobTemplate | None = None
 
@@ -230,6 +234,18 @@ class Workload(Object, frozen=True):
     @property
     def wants_pods(self) -> bool:
         return bool(self.desired) and not self.finished
+
+    @property
+    def longest_backoff(self) -> int:
+        """The most seconds that a Job waits before it replaces the pod that it lost last.
+
+        Any lost pod counts as failed. The wait doubles with each, but a success resets it.
+        https://github.com/kubernetes/kubernetes/blob/master/pkg/controller/job/backoff_utils.go
+        """
+        if self.kind != "Job":
+            return 0
+        doublings = min(max(self.status.failed - 1, 0), _MAX_BACKOFF_DOUBLINGS)
+        return min(_FIRST_BACKOFF_SECONDS << doublings, _MAX_BACKOFF_SECONDS)
 
     @property
     def suspended(self) -> bool:

@@ -1,8 +1,7 @@
 """Decide whether a workload recovered in time, by when it did and not when chaosd saw it.
 
 A missed deadline is ``inconclusive`` if something else interfered: a rollout, scaling, another
-deletion, a node that isn't Ready, a quota or webhook that rejects pods, or a missing permission to
-read.
+deletion, a node that isn't Ready, a Job's backoff, or a missing permission to read.
 
 If chaosd wasn't watching, three more cases are ``inconclusive``: the cluster doesn't show when it
 recovered (as for an etcd member), other pods changed after the deadline, or the last pod became

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Container, Iterable, Sequence
 from contextlib import suppress
 from datetime import datetime, timedelta
-from textwrap import shorten
 
 from msgspec.structs import replace
 
@@ -15,24 +13,23 @@ from chaosd.calls import Forbidden
 from chaosd.evidence.placebo import as_if_killed
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.meta import LONG_AGO, Event, WorkloadKey
-from chaosd.k8s.pods import ContainerStatus, Pod
+from chaosd.k8s.pods import Phase, Pod
 from chaosd.k8s.workloads import FAILED, Workload, known_by_name
 from chaosd.ledger.ledger import Intent, StepState, Victim
 from chaosd.victims.budgets import budgets_of
 from chaosd.victims.eligibility import ended_reason
 from chaosd.victims.target import Recovery
 from chaosd.victims.timing import changed_after_deadline, may_predate_reboot, ready_since
+from chaosd.victims.unready import (
+    explain_failed_pods,
+    explain_unready_pod,
+    find_pod_rejection,
+    shorten_message,
+)
 from chaosd.victims.workloads import BARE, read_workload
 
-PULL_ERRORS = frozenset(
-    {"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"}
-)
-_STARTING_REASONS = frozenset({"", "ContainerCreating", "PodInitializing"})
-_ADMISSION_MESSAGES = ("exceeded quota", "admission webhook", "failed calling webhook")
-_FORBIDDEN_PREFIX = re.compile(
-    r"^(Error creating: |[Cc]reate Pod \S+ in StatefulSet \S+ failed error: )?"
-    r'(pods? "[^"]*" is forbidden: )?'
-)
+_EXCUSED_SHARE = 0.5
+"""A replacement that had more than this share of the deadline had a fair chance."""
 
 
 def read_recovery(
@@ -67,7 +64,10 @@ def read_recovery(
         breach = _budget_breach(pods, reads.budgets(key.namespace))
     is_due = now > intent.recover_by or breach is not None
     if is_due and workload is not None and not (progress.whole or progress.closed):
-        progress = _explain_failure(reads, progress, intent, workload, pods)
+        creator = (workload_pods and workload_pods.part) or workload
+        lacks_pods = sum(not (pod.deleting or pod.finished) for pod in pods) < progress.desired
+        refused = _read_rejection(reads, creator, intent.reserved_at) if lacks_pods else None
+        progress = _explain_failure(reads, progress, intent, workload, pods, refused=refused)
     if intent.placebo and progress.whole:
         placebo_end = intent.reserved_at + timedelta(seconds=intent.placebo)
         progress = replace(progress, since=max(progress.since or placebo_end, placebo_end))
@@ -180,7 +180,7 @@ def _job_failure(workload: Workload, since: datetime) -> str | None:
         return None
     if (ended.last_transition_time or LONG_AGO) < since.replace(microsecond=0):
         return None
-    return _shorten(f"the Job failed permanently: {ended.reason}: {ended.message}")
+    return shorten_message(f"the Job failed permanently: {ended.reason}: {ended.message}")
 
 
 def _is_serving(pod: Pod, min_ready: timedelta, now: datetime) -> bool:
@@ -199,12 +199,23 @@ def _closed_detail(workload: Workload, victim: Pod | None) -> str | None:
     return None
 
 
+def _read_rejection(reads: ClusterClient, creator: Workload, since: datetime) -> str | None:
+    """Read why the API server refuses the pods that ``creator`` still lacks; None if it doesn't."""
+    events: Sequence[Event] = ()
+    if creator.kind in ("StatefulSet", "DaemonSet", "Job"):
+        with suppress(Forbidden):
+            events = reads.refusals(creator)
+    return find_pod_rejection(creator, events, since)
+
+
 def _explain_failure(
     reads: ClusterClient,
     progress: Recovery,
     intent: Intent,
     workload: Workload,
     pods: Sequence[Pod],
+    *,
+    refused: str | None,
 ) -> Recovery:
     """Add why a workload isn't healthy, and whether something else is to blame."""
     unready = [pod for pod in pods if not (pod.ready or pod.deleting or pod.finished)]
@@ -216,14 +227,16 @@ def _explain_failure(
             name for name in node_names if (node := reads.node(name)) is None or not node.ready
         }
     newest = max(unready, key=lambda pod: (pod.created, pod.name), default=None)
-    events: Sequence[Event] = ()
-    if newest is None and workload.kind in ("StatefulSet", "DaemonSet"):
-        with suppress(Forbidden):
-            events = reads.refusals(workload)
-    refused = find_pod_rejection(workload, events, intent.reserved_at)
-    cause = explain_unready_pod(newest) if newest is not None else refused
+    if refused:
+        cause: str | None = f"the API server refused its new pod: {refused}"
+    elif newest is not None:
+        cause = explain_unready_pod(newest)
+    else:
+        cause = explain_failed_pods(pods, intent.reserved_at)
     detail = f"{progress.detail}: {cause}" if cause else progress.detail
-    disturbed = find_disturbance(intent, workload, pods, nodes_away, refused)
+    disturbed = find_disturbance(intent, workload, pods, nodes_away)
+    if not (disturbed or refused):
+        disturbed = find_job_delay(intent, workload, pods)
     failed_later = changed_after_deadline(intent, unready)
     if failed_later and progress.ready < progress.desired <= progress.ready + len(failed_later):
         disturbed = disturbed or f"{failed_later[0].name} failed only after the deadline"
@@ -261,7 +274,9 @@ def is_unschedulable(pod: Pod) -> bool:
 
 def _late_for_other_reasons(intent: Intent, workload: Workload, pods: Sequence[Pod]) -> str:
     """What else may explain Ready times after the deadline; empty if nothing does."""
-    if disturbed := find_disturbance(intent, workload, pods):
+    if disturbed := find_disturbance(intent, workload, pods) or find_job_delay(
+        intent, workload, pods
+    ):
         return disturbed
     ready = [pod for pod in pods if pod.ready and not pod.deleting]
     if flapped := changed_after_deadline(intent, ready):
@@ -276,12 +291,8 @@ def find_disturbance(
     workload: Workload,
     pods: Sequence[Pod],
     nodes_away: Container[str] = (),
-    refused: str | None = None,
 ) -> str | None:
-    """What else happened to a workload that makes the result inconclusive; None if nothing.
-
-    ``refused`` is the result of :func:`find_pod_rejection`.
-    """
+    """What else happened to a workload that makes the result inconclusive; None if nothing."""
     key = str(workload.key)
     if key == intent.workload and (change := spec_change(intent, workload)):
         return change
@@ -294,8 +305,6 @@ def find_disturbance(
         return (
             f"its minReadySeconds, {min_ready_seconds}, are no shorter than the policy's deadline"
         )
-    if refused and any(text in refused for text in _ADMISSION_MESSAGES):
-        return refused
     # In a full drain, all of the node's pods are meant to go, whoever evicts them.
     noted = intent.node_pods.noted if intent.node_pods and not intent.is_partial_drain else {}
     on_node = noted.get(key, {})
@@ -317,6 +326,30 @@ def find_disturbance(
     return None
 
 
+def find_job_delay(intent: Intent, job: Workload, pods: Sequence[Pod]) -> str | None:
+    """Say how Kubernetes itself held back a Job's replacement for much of the deadline, or None.
+
+    A Job that has failed, or whose replacement has, is not excused.
+    """
+    if job.kind != "Job" or job.finished:
+        return None
+    began = intent.reserved_at.replace(microsecond=0)
+    new_pods = [pod for pod in pods if pod.created >= began]
+    if any(pod.phase == Phase.FAILED for pod in new_pods):
+        return None
+    stopping = next((pod for pod in pods if pod.deleting and not pod.finished), None)
+    if stopping and not new_pods and job.spec.pod_replacement_policy == "Failed":
+        return f"{stopping.name} is still terminating, and its podReplacementPolicy waits for that"
+    created = max((pod.created for pod in new_pods), default=intent.recover_by)
+    waited = min((created - began).total_seconds(), job.longest_backoff)
+    if waited < intent.deadline * _EXCUSED_SHARE:
+        return None
+    return (
+        f"Kubernetes waits up to {job.longest_backoff} s before it replaces a pod of this Job"
+        f" (its backoff), and the policy's deadline is only {intent.deadline:.0f} s"
+    )
+
+
 def spec_change(intent: Intent, workload: Workload) -> str | None:
     """How the workload's spec has changed since the kill; None if no change is known."""
     uid = intent.uids.get(intent.workload)
@@ -328,51 +361,3 @@ def spec_change(intent: Intent, workload: Workload) -> str | None:
     if desired not in (None, intent.desired):
         return f"it was scaled from {intent.desired} to {desired} pods"
     return "its spec was changed after the kill, as by a rollout"
-
-
-def find_pod_rejection(workload: Workload, events: Iterable[Event], since: datetime) -> str | None:
-    """Why the API server rejects the workload's new pods; None if it doesn't.
-
-    For StatefulSets and DaemonSets, only their FailedCreate ``events`` show this.
-    """
-    messages = [
-        (since, condition.message or condition.reason)
-        for condition in workload.status.conditions or ()
-        if condition.type == "ReplicaFailure" and condition.status == "True"
-    ]
-    messages += [(event.last_timestamp or event.created, event.message) for event in events]
-    at, text = max(messages, default=(since, ""))
-    return _shorten(_FORBIDDEN_PREFIX.sub("", text)) if at >= since else None
-
-
-def explain_unready_pod(pod: Pod) -> str:
-    """Why a pod isn't Ready, according to the scheduler or its containers; empty if unknown."""
-    status = pod.status
-    for condition in status.conditions or ():
-        if condition.type == "PodScheduled" and condition.status == "False":
-            return _shorten(f"{pod.name} fits on no node: {condition.message or condition.reason}")
-    containers = (*(status.init_container_statuses or ()), *(status.container_statuses or ()))
-    return _shorten(next(filter(None, map(_container_trouble, containers)), ""))
-
-
-def _container_trouble(container: ContainerStatus) -> str | None:
-    waiting = container.state.waiting
-    name = f"container {container.name}"
-    ended = container.state.terminated or container.last_state.terminated
-    if waiting is not None and waiting.reason in PULL_ERRORS:
-        why = "not found" if "not found" in waiting.message else "can't be pulled"
-        return f"image {container.image} {why}"
-    if container.ready:
-        return None
-    if ended is not None and ended.reason == "OOMKilled":
-        return f"{name} ran out of memory"
-    if ended is not None and ended.exit_code:
-        return f"{name} ended with exit code {ended.exit_code}"
-    if waiting is not None and waiting.reason not in _STARTING_REASONS:
-        return f"{name}: {waiting.message or waiting.reason}"
-    return f"{name} runs and is not ready" if container.state.running is not None else None
-
-
-def _shorten(text: str) -> str:
-    """Limit a message to 200 characters. It is cut first: ``shorten`` is slow on long words."""
-    return shorten(text[:1000], width=200, placeholder="...")

@@ -121,7 +121,7 @@ TABLE = (
         for resource in WORKLOADS.values()
     ),
     _permission("read", BUDGETS.full_name, "list", "checking disruption budgets"),
-    _optional("read", "events", "list", "learning why a StatefulSet or DaemonSet gets no new pod"),
+    _optional("read", "events", "list", "learning why a workload gets no new pod"),
     _permission(
         "cluster",
         "persistentvolumes",

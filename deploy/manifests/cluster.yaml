@@ -98,7 +98,7 @@ rules:
   - apiGroups: ["policy"]
     resources: [poddisruptionbudgets]
     verbs: [list]
-  # For learning why a StatefulSet or DaemonSet gets no new pod.
+  # For learning why a workload gets no new pod.
   - apiGroups: [""]
     resources: [events]
     verbs: [list]

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from chaosd.config.model import BudgetMode, Limits
+from chaosd.evidence.wording.account import tell_intent
 from chaosd.http import Reply
 from chaosd.ledger.ledger import Result
 from chaosd.reasons import Code
@@ -167,6 +168,7 @@ def test_an_eviction_that_a_webhook_denies_counts_until_the_pod_has_stayed(
     scene.run(40)
     intent = only(scene)
     assert (intent.result, intent.verdict) == (Result.UNCLEAR if moves else Result.REFUSED, None)
+    assert "the admission webhook drain.example.com" in tell_intent(intent).next_step
     assert process.attempt(scene.now()).result == ("skipped" if moves else "unclear")
     assert [event["reason"] for event in scene.events()][:2] == ["ChaosUnclear"] * 2
 

@@ -1,4 +1,4 @@
-"""Unrelated trouble during a kill on a real control plane is not blamed on the kill."""
+"""What a kill on a real control plane is blamed for, and what is unrelated trouble."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 
 from chaosd.ledger.ledger import Intent, Verdict
-from tests.contract.manifests import OPT_IN, stateful_set
+from tests.contract.manifests import OPT_IN, deployment, stateful_set
 from tests.contract.site import Site
 from tests.real.control_plane import ControlPlane
 from tests.real.deployed import Deployed, live, policy
@@ -57,6 +57,20 @@ def test_a_quota_that_keeps_the_replacement_out(
     chaosd = Deployed(real, control_plane, tmp_path, live(policy(place.name, deadline="10s")))
     with chaosd.daemon() as daemon:
         (kill,) = until(partial(judged, chaosd, "db"), daemon)
-        assert kill.verdict is Verdict.INCONCLUSIVE
-        assert kill.seen.startswith("exceeded quota: small")
+        assert kill.verdict is Verdict.NOT_RECOVERED
+        assert "refused its new pod: exceeded quota: small" in kill.seen
     assert chaosd.denied() == []
+
+
+def test_a_quota_that_keeps_the_replacement_of_a_deployment_out(
+    real: Site, control_plane: ControlPlane, tmp_path: Path
+) -> None:
+    """Its controller copies the refusal into a condition."""
+    place = real.namespace()
+    place.workload("deployments", deployment("web", 2, labels=OPT_IN))
+    place.make("resourcequotas", {"metadata": {"name": "small"}, "spec": {"hard": {"pods": "1"}}})
+    chaosd = Deployed(real, control_plane, tmp_path, live(policy(place.name, deadline="10s")))
+    with chaosd.daemon() as daemon:
+        (kill,) = until(partial(judged, chaosd, "web"), daemon)
+        assert kill.verdict is Verdict.NOT_RECOVERED
+        assert "refused its new pod: exceeded quota: small" in kill.seen

@@ -10,7 +10,8 @@ import pytest
 from chaosd.k8s.meta import Condition, Event, ObjectMeta
 from chaosd.k8s.pods import ContainerStatus, Pod
 from chaosd.ledger.ledger import Verdict, Victim
-from chaosd.victims.recovery import explain_unready_pod, find_disturbance, find_pod_rejection
+from chaosd.victims.recovery import find_disturbance
+from chaosd.victims.unready import explain_unready_pod, find_pod_rejection
 from tests.ledger.ledgers import WEB, intent
 from tests.support.tables import named_rows
 from tests.victims.subjects import NOW, ago, pod, workload
@@ -34,7 +35,6 @@ def kept_out(message: str) -> dict[str, Any]:
 
 
 QUOTA = 'pods "web-x2k4p" is forbidden: exceeded quota: small, used: pods=3, limited: pods=3'
-WEBHOOK = 'admission webhook "policy.example" denied the request: no'
 SECURITY = 'pods "web-x2k4p" is forbidden: violates PodSecurity "restricted:latest": runAsNonRoot'
 
 
@@ -49,8 +49,6 @@ SECURITY = 'pods "web-x2k4p" is forbidden: violates PodSecurity "restricted:late
             TWO,
             "its minReadySeconds, 600, are no shorter than the policy's deadline",
         ),
-        "quota": (kept_out(QUOTA), TWO, "exceeded quota: small, used: pods=3, limited: pods=3"),
-        "webhook": (kept_out(WEBHOOK), TWO, WEBHOOK),
         "sibling deleted": ({}, (pod(2), pod(3, deleting=True)), "web-3 was deleted, too"),
         "siblings replaced": (
             {},
@@ -69,7 +67,7 @@ def test_an_unrelated_change_leaves_the_kill_without_a_verdict(
 ) -> None:
     """Each of these could be the reason, so nobody can tell."""
     of = workload(**changes)
-    assert find_disturbance(KILLED, of, pods, {"n2"}, find_pod_rejection(of, (), NOW)) == why
+    assert find_disturbance(KILLED, of, pods, {"n2"}) == why
 
 
 def test_after_a_crash_any_new_pod_replaces_another() -> None:
@@ -96,7 +94,7 @@ def test_after_a_crash_any_new_pod_replaces_another() -> None:
 def test_a_kill_alone_is_to_blame(changes: dict[str, Any], pods: tuple[Pod, ...]) -> None:
     """The replacement doesn't come, or the others can't carry the load: chaos finds that."""
     of = workload(**changes)
-    assert find_disturbance(KILLED, of, pods, {"n2"}, find_pod_rejection(of, (), NOW)) is None
+    assert find_disturbance(KILLED, of, pods, {"n2"}) is None
 
 
 @pytest.mark.parametrize(

@@ -31,7 +31,12 @@ from chaosd.evidence.wording.cost import describe_cost
 from chaosd.evidence.wording.dead_node import describe_tested_callers, warn_of_dead_node
 from chaosd.evidence.wording.interference import describe_late_change
 from chaosd.evidence.wording.intro import WAS_A_TEST, introduce
-from chaosd.evidence.wording.next_step import WAIT, describe_next_step, step_to_explain
+from chaosd.evidence.wording.next_step import (
+    WAIT,
+    describe_next_step,
+    step_after_denial,
+    step_to_explain,
+)
 from chaosd.evidence.wording.node_pods import describe_fates, list_fates
 from chaosd.evidence.wording.overall import describe_serving
 from chaosd.evidence.wording.partial_drain import count_moved, describe_full_drain, describe_moves
@@ -197,7 +202,8 @@ def tell_intent(
         what = "was refused" if intent.result is Result.REFUSED else "failed"
         attempt = "dry run" if intent.dry_run else "kill"
         cost = as_sentence(": ".join(filter(None, (f"the {attempt} {what}", intent.detail))))
-        return Account(Word.NOT_KILLED, title, cost, step_to_explain(intent.workload))
+        step = step_after_denial(intent.detail) or step_to_explain(intent.workload)
+        return Account(Word.NOT_KILLED, title, cost, step)
     return _tell_abridged(intent, title)
 
 

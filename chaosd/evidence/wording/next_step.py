@@ -36,6 +36,7 @@ from chaosd.evidence.wording.worth import (
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import TAINT
 from chaosd.history.records import Kill
+from chaosd.k8s.admission import find_denier
 from chaosd.k8s.meta import SYSTEM_NAMESPACE, WorkloadKey
 from chaosd.ledger.witnessed import WitnessFault
 from chaosd.ledger.worker import SIGKILLED, Hang
@@ -55,6 +56,16 @@ _LET_JOBS_FINISH = (
 def step_to_explain(target: str) -> str:
     """The next step after a refusal."""
     return f"Next: see what blocks it: chaosd explain {target}"
+
+
+def step_after_denial(answer: str) -> str | None:
+    """The next step if the API server's ``answer`` is a denial, which ``explain`` can't foresee."""
+    if denier := find_denier(answer):
+        return (
+            f"Next: ask the owner of the {denier} when it allows this. Until then, each attempt may"
+            " end the same way. To leave the workload out, label it chaosd.io/enabled=false."
+        )
+    return None
 
 
 def describe_next_step(kill: Kill, assessment: Assessment, workload: str) -> str:
@@ -96,6 +107,8 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
         return _FIND_EVICTOR
     if outcome is Outcome.PENDING:
         return WAIT
+    if kill.unclear and (step := step_after_denial(kill.why)):
+        return step
     if kill.action == TAINT:
         return step_to_explain(kill.workload)
     if fixes := fixes_after(assessment):

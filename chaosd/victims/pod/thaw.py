@@ -46,9 +46,9 @@ from chaosd.victims.pod.freeze_helpers import (
     time_argument,
     with_start,
 )
-from chaosd.victims.recovery import PULL_ERRORS
 from chaosd.victims.target import Undone
 from chaosd.victims.timing import not_after
+from chaosd.victims.unready import PULL_ERRORS
 
 _REPORT_WITHIN = timedelta(seconds=10)
 """How long after the end of its hold the first helper's exit may take to show."""
