@@ -241,7 +241,7 @@ class TrackRecords:
             ledger = Ledger()
         try:
             record = self.of(scope.policy, ledger, scope.configuration)
-        except CallFailed as error:  # the permission to read the history is optional
+        except CallFailed as error:  # a command's user may not be allowed to read it
             reason = Reason(Code.UNREADABLE, f"can't read the history of earlier kills: {error}")
             return lambda _: (reason,)
 
@@ -270,8 +270,8 @@ class TrackRecords:
     def _read_for(self, policy: Policy, ledger: Ledger) -> _Stored:
         """Return the history, which may spare a victim under any policy. Raises CallFailed.
 
-        Without ``after`` and ``spareFailed``, the last copy will do. So will the ledger alone, if
-        chaosd lacks the optional permission to keep a history.
+        Without ``after`` and ``spareFailed``, the last copy will do. So will the ledger alone, for
+        a command whose user may not read the history. The daemon kills nothing without that.
         """
         try:
             return self._read(ledger, is_required=True)
