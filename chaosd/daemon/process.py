@@ -14,6 +14,7 @@ from chaosd.daemon.config_lag import LagWatch
 from chaosd.daemon.etcd_meter import EtcdMeter
 from chaosd.daemon.etcd_watch import EtcdWatch
 from chaosd.daemon.evidence_watch import EvidenceWatch
+from chaosd.daemon.failure_watch import FailureWatch
 from chaosd.daemon.loop import Loop
 from chaosd.daemon.preflight import Preflight
 from chaosd.daemon.scheduler import Timetable
@@ -203,6 +204,7 @@ def make_process(
         "aftermath": aftermath.step,
         "messages": Messenger(context, api, namespace, lambda: night.blockers).step,
         "evidence": partial(_in_turn, large_read, EvidenceWatch(context, connection, metrics).step),
+        "failures": FailureWatch(context, api, metrics).step,
     }
     if sandbox:
         context.probes.answers = None

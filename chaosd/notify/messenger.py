@@ -9,7 +9,7 @@ from functools import partial
 from chaosd.api_client.api import Api
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.api_client.documents import MESSAGES_NAME, HistoryDocument
-from chaosd.calls import CallFailed, Conflict, Forbidden
+from chaosd.calls import CallFailed, Conflict
 from chaosd.config.model import Configuration
 from chaosd.history.store import write_document
 from chaosd.k8s.meta import WorkloadKey
@@ -30,7 +30,7 @@ from chaosd.notify.notifications import (
 from chaosd.notify.send import PLATFORM, file_name, read_addresses, send
 from chaosd.notify.witnesses import WitnessRoll
 from chaosd.risks.blockers.blockers import Blocker
-from chaosd.risks.cluster import Cluster
+from chaosd.risks.read_owner import read_owner
 
 _STEP_SECONDS = 20.0
 _RETRY_SECONDS = 600.0
@@ -170,15 +170,4 @@ class Messenger:
         if notification.workload in self._owners:
             return self._owners[notification.workload]
         key = WorkloadKey.parse(notification.workload)
-        if not key.namespace:
-            return PLATFORM
-        cluster = Cluster(live=True, owner_label=configuration.owner_label)
-        item = None
-        try:
-            if namespace := self._reads.namespace(key.namespace):
-                cluster.namespaces[key.namespace] = namespace
-            item = self._reads.workload(key) if key.kind in self._reads.kinds else None
-        except Forbidden:
-            pass  # use what could be read
-        owner, _ = cluster.owner(item) if item else cluster.namespace_owner(key.namespace)
-        return file_name(owner)
+        return file_name(read_owner(self._reads, key, configuration)) if key.namespace else PLATFORM

@@ -19,9 +19,10 @@ from chaosd.text import local, several
 
 ALERTS = "alerts"
 """The name of the ready-made probe for firing alerts."""
-NOT_OF_A_TENANT = 'alertname!~"ChaosdNotRecovered|ChaosdDataLost"'
-"""Any tenant can cause these two alerts, so they stop no kills. chaosd counts unrecovered workloads
-itself (`limits.unrecovered`), and spares those that lost data."""
+TENANTS_ALERTS = ("ChaosdNotRecovered", "ChaosdDataLost", "ChaosdKillFailed")
+"""Any tenant can cause these alerts, so they stop no kills. chaosd counts unrecovered workloads
+itself (`limits.unrecovered`), and spares those that lost data or failed (`spareFailed`)."""
+NOT_OF_A_TENANT = f'alertname!~"{"|".join(TENANTS_ALERTS)}"'
 FRESH = timedelta(seconds=30)
 """An older answer counts as unknown."""
 _MAX_CLOCK_CORRECTION = timedelta(seconds=5)  # the API server's time is corrected now and then

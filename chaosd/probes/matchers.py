@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from chaosd.http import printable_line
+from chaosd.probes.judge import TENANTS_ALERTS
 
 Labels = Mapping[str, str]
 """The labels that an alerting rule sets, and its name as ``alertname``."""
@@ -52,10 +53,11 @@ def parse_matchers(text: str) -> list[Matcher]:
 def rules_that_count(matchers: Sequence[Matcher], rules: Sequence[Labels]) -> list[Labels]:
     """Leave out chaosd's own rules, unless a matcher asks for alerts by name.
 
-    Some of them are critical, and would hide that the default fits none of the user's.
+    Some of them are critical, and would hide that the default fits none of the user's. Those that
+    never stop a kill don't count even by name.
     """
     if any(matcher.label == _NAME and matcher.operator[0] == "=" for matcher in matchers):
-        return list(rules)
+        return [rule for rule in rules if rule[_NAME] not in TENANTS_ALERTS]
     return [rule for rule in rules if not rule[_NAME].startswith(_OWN_PREFIX)]
 
 

@@ -2,7 +2,8 @@
 # (prometheusRule.enabled). See docs/monitoring.md, and docs/runbooks for what to do.
 #
 # The rules group by cluster, namespace and job, which Prometheus adds when it scrapes. They also work
-# if one of those labels is missing. `namespace` is chaosd's own, except in ChaosdDataLost.
+# if one of those labels is missing. `namespace` is chaosd's own, except in ChaosdDataLost and
+# ChaosdKillFailed.
 # Without honor_labels, as on OpenShift, a workload's namespace arrives as `exported_namespace`.
 #
 # If two alerts have the same cause, the first suppresses the second (`unless ... ALERTS`), so it must
@@ -106,6 +107,30 @@ groups:
             writes of its users too. chaosd spares it until it is forgiven. `chaosd status` has the
             commands.'
           runbook_url: docs/runbooks/ChaosdDataLost.md
+
+      # One alert for each kill and each workload that failed it, with the workload's `namespace`. It
+      # ends after an hour. Until then, `last_over_time` keeps it firing through a change of leader.
+      # Lost data has the alert above.
+      - alert: ChaosdKillFailed
+        expr: |
+          time() - max by (
+            cluster, namespace, exported_namespace, job, workload_type, workload, owner, policy, kill_id, result
+          ) (
+            label_replace(
+              last_over_time(chaosd_failed_kill_timestamp_seconds{result!="lostData"}[1h]),
+              "namespace", "$1", "exported_namespace", "(.+)"
+            )
+          ) < 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ if $labels.owner }}{{ $labels.namespace }}/{{ end }}{{ $labels.workload_type }}/{{
+            $labels.workload }} failed a chaosd kill'
+          description: 'It did not {{ if eq $labels.result "notRecovered" }}recover in time from{{ else
+            }}survive{{ end }} a test by policy {{ $labels.policy }}. The same can happen in a real
+            failure. `chaosd report WORKLOAD` says what to fix, and the status page has the timeline at
+            /kills/{{ $labels.kill_id }}.'
+          runbook_url: docs/runbooks/ChaosdKillFailed.md
 
       - alert: ChaosdPodMayBeFrozen
         expr: time() - victim_pod:chaosd_frozen_until_timestamp_seconds:last > 60

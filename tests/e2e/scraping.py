@@ -72,7 +72,7 @@ def _prometheus(targets: list[Json], folder: Path) -> AbstractContextManager[Scr
 
 
 @contextmanager
-def run_prometheus(settings: Json, folder: Path) -> Iterator[Scraper]:
+def run_prometheus(settings: Json, folder: Path, *options: str) -> Iterator[Scraper]:
     """Run a Prometheus on loopback, with this configuration."""
     (folder / "prometheus.yaml").write_text(yaml.safe_dump(settings))
     [port] = steady_ports(1)
@@ -82,6 +82,7 @@ def run_prometheus(settings: Json, folder: Path) -> Iterator[Scraper]:
         f"--storage.tsdb.path={folder / 'samples'}",
         f"--web.listen-address=127.0.0.1:{port}",
         "--log.level=warn",
+        *options,
     ]
     with (
         httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False) as client,

@@ -174,6 +174,7 @@ def test_the_documented_alertmanager_probe(no_rules: Prometheus, tmp_path: Path)
         fire(url, "Watchdog", "none")
         fire(url, "ChaosdNotRecovered", "critical")
         fire(url, "ChaosdDataLost", "critical")
+        fire(url, "ChaosdKillFailed", "critical")
         fire(url, "DiskFilling", "subcritical")
         assert [ask_for_alerts(alone), ask_for_alerts(both)] == [QUIET, QUIET]
         fire(url, "CheckoutDown", "page")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from chaosd.probes.matchers import describe_labels, may_fit_a_rule, parse_matchers
+from chaosd.probes.matchers import describe_labels, may_fit_a_rule, parse_matchers, rules_that_count
 
 RULES = [
     {"alertname": "Watchdog"},
@@ -65,3 +65,13 @@ def test_the_list_of_labels_is_short_and_begins_with_those_that_were_asked_for()
     assert text.endswith(" and 98 more")
     assert text.isprintable()
     assert len(text) < 400
+
+
+@pytest.mark.parametrize(
+    "text", ['severity="warning"', 'alertname="ChaosdKillFailed"', 'alertname=~".+Failed"']
+)
+def test_an_alert_that_stops_no_kill_is_no_fit(text: str) -> None:
+    matchers = parse_matchers(text)
+    rules = [*RULES, {"alertname": "ChaosdKillFailed", "severity": "warning"}]
+    assert may_fit_a_rule(matchers, rules)
+    assert not may_fit_a_rule(matchers, rules_that_count(matchers, rules))

@@ -28,6 +28,7 @@ ALERTS = [
     {"alert": "KubeAPIDown", "expr": "vector(1)", "labels": {"severity": "critical"}},
     {"alert": "ChaosdNotRecovered", "expr": "vector(1)", "labels": {"severity": "own"}},
     {"alert": "ChaosdDataLost", "expr": "vector(1)", "labels": {"severity": "own"}},
+    {"alert": "ChaosdKillFailed", "expr": "vector(1)", "labels": {"severity": "own"}},
     {"alert": "Quiet", "expr": "vector(1) < 0", "labels": {"severity": "own"}},
     {
         "alert": "Pending",

@@ -24,6 +24,7 @@ from chaosd.cli.commands import COMMANDS
 from chaosd.cli.session import Session
 from chaosd.config.model import Configuration
 from chaosd.daemon.evidence_watch import EvidenceWatch
+from chaosd.daemon.failure_watch import FailureWatch
 from chaosd.daemon.web import API, application
 from chaosd.daemon.wiring import ExternalClients, connect
 from chaosd.history.records import unpack
@@ -183,6 +184,7 @@ def _pages(
     StatusRecorder(context, connection.api, "chaosd").record(context.loaded.configuration, ledger)
     metrics.render()
     EvidenceWatch(context, connection, metrics).step()
+    FailureWatch(context, connection.api, metrics).step()
     yield from _messages(world, leader, ledger, night)
     answers = leader.process.answers(metrics)
     assert answers.web

@@ -38,8 +38,6 @@ _MOST_NEEDED = {
 }
 
 _COUNTING = f"""\
-You can [alert on a failed kill](monitoring.md#alert-on-a-failed-kill) with them.
-
 ## Count kills
 
 ```text
@@ -53,7 +51,8 @@ notices a new opt-in within about half an hour. For namespaces that no policy na
 {MAX_TIMED} of them.
 Dry runs have a cap of their own, and get no such histogram.
 
-`chaosd_results_total` starts at zero too. So does `chaosd_attempts_total`, for skips and for each
+In those namespaces, `chaosd_results_total` starts its failures at zero, and its other results with
+that histogram or when a kill begins. `chaosd_attempts_total` starts at zero for skips and for each
 status of a kill. Other series begin with their first event, as do `chaosd_failures_total` and most
 reasons of `chaosd_skips_total`.
 
@@ -71,6 +70,7 @@ ledger can't be used, gauges keep what was last read in it.
 
 _TABLES = {
     Table.KILLS: ("a kill and a workload that it hit", "open ones, then the newest"),
+    Table.FAILURES: ("a kill of the last hour and a workload that failed it", "the newest"),
     Table.TESTED: ("a workload and a kind of failure", "those that failed"),
     Table.UNTESTED: ("a workload", "those that opted in"),
     Table.WEAKNESSES: ("a weakness", "those of workloads that failed a kill"),

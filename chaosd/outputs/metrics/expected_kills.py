@@ -12,12 +12,14 @@ from threading import Lock
 from chaosd.config.model import Policy, TargetKind
 
 MAX_COUNTED = 500
-"""Pairs of a policy and a namespace. Each has four series of ``chaosd_kills_total``.
+"""Pairs of a policy and a namespace. Each has four series of ``chaosd_kills_total``, and the
+three failures of ``chaosd_results_total``.
 
 Dry runs have as many pairs again, with one series each, so that they take none from live policies.
 """
 MAX_TIMED = 50
-"""Those of them, dry runs aside, that also get the 18 series of ``chaosd_recovery_seconds``."""
+"""Those of them, dry runs aside, that also get the other six results, and the 18 series of
+``chaosd_recovery_seconds``."""
 
 
 class ExpectedKills:

@@ -52,7 +52,7 @@ _PENDING = {"cost": "", "next_step": ""}
 _ROW = f"kill_id,{WORKLOAD}"
 _KILL = f"{_ROW},primary,policy,action,victim,victim_node"
 _AT = Declared(
-    f"chaosd_kill_timestamp_seconds{{{_KILL}}}",
+    f"chaosd_kill_timestamp_seconds{{{_KILL},target}}",
     "Unix time of a recent kill, with a series for each workload that it hit. The labels don't"
     " depend on the outcome, so use this one for annotations.",
 )
@@ -166,6 +166,7 @@ def _kill_labels(intent: Intent, kill: Kill, workload: str) -> dict[str, str]:
         "kill_id": kill.id,
         "primary": "true" if is_primary else "false",
         "policy": kill.policy,
+        "target": str(intent.target),
         "action": str(kill.kind.action),
         "failure": str(kill.kind),
         "victim": victim.name,

@@ -5,7 +5,7 @@ docs/maintainers/recipes.md.
 
 Here, only the gauges of kills under way have the name of a workload or pod in a label, so
 that the number of series does not grow with the cluster. The gauges that list kills and workloads
-are capped, in kill_series.py and evidence_series.py. Names end in a base unit, as
+are capped, in the modules ``*_series``. Names end in a base unit, as
 https://prometheus.io/docs/practices/naming/ recommends.
 """
 
@@ -33,7 +33,7 @@ from chaosd.actions import facts_of
 from chaosd.config.model import Action, Policy, TargetKind
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.checks.table import check_types, checks_of_intent
-from chaosd.evidence.result import CODES, CONCLUDED_OUTCOMES
+from chaosd.evidence.result import CODES, CONCLUDED_OUTCOMES, FAILURES
 from chaosd.evidence.wording.conclusion import has_conclusion
 from chaosd.history.kinds import intended_kind, kind_of_failure
 from chaosd.k8s.meta import WorkloadKey
@@ -42,7 +42,7 @@ from chaosd.ledger.api_reads import ApiReads
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import EtcdCost, Intent, Ledger, Result, Verdict
 from chaosd.ledger.shown import Shown
-from chaosd.outputs.metrics import evidence_series, kill_series, rows
+from chaosd.outputs.metrics import evidence_series, failure_series, kill_series, rows
 from chaosd.outputs.metrics.declared import Declared, Values, by_labels, gauge_family
 from chaosd.outputs.metrics.evidence_series import EvidenceSeries
 from chaosd.outputs.metrics.expected_kills import ExpectedKills
@@ -67,6 +67,7 @@ _ALERTED_SKIPS = (
     Code.BUDGET_STALE,
 )
 """Alerts watch these skips. Their series start at zero, so that the first skip is an increase."""
+_FINAL_RESULTS = tuple(result for result, codes in CODES.items() if codes.event)
 _MAX_FAILURE_LABELS = 50
 _ALARMS = ("NOSPACE", "CORRUPT")
 _COST_BUCKETS = (0.1, 0.25, 0.5, 0.75, 1, 1.5, 2, 3, 5, 10, 15, 30, 60, 120, 300)
@@ -412,10 +413,10 @@ _FAULT_BUCKETS = (1, 2, 5, 10, 15, 20, 30, 45, 60, 120, 300)
 
 COUNTED = (
     Declared(
-        "chaosd_results_total{policy,result}",
+        "chaosd_results_total{policy,namespace,result}",
         "For your own queries and alerts: every real kill by [its result](results.md#the-words),"
         " once its measurements are complete. A kill counts again if it later turns into another"
-        " failure, such as lostData.",
+        " failure, such as lostData. `namespace` is the victim's, so a node's kill has none.",
     ),
     Declared(
         "chaosd_attempts_total{policy,target,result}",
@@ -522,6 +523,7 @@ DECLARED = (
     *OF_BACKUPS,
     *OF_DRILL,
     *kill_series.DECLARED,
+    *failure_series.DECLARED,
     *evidence_series.DECLARED,
     *rows.DECLARED,
     _BUILD,
@@ -558,6 +560,7 @@ class Metrics(CollectorRegistry):
         self._leaders_ledger: tuple[Ledger, datetime] | None = None  # with when it was read
         self._new_results: NewResults | None = None
         self._evidence: EvidenceSeries | None = None
+        self._failures: rows.Series | None = None
         self._encoded = EncodedRows()
         self._accept: str | None = None  # of the last scrape
         self.was_scraped = False
@@ -619,8 +622,12 @@ class Metrics(CollectorRegistry):
         if self._new_results is None or self._new_results.since != ledger.leader.since:
             self._new_results = NewResults(ledger, ledger.leader.since)
         if self.was_scraped:  # `increase` misses a result unless Prometheus saw the zero before it
-            for policy, result in self._new_results.take(ledger, now):
-                self._count("chaosd_results_total", policy, result)
+            for intent, result in self._new_results.take(ledger, now):
+                self._count("chaosd_results_total", intent.policy, intent.victim.namespace, result)
+
+    def record_failures(self, failures: rows.Series | None) -> None:
+        """Serve these failed kills from now on, or none."""
+        self._failures = failures
 
     def record_evidence(self, evidence: EvidenceSeries | None) -> None:
         """Serve these figures about workloads from now on, or none."""
@@ -681,9 +688,6 @@ class Metrics(CollectorRegistry):
             self._instruments["chaosd_skips_total"].labels(policy.name, code)
         for verdict in Verdict:
             self._instruments["chaosd_verdicts_total"].labels(policy.name, verdict.word)
-        for kill_result, codes in CODES.items():
-            if codes.event:  # the others are no final result of a kill
-                self._instruments["chaosd_results_total"].labels(policy.name, kill_result)
         for result in (*_possible_results(policy), "skipped"):
             self._instruments["chaosd_attempts_total"].labels(policy.name, policy.target, result)
         for namespace in namespaces:
@@ -697,7 +701,11 @@ class Metrics(CollectorRegistry):
             kills.labels(policy.target, policy.name, namespace, policy.action, result)
             if result is Result.KILLED and facts_of(policy.action).stops_machine:
                 kills.labels(policy.target, policy.name, namespace, Action.DRAIN, result)
-        if is_timed and not policy.dry_run:
+        if policy.dry_run:
+            return
+        for kill_result in _FINAL_RESULTS if is_timed else FAILURES:
+            self._instruments["chaosd_results_total"].labels(policy.name, namespace, kill_result)
+        if is_timed:
             self._instruments["chaosd_recovery_seconds"].labels(policy.name, namespace)
 
     def _count(self, name: str, *labels: str) -> None:
@@ -793,6 +801,9 @@ class Metrics(CollectorRegistry):
         kills = kill_series.list_kills(*seen, evidence.owners if evidence else OwnerIndex())
         if evidence:
             kills.add_caps_of(evidence.series)
+        if failures := self._failures:
+            kills.add_caps_of(failures)
+            metrics += failures.families(caps=False)
         return evidence, [*metrics, *kills.families()]
 
     def _gauges(self) -> Iterator[Metric]:

@@ -22,8 +22,8 @@ class NewResults:
         self._counted: dict[str, tuple[Intent, frozenset[KillResult]]] = {}
         self.take(ledger, since)
 
-    def take(self, ledger: Ledger, now: datetime) -> list[tuple[str, KillResult]]:
-        """Return the policy and result of each kill that has become complete since the last call.
+    def take(self, ledger: Ledger, now: datetime) -> list[tuple[Intent, KillResult]]:
+        """Return each kill that has become complete since the last call, with its result.
 
         A kill is returned again only if it turns into a new failure, which an alert must not miss.
         """
@@ -35,7 +35,7 @@ class NewResults:
                 judged = intent
                 result = _result(intent)
                 if result and result not in results and (not results or result in FAILURES):
-                    new.append((intent.policy, result))
+                    new.append((intent, result))
                     results |= {result}
             if judged:
                 self._counted[intent.id] = judged, results

@@ -27,6 +27,7 @@ class Table(StrEnum):
     """The lists that could grow with the cluster."""
 
     KILLS = "kills"
+    FAILURES = "failures"
     TESTED = "tested"
     UNTESTED = "untested"
     WEAKNESSES = "weaknesses"
@@ -38,6 +39,7 @@ class Table(StrEnum):
 
 MAX_ROWS: Mapping[Table, int] = {
     Table.KILLS: 300,
+    Table.FAILURES: 100,
     Table.TESTED: 500,
     Table.UNTESTED: 200,
     Table.WEAKNESSES: 300,

@@ -68,6 +68,7 @@ def test_a_kill_keeps_one_row_while_its_outcome_changes() -> None:
         "workload": "web",
         "primary": "true",
         "policy": "web",
+        "target": "pod",
         "action": "evict",
         "victim": "web-7f9c-x2k4p",
         "victim_node": "node-2",

@@ -27,8 +27,9 @@ from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN
 from chaosd.ledger.shown import Failover, Method, Served, ServiceCheck, Shown
 from chaosd.ledger.witness_rules import note_witnessed
-from chaosd.outputs.metrics import evidence_series, kill_series
+from chaosd.outputs.metrics import evidence_series, failure_series, kill_series
 from chaosd.outputs.metrics.evidence_series import list_evidence
+from chaosd.outputs.metrics.failure_series import find_failures, list_failures
 from chaosd.outputs.metrics.metrics import DECLARED, Metrics
 from tests.evidence.dead_nodes import NOTICED, died
 from tests.history.kills import frozen_leader
@@ -78,6 +79,8 @@ def busy(**changes: Any) -> Scene:
     evidence = replace(judge_workloads(running, kills, START), rounds=rounds)
     weeks = count_weeks(kills, START, "UTC")
     scene.metrics.record_evidence(list_evidence(evidence, weeks, lambda _: True))
+    failures = find_failures(scene.context.store.newest().ledger, scene.time.now())
+    scene.metrics.record_failures(list_failures(failures, {str(WEB): "shop"}))
     return scene
 
 
@@ -248,7 +251,8 @@ def test_nothing_is_registered_globally() -> None:
 def test_only_capped_gauges_name_a_pod_or_a_workload() -> None:
     """The number of series does not grow with the cluster."""
     capped = tuple(
-        f"{gauge.name}{{".encode() for gauge in (*kill_series.DECLARED, *evidence_series.DECLARED)
+        f"{gauge.name}{{".encode()
+        for gauge in (*kill_series.DECLARED, *failure_series.DECLARED, *evidence_series.DECLARED)
     )
     lines = busy().metrics.render()[0].splitlines()
     body = b"\n".join(line for line in lines if not line.startswith(capped))

@@ -27,6 +27,7 @@ def counted(*versions: Intent) -> list[KillResult]:
 
 def scrape(scene: Scene) -> dict[str, float]:
     [family] = (family for family in scene.metrics.collect() if family.name == "chaosd_results")
+    assert {sample.labels["namespace"] for sample in family.samples} == {"shop"}
     return {sample.labels["result"]: sample.value for sample in family.samples}
 
 
@@ -54,12 +55,12 @@ def test_only_a_new_failure_counts_again() -> None:
 def test_a_new_leader_counts_only_what_the_last_one_could_not() -> None:
     done = ledger_of(GOOD)
     assert NewResults(done, LATER).take(done, LATER) == []
-    assert NewResults(done, START).take(done, LATER) == [(GOOD.policy, "survived")]
+    assert NewResults(done, START).take(done, LATER) == [(GOOD, "survived")]
     assert GOOD.verdict_at
     measuring = ledger_of(replace(GOOD, shown=Shown()))
     results = NewResults(measuring, GOOD.verdict_at)
     assert results.take(measuring, GOOD.verdict_at) == []
-    assert results.take(measuring, LATER) == [(GOOD.policy, "notMeasured")]
+    assert [result for _, result in results.take(measuring, LATER)] == ["notMeasured"]
 
 
 def test_the_first_scrape_has_zeros_and_only_the_leader_counts() -> None:

@@ -22,6 +22,7 @@ import structlog
 from chaosd.api_client.api import Observe
 from chaosd.api_client.clock import ServerClock
 from chaosd.daemon.evidence_watch import EvidenceWatch
+from chaosd.daemon.failure_watch import FailureWatch
 from chaosd.daemon.was_it_chaosd import was_it_chaosd
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.history_answer import JudgedKill, judge_kills
@@ -116,13 +117,15 @@ class Day(World):
     long."""
 
     cluster_name = "prod-eu"
+    configuration = CONFIGURATION
 
     def __init__(self, start: datetime, folder: Path, pace: float = 1.0) -> None:
         self._evidence: dict[str, EvidenceWatch] = {}
+        self._failures: dict[str, FailureWatch] = {}
         self._metrics: dict[str, Metrics] = {}
         self._latency = random.Random(5)
         super().__init__("a day", start, folder / f"{self.cluster_name}.yaml", 7)
-        self.file.write_text(CONFIGURATION.replace("prod-eu", self.cluster_name))
+        self.file.write_text(self.configuration.replace("prod-eu", self.cluster_name))
         self._quorum = True
         self._breaking = False
         self._broken = ""
@@ -159,6 +162,7 @@ class Day(World):
     def _measure(self, daemon: Daemon) -> None:
         """Let the gauges catch up."""
         self._evidence[daemon.name].step()
+        self._failures[daemon.name].step()
 
     def spawn(self, off: timedelta = timedelta(0)) -> Daemon:
         """Start a daemon that is watched."""
@@ -166,6 +170,7 @@ class Day(World):
         daemon.context.night.risks = Risks(WEDNESDAY, {"one-replica": 2})
         metrics = self._metrics[daemon.name]
         self._evidence[daemon.name] = EvidenceWatch(daemon.context, daemon.connection, metrics)
+        self._failures[daemon.name] = FailureWatch(daemon.context, daemon.connection.api, metrics)
         return daemon
 
     def watched(self, name: str) -> tuple[Any, Observe]:

@@ -106,6 +106,12 @@ def documented(language: str) -> str:
     return str(block)
 
 
+def written(first: str) -> Any:
+    """The YAML of the manual that begins with this key."""
+    (text,) = re.findall(rf"```yaml\n({first}:\n.*?)```", PAGE.read_text(), re.DOTALL)
+    return yaml.safe_load(text)
+
+
 def documented_annotation(namespace: str, workload: str) -> Expression:
     """The manual's query, with a team's own names in it. Its values are times in milliseconds."""
     labels = f'namespace="{namespace}", workload="{workload}"'

@@ -98,7 +98,52 @@ DENIED = 'api_requests_total{verb="get", resource="pods", code="403"}'
 EVICTIONS = 'api_requests_total{verb="create", resource="pods/eviction", code="429"}'
 LOST = 'data_lost_writes{namespace="shop", workload_type="statefulset", workload="db", owner="dba"}'
 
+
+def failed_kill(pod: str, result: str = "notSurvived", namespace: str = "namespace") -> str:
+    """The series of a failure, as one leader serves it."""
+    return (
+        f'failed_kill_timestamp_seconds{{{namespace}="shop", workload_type="deployment",'
+        f' workload="web", owner="store", policy="p", kill_id="k1", result="{result}",'
+        f' pod="{pod}"}}'
+    )
+
+
+def kill_failed(workload: str, verb: str, labels: dict[str, str]) -> Fires:
+    return Fires(
+        f"{workload} failed a chaosd kill",
+        f"It did not {verb} a test by policy p. The same can happen in a real failure. `chaosd"
+        " report WORKLOAD` says what to fix, and the status page has the timeline at /kills/k1.",
+        {"policy": "p", "kill_id": "k1", **labels},
+    )
+
+
+WEB = {"namespace": "shop", "workload_type": "deployment", "workload": "web", "owner": "store"}
+WEB_FAILED = kill_failed("shop/deployment/web", "survive", {**WEB, "result": "notSurvived"})
+TWO_LEADERS = {failed_kill("a"): "_ 60x9 stale", failed_kill("b"): "_x30 60x60"}
+NODE = {"workload_type": "node", "workload": "n1", "result": "notRecovered"}
+
 CASES = (
+    Case("between two leaders", "ChaosdKillFailed", TWO_LEADERS, "25m", WEB_FAILED),
+    Case("the next leader", "ChaosdKillFailed", TWO_LEADERS, "60m", WEB_FAILED),
+    Case("an hour later", "ChaosdKillFailed", TWO_LEADERS, "61m"),
+    Case("a loss has its own", "ChaosdKillFailed", {failed_kill("a", "lostData"): "0x9"}, "5m"),
+    Case(
+        "without honor_labels",
+        "ChaosdKillFailed",
+        {failed_kill("a", namespace="exported_namespace"): "0x9"},
+        "5m",
+        WEB_FAILED._replace(labels={**WEB_FAILED.labels, "exported_namespace": "shop"}),
+    ),
+    Case(
+        "a node",
+        "ChaosdKillFailed",
+        {
+            'failed_kill_timestamp_seconds{workload_type="node", workload="n1", policy="p",'
+            ' kill_id="k1", result="notRecovered"}': "0x9"
+        },
+        "5m",
+        kill_failed("node/n1", "recover in time from", NODE),
+    ),
     Case(
         "never there",
         "ChaosdAbsent",

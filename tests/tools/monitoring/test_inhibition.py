@@ -2,25 +2,17 @@
 
 from __future__ import annotations
 
-import re
 from pathlib import Path
-from typing import Any
 
 import yaml
 
 from tests.support import plain_http
 from tests.support.waiting import until
 from tests.tools.monitoring.alertmanager import alertmanager
+from tests.tools.monitoring.expressions import written
 from tests.tools.monitoring.prometheus import rules_hold
 
-PAGE = Path(__file__).parents[3] / "docs" / "monitoring.md"
 POD = 'namespace="shop", workload_type="deployment"'
-
-
-def written(first: str) -> Any:
-    """The YAML of the page that begins with this key."""
-    (text,) = re.findall(rf"```yaml\n({first}:\n.*?)```", PAGE.read_text(), re.DOTALL)
-    return yaml.safe_load(text)
 
 
 def test_only_alerts_of_the_killed_workload_are_inhibited(tmp_path: Path) -> None:

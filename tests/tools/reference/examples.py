@@ -22,7 +22,7 @@ OTHER_PROGRAMS = {
     "a patch for kubectl": {"spec"},
     "Prometheus's configuration": {"scrape_configs", "rule_files"},
     "Prometheus's rules": {"groups"},
-    "Alertmanager's configuration": {"route", "inhibit_rules", "receivers"},
+    "Alertmanager's configuration": {"route", "routes", "inhibit_rules", "receivers"},
     "a profile of the descheduler": {"pluginConfig"},
 }
 """The top-level keys of examples that are only parsed here."""
