@@ -66,6 +66,8 @@ def test_the_dashboards_show_the_kills_that_the_cluster_saw(
         assert sorted(pod["metadata"]["labels"]["app"] for pod in lost) == sorted(ids)
 
         check_kills(prometheus, lost, ids, began)
+        check_counts(prometheus, chaosd)
+        check_alert(prometheus, shop, ids[SINGLE.name])
         check_evidence(prometheus, chaosd)
         assert set(_NEED_DATA) <= {expression.place for expression in of_panels()}
         for expression in (*of_panels(), *of_variables()):
@@ -99,6 +101,24 @@ def check_kills(prometheus: Scraper, lost: list[Json], ids: dict[str, str], bega
         assert mark["metric"]["victim"] == name
         assert began - 5 < float(mark["value"][1]) / 1000 < time.time()
         assert not prometheus.query(documented_annotation(shop, SPARED.name).asked, at=began)
+
+
+def check_counts(prometheus: Scraper, chaosd: Release) -> None:
+    """The tile and the chart count what ``chaosd history`` lists, with the newest kill."""
+    count = chaosd.ask("history", chaosd.shop, "--since", "1h")["count"]
+    [tile] = prometheus.query(of_panel("Killed A").asked)
+    last_step = time.time() // 300 * 300
+    steps = (last_step - 300 * ago for ago in range(12))
+    bars = [bar for at in steps for bar in prometheus.query(of_panel("Kills A").asked, at=at)]
+    assert int(tile["value"][1]) == sum(int(bar["value"][1]) for bar in bars) == count == 2
+
+
+def check_alert(prometheus: Scraper, shop: str, kill_id: str) -> None:
+    """The failed kill has one alert, with its workload's namespace and owner."""
+    firing = f'ALERTS{{alertname="ChaosdKillFailed", alertstate="firing", kill_id="{kill_id}"}}'
+    [alert] = until(lambda: prometheus.query(firing), "the alert", PATIENCE)
+    expected = {"namespace": shop, "workload": SINGLE.name, "owner": "storefront"}
+    assert expected.items() <= alert["metric"].items()
 
 
 def check_evidence(prometheus: Scraper, chaosd: Release) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import NamedTuple, Protocol, Self, TypeVar
@@ -35,6 +36,8 @@ from grafana_foundation_sdk.models.dashboard import (
 )
 from grafana_foundation_sdk.models.heatmap import HeatmapColorMode
 from grafana_foundation_sdk.models.prometheus import PromQueryFormat
+
+from tools.monitoring.promql import join
 
 DATASOURCE = DataSourceRef(type_val="prometheus", uid="${datasource}")
 GREEN = "green"
@@ -199,11 +202,15 @@ def threshold_chart(info: PanelInfo, *queries: Query, areas: Thresholds) -> time
 
 
 def bar_chart(info: PanelInfo, *queries: Query, colours: Colours | None = None) -> timeseries.Panel:
-    """Plot events over time, as stacked bars that are wide enough to be seen."""
+    """Plot events over time, as stacked bars that are wide enough to be seen.
+
+    A query's value at a step is that of the time until the next step.
+    """
     panel = (
         time_series("short", colours).min(0).decimals(0).axis_soft_max(2).max_data_points(MAX_BARS)
     )
     panel = panel.draw_style(shapes.GraphDrawStyle.BARS).fill_opacity(80).line_width(1)
+    panel = panel.bar_alignment(shapes.BarAlignment.AFTER)
     panel = panel.stacking(common.StackingConfig().mode(shapes.StackingMode.NORMAL))
     return finish_panel(
         panel, info, *(_target(query, index) for index, query in enumerate(queries))
@@ -226,15 +233,17 @@ def time_series(unit: str, colours: Colours | None) -> timeseries.Panel:
 def ranked_bars(
     info: PanelInfo, query: Query, colour: str = BLUE, no_data: str = "none"
 ) -> bargauge.Panel:
-    """Show the latest values as bars, largest first."""
+    """Show the latest values as bars, largest first. The legend is labels, with one separator."""
     panel = bargauge.Panel().orientation(shapes.VizOrientation.HORIZONTAL).min(0).max_viz_height(30)
     panel = panel.display_mode(shapes.BarGaugeDisplayMode.BASIC).no_value(no_data).decimals(0)
     panel = panel.mappings([no_data_mapping(no_data, GREY)])
     panel = panel.reduce_options(common.ReduceDataOptions().calcs(["lastNotNull"]))
     panel = panel.thresholds(_thresholds(((None, colour),)))
-    return finish_panel(
-        panel, info, _target(query._replace(expr=f"sort_desc({query.expr} > 0)"), 0).instant()
-    )
+    # Without a display name, Grafana hides the name of a single bar. It can't use the legend.
+    panel = panel.display_name("${__field.labels.bar}")
+    _, *parts = re.split(r"\{\{(\w+)\}\}", query.legend)
+    named = join(f"{query.expr} > 0", "bar", parts[1], *parts[::2])
+    return finish_panel(panel, info, _target(Query(f"sort_desc({named})", "{{bar}}"), 0).instant())
 
 
 def state_timeline(info: PanelInfo, query: Query, value_labels: ValueLabels) -> statetimeline.Panel:

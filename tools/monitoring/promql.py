@@ -42,18 +42,28 @@ def named(expr: str) -> str:
     return replace(joined, "name", "$1", "name", "/(.*)")
 
 
-def counter_increase(by: str, series: str, window: str = "$__interval") -> str:
-    """Build the exact increase of counters over ``window``, which must equal the query step.
+_STEP_END = "scalar(last_over_time(vector(time())[1m:1m] offset -$__interval))"
+"""The time of the next step. Steps are whole minutes, and Prometheus 2 can't add a duration."""
+IN_STEP = f">= time() < {_STEP_END}"
+"""Keeps the Unix times that belong to a step of a plot."""
 
-    `increase` extrapolates, and gives nothing for the first event of a series, which is often the
-    only one of the day. Here a series counts from 0 if it was not there in the hour before the
-    window, or if its process restarted. The last increments of an exited process are included.
+
+def counter_increase(by: str, series: str, window: str = "$__interval") -> str:
+    """Build the exact increase of counters in the ``window`` that begins at each query step.
+
+    It looks ahead, because Grafana ends a query at the start of the last step. `increase`
+    extrapolates, and gives nothing for the first event of a series, which is often the only one of
+    the day. Here a series counts from 0 if its process restarted, or if it is new to a Prometheus
+    that already scraped chaosd. For a new Prometheus, it counts from its first sample. The last
+    increments of an exited process are included.
     """
-    last = f"last_over_time({series}[{window}])"
+    ahead = f"{series}[{window}] offset -{window}"
+    last = f"last_over_time({ahead})"
+    was_scraped = f"last_over_time({selector('build_info')}[1h] offset 2m)"
     return (
-        f"sum by ({by}) (({last} - {series} offset {window} >= 0)"
-        f" or ({last} < {series} offset {window})"
-        f" or ({last} unless max_over_time({series}[1h] offset {window})))"
+        f"sum by ({by}) (({last} - {series} >= 0) or ({last} < {series})"
+        f" or ({last} unless last_over_time({series}[1h]) and on () {was_scraped})"
+        f" or ({last} - min_over_time({ahead})))"
     )
 
 

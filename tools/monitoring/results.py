@@ -7,7 +7,7 @@ scrape before a restart.
 from __future__ import annotations
 
 from grafana_foundation_sdk.builders import common, timeseries
-from grafana_foundation_sdk.models.common import BarAlignment, VisibilityMode
+from grafana_foundation_sdk.models.common import VisibilityMode
 
 from chaosd.evidence.result import KillResult
 from tools.monitoring.build import (
@@ -22,7 +22,7 @@ from tools.monitoring.build import (
     stat_number,
 )
 from tools.monitoring.kills import ROW
-from tools.monitoring.promql import VICTIMS, or_zero, selector
+from tools.monitoring.promql import IN_STEP, VICTIMS, or_zero, selector
 
 _NOT_SURVIVED = PanelInfo(
     "Not survived",
@@ -90,15 +90,13 @@ def _kill_times(tile: PanelInfo) -> str:
 
 
 def _plot() -> timeseries.Panel:
-    in_step = ">= time() < time() + $__interval_ms / 1000"
     queries = (
-        Query(f"count({_kill_times(tile)} {in_step}) or vector(0)", tile.title) for tile in _COLOURS
+        Query(f"count({_kill_times(tile)} {IN_STEP}) or vector(0)", tile.title) for tile in _COLOURS
     )
     colours = {f"^{tile.title}$": colour for tile, colour in _COLOURS.items()}
     panel = bar_chart(_OVER_TIME, *queries, colours=colours).max_data_points(_MAX_BARS)
     # With an outline or points, the zeros would draw a green line.
     panel = panel.line_width(0).fill_opacity(100).show_points(VisibilityMode.NEVER)
-    panel = panel.bar_alignment(BarAlignment.AFTER)
     return panel.legend(common.VizLegendOptions().show_legend(False))
 
 

@@ -8,7 +8,7 @@ from grafana_foundation_sdk.models.common import BigValueColorMode
 
 from chaosd.outputs.status import WhyNot
 from chaosd.reasons import Code
-from tools.monitoring import kills, results
+from tools.monitoring import kill_counts, kills, results
 from tools.monitoring.build import (
     BLUE,
     GREY,
@@ -47,7 +47,6 @@ from tools.monitoring.promql import (
     VICTIMS,
     aggregate,
     counter_increase,
-    or_zero,
     range_total,
     selector,
 )
@@ -64,7 +63,7 @@ _CHAOS = PanelInfo(
 )
 _KILLED = PanelInfo(
     "Killed",
-    "Pods, nodes and etcd members killed in the time range, by the policies and in the namespaces"
+    "The kills that `chaosd history` lists for the time range, of the policies and namespaces"
     " chosen above. The table Recent kills names each one.",
     width=4,
     height=4,
@@ -109,9 +108,9 @@ _ALERTS = PanelInfo(
 )
 _KILLS = PanelInfo(
     "Kills",
-    "Kills by result. `refused`: by a disruption budget, or the victim was already gone. `failed`"
-    " and `dryRun`: nothing happened. `unclear`: the outcome is unknown. To stop them: `chaosd "
-    "halt`.",
+    "Kills by when they began. `killed` includes those that may have happened (unclear), as in "
+    "`chaosd history`. `refused`: by a disruption budget, or the victim was already gone. `failed`"
+    " and `dryRun`: nothing happened. To stop them: `chaosd halt`.",
     width=16,
 )
 _VERDICTS_PANEL = PanelInfo(
@@ -191,12 +190,11 @@ _STATE_LABELS = {
     NO_DATA: ("no data", RED),
 }
 _RESULT_COLOURS = {
-    "^pod killed$": PURPLE,
+    "killed$": PURPLE,  # the later ones override it
     "^node killed$": BLUE,
     "^etcd killed$": "dark-purple",
     "refused$": YELLOW,
     "failed$": RED,
-    "unclear$": ORANGE,
     "dryRun$": GREY,
 }
 _VERDICT_COLOURS = {
@@ -212,16 +210,8 @@ _ACTIVE_ALERTS = (
     f' label_replace(max({selector("etcd_quorum_margin")}) < 0, "alert", "EtcdQuorumLost", "", ""))'
 )
 """Firing alerts. Even without alert rules, it never says "none" while data or a quorum is lost."""
-_KILLS_TOTAL = selector("kills_total", VICTIMS, 'result="killed"')
-_NOT_KILLED = selector("kills_total", VICTIMS, 'result!="killed"')
+_NOT_KILLED = selector("kills_total", VICTIMS, 'result!~"killed|unclear"')
 _SLOTS = selector("next_slot_timestamp_seconds", POLICY)
-
-
-def _verdict_count(verdict: str) -> Query:
-    series = selector("verdicts_total", POLICY, f'verdict="{verdict}"')
-    return Query(or_zero(f"sum({range_total('policy', series)})"))
-
-
 _UNFILLED = BigValueColorMode.VALUE
 """Beside the results, a filled tile would look like one of them."""
 RESULTS = Row(
@@ -236,9 +226,9 @@ RESULTS = Row(
 NOW = Row(
     "Now",
     (
-        stat_number(_KILLED, Query(or_zero(f"sum({range_total('policy', _KILLS_TOTAL)})"))),
-        stat_number(_RECOVERED, _verdict_count("recovered")),
-        stat_number(_LATE, _verdict_count("notRecovered"), steps=((None, GREY), (1, ORANGE))),
+        stat_number(_KILLED, kill_counts.KILLED),
+        stat_number(_RECOVERED, kill_counts.RECOVERED_IN_TIME),
+        stat_number(_LATE, kill_counts.MISSED_DEADLINE, steps=((None, GREY), (1, ORANGE))),
         stat_number(
             _UNRECOVERED, Query(f"max({selector('unrecovered')})"), steps=((None, GREY), (1, RED))
         ),
@@ -250,18 +240,14 @@ NOW = Row(
         ),
         bar_chart(
             _KILLS,
-            Query(counter_increase("target, result", _KILLS_TOTAL), "{{target}} {{result}}"),
+            kill_counts.KILLS_BY_STEP,
             Query(
                 f"{counter_increase('target, result', _NOT_KILLED)} > 0",
                 "{{target}} {{result}}",
             ),
             colours=_RESULT_COLOURS,
         ),
-        bar_chart(
-            _VERDICTS_PANEL,
-            Query(counter_increase("verdict", selector("verdicts_total", POLICY)), "{{verdict}}"),
-            colours=_VERDICT_COLOURS,
-        ),
+        bar_chart(_VERDICTS_PANEL, kill_counts.VERDICTS_BY_STEP, colours=_VERDICT_COLOURS),
         state_timeline(
             _POLICY_STATES, Query(POLICY_STATE, "{{policy}}"), value_labels=_STATE_LABELS
         ),
@@ -296,10 +282,7 @@ NOW = Row(
             ),
             steps=((None, ORANGE), (1, BLUE)),
         ),
-        ranked_bars(
-            _KILLS_BY_NAMESPACE,
-            Query(range_total("policy, namespace", _KILLS_TOTAL), "{{policy}} {{namespace}}"),
-        ),
+        ranked_bars(_KILLS_BY_NAMESPACE, kill_counts.BY_NAMESPACE),
     ),
 )
 

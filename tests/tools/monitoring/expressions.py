@@ -22,7 +22,6 @@ VALUES = {
     "namespace": ".*",
     "policy": ".*",
     "__interval": "5m",
-    "__interval_ms": "300000",
     "__to:date:seconds": "end()",
     "__rate_interval": "5m",
     "__range": "1h",

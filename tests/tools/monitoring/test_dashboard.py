@@ -86,6 +86,15 @@ def test_only_lines_that_users_name_have_grafanas_palette():
     assert legends == {"{{policy}}", "{{etcd}}", "{{etcd}} {{member}}"}
 
 
+def test_a_single_bar_has_its_name() -> None:
+    """Grafana hides it, unless the panel has a display name."""
+    gauges = [panel for panel in panels() if panel["type"] == "bargauge"]
+    assert gauges
+    for panel in gauges:
+        assert panel["fieldConfig"]["defaults"]["displayName"] == "${__field.labels.bar}"
+        assert panel["targets"][0]["expr"].startswith("sort_desc(label_join(")
+
+
 def test_recent_kills_are_on_the_first_screen() -> None:
     """Nobody has to scroll to see who was killed."""
     [place] = (panel["gridPos"] for panel in panels() if panel["title"] == "Recent kills")

@@ -40,7 +40,7 @@ function settingsOf({ type, fieldConfig }) {
 const duration = (seconds) => (seconds % 60 ? `${seconds}s` : `${seconds / 60}m`);
 
 async function result({ variables, from, to }, path, expr, step, more) {
-  const values = { __interval: duration(step), __rate_interval: duration(Math.max(step + SCRAPED, 4 * SCRAPED)), __range: duration((to - from) / 1000), __range_s: (to - from) / 1000, __interval_ms: step * 1000, __from: from, '__to:date:seconds': Math.floor(to / 1000), ...variables };
+  const values = { __interval: duration(step), __rate_interval: duration(Math.max(step + SCRAPED, 4 * SCRAPED)), __range: duration((to - from) / 1000), __range_s: (to - from) / 1000, __from: from, '__to:date:seconds': Math.floor(to / 1000), ...variables };
   const query = expr.replace(/\$([a-z_]+)|\$\{([a-z_:]+)\}/g, (_, name, braced) => values[name ?? braced]);
   const answer = await (await fetch(`/api/v1/${path}`, { method: 'POST', body: new URLSearchParams({ query, ...more }) })).json();
   if (answer.status !== 'success') throw new Error(`${answer.error}: ${query}`);

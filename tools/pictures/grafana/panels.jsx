@@ -5,10 +5,12 @@ import { BarGauge, BigValue, Table, TimeSeries, VizRepeater } from '@grafana/ui'
 const ORANGES = ['#7f2704', '#a63603', '#d94801', '#f16913', '#fd8d3c', '#fdae6b', '#fdd0a2', '#fee6ce'];
 const Nothing = ({ text = 'No data' }) => <div style={{ display: 'grid', placeItems: 'center', height: '100%', opacity: 0.7 }}>{text}</div>;
 
+const withLabels = (text, { __dataContext }) => text.replace(/\$\{__field\.labels\.(\w+)\}/g, (_, name) => __dataContext.value.field.labels[name]);
+
 // One drawing for each value, as large as there is room.
 function Values({ panel, data: { data, fieldConfig }, width, height, theme }) {
   const { options } = panel, bars = panel.type === 'bargauge';
-  const values = getFieldDisplayValues({ fieldConfig, reduceOptions: options.reduceOptions, replaceVariables: (text) => text, theme, data, timeZone: 'utc' });
+  const values = getFieldDisplayValues({ fieldConfig, reduceOptions: options.reduceOptions, replaceVariables: withLabels, theme, data, timeZone: 'utc' });
   return (
     <VizRepeater
       source={values} getValues={() => values} renderCounter={0} autoGrid={!bars} itemSpacing={bars ? 10 : 3}
