@@ -71,7 +71,6 @@ class PodSpec(pods.PodSpec, frozen=True):
     affinity: Affinity | None = None
     topology_spread_constraints: tuple[SpreadConstraint, ...] | None = None
     scheduler_name: str = DEFAULT_SCHEDULER
-    resource_claims: tuple[Record, ...] | None = None
 
 
 class Pod(pods.Pod, frozen=True):
