@@ -12,7 +12,7 @@ metadata:
     # A gap is safe: nothing is killed while chaosd is down.
     chaosd.io/ignore-risks: one-replica,no-budget
 spec:
-  replicas: {{ .Values.replicaCount }}
+  replicas: {{ kindIs "invalid" .Values.replicaCount | ternary 1 .Values.replicaCount }}
   revisionHistoryLimit: 3
   selector:
     matchLabels:
