@@ -57,6 +57,7 @@ _STOPPING_KEYS = (
     *("chaosd.io/shutdown-probe", "chaosd.io/witness-for", "chaosd.io/witnes"),
     "chaosd.io/actions",
     "cluster-autoscaler.kubernetes.io/safe-to-evict",
+    "descheduler.alpha.kubernetes.io/prefer-no-eviction",
     "eks.amazonaws.com/fargate-profile",
 )
 _VALIDATED_KEYS = ("kubernetes.io/config.mirror", "kubernetes.io/service-name")
