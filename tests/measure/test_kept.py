@@ -30,6 +30,7 @@ from chaosd.measure.service.serving import Serving
 from chaosd.measure.service.shape import Shape, shape_of
 from chaosd.measure.shutdown.check import Sample
 from chaosd.measure.shutdown.kept import evaluate_crash, record_calls
+from chaosd.measure.shutdown.pooled import DIRECT_CALLERS
 from chaosd.measure.shutdown.proxied import Calls
 from tests.evidence.kills import KEPT, WEB, claim_of, kill
 from tests.measure.pod_shapes import APP, PORT, SERVER, box, pod_of
@@ -172,6 +173,21 @@ def test_the_applications_own_errors_fail_an_eviction(seen, outcome):
     assert assessed.outcome == outcome
     codes = [weakness.code for weakness in assessed.weaknesses]
     assert codes == [FAILS_KEPT_CONNECTIONS] * (outcome == "failed")
+
+
+def test_one_last_503_on_each_connection_fails_nothing_however_late_chaosd_reads_it():
+    before = [replace(SERVED, at=step / 5 - 1) for step in range(20)]
+    last = [replace(OWN, at=3 + 0.7 * caller) for caller in range(DIRECT_CALLERS)]
+    shown = evicted_directly(Calls([*before, *last], last[-1].at))
+    assert assess(kill(1, shown=shown)).workloads[WEB].outcome == "survived"
+
+
+def test_a_stopping_pod_may_fail_a_health_check_that_its_owner_named():
+    """Only a readiness probe's 503s are excused as they come. This may be a 500, or liveness."""
+    shown = evicted_directly(calls(OWN, 9))
+    shown = replace(shown, checks={WEB: replace(shown.checks[WEB], is_health_check=True)})
+    assessed = assess(kill(1, shown=shown)).workloads[WEB]
+    assert (assessed.outcome, [*assessed.weaknesses]) == ("recovered", [])
 
 
 def test_only_a_kept_connection_confirms_their_fix():

@@ -37,7 +37,7 @@ from chaosd.ledger.witnessed import Witnessed
 
 _READ_LOGS = "read the logs of the pod's containers for that time"
 _FOLLOW = "they get these errors too, unless they follow the Service's endpoints"
-_MIN_OWN_ERRORS = 3  # a server may fail one request on each connection, and close it
+_MIN_OWN_ERRORS = 4  # a server may fail one request on each of the 3 connections, and close it
 _CLOSE_CONNECTIONS = (
     "After SIGTERM, serve the requests that still come, with Connection: close, and close idle"
     " connections. A preStop sleep is not enough, because callers with a pool keep sending."
@@ -70,7 +70,7 @@ class KeptConnectionCheck(AdditionalCheck):
     @property
     def limit(self) -> float:
         """For how many seconds the requests may fail."""
-        if self.kept.own_errors and self._seconds < EVICTION_LIMIT:
+        if self._stop_errors and self._seconds < EVICTION_LIMIT:
             return EVICTION_LIMIT
         return STOP_LIMIT if self._is_eviction else CRASH_LIMIT
 
@@ -90,9 +90,14 @@ class KeptConnectionCheck(AdditionalCheck):
         return seconds > STOP_LIMIT and self.main.has_weakness(DROPS_CONNECTIONS)
 
     @property
+    def _stop_errors(self) -> Burst | None:
+        """The application's last 5xx, unless for a health check, which a stopping pod may fail."""
+        return None if self.main.result.is_health_check else self.kept.own_errors
+
+    @property
     def _own_errors(self) -> Burst | None:
-        """The application's 5xx, if they went beyond the limit."""
-        errors = self.kept.own_errors
+        """Those errors, if they went beyond the limit."""
+        errors = self._stop_errors
         is_long = errors and errors.seconds >= EVICTION_LIMIT and errors.count >= _MIN_OWN_ERRORS
         return errors if is_long else None
 
