@@ -9,8 +9,10 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 
+from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.checks.base import STORE_TIME
 from chaosd.evidence.checks.table import check_types
+from chaosd.evidence.outcome import Outcome
 from chaosd.history.kinds import kind_of_failure
 from chaosd.ledger.ledger import Intent, Ledger, Verdict
 from chaosd.ledger.sampling import Sampling
@@ -49,7 +51,9 @@ def complete_by(intent: Intent, *, is_measured: bool = True) -> datetime:
         due = check.stored_by(intent, judged_at, is_sampled=is_measured)
         if due and not check.is_stored(shown):
             times.append(due)
-    if intent.verdict is Verdict.RECOVERED and (traffic_due := _traffic_due(intent)):
+    traffic_due = _traffic_due(intent) if intent.verdict is Verdict.RECOVERED else None
+    # The counts can't undo a failure, so nobody should hear of that later because of them.
+    if traffic_due and assess_intent(intent).outcome is not Outcome.FAILED:
         times.append(traffic_due)
     if shown.bystanders is None:
         times.append(judged_at + _AFTERMATH_TIME)

@@ -35,6 +35,7 @@ _FIX_EITHER = (
 _FIX_AFTER_OUTAGE = (
     "Check whether a restarted pod is Ready before it can serve, and whether callers reconnect."
 )
+_NO_COUNTS = "it hasn't received Prometheus' counts for a kill"
 _DOUBTS = {
     Doubt.UNREAD: "{why}",
     Doubt.UNCLEAR: "no clear result: {figures}",
@@ -89,6 +90,8 @@ def with_traffic_findings(shown: Shown, workload: str) -> Shown:
     may also have taken its gateway, or its database.
     """
     counted = shown.traffic.get(workload)
+    if counted and counted.due:  # they never come after a change of leader
+        return replace(shown, unknown=shown.unknown | {FAILS: _NO_COUNTS})
     reading = judge_traffic(counted) if counted else None
     if counted is None or reading is None or reading.level is Level.NOTHING:
         return shown

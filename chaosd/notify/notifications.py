@@ -448,13 +448,13 @@ def _notify_serving(situation: Situation, sent: SentLog) -> Iterator[Notificatio
     newest: dict[tuple[str, FailureKind, str], tuple[Intent, Kill, Assessment]] = {}
     for intent in sorted(situation.ledger.all_intents(), key=lambda intent: intent.reserved_at):
         is_due = situation.now - intent.reserved_at >= _MEASUREMENT_TIME
-        is_due &= not is_counting_traffic(intent, situation.now)
         if not (is_due and has_deciding_measurement(intent) and (kill := whole_record(intent))):
             continue
         assessment = assess(kill)
         for workload, assessed in assessment.workloads.items():
             has_other_message = assessed.stayed_down or assessed.is_callers_fault
-            if assessed.is_decided and not has_other_message:
+            may_yet_fail = not assessed.failed and is_counting_traffic(intent, situation.now)
+            if assessed.is_decided and not (has_other_message or may_yet_fail):
                 source = from_dependency(assessed.subject)
                 newest[workload, assessed.kind, source] = intent, kill, assessment
 

@@ -79,7 +79,7 @@ class Reporter:
             served, serving = serving_of(intent)
             fields |= {"served": str(served), "serving": serving}
             unknown = with_traffic_findings(intent.shown, intent.workload).unknown
-            fields |= {"unknown": dict(unknown)} if unknown else {}
+            fields |= {"unknown": dict(unknown)} if unknown and not intent.shown.traffic_due else {}
             is_warning = served is Served.NO
         elif what == IntentEvent.CONCLUDED:
             outcome = str(fields["outcome"])

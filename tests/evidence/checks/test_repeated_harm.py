@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.codes import FAILS
+from chaosd.evidence.completeness import is_complete
 from chaosd.evidence.fleet.progress import Progress, Standing
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import KillResult
@@ -20,9 +21,10 @@ from chaosd.evidence.wording.conclusion import conclude
 from chaosd.history.records import Kill
 from chaosd.ledger import changes
 from chaosd.ledger.ledger import Intent, Revision
-from chaosd.ledger.shown import Moments
+from chaosd.ledger.shown import Bystanders, Moments
 from chaosd.ledger.traffic import Counted, Requests, SourceCounts
 from chaosd.measure.traffic.earlier import follows_harm
+from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.outputs.metrics.new_results import NewResults
 from tests.evidence.every_kill import KILLS
 from tests.evidence.outputs import (
@@ -79,7 +81,24 @@ def test_no_output_has_a_result_while_the_counts_are_due() -> None:
     results = NewResults(ledger_of(intent), before)
     final = conclude(KILLS["good"], after).result
     assert conclude(intent, after).result is final
-    assert results.take(ledger_of(intent), after) == [(intent.policy, final)]
+    assert results.take(ledger_of(intent), after) == [(intent, final)]
+
+
+def test_a_failure_does_not_wait_for_the_counts() -> None:
+    """They can't undo it."""
+    failed = KILLS["dropped"]
+    shown = replace(failed.shown, traffic={WEB: Counted(due=600)}, bystanders=Bystanders())
+    intent = replace(failed, shown=shown)
+    now = intent.reserved_at + timedelta(minutes=5)
+    conclusion = conclude(intent, now)
+    assert (conclusion.result, conclusion.is_final) == (KillResult.NOT_SURVIVED, True)
+    assert is_complete(intent, now)  # which its Event and its alert wait for
+    messages = pending_notifications(Situation(now, ledger_of(intent)), SentLog())
+    assert any(message.title.startswith("NOT SURVIVED") for message in messages)
+
+
+def test_the_report_says_that_counts_were_lost() -> None:
+    assert "Prometheus' counts" in texts_of(with_traffic(Counted(due=330)))["report"]
 
 
 ROLLOUT = {WEB: (changes.Change(changes.ChangeKind.ROLLOUT, 20.0, 21.0),)}
