@@ -19,6 +19,8 @@ TAIL = 60.0
 """The last seconds of ``AFTER``. By then, the errors that a kill must cost have been counted."""
 MAX_SOURCES = 10
 """Of how many gateways and meshes the record of one workload has counts."""
+MAX_DUE = 10**8
+"""More seconds after a kill may not fit into a date."""
 
 _Count = Annotated[float, Meta(ge=0)]
 
@@ -108,5 +110,5 @@ class Counted(Struct, frozen=True, rename="camel", omit_defaults=True):
     follows_harm: bool = False
     """Whether real traffic showed harm in the last kill of this kind and setup. That kill's record
     expires sooner, so this one keeps the answer. Only a kill with harm of its own asks."""
-    due: Annotated[int, Meta(ge=0, le=10**8)] | None = None
+    due: Annotated[int, Meta(ge=0, le=MAX_DUE)] | None = None
     """By how many seconds after the kill the counts will be stored; None once they are."""

@@ -317,6 +317,17 @@ def test_the_result_waits_until_real_traffic_is_counted(
     assert is_complete(only(shop.scene), clock.now())
 
 
+def test_a_clock_that_was_ahead_at_the_kill_leaves_the_ledger_readable(
+    server: Server, killed: float
+) -> None:
+    shop = Shop(server, killed, "brief")
+    intent = only(shop.scene)
+    ahead = replace(intent, reserved_at=intent.reserved_at + timedelta(hours=1))
+    service = HitService(WorkloadKey.parse(intent.workload), "brief", shop.since)
+    shop.traffic.store_and_count(ahead, Shown(), [service])
+    assert only(shop.scene).shown.traffic_due
+
+
 def test_counts_that_come_after_the_result_are_dropped(server: Server, killed: float) -> None:
     """Or the history would contradict the exit code."""
     shop = Shop(server, killed, "brief")

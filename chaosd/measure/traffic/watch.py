@@ -1,7 +1,8 @@
 """After a kill, add what real callers met at the workloads that it hit.
 
 Errors reach Prometheus late, and they can decide the result. So the record first says that counts
-are due, and all outputs wait for them. If nothing counts the Service, that wait ends at once.
+are due, and all outputs wait for them, unless the kill has already failed. If nothing counts the
+Service, that wait ends at once.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.store import LedgerStore
-from chaosd.ledger.traffic import AFTER, LATE, Counted, SourceCounts
+from chaosd.ledger.traffic import AFTER, LATE, MAX_DUE, Counted, SourceCounts
 from chaosd.measure.client.dial import Start
 from chaosd.measure.timing import to_boot
 from chaosd.measure.traffic.cost import excused_seconds, is_mixed_with_another_kill
@@ -117,7 +118,8 @@ class RealTraffic:
             return
         now = self._clock.boot()
         give_up_at = now + max(AFTER, LATE + MAX_SCRAPE) + _QUERY_SECONDS
-        awaited = Counted(due=round(give_up_at - to_boot(self._clock, intent.reserved_at)))
+        due = round(give_up_at - to_boot(self._clock, intent.reserved_at))
+        awaited = Counted(due=min(max(1, due), MAX_DUE))  # the clock may have jumped since the kill
         traffic = {str(service.workload): awaited for service in services}
         self._process.showed(intent.id, replace(shown, traffic=traffic))
         self._start(partial(self._follow, intent.id, services, server, now, give_up_at))
