@@ -68,6 +68,15 @@ TRAEFIK_NAMES = {
     "h": "shop-public-h-http@kubernetesingressnginx",
     "i--j": "shop-i-j-80@kubernetes",
 }
+_HASH = "0123456789abcdef0123"
+_THEIR_ROUTE = f"httproute-other-r-gw-infra-g-ep-web-0-{_HASH}"
+LOOK_ALIKES = (
+    "other-svc-shop-web-80",
+    f"other-x-{_HASH}-svc-shop-web-80",
+    f"{_THEIR_ROUTE}-svc-other-svc-shop-web-0",
+    f"{_THEIR_ROUTE}-svc-other-x-{_HASH}-svc-shop-web-0",
+)
+"""Services of the namespace ``other``, whose names end like those of ``shop/web``."""
 GATEWAY, OURS, THEIRS = ',instance="gateway",job="j"', ',cluster="ours"', ',cluster="theirs"'
 SERIES: dict[str, Curve] = {
     **linkerd("hung", burst),
@@ -88,6 +97,7 @@ SERIES: dict[str, Curve] = {
     traefik("shop-web-80@kubernetes", 200): steady,
     traefik("shop-web-admin-80@kubernetes", 502): burst,
     traefik("shop-web-admin-http@kubernetes", 502): burst,
+    **{traefik(f"{name}@kubernetesgateway", 502): burst for name in LOOK_ALIKES},
     **{traefik(name, 200): steady for name in TRAEFIK_NAMES.values()},
     **{traefik(name, 502): burst for name in TRAEFIK_NAMES.values()},
     nginx("two", 200): steady,

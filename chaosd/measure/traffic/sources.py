@@ -17,6 +17,9 @@ _DNS_LABEL = re.compile("[a-z0-9-]{1,63}")
 """The names of namespaces and Services. None of these characters has a meaning in a selector."""
 _HTTP_ERRORS = "5..|429|499"
 """With 429, the pods that are left may be shedding load. With 499, the client gave up waiting."""
+_HASH = "[0-9a-f]{20}"
+_LOOK_ALIKE = f".+-{_HASH}-svc-.+-{_HASH}-svc-.+"
+"""Traefik's name for a Service of any namespace whose own name ends like that for another."""
 
 # For gRPC, `code` is the gRPC status, and Unknown where Traefik answered itself. Without a ready
 # pod it answers 503, or drops the route and answers 404.
@@ -24,7 +27,10 @@ _HTTP_ERRORS = "5..|429|499"
 _TRAEFIK_ROUTERS = Source(
     "Traefik",
     "traefik_router_requests_total",
-    ('exported_service=~"{traefik}"', 'exported_service="",service=~"{traefik}"'),
+    (
+        'exported_service=~"{traefik}",exported_service!~"{look_alike}"',
+        'exported_service="",service=~"{traefik}",service!~"{look_alike}"',
+    ),
     (f'code=~"{_HTTP_ERRORS}|{GRPC_ERRORS}"',),
     lacks_unrouted=True,
 )
@@ -88,7 +94,9 @@ def selectors_for(source: Source, namespace: str, service: str, ports: Sequence[
         return []  # the label of an EndpointSlice may hold more than a Service's name can
     traefik = _traefik_names(namespace, service, ports)
     return [
-        selector.format(namespace=namespace, service=service, traefik=traefik)
+        selector.format(
+            namespace=namespace, service=service, traefik=traefik, look_alike=_LOOK_ALIKE
+        )
         for selector in source.selectors
     ]
 
@@ -108,10 +116,10 @@ def _traefik_names(namespace: str, service: str, ports: Sequence[str]) -> str:
     return "|".join(
         (
             f"{place}-{name}-({port})@kubernetes(crd)?",
-            f"{place}-{name}-[0-9a-f]{{20}}@kubernetescrd",
+            f"{place}-{name}-{_HASH}@kubernetescrd",
             f"{place}-(({ingress})-)?{name}-({port})(-canary)?@kubernetesingressnginx",
             f"{place}-{name}-(http-)?[0-9]+(-grpc)?@kubernetesgateway",
-            f".+-svc-{namespace}-{service}-[0-9]+@kubernetesgateway",
+            f"[a-z]+route-.+-{_HASH}-svc-{namespace}-{service}-[0-9]+@kubernetesgateway",
         )
     )
 
