@@ -150,8 +150,7 @@ class ServingCheck(Check):
 
     def _without_tries(self) -> Iterator[BlindSpot]:
         if self.result.is_failover:
-            step = Step.KILL_LEADER.text()
-            yield BlindSpot(self.workload, Blind.FAILOVER, "the failover", step)
+            yield self._spot(Blind.FAILOVER, "the failover", Step.KILL_LEADER)
         if self.basis is Basis.ENDPOINTS and Routing.NODE_LOCAL in self.result.routing:
             # Requests to another Service would go to other nodes, and so show nothing.
             why = "its Service is node-local, so chaosd watched the endpoints on the victim's node"
