@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import signal
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from threading import Event
 
@@ -19,8 +20,12 @@ from chaosd.daemon.run import on_signals
 from chaosd.outputs.logs.log import configure
 from chaosd.outputs.logs.reporter import Reporter
 from chaosd.outputs.metrics.metrics import Metrics
-from chaosd.sandbox.server import AcceleratedClock
+from chaosd.sandbox.controllers import Controllers
+from chaosd.sandbox.pods import Timings
+from chaosd.sandbox.server import AcceleratedClock, HttpPods
 
+_LAGGING = partial(Controllers, timings=Timings(proxy=(4, 4)), kubelet=HttpPods)
+"""Routing lags for so long that `web`, which has no preStop sleep, fails its evictions."""
 _SCAN_SECONDS = 60.0
 """Real seconds between scans for risks, so that the page soon shows a patch's effect."""
 
@@ -51,7 +56,10 @@ def run_sandbox(
             return 0
         fill = SCENARIOS[scenario]
         reporting = Commentary if demo else _make_log_reporter
-        with Stage(speed, start, file, port, listen, reporting, fill, etcd=program) as stage:
+        controllers = _LAGGING if scenario == "shop" and file is None else None
+        with Stage(
+            speed, start, file, port, listen, reporting, fill, controllers, etcd=program
+        ) as stage:
             if not ended.is_set():
                 _print_addresses(stage, demo=demo)
             if isinstance(stage.reporter, Commentary):

@@ -187,6 +187,7 @@ class Pages:
             "at": at[:_MAX_TIME_LENGTH],
             "history_lines": [],
             "kills": (),
+            "asked": {},
             "near": (),
             "older": None,
             "explanation": None,
@@ -197,7 +198,10 @@ class Pages:
             return self._render("why.html", "./", fields)
         try:
             query = read_query(ExplainQuery, parameters)
-            history = self._api.history(read_query(HistoryQuery, parameters))
+            question = read_query(HistoryQuery, parameters)
+            history = self._api.history(question)
+            asked = {"target": question.target, "at": question.at, "since": question.since}
+            fields["asked"] = {name: text for name, text in asked.items() if text}
             fields["history_lines"] = list(describe_answer(history, self._api.now, self._api.zone))
             fields |= {"kills": history.kills, "near": history.near, "older": history.token}
             if not history.known:

@@ -26,7 +26,12 @@ def ask(page: Page, target: str, at: str = "") -> str:
 
 def first_kill(stage: Stage, workload: str) -> dict:
     """Wait for a kill of a workload, and return the oldest."""
-    return until(lambda: asked(stage, f"history?target={workload}")["kills"], "a kill", 170)[-1]
+
+    def list_kills() -> list[dict]:
+        is_worth_asking = stage.context.current and stage.context.current.ledger.all_intents()
+        return asked(stage, f"history?target={workload}")["kills"] if is_worth_asking else []
+
+    return until(list_kills, "a kill", 170)[-1]
 
 
 @pytest.mark.parametrize(
@@ -62,13 +67,28 @@ def test_the_name_of_a_killed_pod_leads_to_its_kill(visitor: Visitor, shop: Stag
     visitor.expected("404")
 
 
-def test_a_workload_that_fell_with_a_victim_leads_to_that_kill(
-    visitor: Visitor, shop: Stage
-) -> None:
-    kill = first_kill(shop, "billing/Deployment/statements")
-    page = visitor.tab()
-    assert "had trouble during" in ask(page, "billing/statements")
-    assert page.locator(f"a[href$='kills/{kill['id']}']").count() == 1
+_REPORTS = """
+dryRun: false
+pauseAfterOutage: 0s
+windows: {allow: always}
+policies:
+  - name: reports
+    target: pod
+    action: evict
+    schedule: {every: 30s}
+    select: {namespaces: [billing], names: "^reports$", minReplicas: 1, minAge: 10s}
+    deadline: 2m
+"""
+
+
+def test_a_workload_that_fell_with_a_victim_leads_to_that_kill(browser, tmp_path) -> None:
+    file = tmp_path / "reports.yaml"
+    file.write_text(_REPORTS)
+    with staged(file, speed=4) as stage, visiting(browser, stage.address) as guest:
+        kill = first_kill(stage, "billing/Deployment/statements")
+        page = guest.tab()
+        assert "had trouble during" in ask(page, "billing/statements")
+        assert page.locator(f"a[href$='kills/{kill['id']}']").count() == 1
 
 
 def test_a_time_may_be_short_or_a_date(visitor: Visitor, shop: Stage) -> None:
@@ -171,7 +191,6 @@ def test_a_reboot_has_its_steps_in_order_and_each_workloads_fate(browser, tmp_pa
         visiting(browser, stage.address) as guest,
     ):
         page = guest.tab()
-        until(lambda: stage.context.current, "the ledger")
         kill = first_kill(stage, "")
         assert kill["account"]["title"].endswith(", reboot")
         page.goto(f"/kills/{kill['id']}")
