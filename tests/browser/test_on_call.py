@@ -28,8 +28,7 @@ def first_kill(stage: Stage, workload: str) -> dict:
     """Wait for a kill of a workload, and return the oldest."""
 
     def list_kills() -> list[dict]:
-        is_worth_asking = stage.context.current and stage.context.current.ledger.all_intents()
-        return asked(stage, f"history?target={workload}")["kills"] if is_worth_asking else []
+        return asked(stage, f"history?target={workload}")["kills"] if stage.context.current else []
 
     return until(list_kills, "a kill", 170)[-1]
 
