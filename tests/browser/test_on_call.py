@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from datetime import timedelta
 
 import pytest
@@ -12,6 +13,36 @@ from chaosd.cli.sandbox import Stage
 from tests.browser.stages import annotated, asked, staged
 from tests.browser.visit import PATIENCE, Visitor, still, visiting
 from tests.support.waiting import until
+
+_TWO_POLICIES = """
+dryRun: false
+pauseAfterOutage: 0s
+windows:
+  allow: always
+  deny: [{name: lunch, weekly: {days: Mon-Sun, from: "14:00", to: "14:02"}}]
+limits: {perHour: 100, perDay: 1000, concurrent: 2}
+policies:
+  - name: web
+    target: pod
+    action: evict
+    schedule: {every: 30s}
+    select: {namespaces: [shop], names: "^web$", minAge: 10s}
+  - name: reports
+    target: pod
+    action: evict
+    schedule: {every: 30s}
+    select: {namespaces: [billing], names: "^reports$", minReplicas: 1, minAge: 10s}
+"""
+
+
+@pytest.fixture(scope="module")
+def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
+    """Slower than the shared demo, in which a busy machine can make one policy miss every turn."""
+    file = tmp_path_factory.mktemp("on-call") / "chaosd.yaml"
+    file.write_text(_TWO_POLICIES)
+    with staged(file, speed=3) as stage:
+        first_kill(stage, "shop/Deployment/web")
+        yield stage
 
 
 def ask(page: Page, target: str, at: str = "") -> str:
@@ -66,28 +97,13 @@ def test_the_name_of_a_killed_pod_leads_to_its_kill(visitor: Visitor, shop: Stag
     visitor.expected("404")
 
 
-_REPORTS = """
-dryRun: false
-pauseAfterOutage: 0s
-windows: {allow: always}
-policies:
-  - name: reports
-    target: pod
-    action: evict
-    schedule: {every: 30s}
-    select: {namespaces: [billing], names: "^reports$", minReplicas: 1, minAge: 10s}
-    deadline: 2m
-"""
-
-
-def test_a_workload_that_fell_with_a_victim_leads_to_that_kill(browser, tmp_path) -> None:
-    file = tmp_path / "reports.yaml"
-    file.write_text(_REPORTS)
-    with staged(file, speed=4) as stage, visiting(browser, stage.address) as guest:
-        kill = first_kill(stage, "billing/Deployment/statements")
-        page = guest.tab()
-        assert "had trouble during" in ask(page, "billing/statements")
-        assert page.locator(f"a[href$='kills/{kill['id']}']").count() == 1
+def test_a_workload_that_fell_with_a_victim_leads_to_that_kill(
+    visitor: Visitor, shop: Stage
+) -> None:
+    kill = first_kill(shop, "billing/Deployment/statements")
+    page = visitor.tab()
+    assert "had trouble during" in ask(page, "billing/statements")
+    assert page.locator(f"a[href$='kills/{kill['id']}']").count() == 1
 
 
 def test_a_time_may_be_short_or_a_date(visitor: Visitor, shop: Stage) -> None:
@@ -148,8 +164,8 @@ def test_as_json_leads_to_what_the_page_shows(visitor: Visitor, path: str, json:
 def test_the_calendar_has_the_name_and_hours_of_a_blackout(visitor: Visitor) -> None:
     page = visitor.opened("/calendar", java_script_enabled=False)
     row = page.get_by_role("table", name="Blackouts").get_by_role("row", name="lunch")
-    assert "12:00-12:02" in row.inner_text()
-    assert "open 23.9 h, blackout lunch 12:00-12:02" in page.locator(".today").get_attribute(
+    assert "14:00-14:02" in row.inner_text()
+    assert "open 23.9 h, blackout lunch 14:00-14:02" in page.locator(".today").get_attribute(
         "title"
     )
 
