@@ -52,6 +52,46 @@ def test_which_path_is_the_readiness_probes(name, probe, path, is_url, expected)
     assert is_readiness_path(path, pod, SERVING, is_url=is_url) is expected
 
 
+def pod_with(probe, *, is_sidecar=False):
+    probed = {"name": "probed", "readinessProbe": probe}
+    spec = {"containers": [probed]}
+    if is_sidecar:
+        sidecars = [probed | {"restartPolicy": "Always"}]
+        spec = {"containers": [{"name": "app"}], "initContainers": sidecars}
+    return msgspec.convert({"metadata": {**META, "name": "a"}, "spec": spec}, ServingPod)
+
+
+@pytest.mark.parametrize(
+    "path",
+    [
+        *("/api/up/", "/api/up?a=/b", "/api/up#a", "/api/up;a=b", "/api/%75p", "/api%2Fup"),
+        *("/api//up", "//api/up", "/api/./up", "/a/../api/up", "/API/Up"),
+    ],
+)
+def test_another_spelling_of_a_probes_path_is_the_health_check(path):
+    assert pod_with({"httpGet": {"path": "/api/up"}}).is_health_check(path)
+    assert pod_with({"httpGet": {"path": path}}).is_health_check("/api/up")
+
+
+@pytest.mark.parametrize("is_sidecar", [False, True])
+@pytest.mark.parametrize(
+    "probe",
+    [
+        {"httpGet": {"path": "/up"}},
+        {"exec": {"command": ["curl", "-f", "http://localhost:8080/up"]}},
+        {"exec": {"command": ["sh", "-c", "wget -qO- 'localhost:$PORT/up'||exit 1"]}},
+        {"exec": {"command": ["sh", "-c", "curl 127.0.0.1/ && curl https://$POD_IP/up?full"]}},
+    ],
+)
+def test_each_probe_that_requests_a_path_makes_it_the_health_check(probe, is_sidecar):
+    pod = pod_with(probe, is_sidecar=is_sidecar)
+    assert [*filter(pod.is_health_check, ["/up", "/", "/up/a", "/signup", None])] == ["/up"]
+
+
+def test_a_file_that_a_probe_reads_is_no_health_check():
+    assert not pod_with({"exec": {"command": ["cat", "/up"]}}).is_health_check("/up")
+
+
 def observe(until, failure=UNREADY, controls=()):
     """Every other request fails ``until`` then. The pod ends after 8 s."""
     tries = [

@@ -13,8 +13,8 @@ from collections.abc import Callable
 
 from chaosd.measure.client.dial import dial
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
-from chaosd.measure.service.containers import TLS, ServingPod
-from chaosd.measure.service.readiness_path import bare_path, may_say_unready
+from chaosd.measure.service.containers import TLS, ServingPod, bare_path
+from chaosd.measure.service.readiness_path import may_say_unready
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import Sample

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import posixpath
 import re
 from collections.abc import Set
+from urllib.parse import unquote
 
 from msgspec import Struct, field
 from msgspec.structs import force_setattr
@@ -23,6 +25,16 @@ _FOR_OPERATORS = frozenset(
 )
 _HOST = re.compile(r"[\w-]{1,63}(\.[\w-]{1,63}){0,9}(:[0-9]{1,5})?", re.ASCII)
 _SAFE_HEADERS = {"host": _HOST, "x-forwarded-proto": re.compile("https?", re.ASCII | re.IGNORECASE)}
+_PATH_IN_COMMAND = re.compile(r"(?:://|localhost|127\.0\.0\.1)[^/\s]{0,100}(/[^\s'\"`|&<>)]*)")
+
+
+def bare_path(path: str) -> str:
+    """Return a path in one spelling, without what rarely selects another handler.
+
+    That is a query, a last slash, dot segments, percent-encoding, and case.
+    """
+    decoded = unquote(re.split(r"[?#;]", path, maxsplit=1)[0])
+    return posixpath.normpath("/" + decoded.lstrip("/")).lower()
 
 
 class Header(Record, frozen=True):
@@ -67,8 +79,7 @@ class CheckedPort(Record, frozen=True):
 
     @property
     def bare_path(self) -> str:
-        """Its path without what rarely selects another handler: a query, or a last slash."""
-        return "/" + self.path.partition("?")[0].strip("/")
+        return bare_path(self.path)
 
     @property
     def headers(self) -> ProbeHeaders:
@@ -77,14 +88,27 @@ class CheckedPort(Record, frozen=True):
         return ProbeHeaders(values.get("host"), values.get("x-forwarded-proto"))
 
 
+class Exec(Record, frozen=True):
+    command: tuple[str, ...] | None = None
+
+
 class HealthCheck(Record, frozen=True):
     http_get: CheckedPort | None = None
     grpc: CheckedPort | None = None
     tcp_socket: CheckedPort | None = None
+    exec: Exec | None = None
     period_seconds: int = 10
     timeout_seconds: int = 1
     failure_threshold: int = 3
     termination_grace_period_seconds: int | None = None
+
+    @property
+    def bare_paths(self) -> set[str]:
+        """The paths that it requests, by itself or with a command such as ``curl``."""
+        if self.http_get:
+            return {self.http_get.bare_path}
+        command = " ".join(self.exec.command or ()) if self.exec else ""
+        return {*map(bare_path, _PATH_IN_COMMAND.findall(command))}
 
 
 class ContainerPort(k8s_pods.ContainerPort, frozen=True):
@@ -94,10 +118,6 @@ class ContainerPort(k8s_pods.ContainerPort, frozen=True):
 
 class Sleep(Record, frozen=True):
     seconds: int = 0
-
-
-class Exec(Record, frozen=True):
-    command: tuple[str, ...] | None = None
 
 
 class Hook(Record, frozen=True):
@@ -208,10 +228,11 @@ class ServingPod(Pod, frozen=True):
         ``/`` is a page for users too. So is a path that only a startup probe has: chaosd suggests
         such probes. With ``is_url``, an ingress may remove a prefix on the way.
         """
-        asked = CheckedPort(path=path or "/").bare_path
-        pairs = ((own.readiness_probe, own.liveness_probe) for own in self.own_containers)
-        probes = (probe for pair in pairs for probe in pair)
-        probed = {probe.http_get.bare_path for probe in probes if probe and probe.http_get} - {"/"}
+        asked = bare_path(path or "/")
+        containers = (*self.own_containers, *(self.spec.init_containers or ()))
+        pairs = ((each.readiness_probe, each.liveness_probe) for each in containers)
+        probes = (probe for pair in pairs for probe in pair if probe)
+        probed = {each for probe in probes for each in probe.bare_paths} - {"/"}
         return asked in probed or (is_url and asked.endswith(tuple(probed)))
 
 

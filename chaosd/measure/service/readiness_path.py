@@ -22,7 +22,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.measure.service.application import is_annotated
-from chaosd.measure.service.containers import ServingPod
+from chaosd.measure.service.containers import ServingPod, bare_path
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import Sample
 
@@ -49,11 +49,6 @@ def _readiness_paths(pod: ServingPod, serving: Serving) -> Iterator[str]:
         for port, request in replace(container, liveness_probe=None).http_probes().items():
             if port == serving.port or container.name != serving.container:
                 yield request.path
-
-
-def bare_path(path: str) -> str:
-    """Return a path without what rarely selects another handler: a query, or a last slash."""
-    return "/" + path.partition("?")[0].strip("/")
 
 
 def may_say_unready(tried: Sample) -> bool:
