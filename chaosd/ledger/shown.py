@@ -223,6 +223,8 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     """None unless the owner's path failed without the kill too. ``unexplained`` includes those."""
     is_health_check: bool = False
     """Whether the owner's path is one that a readiness or liveness probe requests too."""
+    has_odd_answers: bool = False
+    """Whether requests were sent, but count as connections because their answers weren't 2xx."""
     route_path: str | None = None
     """A path of an Ingress or HTTPRoute to the Service, which its owner could name. It wasn't
     requested. None if that is ``/``, or if there is none."""

@@ -31,6 +31,7 @@ from tests.support.tables import named_rows
 
 HEALTH = replace(KEPT, method=Method.PROBE_PATH, path="/healthz")
 CONNECTED = replace(KEPT, method=Method.CONNECTIONS)
+REDIRECTED = replace(CONNECTED, why="the probe's path answers 302, not 2xx")
 ENDPOINTS = replace(KEPT, method=Method.ENDPOINTS, tries=0)
 PROBED_PATH = replace(KEPT, path="/healthz", is_health_check=True)
 URL = DoorResult("shop.example.com", Served.YES, pods=2, tries=200, is_url=True)
@@ -80,15 +81,36 @@ def test_a_recovery_meets_after_only_with_its_owners_consent(check):
         "the same connections": (CONNECTED, CONNECTED, True),
         "requests after connections": (CONNECTED, HEALTH, True),
         "the fix is a probe of the path": (replace(KEPT, path="/healthz"), PROBED_PATH, True),
+        "connections after requests": (HEALTH, CONNECTED, False),
+        "connections after a probe's path": (PROBED_PATH, CONNECTED, False),
+        "the same probe, which redirects": (HEALTH, REDIRECTED, True),
         "the path was removed": (replace(KEPT, path="/orders"), HEALTH, False),
         "the path was swapped for a probe's": (replace(KEPT, path="/orders"), PROBED_PATH, False),
     },
 )
 def test_the_test_that_found_a_failure_confirms_its_fix(then, now, is_fixed):
-    kills = [checked(9, failing(then)), checked(1, now, revision=PATCHED)]
+    kills = [checked(9, failing(then)), upgrade_kill(checked(1, now, revision=PATCHED))]
     progress = Progress.of_kills(WEB, kills, NOW, PATCHED)
     assert assess(kills[1]).outcome == "recovered"
     expected = ("recovered", True) if is_fixed else ("changed", False)
+    assert (progress.status, bool(progress.fixed)) == expected
+
+
+@named_rows(
+    ("then", "now", "is_fixed"),
+    {
+        "the same path": (replace(KEPT, path="/orders"), "/orders", True),
+        "another path": (replace(KEPT, path="/orders"), "/", False),
+        "a page after a probe's path": (PROBED_PATH, "/orders", True),
+        "an old record has no path": (KEPT, "/orders", True),
+    },
+)
+@pytest.mark.parametrize("weaknesses", [(), (Weakness("readyTooEarly", "it was"),)])
+def test_only_the_page_that_failed_confirms_its_fix(then, now, is_fixed, weaknesses):
+    failed = showed(9, *weaknesses, check=failing(then))
+    retest = showed(1, check=replace(KEPT, path=now), passed=["readyTooEarly"], revision=PATCHED)
+    progress = Progress.of_kills(WEB, [failed, retest], NOW, PATCHED)
+    expected = ("passed", True) if is_fixed else ("changed", False)
     assert (progress.status, bool(progress.fixed)) == expected
 
 

@@ -7,7 +7,9 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess
+from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.wording.account import tell
+from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import CheckCause, Method, Served
 from chaosd.measure.service.check import KillTimes, Observed, check_service, count_lost_at_stop
 from chaosd.measure.service.containers import ServingPod
@@ -17,6 +19,7 @@ from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
 from chaosd.sandbox.pods import START, UNREADY_ON_SHUTDOWN
 from tests.evidence.findings import showed
+from tests.evidence.kills import NOW
 from tests.measure.kills import PROBED, WEB, Kills, codes, web
 from tests.measure.pods import META
 from tests.support.marks import linux_only
@@ -121,6 +124,20 @@ def judge(observed, method=Method.PATH, **senders):
 )
 def test_only_a_stopping_pods_own_503_is_excused(observed, is_direct, outcome):
     assert assess(judge(observed, is_direct=is_direct)).outcome == outcome
+
+
+def test_a_probe_that_redirects_confirms_the_fix_of_its_own_failure():
+    def evict(days, until, **more):
+        observed = observe(until, Sample(0, "refused", refused=True))
+        tries = [replace(each, status=302) if each.status else each for each in observed.tries]
+        observed = Observed([KILL], tries, (), observed.snapshots, 15)
+        check = check_service(SERVING, Route(Method.PROBE_PATH), observed, 2)
+        return showed(days, check=check, **more)
+
+    patched = Revision("4", "bbbb")
+    kills = [evict(9, 6), evict(1, 0, revision=patched)]
+    assert [assess(kill).outcome for kill in kills] == ["failed", "recovered"]
+    assert Progress.of_kills(WEB, kills, NOW, patched).fixed
 
 
 def own_port(answer):

@@ -148,6 +148,8 @@ class Finding(Struct, frozen=True):
         )
         if needs_path and later.checks.result.method is not Method.PATH:
             return False
+        if needs_path and _has_other_page(self.assessment, later):
+            return False
         if self._is_seen_at_port and not _is_at_same_port(self.assessment, later):
             return False
         if self.facts.is_at_front_door and _route_of(self.assessment) != _route_of(later):
@@ -205,7 +207,7 @@ class Finding(Struct, frozen=True):
             return False
         if later.worker and _rank_method(later) >= _rank_method(earlier):
             return True  # its jobs were unchecked before too, even if it wasn't known as a worker
-        return _sees_as_much(earlier, later)
+        return _repeats_failed_requests(earlier, later) and _sees_as_much(earlier, later)
 
 
 def _exceeds_old_tolerance(earlier: WorkloadAssessment, later: Witnessed) -> bool:
@@ -222,6 +224,22 @@ def _has_changed_around(earlier: WorkloadAssessment, later: WorkloadAssessment) 
     removed = {*then.routing} - {*now.routing, Routing.SESSIONS}
     has_grown = then.cause is CheckCause.OVERLOAD and now.pods > then.pods
     return has_grown or bool(removed and now.service)
+
+
+def _repeats_failed_requests(earlier: WorkloadAssessment, later: WorkloadAssessment) -> bool:
+    """Whether the later kill sent the requests that had failed, if any had."""
+    then, now = earlier.checks.main, later.checks.main
+    if then.result.served is not Served.NO:
+        return True
+    if then.basis is Basis.PROBE_PATH and now.basis is Basis.CONNECTIONS:
+        return now.result.has_odd_answers
+    return not _has_other_page(earlier, later)
+
+
+def _has_other_page(earlier: WorkloadAssessment, later: WorkloadAssessment) -> bool:
+    """Whether the owner has replaced the page that was tested. Old records have no path."""
+    then, now = earlier.checks.main.result.path, later.checks.main.result.path
+    return earlier.checks.main.basis is Basis.PATH and None not in (then, now) and then != now
 
 
 def _sees_as_much(earlier: WorkloadAssessment, later: WorkloadAssessment) -> bool:

@@ -51,6 +51,7 @@ _OF_SHOWN = (
     callers.with_protocols,
     front_door.with_failures_together,
     health_checks.with_health_checks,
+    health_checks.with_odd_answers,
 )
 
 

@@ -1,4 +1,4 @@
-"""Recognizes an owner's path that was a health check, which releases up to 0.4.0 didn't store."""
+"""Recognizes requests for a health check, where releases up to 0.4.0 stored no code for them."""
 
 from __future__ import annotations
 
@@ -16,3 +16,14 @@ def with_health_checks(shown: Shown) -> Shown:
         if check.path not in (None, "/") and not check.is_health_check
     }
     return replace(shown, checks=shown.checks | probed) if probed else shown
+
+
+def with_odd_answers(shown: Shown) -> Shown:
+    """Only the text said that a check by connections had requested the probe's path too."""
+    requested = {
+        workload: replace(check, has_odd_answers=True)
+        for workload, check in shown.checks.items()
+        if check.method is Method.CONNECTIONS and not check.has_odd_answers
+        if check.why.startswith("the probe's path answers")
+    }
+    return replace(shown, checks=shown.checks | requested) if requested else shown

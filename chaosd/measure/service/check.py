@@ -312,7 +312,7 @@ def _pass_if_answered(check: ServiceCheck, serving: Serving, observed: Observed)
         if check.proxied:
             check = replace(check, proxied=replace(check.proxied, reach=Reach.NO_REQUEST))
         check = _pass_if_observed(check.with_why(*why), serving, observed)
-        return replace(check, method=Method.CONNECTIONS)
+        return replace(check, method=Method.CONNECTIONS, has_odd_answers=True)
     if why:
         return _not_measured(check, *why)
     check = _pass_if_observed(check, serving, observed)
