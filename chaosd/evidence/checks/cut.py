@@ -59,8 +59,13 @@ class CutCheck(Check):
         return basis_of_tries(self.result, Basis.READINESS)
 
     @property
+    def has_requests(self) -> bool:
+        """Whether the result rests on requests for the owner's path, even if a probe has it too."""
+        return self.basis in (Basis.PATH, Basis.PROBE_PATH)
+
+    @property
     def could_have_failed(self) -> bool:
-        return self.basis in (Basis.PATH, Basis.PROBE_PATH) and not self.result.stops_at_proxy
+        return self.has_requests and not self.result.stops_at_proxy
 
     def over_limit_at(self, tolerated: float) -> float | None:
         record = self.shown.cut_pod or self.cut
@@ -103,15 +108,14 @@ class CutCheck(Check):
         A pod that never reconnects can stay Ready, and answer a path that needs nothing.
         """
         pod = self.shown.cut_pod
+        spots = []
         if self.basis is Basis.PROBE_PATH:
-            pages = BlindSpot(
-                self.workload, Blind.REQUESTS, "error responses", Step.OTHER_PATH.text()
-            )
-            return Coverage(self.basis, blind_spots=(pages,))
-        if self.basis is Basis.PATH and pod and (pod.hung or pod.failed_fast):
-            return Coverage(Basis.PATH)
-        spot = BlindSpot(self.workload, Blind.RECONNECTING, "reconnecting", self.step_to_path)
-        return Coverage(self.basis, blind_spots=(spot,))
+            step = Step.OTHER_PATH.text()
+            spots.append(BlindSpot(self.workload, Blind.REQUESTS, "error responses", step))
+        if not (self.has_requests and pod and (pod.hung or pod.failed_fast)):
+            step = self.step_to_path
+            spots.append(BlindSpot(self.workload, Blind.RECONNECTING, "reconnecting", step))
+        return Coverage(self.basis, blind_spots=tuple(spots))
 
     @property
     def step_to_path(self) -> StepText:

@@ -248,6 +248,8 @@ def _sees_as_much(earlier: WorkloadAssessment, later: WorkloadAssessment) -> boo
     if not earlier.checks.main.is_measured and earlier.coverage.basis is not Basis.PATH:
         # Another check saw the failure, and a Service check without a result omits this spot.
         was_blind |= {Blind.REQUESTS}
+    if earlier.checks.main.basis is Basis.READINESS:  # a cut without requests omits it too
+        was_blind |= {Blind.REQUESTS}
     then, now = earlier.checks.main.result, later.checks.main.result
     if then.method is now.method is Method.PATH and then.path in (None, now.path):
         was_blind |= {Blind.REQUESTS}  # the fix may be a probe that requests this path

@@ -10,12 +10,14 @@ from msgspec.structs import replace
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.fleet.judgement import Running, judge_workloads
+from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.wording.account import tell
 from chaosd.history.records import Kill
 from chaosd.history.times import Times
 from chaosd.ledger.action_state import CutAim
 from chaosd.ledger.cut_shown import CutOff, CutPod
-from chaosd.ledger.ledger import UNKNOWN, Ledger
+from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
@@ -152,3 +154,25 @@ def test_the_owner_hears_of_each_dependency_separately():
         f"NOT SURVIVED  {WEB}, cut of {held.victim.name} from db:5432",
         f"SURVIVED  {WEB}, cut of {held.victim.name} from dns",
     ]
+
+
+PROBED = replace(BY_PATH, is_health_check=True)
+
+
+def test_a_cut_with_a_probes_path_says_that_it_answered():
+    assert "The pod answered test requests 3" in tell(cut(check=PROBED)).cost
+
+
+@named_rows(
+    ("failure", "retest", "is_fixed"),
+    {
+        "readiness, then also its path": (BROKEN, WELL, True),
+        "the path needs the dependency": (replace(BY_PATH, served=Served.NO), WELL, True),
+        "the path does without it": (replace(BY_PATH, served=Served.NO), CutPod(102, 0), False),
+    },
+)
+def test_a_probes_path_confirms_the_fix_of_a_cut_if_it_sees_as_much(failure, retest, is_fixed):
+    failed = replace(cut(check=failure), at=NOW - timedelta(days=1), revision=Revision("1", "a"))
+    later = replace(cut(check=PROBED), id="later", revision=Revision("2", "b"))
+    later = replace(later, shown=replace(later.shown, cut_pod=retest))
+    assert bool(Progress.of_kills(WEB, [failed, later], NOW, later.revision).fixed) is is_fixed

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from chaosd.evidence.checks.cut import CutCheck
-from chaosd.evidence.coverage import Basis
 from chaosd.evidence.figures import in_seconds
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.cut import cut_entries, describe_requests
@@ -46,13 +45,13 @@ class CutWording(CheckWording[CutCheck]):
             return f"{blocked}. {self._describe_meanwhile()} T{well[1:]}"
         if in_full:
             return check.result.why
-        if check.basis is Basis.PATH:
+        if check.has_requests:
             blocked += ", and sent test requests to its check path (chaosd.io/check-path)"
         return f"{blocked}. The pod stayed broken after the cut ended: {check.result.why}"
 
     def _describe_well_again(self, cut: str) -> str:
         pod = self.check.shown.cut_pod
-        state = "answered test requests" if self.check.basis is Basis.PATH else "was Ready"
+        state = "answered test requests" if self.check.has_requests else "was Ready"
         if pod is None or pod.well_after is None:
             return f"the pod {state} in time after {cut}"
         if pod.well_after:
