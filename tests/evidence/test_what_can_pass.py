@@ -18,7 +18,7 @@ from chaosd.history.old_records import upgrade_kill
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
-from chaosd.ledger.shown import DoorResult, Method, Served, Shown, Weakness
+from chaosd.ledger.shown import CheckCause, DoorResult, Method, Served, Shown, Weakness
 from chaosd.ledger.store import decode
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
@@ -145,6 +145,15 @@ def test_the_command_has_only_a_plain_and_short_path(route_path, named):
 
 def test_the_command_replaces_a_path_that_a_probe_requests():
     assert tell(checked(1, PROBED_PATH)).next_step.endswith("check-path=/ --overwrite")
+
+
+@pytest.mark.parametrize(
+    ("route_path", "ending"),
+    [(None, "a path that no probe requests in"), ("/orders", "check-path=/orders --overwrite")],
+)
+def test_no_command_names_the_path_that_the_workload_has(route_path, ending):
+    unready = replace(HEALTH, path="/", cause=CheckCause.READINESS_PATH, route_path=route_path)
+    assert ending in tell(checked(1, unready)).next_step
 
 
 @pytest.mark.parametrize(("path", "outcome"), [("/ready", "recovered"), ("/", "survived")])
