@@ -62,7 +62,7 @@ def tell_story(steps: Steps, *, has_traffic: bool) -> None:
         print_account(steps.attempt(_API)[1].account)
         _narrate("The rest needs Linux: here, the simulated pods can't take requests.")
         return
-    _attempt(steps, _API, Word.SURVIVED)
+    _attempt(steps, _API, Word.SURVIVED, with_step=False)  # it would only refine the test
     _narrate("4. web has only the opt-in label, so chaosd tests its health check.")
     patch = _find_patch(_attempt(steps, _WEB, Word.NOT_SURVIVED))
     _narrate("5. web's team applies that patch. After the rollout, chaosd tests the fix.")

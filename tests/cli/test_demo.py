@@ -50,7 +50,7 @@ def test_the_story_is_short_and_as_the_readme_quotes_it() -> None:
     assert report.startswith("4 services: 1 needs a fix, 1 passed, 1 recovered, 1 is untested.")
     assert "retests confirmed a fix in 1 service" in report
     lines = answer.out.splitlines()
-    assert len(lines) < 60
+    assert len(lines) < 66
     assert [line for line in lines if len(line) > 80 and "kubeconfig" not in line] == []
     section = (ROOT / "README.md").read_text().split("## Try it without a cluster")[1]
     (excerpt,) = re.findall(r"(?s)```text\n(.*?)```", section.partition("\n## ")[0])

@@ -305,7 +305,7 @@ def test_explain_knows_what_a_crash_has_refuted(tmp_path):
 
     with kills.site, kills.daemon:
         kills.site.until(lambda: kills.context.store.last)
-        assert kills.site.until(read_best).outcome == "survived"
+        assert kills.site.until(read_best).advice.startswith("To check error responses")
         assert next_measured(kills).checks[WEB].proxied.reach is Reach.REFUTED
         best = kills.site.until(read_best)
     assert best.outcome == "recovered"

@@ -15,15 +15,16 @@ from tests.measure.kills import PROBED, WEB, Kills, web
 from tests.support.marks import linux_only
 
 pytestmark = [pytest.mark.slow, linux_only]
-_TRIES = 4
+_TRIES = 5
 """A busy machine can leave a kill without a measurement."""
 
 
 def kill_until(kills, is_wanted):
     """Return all records, once the newest is as wanted."""
     for _ in range(_TRIES):
-        if is_wanted(kills.next()):
+        if is_wanted(shown := kills.next()):
             break
+    assert is_wanted(shown), shown.checks[WEB].why
     intents = sorted(kills.site.intents(), key=lambda intent: intent.reserved_at)
     return [*filter(None, map(Kill.of, intents))]
 

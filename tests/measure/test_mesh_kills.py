@@ -68,9 +68,10 @@ EACH_PROTOCOL = pytest.mark.parametrize("probe", [PROBED, GRPC], ids=["HTTP", "g
 
 @EACH_MESH
 @EACH_PROTOCOL
-def test_a_healthy_pod_survives_without_an_annotation(tmp_path, sidecar, probe):
+def test_a_healthy_pod_withstands_without_an_annotation(tmp_path, sidecar, probe):
     account, shown = tell(meshed(tmp_path, sidecar, probe | PRE_STOP))
-    assert (account.word, codes(shown)) == (Word.SURVIVED, set())
+    assert (account.word, codes(shown)) == (Word.RECOVERED, set())
+    assert "not a pass yet: chaosd tested only its health check" in account.next_step
     assert {DROPS_CONNECTIONS, READY_TOO_EARLY} <= shown.passed.keys()  # which confirms a fix
     assert "chaosd called from outside the mesh" in account.cost
 

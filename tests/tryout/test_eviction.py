@@ -55,16 +55,15 @@ def test_failures_at_the_url_end_in_the_patch(laptop: Laptop) -> None:
 
 
 @pytest.mark.timeout(300)
-def test_a_url_that_never_fails_proves_no_survival(laptop: Laptop) -> None:
-    """It recovers even without a readiness probe, when endpoints alone would show nothing."""
+def test_a_url_that_never_fails_passes(laptop: Laptop) -> None:
+    """It survives even without a readiness probe, when endpoints alone would show nothing."""
     scenarios.service(laptop.cluster, "shop", "unprobed")
     laptop.deploy("unprobed")
     url = f"{laptop.server.url}/healthz"
-    options = ("--confirm", CONTEXT, "--url", url, "--no-strict", "-o", "json")
+    options = ("--confirm", CONTEXT, "--url", url, "-o", "json")
     answer = laptop.say("try", "shop/Deployment/unprobed", *options)
-    assert (answer.code, answer.json["verdict"]["result"]) == (0, "recovered"), answer
+    assert (answer.code, answer.json["verdict"]["result"]) == (0, "survived"), answer
     assert "chaosd.io/" not in answer.out
-    assert "Passed" not in answer.out
 
 
 def test_a_url_that_fails_beforehand_stops_it(laptop: Laptop) -> None:

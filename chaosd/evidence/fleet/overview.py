@@ -31,7 +31,7 @@ FIXED_SPAN = timedelta(days=30)
 _WEEK = timedelta(weeks=1)
 _PASSED = "Passed, but not fully tested"
 _RECOVERED = "Good so far, but not passed yet"
-_STAND_IN = {ServiceStatus.RECOVERED: "tested only by a health check or by connections"}
+_STAND_IN = {ServiceStatus.RECOVERED: "without a test of a real page"}
 _Code = TypeVar("_Code", bound=str)
 
 

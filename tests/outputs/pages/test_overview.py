@@ -174,9 +174,8 @@ def test_with_labels_alone_failures_come_first_and_then_one_step_toward_passes()
     command = "kubectl -n shop annotate deployment/base.0 chaosd.io/check-path=/"
     assert lines[0] == "7 services: 2 need a fix, 5 recovered."
     assert lines[4].startswith("1. Doesn't exit on SIGTERM")
-    assert lines[-5:-1] == [
-        "Good so far, but not passed yet: 5 tested only by a health check or by",
-        "  connections.",
+    assert lines[-4:-1] == [
+        "Good so far, but not passed yet: 5 without a test of a real page.",
         "  To test what users get, name a page that they request, as in:",
         f"    {command}",
     ]

@@ -94,12 +94,13 @@ def test_the_results_agree_with_the_history(prometheus: Prometheus, day: Day) ->
     failed = tally["not survived"] + tally["not recovered"] + tally["lost data"]
     tiles = {
         "Not survived": failed,
-        "No clear result": tally.total() - failed - tally["survived"],
+        "No clear result": tally.total() - failed - tally["survived"] - tally["recovered"],
+        "Recovered": tally["recovered"],
         "Survived": tally["survived"],
     }
     assert all(tiles.values()), tally
     assert len(prometheus.during("chaosd_leader == 1", START, END)) == 2
-    for letter, (title, count) in zip("ABC", tiles.items(), strict=True):
+    for letter, (title, count) in zip("ABCD", tiles.items(), strict=True):
         [tile] = prometheus.during(of_panel(f"{title} A", DASHBOARD).asked_with(chosen), END, END)
         plot = of_panel(f"Results over time {letter}").asked_with(chosen)
         [bars] = prometheus.during(plot, START, END, step=300)
