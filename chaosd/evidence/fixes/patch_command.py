@@ -9,7 +9,8 @@ from typing import Any
 from chaosd.evidence.fixes.patches import ANY_CONTAINER, PATCHABLE_KINDS
 from chaosd.k8s.meta import WorkloadKey
 
-_BUILT_IN_GROUPS = ("", "apps", "batch", "policy", "autoscaling")
+_BUILT_IN_GROUPS = ("", "apps", "batch", "policy", "autoscaling", "apps.openshift.io")
+"""These take strategic merge patches, which change one container and keep the others."""
 
 
 def command_for_fix(remedy: str, workload: str) -> str | None:
