@@ -20,7 +20,7 @@ from chaosd.history.gaps import EPOCH, RECORDS_LOST, Gap, find_ledger_gap, recor
 from chaosd.history.links import kill_url
 from chaosd.history.records import Kill, Sum, Sums, begins
 from chaosd.history.store import HistoryStore
-from chaosd.k8s.meta import NODE, PARTS, WorkloadKey
+from chaosd.k8s.meta import CONTROL_PLANE, NODE, PARTS, WorkloadKey
 from chaosd.k8s.names import POD, Name, is_kind, parse_name
 from chaosd.ledger.ledger import AHEAD, Ledger
 from chaosd.schedule.period import parse_instant
@@ -34,7 +34,7 @@ _DATE = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 _SHORT_HOUR = re.compile(r"(^|[ T])([0-9]:)")
 _TOKEN = re.compile(r"([0-9]{1,11})-(.+)")
 _TIME_OF_DAY = re.compile(r"[0-9]{2}:[0-9]{2}(:[0-9]{2})?")
-_ON_EVERY_NODE = ("", POD, "DaemonSet", ETCD)
+_ON_EVERY_NODE = ("", POD, "DaemonSet", ETCD, CONTROL_PLANE)
 """The kinds whose pods may stay on a drained node; "" is any kind."""
 
 
@@ -98,18 +98,27 @@ class Place(Struct, frozen=True):
     def may_have_unnamed_pods_in(self, kill: Kill) -> bool:
         """Whether a kill may have taken down pods of this place without recording their names.
 
-        That happens to pods that go down with their machine or with their entire workload.
+        That happens to pods that go down with their machine, their entire workload or their group.
         """
+        if any(map(self._may_be_set_of, kill.workloads)):
+            return True
         if kill.planned and kill.workload in kill.maybe:  # nothing on that machine is recorded
             return self.kind != NODE
         if facts_of(kill.action).stops_machine:
-            return self.kind in _ON_EVERY_NODE
+            return self.kind.partition(".")[0] in _ON_EVERY_NODE
         workload = WorkloadKey.parse(kill.workload)
         took_workload = kill.victim == f"{workload.namespace}/{workload.name}"
         may_be_its_pod = self.kind in ("", POD, *PARTS) and self.name.startswith(
             f"{workload.name}-"
         )
         return took_workload and self.namespace in ("", workload.namespace) and may_be_its_pod
+
+    def _may_be_set_of(self, workload: str) -> bool:
+        """A LeaderWorkerSet ``llm`` restarts a leader along with its workers, ``llm-0``."""
+        key = WorkloadKey.parse(workload)
+        name, _, group = key.name.rpartition("-")
+        is_group = key.kind == "StatefulSet" and bool(name) and group.isdigit()
+        return is_group and self.has(str(WorkloadKey(key.namespace, key.kind, name)))
 
 
 class Question(Struct, frozen=True):
@@ -309,8 +318,7 @@ def answer(question: Question, known: KnownKills, now: datetime) -> Answer:
             if len(hits) >= 2 * most:
                 hits = _newest(hits, most)
             continue
-        has_hurt_more = kill.shown.bystanders is not None and kill.shown.bystanders.more > 0
-        if is_in_range and (has_hurt_more or place.may_have_unnamed_pods_in(kill)):
+        if is_in_range and (_has_hurt_unnamed(kill) or place.may_have_unnamed_pods_in(kill)):
             unnamed = kill
         if nearest is None or _distance(kill, question) < _distance(nearest, question):
             nearest = kill
@@ -319,11 +327,8 @@ def answer(question: Question, known: KnownKills, now: datetime) -> Answer:
     unlisted -= len(hits)
     sums = known.sums.workloads if known.sums else {}
     earlier = _summed_hits(question, sums)
-    unsure = known.describe_gaps(question.since, question.until)
     has_kills = bool(count or earlier)
-    # A question about all time that finds kills needs no reminder of when chaosd was installed.
-    if question.since < began and not (question.since == EPOCH and has_kills):
-        unsure.append(f"the history begins at {to_minute(began, known.zone)}")
+    unsure = _describe_missing_records(question, known, began, has_kills=has_kills)
     unsure += _describe_doubts(links)
     if not has_kills:
         unsure += _describe_unnamed(question, known, unnamed)
@@ -367,6 +372,22 @@ def _find_link(place: Place, kill: Kill) -> _Link | None:
 def _widen(question: Question, now: datetime) -> Question:
     """The daemon's clock may be a little ahead of the clock of a user who asks about now."""
     return replace(question, until=question.until + AHEAD) if question.until >= now else question
+
+
+def _has_hurt_unnamed(kill: Kill) -> bool:
+    """Whether more workloads had trouble during a kill than its record has room for."""
+    return kill.shown.bystanders is not None and kill.shown.bystanders.more > 0
+
+
+def _describe_missing_records(
+    question: Question, known: KnownKills, began: datetime, *, has_kills: bool
+) -> list[str]:
+    """Say which of the time asked about has no records. Exhaust ``known`` first."""
+    missing = known.describe_gaps(question.since, question.until)
+    # A question about all time that finds kills needs no reminder of when chaosd was installed.
+    if question.since < began and not (question.since == EPOCH and has_kills):
+        missing.append(f"the history begins at {to_minute(began, known.zone)}")
+    return missing
 
 
 def _describe_doubts(links: Counter[_Link]) -> Iterator[str]:

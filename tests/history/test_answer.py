@@ -145,6 +145,8 @@ def test_unclear_kills_are_counted_apart() -> None:
         ("logging/DaemonSet/agent", None),
         ("logging", None),
         ("Etcd/main", None),
+        ("ControlPlane/kube-apiserver", None),
+        ("logging/DaemonSet.apps.kruise.io/agent", None),
         ("logging/Deployment/store", False),
         ("Node/n2", False),
     ],
@@ -163,6 +165,15 @@ def test_a_kill_of_a_whole_workload_may_have_hit_its_pods() -> None:
     scaled = kill("14:00", pod="web")
     assert asked("shop/web-7f9c-x2k4p", scaled).by_chaosd is None
     assert asked("shop/cart-7f9c-x2k4p", scaled).by_chaosd is False
+
+
+def test_a_kill_in_a_group_gives_no_clear_no_about_its_set() -> None:
+    """A LeaderWorkerSet and its leaders are called llm, and the workers of a group llm-0."""
+    worker = kill("14:00", "shop/StatefulSet/llm-0", "llm-0-1")
+    assert asked("shop/llm", worker).by_chaosd is None
+    assert asked("shop/StatefulSet/llm", worker).by_chaosd is None
+    assert asked("shop/Deployment/llm", worker).by_chaosd is False
+    assert asked("bank/llm", worker).by_chaosd is False
 
 
 def test_totals_give_no_clear_no_about_a_pod() -> None:
