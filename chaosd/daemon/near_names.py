@@ -15,7 +15,7 @@ from chaosd.calls import Forbidden
 from chaosd.config.model import COMPONENTS, Configuration
 from chaosd.daemon.names import Names
 from chaosd.history.answer import Place
-from chaosd.k8s.meta import CONTROL_PLANE, ETCD, NODE, Object, WorkloadKey
+from chaosd.k8s.meta import CONTROL_PLANE, ETCD, NODE, PARTS, Object, WorkloadKey
 from chaosd.k8s.names import CLUSTER_SCOPED, POD, is_kind
 from chaosd.text import closest_match
 from chaosd.victims.workloads import read_workload, read_workload_key
@@ -60,13 +60,16 @@ class NearNames:
                 return read_workload(self._reads, key) is not None  # of a custom kind
         return False
 
-    def read_workload_of(self, pod: Place) -> WorkloadKey | None:
-        """The workload of a pod that exists now; None for anything else."""
-        if pod.name and pod.kind in ("", POD):
-            for key in self._list(Place(pod.namespace, POD), f"metadata.name={pod.name}"):
-                with suppress(Forbidden):
-                    found = self._reads.pod(key.namespace, key.name)
-                    return read_workload_key(self._reads, found) if found else None
+    def read_workload_of(self, part: Place) -> WorkloadKey | None:
+        """The workload of a pod, ReplicaSet or Job that exists now; None for anything else."""
+        kinds = [kind for kind in (POD, *sorted(PARTS)) if part.name and part.kind in ("", kind)]
+        for key in self._list_kinds(kinds, part.namespace, f"metadata.name={part.name}"):
+            with suppress(Forbidden):
+                if key.kind == POD:
+                    pod = self._reads.pod(key.namespace, key.name)
+                    return read_workload_key(self._reads, pod) if pod else None
+                if owner := self._reads.part_owner(key):
+                    return owner.key(key.namespace)
         return None
 
     def find_near(self, place: Place) -> tuple[str, ...]:

@@ -7,7 +7,7 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
-from chaosd.config.model import COMPONENTS, Configuration
+from chaosd.config.model import COMPONENTS, Configuration, pod_of_url
 from chaosd.daemon.names import Names
 from chaosd.daemon.near_names import NearNames
 from chaosd.daemon.wiring import Connection
@@ -57,12 +57,25 @@ def was_it_chaosd(
         elif not doubts:
             doubts.append("is the name right? No kill of it is on record")
     elif not near and (workload := near_names.read_workload_of(place)):
-        # The records name no new pod, and no pod of a workload that fell with a victim.
+        # The records name no new pod, no ReplicaSet or Job, and no pod that fell with a victim.
         owner = Place(workload.namespace, workload.kind, workload.name)
         if ask(owner).count:
             near = (str(workload),)
-            doubts.append(f"a kill may have replaced or harmed this pod: ask about {workload}")
+            doubts.append(f"a kill may have replaced or harmed it: ask about {workload}")
+    for namespace in _list_member_namespaces(place, configuration):
+        if not near and (beside := ask(Place(namespace))).count:
+            near = (_name_match(Place(namespace), beside),)
+            doubts.append(f"a kill may have hit one of its members: ask about {near[0]}")
     return replace(answer, unsure=(*answer.unsure, *doubts), known=is_known, near=near)
+
+
+def _list_member_namespaces(place: Place, configuration: Configuration | None) -> Iterator[str]:
+    """Where an etcd cluster has pods. Policies for pods or nodes record those by their workload."""
+    for cluster in configuration.etcd if configuration else ():
+        if place.name and place.has(cluster.key):
+            pods = filter(None, map(pod_of_url, cluster.endpoints))
+            yield from sorted({pod.partition("/")[0] for pod in pods})
+            yield from (cluster.pods.namespace,) if cluster.pods else ()
 
 
 def _name_match(place: Place, answer: Answer) -> str:

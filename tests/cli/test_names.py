@@ -207,6 +207,31 @@ def test_a_new_pod_leads_to_the_kills_of_its_workload(shop):
     assert (answer["known"], answer["near"], bool(answer["unsure"])) == (True, [WEB], True)
 
 
+@pytest.mark.parametrize("kind", ["", "rs/"])
+def test_a_replica_set_leads_to_the_kills_of_its_workload(shop, kind):
+    """Its name is also that of a pod without the last part."""
+    record(shop, WEB)
+    name = shop.pods("web")[0].rpartition("-")[0]
+    answer = ask(shop, f"history shop/{kind}{name} --since 1h")
+    assert (answer["known"], answer["near"], bool(answer["unsure"])) == (True, [WEB], True)
+
+
+@pytest.mark.parametrize(
+    ("members", "near"),
+    [
+        ("pods: {namespace: shop, labels: app=db}", ["shop/StatefulSet/db"]),
+        ("endpoints: ['https://db-0.db.shop.svc:2379']", ["shop/StatefulSet/db"]),
+        ("pods: {namespace: jobs, labels: app=db}", []),
+    ],
+)
+def test_an_etcd_cluster_leads_to_the_kills_beside_its_members(shop, members, near):
+    """A policy for pods or nodes records a member under its StatefulSet."""
+    shop.file.write_text(f"{shop.file.read_text()}etcd: [{{name: main, {members}}}]\n")
+    record(shop, "shop/StatefulSet/db")
+    answer = ask(shop, "history Etcd/main --since 1h")
+    assert (answer["known"], answer["near"], bool(answer["unsure"])) == (True, near, bool(near))
+
+
 def test_a_report_takes_a_name_alone(shop):
     record(shop, WEB)
     assert [entry["workload"] for entry in ask(shop, "report web")["workloads"]] == [WEB]
