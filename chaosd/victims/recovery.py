@@ -329,9 +329,12 @@ def find_disturbance(
 def find_job_delay(intent: Intent, job: Workload, pods: Sequence[Pod]) -> str | None:
     """Say how Kubernetes itself held back a Job's replacement for much of the deadline, or None.
 
-    A Job that has failed, or whose replacement has, is not excused.
+    A Job that has failed, or whose replacement has, is not excused. Nor is one whose victim has
+    stayed, as after a freeze: it needs no replacement.
     """
     if job.kind != "Job" or job.finished:
+        return None
+    if any(pod.uid == intent.victim.uid and not (pod.deleting or pod.finished) for pod in pods):
         return None
     began = intent.reserved_at.replace(microsecond=0)
     new_pods = [pod for pod in pods if pod.created >= began]

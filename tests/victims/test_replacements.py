@@ -84,6 +84,8 @@ WAITS = {"podReplacementPolicy": "Failed"}
         "a success has reset it": (6, {}, [pod(9, created=ago(minutes=9), ready=False)], None),
         "the replacement failed": (6, {}, [pod(9, created=NOW, phase="Failed")], None),
         "it waits for the victim": (0, WAITS, [pod(1, deleting=True)], "podReplacementPolicy"),
+        "a frozen victim needs none": (6, {}, [pod(1, uid="uid-1", ready=False)], None),
+        "a crashed victim has failed": (6, {}, [pod(1, uid="uid-1", phase="Failed")], "320 s"),
         "it doesn't wait for the victim": (1, {}, [pod(1, deleting=True)], None),
     },
 )
