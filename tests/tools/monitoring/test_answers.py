@@ -258,3 +258,15 @@ def test_nothing_is_claimed_before_the_evidence_is_read(prometheus: Prometheus) 
             place = f"{panel['title']} {target['refId']}"
             assert rows(prometheus, place, "value", FRESH, of=[RESILIENCE], cluster="") == [], place
         assert panel["fieldConfig"]["defaults"]["noValue"] not in ("none", "0", ""), panel["title"]
+
+
+def test_a_missed_deadline_counts_when_its_kill_began(prometheus: Prometheus) -> None:
+    assert rows(prometheus, "Missed deadline A", "value") == [(0,)]
+    days = time_range(END - timedelta(days=3), END)
+    assert rows(prometheus, "Missed deadline A", "value", END, of=[DASHBOARD], **days) == [(1,)]
+
+
+def test_a_team_counts_a_drain_of_its_pods_as_one_kill(prometheus: Prometheus) -> None:
+    assert rows(prometheus, "Killed A", "value") == [(4,)]
+    assert rows(prometheus, "Killed A", "value", namespace="bank") == [(1,)]
+    assert rows(prometheus, "Killed A", "value", namespace="bank|shop") == [(4,)]

@@ -148,3 +148,13 @@ def test_every_metric_is_used(metric: Declared) -> None:
             f"no panel or alert uses {metric.name}. Add a panel in tools/monitoring and run"
             f" `make monitoring`, or write {FOR_YOUR_OWN_QUERIES!r} in the metric's help"
         )
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_a_drain_counts_once_and_a_dry_run_not_at_all(prometheus: Prometheus, day: Day) -> None:
+    chosen = time_range(START, END)
+    count = len(day.history(START))
+    for place, start in (("Killed A", END), ("Kills by namespace A", END), ("Kills A", START)):
+        result = prometheus.during(of_panel(place).asked_with(chosen), start, END, step=300)
+        assert sum(int(value) for each in result for _, value in each["values"]) == count, place
