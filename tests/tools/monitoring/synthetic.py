@@ -38,9 +38,11 @@ def measured(intent: Intent) -> Shown:
     """What a kill of the day showed. Only an eviction of web fails its callers."""
     if intent.workload == WEB:
         return Shown(weaknesses=(_DROPS,), checks={WEB: check(WEB, failed=23)})
+    if (intent.policy, intent.workload) == ("web", API):  # the day's kill without a clear result
+        return Shown(checks={API: ServiceCheck(Served.NOT_MEASURED, "api")})
     hit = (name for name in (intent.workload, *intent.taken) if not name.startswith("Node/"))
     checks = {workload: check(workload) for workload in hit}
-    if intent.undo:  # so that the day has a kill that can't be judged
+    if intent.undo:  # so that the day has a kill that only recovered
         checks = {
             name: ServiceCheck(Served.YES, each.service, Method.ENDPOINTS)
             for name, each in checks.items()
