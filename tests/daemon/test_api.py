@@ -191,11 +191,19 @@ def asked_for(crowd: Served, target: str) -> tuple[Any, list[str]]:
     return workload, [f"{request.path}?{request.query}" for request in journal.requests[before:]]
 
 
+def expect_few_reads(asked: list[str]) -> None:
+    """Nothing twice. The history, which may spare a victim, has at most seven ConfigMaps."""
+    assert len(asked) == len(set(asked))
+    history = [path for path in asked if "/configmaps/chaosd-history-" in path]
+    assert len(history) <= 7
+    assert 1 < len(asked) - len(history) <= 10
+
+
 def test_explaining_many_pods_checks_twenty_and_reads_nothing_twice(crowd: Served) -> None:
     """And says how many more there are: whoever asks can't keep the API server busy."""
     result, asked = asked_for(crowd, "shop/Deployment/web")
     assert (len(result["pods"]), result["more"], len(result["victims"])) == (20, 130, 20)
-    assert 1 < len(asked) == len(set(asked)) <= 10
+    expect_few_reads(asked)
 
 
 def test_explaining_one_pod_reads_only_that_pod(crowd: Served) -> None:
@@ -203,7 +211,7 @@ def test_explaining_one_pod_reads_only_that_pod(crowd: Served) -> None:
     name = next(name for _, name in crowd.site.cluster.keys("pods") if name.startswith("web"))
     result, asked = asked_for(crowd, f"shop/{name}")
     assert [pod["pod"] for pod in result["pods"]] == result["victims"] == [f"shop/{name}"]
-    assert 1 < len(asked) == len(set(asked)) <= 10
+    expect_few_reads(asked)
 
 
 def test_queries_that_cost_api_requests_are_limited(tmp_path: Path) -> None:
