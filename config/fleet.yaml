@@ -31,7 +31,6 @@ policies:
   - name: evict             # 16 a day are 320 in four weeks
     target: pod
     action: evict           # one pod shuts down gracefully, as in every deploy
-    serviceCheck: requests  # behind a proxy, connections prove nothing
     schedule: {cron: "0,30 9-16 * * MON-FRI"}  # twice an hour
     draw: evidence          # possible fixes, then untested workloads, then the oldest tests
     # For other kinds, list them in each policy, and in the chart's rbac.customResources:
@@ -40,7 +39,6 @@ policies:
   - name: crash             # 8 a day
     target: pod
     action: crash           # one container is killed without warning, as when it runs out of memory
-    serviceCheck: requests  # a freeze sends them by default
     after: evict            # only workloads that survived their last eviction
     schedule: {cron: "10 9-16 * * MON-FRI"}  # once an hour
     draw: evidence          # its own queue

@@ -34,6 +34,11 @@ def check(tmp_path, fill, *arguments):
     {
         "a path": (web(2, PROBED, notes=PATH), 0, ["for / to port http", "status 200", "works"]),
         "a health check": (web(2, PROBED), 0, ["health check (/ready)", "chaosd.io/check-path"]),
+        "its probe's path": (
+            web(2, PROBED, notes={"chaosd.io/check-path": "/ready"}),
+            0,
+            ["RECOVERED"],
+        ),
         "a path that fails": (
             web(2, PROBED, {WARM_UP: "9999999"}, PATH),
             1,

@@ -205,7 +205,9 @@ def test_a_weakness_is_found_patched_and_confirmed(tmp_path, code, fill):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("keys", [EVICT, REQUESTS], ids=["connections", "requests"])
+@pytest.mark.parametrize(
+    "keys", [f"{EVICT}, serviceCheck: connections", REQUESTS], ids=["connections", "requests"]
+)
 def test_the_hooks_show_a_sleep_on_the_proxy_alone_if_no_request_does(tmp_path, keys):
     sleeping = PROXY | PROBED | {"lifecycle": {"preStop": {"sleep": {"seconds": 10}}}}
     kills = Kills(tmp_path, filled([sleeping, KITCHEN | {"readinessProbe": GET}]), keys)

@@ -90,7 +90,7 @@ def test_a_server_that_answers_503_at_first_is_not_cleared_by_connections(tmp_pa
     assert "readyTooEarly" not in shown.passed
 
 
-@pytest.mark.parametrize(("opt_in", "method"), [(True, "connections"), (False, "endpoints")])
+@pytest.mark.parametrize(("opt_in", "method"), [(True, "probePath"), (False, "endpoints")])
 def test_a_drain_sends_traffic_only_to_what_opted_in(
     tmp_path: Path, method: str, *, opt_in: bool
 ) -> None:

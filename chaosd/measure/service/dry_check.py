@@ -38,6 +38,7 @@ class DryCheck(Struct, frozen=True, rename="camel"):
     problem: str | None
     why: str | None
     routed_path: str | None
+    is_health_check: bool
 
 
 def run_dry_check(api: Api, subject: Subject, start: Start) -> DryCheck:
@@ -69,6 +70,7 @@ def run_dry_check(api: Api, subject: Subject, start: Start) -> DryCheck:
         _find_problem(samples, tries),
         route.why if route.why and tries else None,
         serving.routed_path,
+        is_health_check=request is not None and samples.pod.is_health_check(request.path),
     )
 
 
