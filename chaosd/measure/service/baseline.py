@@ -36,6 +36,7 @@ class NoisyBaseline:
         self._dialer = dialer
         self._until = until
         self._raised_at = -math.inf
+        self._has_ended = False
         self.has_failures = False
 
     @property
@@ -62,6 +63,9 @@ class NoisyBaseline:
             self._raised_at = now
 
     def end(self) -> None:
-        """Derive the timeout for the kill from the slowest answer so far."""
+        """Derive the timeout for the kill from the slowest answer so far, once."""
+        if self._has_ended:
+            return
+        self._has_ended = True
         derived = round(_TIMEOUT_FACTOR * self._dialer.slowest, 1)
         self._dialer.timeout = min(max(TIMEOUT, derived), _MAX_TIMEOUT)

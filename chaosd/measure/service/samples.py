@@ -43,6 +43,7 @@ from chaosd.measure.service.reach import ASK_VICTIM_SECONDS, with_reach_in_crash
 from chaosd.measure.service.readiness_path import Senders, is_readiness_path
 from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.service.services import Endpoint
+from chaosd.measure.service.serving import Serving
 from chaosd.measure.service.siblings import SiblingHealth
 from chaosd.measure.service.templates import read_pod_as_written
 from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
@@ -93,10 +94,7 @@ class ServiceSamples:
         self.sockets = sockets
         self.pod = read_pod_as_written(api, subject.workload.namespace, subject.pod)
         self.destination = destination = Destination(api, subject, self.pod, connects=connects)
-        # A drain takes the callers off the node too.
-        self.serving = (
-            replace(destination.serving, local_service=None) if node else destination.serving
-        )
+        self.serving = _in_drain(destination.serving) if node else destination.serving
         self.endpoints = _pods_of(destination.endpoints)
         self.port_names = sorted({name for name, _ in destination.ports})
         self._before = frozenset(destination.pods)  # a new pod may fail because of the kill
@@ -115,13 +113,10 @@ class ServiceSamples:
         self._touched: set[str] = set()
         self._touched_at = math.inf
         self._began = self._clock.boot()
-        self._baseline = None
-        if longest_baseline and self.route.method is Method.PATH:
-            self._baseline = NoisyBaseline(self._dialer, self._began + longest_baseline)
+        self._baseline = self._begin_baseline(longest_baseline)
         self._noise_until: float | None = None
         self._staying_at: dict[str, float] = {}  # when a pod was last seen to stay on the node
         self._note_staying(self._began)
-        self._has_followed = False
         self._crash = False
         self._hits_application = False
         self._costs_an_outage = False
@@ -147,6 +142,12 @@ class ServiceSamples:
         else:
             start(dialer.run)
         return dialer
+
+    def _begin_baseline(self, longest: float) -> NoisyBaseline | None:
+        """None unless noise is allowed for, which needs the owner's path."""
+        if longest and self.route.method is Method.PATH:
+            return NoisyBaseline(self._dialer, self._began + longest)
+        return None
 
     def expect_fault_in(self, container: str) -> None:
         """Note which container will be crashed or frozen. A proxy must then fail its requests."""
@@ -415,9 +416,8 @@ class ServiceSamples:
     def follow(self, intent: Intent) -> None:
         """Record what the intent has done to the workload, and set ``done`` when it is over."""
         self._stop_if_diverted()
-        if self._baseline and not self._has_followed:
+        if self._baseline:
             self._baseline.end()
-        self._has_followed = True
         self._costs_an_outage = kind_of_failure(intent).costs_an_outage
         for step in intent.steps:
             if step.victim.kind == "Pod" and (step.workload or intent.workload) == self._name:
@@ -645,6 +645,11 @@ class ServiceSamples:
         # A primary that was hit by chance has longer.
         due = moments.over_limit - observed.limit.seconds + FAILOVER_SECONDS
         return replace(moments, over_limit=moments.failing_from(due))
+
+
+def _in_drain(serving: Serving) -> Serving:
+    """A drain takes the callers off the node too, so no Service is local to it."""
+    return replace(serving, local_service=None)
 
 
 def _pods_of(endpoints: Iterable[Endpoint]) -> list[Endpoint]:
