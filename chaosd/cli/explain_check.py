@@ -6,9 +6,10 @@ from ipaddress import ip_address
 
 from msgspec.structs import replace
 
+from chaosd.actions import ACTIONS
 from chaosd.cli.output import Failed, UsageError, say
 from chaosd.cli.session import Session
-from chaosd.config.model import Action, Configuration, Policy, TargetKind
+from chaosd.config.model import Configuration, Policy, TargetKind
 from chaosd.daemon.explain import InvalidTargetError, find_workload
 from chaosd.daemon.wiring import run_in_background
 from chaosd.k8s.meta import WorkloadKey
@@ -53,7 +54,7 @@ def _choose_policy(configuration: Configuration) -> Policy:
     policies = [policy for policy in configuration.policies if policy.target in kinds]
     if not policies:
         raise Failed("nothing was sent: no policy kills pods or nodes")
-    return min(policies, key=lambda it: (not it.shutdown_probe, it.action is not Action.EVICT))
+    return min(policies, key=lambda it: (not it.shutdown_probe, not ACTIONS[it.action].removes_pod))
 
 
 def _read_subject(session: Session, key: WorkloadKey) -> Subject:
