@@ -375,6 +375,8 @@ class _Writer:
     def spec_of_pods_alone(self) -> Iterator[Field]:
         yield Field("nodeName", [NAME], refused=[ODD], stops=True)
         yield Field("restartPolicy", ["Never"], refused=[ODD], stops=True)
+        gates = [[{"name": KEY}], self.many(lambda number: {"name": f"gate-{number}"})]
+        yield Field("schedulingGates", gates, refused=[[{"name": ODD}]], stops=True)
 
     def volumes(self) -> Iterator[Field]:
         storage = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}
@@ -490,9 +492,16 @@ class _Writer:
         yield Field("reason", (*self.filled, "Evicted"))
         yield Field("message", self.filled)
         yield Field("startTime", TIMES)
+        yield from self.resized()
         for name in ("containerStatuses", "initContainerStatuses"):
             yield Field(name, [self.many(lambda number: {"name": f"c{number}", "ready": True})])
             yield from _under(name, self.container_status())
+
+    def resized(self) -> Iterator[Field]:
+        """What the kubelet reports of a pod or a container. It can fill a node."""
+        yield Field("resources", self.requirements(), stops=True)
+        allocated = [needs["requests"] for needs in self.requirements()]
+        yield Field("allocatedResources", allocated, stops=True)
 
     def addresses(self) -> Field:
         """Nothing in these tests connects to a pod."""
@@ -520,6 +529,7 @@ class _Writer:
         yield Field("image", self.texts)
         yield Field("ready", [False], stops=True)
         yield Field("restartCount", [INT32, -INT32])
+        yield from self.resized()
 
     # --- workloads
 
@@ -587,6 +597,7 @@ class _Writer:
             Field("spec.activeDeadlineSeconds", [0, INT64], [-1], stops=True),
             Field("spec.suspend", [True], stops=True),
             Field("spec.podFailurePolicy", [rules], stops=True),
+            Field("spec.podReplacementPolicy", ["Failed"], [ODD]),
             Field("spec", [Add(indexed)], stops=True),
             Field("spec.template.spec.restartPolicy", ["OnFailure"], [ODD]),
         ]
@@ -714,7 +725,7 @@ NOT_WRITABLE: Mapping[str, str] = {
     r"templateSource(\..*)?": "chaosd sets it",
     r"(against|knownAs|unseen)(\..*)?": "chaosd sets it, and the API server drops unknown fields",
     r"broken|keptForBroken": "chaosd sets it on a budget that it has read",
-    r".*\.(requests|overhead)\.pods": "only a node has this resource",
+    r".*\.(requests|overhead|allocatedResources)\.pods": "only a node has this resource",
     r"spec\.(overhead\..*|(priority|runtime)ClassName)": "admission checks it against a class",
     r".*Probe\.(grpc\.(host|path|scheme|httpHeaders.*)|httpGet\.service)": "this check has none",
     r".*Probe\.tcpSocket\.(path|scheme|httpHeaders.*|service)": "this check has none",

@@ -81,6 +81,8 @@ DECODED_KINDS: dict[str, tuple[str, ...] | str] = {
     "chaosd.risks.objects.WebhookConfiguration": _ADMINS,
     "chaosd.risks.zones.objects.Node": _ADMINS,
     "chaosd.risks.zones.objects.PersistentVolume": _ADMINS,
+    "chaosd.api_client.config_map._ConfigMap": "it is in chaosd's namespace",
+    "chaosd.api_client.config_map._Pod": "it is chaosd's own pod",
     "chaosd.api_client.documents._Stored": "it is in chaosd's namespace",
     "chaosd.api_client.installation._ConfigMap": "it is in chaosd's namespace",
     "chaosd.api_client.installation._Deployment": "it is in chaosd's namespace",
