@@ -118,14 +118,14 @@ FAILING = tries(every_third(2, 9))
                 "tries": FAILING,
                 "snapshots": [snapshot for snapshot in snapshots() if not 1 < snapshot.at < 10],
             },
-            "remaining pods",
+            "API server",
         ),
         (
             {
                 "tries": FAILING,
                 "snapshots": [replace(snapshot, took=2) for snapshot in snapshots()],
             },
-            "remaining pods",
+            "API server",
         ),
     ],
     ids=["dirty baseline", "no baseline", "busy node", "no API server", "slow chaosd"],

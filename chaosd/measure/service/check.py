@@ -281,7 +281,9 @@ def with_overload(check: ServiceCheck, observed: Observed) -> ServiceCheck:
 
 
 def explain_failed_controls(observed: Observed) -> Why:
-    """Say why failures decide nothing while tries of the remaining pods failed too."""
+    """Say why failures decide nothing while the remaining pods or the API server failed too."""
+    if not _unanswered_controls(observed):
+        return Why("chaosd's own requests to the API server were slow or failed at the same time")
     during = [tried for tried in observed.controls if tried.at >= observed.sent]
     has_worked = not any(tried.error for tried in observed.controls if tried.at < observed.sent)
     # A slow chaosd has single timeouts too, and a broken network slows the reads as well.
