@@ -99,4 +99,4 @@ def visiting(browser: Browser, address: str) -> Iterator[Visitor]:
         yield visitor
     finally:
         visitor.leave()
-    assert visitor.troubles == []
+    assert visitor.troubles == [], visitor.troubles  # pytest explains only asserts of tests
