@@ -24,7 +24,7 @@ from chaosd.sandbox.controllers import Controllers
 from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.server import AcceleratedClock, HttpPods
 
-_LAGGING = partial(Controllers, timings=Timings(proxy=(4, 4)), kubelet=HttpPods)
+LAGGING = partial(Controllers, timings=Timings(proxy=(4, 4)), kubelet=HttpPods)
 """Routing lags for so long that `web`, which has no preStop sleep, fails its evictions."""
 _SCAN_SECONDS = 60.0
 """Real seconds between scans for risks, so that the page soon shows a patch's effect."""
@@ -56,7 +56,7 @@ def run_sandbox(
             return 0
         fill = SCENARIOS[scenario]
         reporting = Commentary if demo else _make_log_reporter
-        controllers = _LAGGING if scenario == "shop" and file is None else None
+        controllers = LAGGING if scenario == "shop" and file is None else None
         with Stage(
             speed, start, file, port, listen, reporting, fill, controllers, etcd=program
         ) as stage:

@@ -41,14 +41,23 @@ class Steps:
         self._policy = self._session.configuration.policies[0]
         self._numbers = count(1)
 
+    def wait(self, what: str, is_done: Callable[[], bool]) -> None:
+        """Let time pass until ``is_done``. Outside of a wait, the clock stands still."""
+        deadline = self._clock.now() + _MAX_WAIT
+        while not is_done():
+            if self._clock.now() > deadline:
+                raise Failed(f"the demo timed out while waiting for {what}")
+            for _ in range(_TICKS_PER_CHECK):
+                self._tick()
+
     def wait_for_daemon(self) -> None:
         """Wait until the daemon takes requests."""
         stage = self._stage
-        self._wait("the daemon", lambda: stage.context.leading and not stage.process.unready())
+        self.wait("the daemon", lambda: stage.context.leading and not stage.process.unready())
 
     def wait_for_window(self) -> None:
         """Wait until the policy may kill."""
-        self._wait("the window", lambda: opening(self._policy.windows, self._clock.now()).open)
+        self.wait("the window", lambda: opening(self._policy.windows, self._clock.now()).open)
 
     def attempt(self, workload: WorkloadKey) -> tuple[Answer, AttemptState]:
         """Ask for a kill and wait for its result, as ``chaosd attempt --verdict`` does."""
@@ -57,7 +66,7 @@ class Steps:
         expires = now + REQUEST_LIFETIME
         request = Request(name, self._policy.name, "demo", now, expires, str(workload))
         post(self._session, request)
-        self._wait(f"the result of {workload}", lambda: not self._read(request)[1].waiting)
+        self.wait(f"the result of {workload}", lambda: not self._read(request)[1].waiting)
         return self._read(request)
 
     def roll_out(self, deployment: WorkloadKey, patch: str) -> None:
@@ -71,12 +80,12 @@ class Steps:
             pods = self._list_pods(deployment)
             return pods.keys().isdisjoint(old) and sum(pods.values()) == len(old)
 
-        self._wait(f"the rollout of {deployment}", is_done)
+        self.wait(f"the rollout of {deployment}", is_done)
 
     def wait_for_routing(self, lag: float) -> None:
         """Wait until kube-proxy, which is ``lag`` seconds behind, knows the present pods."""
         due = self._clock.now() + timedelta(seconds=lag)
-        self._wait("kube-proxy", lambda: self._clock.now() > due)
+        self.wait("kube-proxy", lambda: self._clock.now() > due)
 
     def _list_pods(self, workload: WorkloadKey) -> dict[str, bool]:
         """Whether each of its pods is Ready, by name."""
@@ -89,14 +98,6 @@ class Steps:
     def _read(self, request: Request) -> tuple[Answer, AttemptState]:
         answer = read_answer(self._session, request)
         return answer, judge_answer(answer, self._clock.now(), has_service_check=True)
-
-    def _wait(self, what: str, is_done: Callable[[], bool]) -> None:
-        deadline = self._clock.now() + _MAX_WAIT
-        while not is_done():
-            if self._clock.now() > deadline:
-                raise Failed(f"the demo timed out while waiting for {what}")
-            for _ in range(_TICKS_PER_CHECK):
-                self._tick()
 
     def _tick(self) -> None:
         # Whatever slows the daemon's requests slows this one too, and so the clock.

@@ -2,62 +2,59 @@
 
 Seeds and start times are fixed, so every run shows the same events; times differ by seconds. Run
 it again when the page or the dashboard changes. An argument takes only some pictures: ``demo``,
-``kill``, ``fleet``, ``page`` (those three) or ``dashboard``.
+``fleet``, ``page`` (those two) or ``dashboard``.
 """
 
 from __future__ import annotations
 
+import math
 import sys
 import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
-from datetime import datetime, timedelta
 from itertools import chain
 from pathlib import Path
+from threading import Event
 from typing import NamedTuple
 
 from PIL import Image
 from playwright.sync_api import Browser, FloatRect, Page
 
-from chaosd.cli.sandbox import START, Stage
-from tests.browser.stages import asked, recovered, staged
-from tests.support.waiting import until
+from chaosd.cli.sandbox import SPEED, START, Stage
+from chaosd.cli.sandbox_run import LAGGING
+from chaosd.cli.sandbox_steps import Steps
+from chaosd.sandbox.paced_clock import PacedClock
+from tests.browser.stages import asked, status_of
+from tools.benchmarks.crowd import silent
 from tools.fleet.simulation import Fleet
 from tools.pictures import dashboard, fleet
 from tools.pictures.chromium import MISSING, chromium, running
 from tools.pictures.files import FOLDER, ROOT
 from tools.pictures.history import add_history
 
-KILLS = 14
-"""Recovered kills to wait for before taking pictures. They take about three minutes."""
-SPEED = 4
-"""Of the demo's clock. At its usual speed, a busy machine makes too few kills."""
-MIN_TIME_TO_NEXT_SLOT = timedelta(seconds=10)
-"""In the demo's time."""
 COLOURS = 256
 _SCREEN_HEIGHT = 844
 
 
 class Picture(NamedTuple):
-    """A screenshot of a page, from its top to ``end``: a selector, or a height in CSS pixels.
+    """A screenshot of a page, from its top to the end of what the selector ``end`` finds.
 
-    In ``path``, ``{kill}`` stands for the id of the newest measured eviction of shop/web.
+    In ``path``, ``{kill}`` stands for the id of the first measured eviction of shop/web.
     """
 
     name: str
     path: str
-    end: str | int
+    end: str
     width: int = 1120
     dark: bool = False
 
 
-_KILL = Picture("kill", "/kills/{kill}", "#fix .more")
 OF_THE_DEMO = (
     Picture("page-light", "/", "#recent"),
     Picture("page-dark", "/", "#recent", dark=True),
     Picture("workloads-light", "/workloads?show=tested", ".card"),
-    _KILL,
-    Picture("phone", "/", 844, width=390),
+    Picture("kill", "/kills/{kill}", "#fix .more"),
+    Picture("phone", "/", "#because .last", width=390),
     Picture("why", "/why?target=shop/Deployment/search", ".card >> nth=1"),
 )
 OF_THE_FLEET = (
@@ -69,8 +66,8 @@ MARGIN = 10
 
 def main(arguments: Sequence[str]) -> int:
     """Take all pictures, or those that the argument names."""
-    if list(arguments) not in ([], ["page"], ["demo"], ["kill"], ["fleet"], ["dashboard"]):
-        sys.stderr.write("usage: python -m tools.pictures [page|demo|kill|fleet|dashboard]\n")
+    if list(arguments) not in ([], ["page"], ["demo"], ["fleet"], ["dashboard"]):
+        sys.stderr.write("usage: python -m tools.pictures [page|demo|fleet|dashboard]\n")
         return 2
     executable = chromium()
     if executable is None:
@@ -79,7 +76,7 @@ def main(arguments: Sequence[str]) -> int:
     FOLDER.mkdir(parents=True, exist_ok=True)
     with ExitStack() as stack, tempfile.TemporaryDirectory() as folder:
         browser = stack.enter_context(running(executable))
-        scenes = {"demo": _scenes(), "kill": _kill_scene(), "fleet": _fleet_scene(Path(folder))}
+        scenes = {"demo": _demo_scene(), "fleet": _fleet_scene(Path(folder))}
         wanted = "".join(arguments)
         chosen = (scene for name, scene in scenes.items() if wanted in ("", "page", name))
         for address, pictures in chain(*chosen):
@@ -95,23 +92,22 @@ def main(arguments: Sequence[str]) -> int:
     return 0
 
 
-def _scenes() -> Iterator[tuple[str, Sequence[Picture]]]:
-    with staged(speed=SPEED) as stage:
-        for count in range(1, KILLS + 1):
-            recovered(stage, count)
-        add_history(stage)
-        for picture in OF_THE_DEMO:
-            if picture is not _KILL:
-                until(lambda: _is_calm(stage), "a moment between two kills")
-                yield stage.address, [picture]
-
-
-def _kill_scene() -> Iterator[tuple[str, Sequence[Picture]]]:
-    """Run in real time, because a fast clock turns each delay of the machine into seconds."""
-    with staged(speed=1, start=START - timedelta(hours=1)) as stage:
-        recovered(stage, 1)
-        kill = until(lambda: _measured_eviction(stage), "a failed request", 900)
-        yield stage.address, [_KILL._replace(path=_KILL.path.format(kill=kill))]
+def _demo_scene() -> Iterator[tuple[str, Sequence[Picture]]]:
+    """The sandbox's shop. Its clock is paced, so that a busy machine doesn't change the results."""
+    clock = PacedClock(START, SPEED)
+    with Stage(SPEED, None, None, 0, 0, silent, controllers=LAGGING, clock=clock) as stage:
+        try:
+            steps = Steps(stage, clock, Event())
+            steps.wait_for_daemon()
+            steps.wait("a failed request", lambda: _measured_eviction(stage) is not None)
+            kill = _measured_eviction(stage)
+            steps.wait("a workload that stays down", lambda: bool(status_of(stage)["unrecovered"]))
+            steps.wait("a moment between two kills", lambda: _is_calm(stage))
+            add_history(stage)
+            pictures = [each._replace(path=each.path.format(kill=kill)) for each in OF_THE_DEMO]
+            yield stage.address, pictures
+        finally:
+            clock.allow(math.inf)  # the daemon can't finish an attempt while time stands still
 
 
 def _fleet_scene(folder: Path) -> Iterator[tuple[str, Sequence[Picture]]]:
@@ -132,11 +128,9 @@ def _measured_eviction(stage: Stage) -> str | None:
 
 
 def _is_calm(stage: Stage) -> bool:
-    """Whether no kill is in progress, and none is due before a picture can be taken."""
-    status = asked(stage, "status")
-    next_slot = min(policy["nextSlot"] or status["now"] for policy in status["policies"])
-    remaining = datetime.fromisoformat(next_slot) - datetime.fromisoformat(status["now"])
-    return bool(status["canKill"]) and remaining > MIN_TIME_TO_NEXT_SLOT
+    """Whether chaosd may kill, and each kill has its result."""
+    is_pending = any(kill["killResult"] == "pending" for kill in asked(stage, "kills")["kills"])
+    return not is_pending and bool(status_of(stage)["canKill"])
 
 
 def _take(browser: Browser, address: str, picture: Picture, folder: Path) -> None:
@@ -147,7 +141,7 @@ def _take(browser: Browser, address: str, picture: Picture, folder: Path) -> Non
     )
     page.goto(f"{address}{picture.path}")
     raw = folder / f"{picture.name}.png"
-    height = picture.end if isinstance(picture.end, int) else _bottom(page, picture.end) + MARGIN
+    height = _bottom(page, picture.end) + MARGIN
     clip = FloatRect(x=0, y=0, width=picture.width, height=height)
     page.screenshot(path=raw, clip=clip, full_page=True)
     page.close()
