@@ -6,7 +6,7 @@ from chaosd.evidence.result import FAILURES, KillResult
 from chaosd.evidence.wording.account import WORDS
 from chaosd.history.kinds import nouns
 from chaosd.ledger.failure_kind import FailureKind
-from tools.monitoring.build import BLUE, GREEN, GREY, ORANGE, PURPLE, RED, PanelInfo
+from tools.monitoring.build import BLUE, GREEN, GREY, LIGHT_BLUE, ORANGE, PURPLE, RED, PanelInfo
 from tools.monitoring.promql import CLUSTER, VICTIMS, join, named, replace, selector
 from tools.monitoring.tables import TEXT, Field, list_panel, matching, value_of, words
 
@@ -100,7 +100,12 @@ _STATES = {
     "was recovering": ("no data", ORANGE),
     "was down": ("no data, was down", RED),
 }
-_COLOURS = {KillResult.SURVIVED: GREEN, KillResult.PENDING: GREY, **dict.fromkeys(FAILURES, RED)}
+_COLOURS = {
+    KillResult.SURVIVED: GREEN,
+    KillResult.RECOVERED: LIGHT_BLUE,
+    KillResult.PENDING: GREY,
+    **dict.fromkeys(FAILURES, RED),
+}
 _RESULTS = {
     str(code): (word.upper(), _COLOURS.get(code, BLUE)) for code, (word, _) in WORDS.items()
 }

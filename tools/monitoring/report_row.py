@@ -83,21 +83,21 @@ _NOTES = PanelInfo(
     "Which fixes wait for a retest, how often each service is tested, and what the report leaves "
     "out. Only a policy with `draw: evidence` tests services in turn." + _WHOLE_CLUSTER,
     width=15,
-    height=5,
+    height=6,
 )
 _COMPLETENESS = PanelInfo(
     "Are the lists complete?",
     "chaosd caps its series, and keeps the worst services. This names each list that reached its "
     "cap, and says if records could not be read. `chaosd report` has no cap.",
     width=5,
-    height=5,
+    height=6,
 )
 _UPDATED = PanelInfo(
     "Updated",
     "When the leader last read these figures. It does so after each kill, and every 30 minutes. "
     "If they are older, check its log for errors.",
     width=4,
-    height=5,
+    height=6,
 )
 
 

@@ -17,14 +17,14 @@ _COUNTS = PanelInfo(
     "How many services of the chosen namespaces and owners have each status, as in the first line "
     "of `chaosd report --owner NAME`.",
     width=7,
-    height=7,
+    height=8,
 )
 _CAUSES = PanelInfo(
     "Causes",
     "What the chosen namespaces and owners should fix, worst first. `chaosd report --owner NAME` "
     "also has the settings that are right for these services.",
     width=17,
-    height=7,
+    height=8,
 )
 _SERVICES = PanelInfo(
     "Services",
