@@ -53,6 +53,14 @@ FOLDERS_BY_PREFIX = {
 }
 PAGE = """<!doctype html><link rel="stylesheet" href="/main.css"><body style="margin: 0">
 <div id="root"></div><script src="/main.js"></script>"""
+_END_AT_A_WHOLE_ROW = """
+  drawn => {
+    const table = drawn.querySelector("[role=table]");
+    const bottom = element => element.getBoundingClientRect().bottom;
+    const ends = [...table.querySelectorAll("[role=row]")].map(bottom);
+    drawn.style.height = `${Math.max(...ends.filter(end => end <= bottom(table)))}px`;
+  }
+"""
 
 
 class Scene(NamedTuple):
@@ -64,10 +72,12 @@ class Scene(NamedTuple):
     theme: str = "dark"
     dashboard: Path = DASHBOARD
     cluster: str = Day.cluster_name
+    scrolls: bool = False
+    """Whether its last panel is a table with more rows than fit. None is then shown in part."""
 
 
 MORNING = (OPENS - timedelta(minutes=5), OPENS.replace(hour=11, minute=48))
-"""The manual's pictures show these hours, whose kills fit on the first screen."""
+"""The manual's pictures show these hours, which have kills with each result."""
 MORNING_PACE = 0.45
 """The story of the day then fits into the morning."""
 SCENES = {
@@ -108,10 +118,12 @@ def build_page() -> None:
 
 
 def panels_above(dashboard: Path, bottom: float) -> list[int]:
-    """Return the ids of the panels that end above a row of the grid."""
+    """Return the ids of the panels that end above a row of the grid, without collapsed rows."""
     panels = json.loads(dashboard.read_text())["panels"]
     return [
-        panel["id"] for panel in panels if panel["gridPos"]["y"] + panel["gridPos"]["h"] <= bottom
+        panel["id"]
+        for panel in panels
+        if panel["gridPos"]["y"] + panel["gridPos"]["h"] <= bottom and not panel.get("collapsed")
     ]
 
 
@@ -147,7 +159,10 @@ class Drawing:
         self._page.clock.set_fixed_time(scene.at)
         self._page.evaluate("options => window.draw(options)", options)
         self._page.wait_for_load_state("networkidle")
-        self._page.locator("#drawn").screenshot(path=path)
+        drawn = self._page.locator("#drawn")
+        if scene.scrolls:
+            drawn.evaluate(_END_AT_A_WHOLE_ROW)
+        drawn.screenshot(path=path)
 
     def _serve(self, route: Route) -> None:
         """Answer from files: the page, and the fonts and icons that Grafana's server has."""
@@ -169,7 +184,7 @@ def take(browser: Browser, folder: Path) -> list[Path]:
     """Draw the first screen of the dashboard chaosd and the open rows of Resilience."""
     start, end = MORNING
     pictures = (
-        (Scene("dashboard", end, end - start), FIRST_SCREEN),
+        (Scene("dashboard", end, end - start, scrolls=True), FIRST_SCREEN),
         (
             Scene("resilience", end, QUARTER, dashboard=RESILIENCE, cluster=HaltedDay.cluster_name),
             math.inf,

@@ -34,6 +34,8 @@ _SPARED = (Spared.BAD_ANNOTATION, Spared.DISRUPTION_BUDGET, Spared.NOT_OPTED_IN,
 _FIRST = Revision(setup="first")
 _FIXED = Revision(setup="fixed")
 _KEPT = ServiceCheck(Served.YES, "web", Method.PATH, 400)
+_HEALTH_CHECK = ServiceCheck(Served.YES, "web", Method.PROBE_PATH, 400)
+_NO_SERVICE = ServiceCheck(Served.NO_SERVICE)
 _FAILED = ServiceCheck(Served.NO, "web", Method.PATH, 400, 30)
 
 
@@ -63,7 +65,8 @@ def _kills(
     name: str, weakness: Weakness | None, revision: Revision, now: datetime, dice: random.Random
 ) -> Iterator[Kill]:
     at = now - timedelta(days=dice.uniform(50, 85))
-    usual = _KEPT if weakness or dice.random() < 0.8 else ServiceCheck(Served.NO_SERVICE)
+    luck = 0 if weakness else dice.random()
+    usual = _KEPT if luck < 0.2 else _HEALTH_CHECK if luck < 0.8 else _NO_SERVICE
     first = _FAILED if weakness and weakness.code != IGNORES_SIGTERM else usual
     shown = Shown(weaknesses=(weakness,) if weakness else (), checks={name: first})
     yield _kill(name, Action.EVICT, at, _FIRST, shown)

@@ -20,6 +20,8 @@ WEB = "shop/Deployment/web"
 API = "shop/Deployment/api"
 SEARCH = "shop/Deployment/search"
 _WEEKS = 12
+_UNCLEAR_HOURS = (9, 10)
+"""In these hours of the day, a kill of api has no clear result."""
 _DROPS = Weakness(
     DROPS_CONNECTIONS,
     "a pod stopped accepting connections as soon as it was told to stop",
@@ -38,8 +40,9 @@ def measured(intent: Intent) -> Shown:
     """What a kill of the day showed. Only an eviction of web fails its callers."""
     if intent.workload == WEB:
         return Shown(weaknesses=(_DROPS,), checks={WEB: check(WEB, failed=23)})
-    if (intent.policy, intent.workload) == ("web", API):  # the day's kill without a clear result
-        return Shown(checks={API: ServiceCheck(Served.NOT_MEASURED, "api")})
+    if intent.workload == API and intent.reserved_at.hour in _UNCLEAR_HOURS:
+        unclear = ServiceCheck(Served.NOT_MEASURED, "api", why="chaosd's checks of it had gaps")
+        return Shown(checks={API: unclear})
     hit = (name for name in (intent.workload, *intent.taken) if not name.startswith("Node/"))
     checks = {workload: check(workload) for workload in hit}
     if intent.undo:  # so that the day has a kill that only recovered

@@ -87,7 +87,8 @@ def test_the_top_has_the_words_and_numbers_of_the_report(
     prometheus: Prometheus, evidence: Evidence
 ) -> None:
     report = " ".join(text("report.txt", NOW, "UTC", {"evidence": evidence}).split())
-    for title in ("Need a fix", "Await a retest", "Passed", "No clear result", "Untested"):
+    tiles = ("Need a fix", "Await a retest", "Passed", "Recovered", "No clear result", "Untested")
+    for title in tiles:
         [(count,)] = table(prometheus, title, "A")
         assert re.search(rf" {count} (are |have )?{title.lower()}", report)
     [(fixed,)] = table(prometheus, "Fixed in 30 days", "A")
@@ -108,11 +109,16 @@ def test_the_top_has_the_words_and_numbers_of_the_report(
         assert re.search(rf"{heading}:[^:]* {count} {re.escape(title)}", report)
     notes = " ".join(note for (note,) in table(prometheus, "Progress", "note"))
     assert "each service is tested every 13 weeks" in notes
-    assert notes in report
+    # The report has the recoveries among its groups, with a command for one of the services.
+    recovered = evidence.overview.recovered_in_short
+    assert recovered
+    assert recovered in notes
+    assert recovered.partition(". ")[0] in report
+    assert notes.replace(f"{recovered} ", "") in report
 
 
 def test_the_weeks_are_those_of_the_page(prometheus: Prometheus, evidence: Evidence) -> None:
-    assert table(prometheus, "Services by week", "week A B C D E F") == [
+    assert table(prometheus, "Services by week", "week A B C D E F G") == [
         (str(week.monday), *(week.counts[status] for status in ServiceStatus))
         for week in evidence.overview.weeks
     ]
