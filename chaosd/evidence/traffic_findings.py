@@ -106,8 +106,8 @@ def with_traffic_findings(shown: Shown, workload: str) -> Shown:
     others = (weakness for weakness in shown.weaknesses if weakness.code != code)
     moments = shown.moments.get(workload, Moments())
     fix = _FIX_AFTER_OUTAGE if counted.unavoidable else _choose_fix(reading.counts, moments)
-    found = Weakness(code, _describe_errors(reading, counted), fix)
-    return replace(shown, weaknesses=(*others, found))
+    weakness = Weakness(code, _describe_errors(reading, counted), fix)
+    return replace(shown, weaknesses=(*others, weakness))
 
 
 def _choose_fix(counts: SourceCounts, moments: Moments) -> str:

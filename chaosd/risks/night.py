@@ -169,13 +169,13 @@ class Night(Struct, frozen=True):
             night = _NIGHT_DECODER.decode(unpack(text))
         except (ValueError, RecursionError):
             return cls()
-        found = upgrade_risks(
+        risks = upgrade_risks(
             night.found,
             has_safe_patches=night.has_safe_patches,
             knows_workers=night.knows_workers,
             knows_lone_stores=night.knows_lone_stores,
         )
-        return replace(night, found=found)
+        return replace(night, found=risks)
 
 
 _NIGHT_DECODER = msgspec.json.Decoder(Night)

@@ -149,8 +149,8 @@ class RealTraffic:
         nothing = {str(service.workload): Counted() for service in services}
         try:
             store = Store(client, server)
-            found = [_find_counters(store, service, sampled_at) for service in services]
-            counted = [each for each in found if each.counters]
+            lookups = [_find_counters(store, service, sampled_at) for service in services]
+            counted = [each for each in lookups if each.counters]
             return nothing | self._wait_and_count(intent_id, counted, client, server)
         except InDoubtError as doubt:
             why = str(doubt)
@@ -204,8 +204,8 @@ class RealTraffic:
 
 def _with_real_errors(shown: Shown) -> Shown:
     """Release 0.4.0 drops the figures from the ledger, which would leave a pass for good."""
-    found = {name: find_real_errors(shown, name) for name in shown.traffic}
-    return replace(shown, real_errors={name: errors for name, errors in found.items() if errors})
+    by_name = {name: find_real_errors(shown, name) for name in shown.traffic}
+    return replace(shown, real_errors={name: errors for name, errors in by_name.items() if errors})
 
 
 def _find_counters(store: Store, service: HitService, sampled_at: float) -> _Counters:
