@@ -93,7 +93,12 @@ def test_explain_promises_a_worker_no_pass(fill, best, keys):
 
 
 def measure(folder, name, keys):
-    kills = Kills(folder, from_case(name), keys)
+    def fill(cluster):
+        from_case(name)(cluster)
+        if keys == FREEZE:
+            consent(cluster, "Deployment/web")
+
+    kills = Kills(folder, fill, keys)
     return kills.first(lambda check: check.served is Served.NO_SERVICE)
 
 

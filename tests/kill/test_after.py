@@ -89,7 +89,7 @@ def test_a_pass_from_before_chaosd_knew_proxies_earns_no_crash_behind_one():
         deployment["spec"]["template"]["spec"]["containers"].append({"name": "tls", "image": "tls"})
     scene.run(3600)
     kill(scene, process, "web", "connected")
-    assert "may have checked only container tls" in why_it_waits(scene, process)
+    assert "only that it recovers; its owner can name a page" in why_it_waits(scene, process)
 
 
 @pytest.mark.parametrize("before", ["survived", "failed"])

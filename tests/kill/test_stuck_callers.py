@@ -138,19 +138,20 @@ def test_from_the_outage_to_the_confirmed_fix():
     shop.forgive(FRONTEND)
     assert shop.freeze()
     overview = shop.report().overview
-    assert (overview.fixed, overview.counts.passed, shop.read_news()) == (0, 0, [])
+    assert (overview.fixed, overview.counts.passed, overview.counts.recovered) == (0, 0, 0)
+    assert shop.read_news() == []
 
     shop.release(is_fixed=True)
     retested = shop.freeze()
     overview = shop.report().overview
-    assert (overview.fixed, overview.counts.passed, overview.counts.changed) == (1, 1, 2)
+    assert (overview.fixed, overview.counts.recovered, overview.counts.changed) == (1, 1, 2)
     [(owner, title)] = shop.read_news()
     assert (owner, title.endswith("(your fix works)")) == ("front", True)
 
     shop.restart_after(days=3)
     assert sorted((retested, shop.freeze(), shop.freeze())) == BACKENDS
     overview = shop.report().overview
-    assert (overview.fixed, overview.counts.passed, overview.causes) == (1, 3, ())
+    assert (overview.fixed, overview.counts.recovered, overview.causes) == (1, 3, ())
 
 
 def test_a_release_earns_one_retest_even_while_that_is_under_way():

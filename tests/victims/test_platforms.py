@@ -94,11 +94,10 @@ def test_many_pods_out_of_reach_do_not_starve_another() -> None:
     def fill(cluster) -> None:
         scenarios.namespace(cluster, HELPERS)
         scenarios.node(cluster, "big", pods=1000)
+        agreed = {"opt_in": True, "annotations": TO_LOST_JOBS}
         for number in range(120):
-            scenarios.deployment(
-                cluster, "shop", f"f{number}", 2, opt_in=True, pod_labels=FARGATE_POD
-            )
-        scenarios.deployment(cluster, "shop", "web", 2, opt_in=True)
+            scenarios.deployment(cluster, "shop", f"f{number}", 2, pod_labels=FARGATE_POD, **agreed)
+        scenarios.deployment(cluster, "shop", "web", 2, **agreed)
 
     scene = Scene(configured(policy(action=Action.CRASH), helper=HELPER), fill)
     scene.leader().attempt()
