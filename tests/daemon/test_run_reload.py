@@ -6,10 +6,12 @@ from pathlib import Path
 
 import pytest
 
+from chaosd.api_client.config_map import DEFAULT_NAME
 from tests.daemon.child import Child
 from tests.daemon.site import FILE, Site
 from tests.daemon.together import together
 from tests.loading.volume import Volume
+from tests.support.scenes.cluster_side import NAMESPACE
 
 pytestmark = pytest.mark.slow
 
@@ -18,9 +20,17 @@ def mounted(site: Site) -> Volume:
     """The site's configuration as a ConfigMap volume."""
     (site.folder / "volume").mkdir()
     volume = Volume(site.folder / "volume")
-    volume.publish(FILE)
+    site.cluster.add("configmaps", {"metadata": {"name": DEFAULT_NAME, "namespace": NAMESPACE}})
+    apply(site, volume, FILE)
     site.file = volume.path
     return volume
+
+
+def apply(site: Site, volume: Volume, text: str) -> None:
+    """Change the ConfigMap, and let the volume follow. Nothing is killed while the two differ."""
+    with site.cluster.edit("configmaps", NAMESPACE, DEFAULT_NAME) as config_map:
+        config_map["data"] = {volume.path.name: text}
+    volume.publish(text)
 
 
 def nothing_new(site: Site, child: Child, code: str, slots: int = 3) -> None:
@@ -46,7 +56,7 @@ def a_bad_configuration_stops_nothing_but_kills(folder: Path) -> None:
         volume = mounted(site)
         with Child(site) as child:
             something_new(site, child)
-            volume.publish(FILE.replace("policies", "polices"))
+            apply(site, volume, FILE.replace("policies", "polices"))
             child.until(lambda: child.metric("chaosd_configuration_valid") == 0)
             nothing_new(site, child, "configurationInvalid")
             child.until(lambda: site.events(reason="ConfigurationInvalid"))
@@ -58,7 +68,7 @@ def a_bad_configuration_stops_nothing_but_kills(folder: Path) -> None:
             child.until(lambda: all(site.intents(id=item, verdict="recovered") for item in killed))
             assert "polices" in child.get("/").text
             assert child.get("/healthz").status_code == 200
-            volume.publish(FILE + "cluster: renamed\n")
+            apply(site, volume, FILE + "cluster: renamed\n")
             something_new(site, child)
             child.until(lambda: child.metric("chaosd_configuration_valid") == 1)
             child.until(lambda: site.events(reason="ConfigurationLoaded"))
