@@ -140,7 +140,8 @@ def test_requests_through_its_own_sidecar_clear_a_weakness(tmp_path: Path) -> No
 
 @pytest.mark.slow
 def test_connections_through_its_own_sidecar_pass_nothing(tmp_path: Path) -> None:
-    kills = from_own_sidecar(Kills(tmp_path, web(2, PROBED | PRE_STOP)))
+    keys = f"{EVICT}, serviceCheck: connections"
+    kills = from_own_sidecar(Kills(tmp_path, web(2, PROBED | PRE_STOP), keys))
     shown = kills.first(lambda check: check.served is Served.YES)
     check = shown.checks[WEB]
     assert (check.method, check.tries) == (Method.ENDPOINTS, 0)

@@ -16,7 +16,10 @@ from tests.support import scenarios
 
 NODE = "node-0"
 NOTICE = timedelta(seconds=12)
-POLICY = "target: node, action: reboot, pdb: bypass, select: {minAge: 0s}"
+# Some workloads have all their pods on the node.
+POLICY = (
+    "target: node, action: reboot, pdb: bypass, node: {allowOutage: true}, select: {minAge: 0s}"
+)
 
 
 class DyingPods(HttpPods):
