@@ -92,7 +92,8 @@ def test_every_request_has_the_probes_header_and_no_credentials(
     server = StrictServer(header, refusal)
     kills = Kills(tmp_path, install(name, edit), REQUESTS, pods_served_by(server))
     check, conclusion = kill_until(kills, has_passed)
-    assert (conclusion.outcome, check.method, server.refused) == (Outcome.SURVIVED, method, [])
+    best = Outcome.SURVIVED if method is Method.PATH else Outcome.RECOVERED
+    assert (conclusion.assessment.outcome, check.method, server.refused) == (best, method, [])
     assert "hunter2" not in "".join(server.accepted)
     assert check.path
     assert check.path in conclusion.account.cost

@@ -31,6 +31,7 @@ from tests.measure.kills import (
     web,
 )
 from tests.support import scenarios
+from tests.support.consent import TO_LOST_DATA, TO_OUTAGE
 from tests.support.inprocess import InProcessTransport
 from tests.support.marks import linux_only
 from tests.support.sandbox import Denial, Rule
@@ -95,7 +96,7 @@ def test_a_drain_sends_traffic_only_to_what_opted_in(
     tmp_path: Path, method: str, *, opt_in: bool
 ) -> None:
     def fill(cluster: Cluster) -> None:
-        web(1, PROBED, {START: "6"}, opt_in=opt_in)(cluster)
+        web(1, PROBED, {START: "6"}, TO_OUTAGE, opt_in=opt_in)(cluster)
         scenarios.settle(cluster)
         (pod,) = cluster.all("pods")
         with cluster.edit("nodes", "", pod["spec"]["nodeName"]) as node:
@@ -300,6 +301,7 @@ def test_a_frozen_leader_that_loses_its_role_has_left_its_service(tmp_path: Path
             "db",
             3,
             opt_in=True,
+            annotations=TO_LOST_DATA,
             container={"ports": [HTTP], **PROBED},
             pod_annotations={elections.LEADER_LABEL: "role=primary"},
         )
@@ -322,7 +324,7 @@ def test_a_frozen_leader_that_loses_its_role_has_left_its_service(tmp_path: Path
 
 def test_a_drain_measures_a_pod_that_somebody_else_evicts(tmp_path: Path) -> None:
     """chaosd's own eviction is refused, as by a budget, and a descheduler's gets through."""
-    kills = Kills(tmp_path, on_n1(web(1, PROBED, {START: "15"})), DRAIN)
+    kills = Kills(tmp_path, on_n1(web(1, PROBED, {START: "15"}, TO_OUTAGE)), DRAIN)
     (name,) = (pod["metadata"]["name"] for pod in kills.site.cluster.all("pods"))
     kills.site.api.faults.add(Rule(do="status", status=429, path="/eviction$"))
     with kills.site, kills.daemon:
