@@ -95,8 +95,12 @@ class Kills:
             slot = Slot("web", EVERY_WORKLOAD, self.context.clock.now(), placebo=placebo)
             ended = self.daemon.process.timetable.attempts.run(slot, slot.action_id(0))
             skipped[:] = ended.reasons
-            # On a stalled machine, the last recheck takes too long, and nothing is sent.
-            return ended.result not in ("skipped", "refused")
+            # On a stalled machine, the last recheck or the ledger's write takes too long, and
+            # nothing is sent.
+            late = self.site.intents(
+                action_id=slot.action_id(0), detail="not sent: its time was up"
+            )
+            return ended.result not in ("skipped", "refused") and not late
 
         def all_ready() -> bool:
             return all(map(is_ready, self.site.cluster.all("pods", "shop")))
