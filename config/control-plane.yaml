@@ -7,7 +7,8 @@
 #   kubectl label node NAME chaosd.io/enabled=true
 #
 # Where etcd runs in pods, nothing is crashed until it is declared. The key `etcd` below does that for
-# kubeadm, with the Secret of docs/etcd.md#get-a-first-result.
+# kubeadm, with the Secret of docs/etcd.md#get-a-first-result. If etcd runs elsewhere, change or
+# remove that key: a declared cluster that chaosd can't read stops every crash.
 
 dryRun: true                # false is live
 timezone: Europe/Berlin     # the time zone of all times below

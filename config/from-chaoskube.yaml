@@ -54,7 +54,7 @@ policies:
       namespaces: [shop, search]        # --namespaces=shop,search
       labels: "app=web,tier!=cache"     # --labels
       kinds: [Deployment]       # --kinds=ReplicaSet
-      names: "^web-(?!canary)"  # --included-pod-names and --excluded-pod-names, in one
+      names: "^web($|-(?!canary))"      # both flags for pod names; the pods of `web` are web-...
       minAge: 6h                # --minimum-age=6h
       minReplicas: 1            # includes workloads with one pod, as in chaoskube
     pdb: respect                # bypass ignores PodDisruptionBudgets, as chaoskube does

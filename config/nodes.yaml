@@ -3,10 +3,12 @@
 # could drain, and why it skips the others. Label the nodes that may be drained, and the namespaces
 # (or workloads) whose pods may move:
 #
-#   kubectl label node worker-1 chaosd.io/enabled=true
+#   kubectl label node worker-1 chaosd.io/enabled=true pool=spot
 #   kubectl label namespace shop chaosd.io/enabled=true
 #
-# Any other value on a pod, workload or namespace is a veto. Without `partial`, a drain evicts pods
+# If your pools have a label already, write that in `select.nodes` and `node.pool` instead.
+#
+# Any other value of chaosd.io/enabled is a veto. Without `partial`, a drain evicts pods
 # that have not opted in too, and one veto spares the whole node. So does a workload that has all
 # its pods there, unless it has the annotation chaosd.io/allow-outage: "true".
 

@@ -81,7 +81,7 @@ policies:
     select: {namespaces: [shop]}  # of the workloads there that opted in
     draw: evidence          # untested workloads first
 
-  # Step 6: a dependency stops answering one pod. Each owner lists what may be cut, and a path that needs it:
+  # Step 6: a dependency stops answering one pod. Each owner lists the Services to cut, and a path that needs them:
   #
   #   kubectl --namespace shop annotate deployment/web chaosd.io/cut=postgres:5432,dns chaosd.io/check-path=/orders
   - name: cut
