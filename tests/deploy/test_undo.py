@@ -97,8 +97,10 @@ def test_the_pod_of_the_hook_is_like_those_of_the_deployment(helm: Helm) -> None
         key: theirs[key] for key in theirs.keys() - alone
     }
     (own,), (yours,) = ours["containers"], theirs["containers"]
-    for key in ("image", "imagePullPolicy", "env", "resources", "securityContext"):
+    for key in ("image", "imagePullPolicy", "resources", "securityContext"):
         assert own[key] == yours[key]
+    # The hook mounts no configuration.
+    assert own["env"] == [entry for entry in yours["env"] if entry["name"] != "POD_CONFIG_MAP"]
 
 
 def test_no_service_selects_the_hook_pod(helm: Helm) -> None:
