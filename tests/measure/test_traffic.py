@@ -73,7 +73,8 @@ def scrapes(killed: float) -> Iterator[str]:
             for code, word in (("200", "success"), ("502", "failure")):
                 labelled = series.replace("SERVICE", name).replace("CODE", code)
                 labelled = labelled.replace("CLASS", word).replace("FIRST", code[0])
-                for second in range(-1200, 1, 30):
+                # No scrape is in the kill's own second, where rounding would choose its side.
+                for second in range(-1190, 1, 30):
                     at = now + second
                     value = 5000.0 + 10 * second if code == "200" else 500 + 0.15 * second
                     if code == "502" and service == "web":
