@@ -265,6 +265,8 @@ def test_another_tenants_pod_that_keeps_karpenter_off_is_no_consent():
     scenarios.namespace(scene.cluster, "batch")
     pinned = {"pod_spec": {"nodeName": "n1"}, "pod_annotations": NOT_FOR_KARPENTER}
     scenarios.job(scene.cluster, "batch", "export", **pinned)
+    scenarios.deployment(scene.cluster, "batch", "cache", **pinned)
+    scenarios.settle(scene.cluster)
     assert objection(scene, "Node/n1").code is Code.OUTAGE_NOT_ALLOWED
 
 
