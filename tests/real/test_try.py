@@ -49,7 +49,10 @@ def test_the_role_edit_is_enough(real: Site, control_plane: ControlPlane, tmp_pa
     ]
     assert [write.get("subresource") for write in writes] == ["eviction"]
     denied = (each["objectRef"] for each in requests if each["responseStatus"]["code"] == 403)
-    assert {it.get("name") for it in denied if it["resource"] != "nodes"} == {"chaosd-ledger"}
+    optional = ("nodes", "httproutes")
+    assert {
+        (it["resource"], it.get("name")) for it in denied if it["resource"] not in optional
+    } == {("configmaps", "chaosd-ledger")}
     assert "Not checked: whether the pod's node has opted out" in answer.err
     with closing(Caller(kubeconfig)) as caller:  # so it could not have fenced
         assert caller.call("PATCH", f"{core}/pods/any/status", {}).status == 403

@@ -172,7 +172,7 @@ class _Writer:
             *_of(KINDS, *_under("metadata", self.metadata())),
             *_of(["Pod"], *_under("spec", [*self.pod_spec(), *self.spec_of_pods_alone()])),
             *_of(["Pod"], *_under("status", self.pod_status())),
-            *_of(["Pod"], self.addresses()),
+            *_of(["Pod"], self.addresses(), self.gates()),
             *self.templates(),
             *self.workloads(),
             *self.jobs(),
@@ -375,8 +375,13 @@ class _Writer:
     def spec_of_pods_alone(self) -> Iterator[Field]:
         yield Field("nodeName", [NAME], refused=[ODD], stops=True)
         yield Field("restartPolicy", ["Never"], refused=[ODD], stops=True)
-        gates = [[{"name": KEY}], self.many(lambda number: {"name": f"gate-{number}"})]
-        yield Field("schedulingGates", gates, refused=[[{"name": ODD}]], stops=True)
+
+    def gates(self) -> Field:
+        def gated(*names: str) -> Add:
+            return Add({"nodeName": None, "schedulingGates": [{"name": name} for name in names]})
+
+        many = (f"gate-{number}" for number in range(self.count))
+        return Field("spec", [gated(KEY), gated(*many)], [gated(ODD)], stops=True)
 
     def volumes(self) -> Iterator[Field]:
         storage = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}
