@@ -94,7 +94,8 @@ def scrapes(killed: float) -> Iterator[str]:
 
 @pytest.fixture(scope="module")
 def killed() -> float:
-    return time.time() - AFTER
+    """So long ago that no count has to wait, which would never end in virtual time."""
+    return time.time() - AFTER - 30
 
 
 @pytest.fixture(scope="module")
