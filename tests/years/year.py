@@ -341,8 +341,12 @@ class Year(World):
         self.history.expect_clear_no()
 
     def calm_down(self) -> None:
-        """Let one workload be killed again."""
+        """Let one workload be killed again. Vetoes on all nodes would rightly spare it."""
         self._change("shop/web", "true", 3)
+        nodes = [what for what in self._opted if "/" not in what]
+        if nodes and all(self._opted[node][-1][1] == "false" for node in nodes):
+            for node in nodes:
+                self._change(node, "true", 3)
 
     def expect_nothing_left(self) -> None:
         """Every node is back."""
