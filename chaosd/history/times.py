@@ -43,7 +43,7 @@ class Times(Struct, frozen=True, omit_defaults=True):
             and step.state is StepState.KILLED
             and step.number > 1
         ]
-        told = [
+        sent_times = [
             step.reserved_at
             for step in intent.steps
             if step.action in (StepAction.REBOOT, StepAction.TERMINATE)
@@ -56,7 +56,7 @@ class Times(Struct, frozen=True, omit_defaults=True):
             emptied=since(evictions[-1]) if evictions else None,
             undone=since(intent.fault.thawed_at if intent.fault else undone),
             healed=since(intent.healed_at),
-            told=since(told[-1]) if told else None,
+            told=since(sent_times[-1]) if sent_times else None,
         )
 
 
