@@ -125,7 +125,9 @@ def _written(old: Any, path: Sequence[str], value: Any) -> Any:
     if not isinstance(value, Add):
         return value
     if isinstance(value.entries, dict):
-        return {**(old or {}), **value.entries}
+        # As in a merge patch, None removes an entry. An API server never sends a null for it.
+        merged = {**(old or {}), **value.entries}
+        return {key: entry for key, entry in merged.items() if entry is not None}
     return [*(old or ()), *value.entries]
 
 
