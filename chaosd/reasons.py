@@ -244,9 +244,8 @@ class Code(OpenEnum):
         step="try again once chaosd has the new configuration, with one of its policies",
         meanings={
             Table.ATTEMPT: (
-                "The configuration has no policy of that name, or it changed during the attempt."
-                " Or its ConfigMap has a change that has not reached chaosd's pod, which takes up"
-                " to two minutes."
+                "The policy is missing, or it changed during the attempt. Or chaosd's pod doesn't"
+                " have [the newest file](configuration.md#changes-while-chaosd-runs) yet."
             ),
         },
     )
@@ -309,19 +308,28 @@ class Code(OpenEnum):
         code="limitPerHour",
         clause="the hourly limit is reached ({})",
         step="wait, or raise limits.perHour",
-        meanings={Table.ATTEMPT: "`limits.perHour` is reached. Wait, or raise the limit."},
+        meanings={
+            Table.ATTEMPT: "That [limit](configuration.md#limits-policieslimits) is reached."
+            " Wait, or raise it."
+        },
     )
     LIMIT_PER_DAY = ReasonFacts(
         code="limitPerDay",
         clause="the daily limit is reached ({})",
         step="wait, or raise limits.perDay",
-        meanings={Table.ATTEMPT: "`limits.perDay` is reached. Wait, or raise the limit."},
+        meanings={
+            Table.ATTEMPT: "That [limit](configuration.md#limits-policieslimits) is reached."
+            " Wait, or raise it."
+        },
     )
     LIMIT_CONCURRENT = ReasonFacts(
         code="limitConcurrent",
         clause="too many kills are in progress ({})",
         step="wait for the kills in progress to end, or raise limits.concurrent",
-        meanings={Table.ATTEMPT: "`limits.concurrent` is reached. Wait, or raise the limit."},
+        meanings={
+            Table.ATTEMPT: "That [limit](configuration.md#limits-policieslimits) is reached."
+            " Wait, or raise it."
+        },
     )
     CLOCK_UNKNOWN = ReasonFacts(
         code="clockUnknown",
@@ -383,8 +391,7 @@ class Code(OpenEnum):
         step=_CHECK_LEDGER,
         meanings={
             Table.ATTEMPT: (
-                "[The ledger](operations.md#the-ledger), the ConfigMap with chaosd's state, is"
-                " unusable. Run `chaosd ledger show`."
+                "[The ledger](operations.md#the-ledger) is unusable. Run `chaosd ledger show`."
             ),
         },
     )
@@ -400,8 +407,7 @@ class Code(OpenEnum):
         step=_CHECK_LEDGER,
         meanings={
             Table.ATTEMPT: (
-                "[The ledger](operations.md#the-ledger), the ConfigMap with chaosd's state, is"
-                " full. Run `chaosd ledger show`."
+                "[The ledger](operations.md#the-ledger) is full. Run `chaosd ledger show`."
             ),
         },
     )
@@ -778,7 +784,7 @@ class Code(OpenEnum):
         meanings={
             Table.WORKLOAD: (
                 "The workload [failed this action before](report.md#skip-workloads-that-failed)."
-                " Fix it, run `chaosd forgive`, or set `spareFailed: false`."
+                " Fix it, or run `chaosd forgive`."
             ),
         },
     )
@@ -884,9 +890,8 @@ class Code(OpenEnum):
                 " allows, or a StatefulSet's majority."
             ),
             Table.NODE: (
-                "A workload would be [left without a Ready pod](nodes.md#outages), or a StatefulSet"
-                " without its majority. Its owner can allow that with `chaosd.io/allow-outage:"
-                ' "true"`. `node.allowOutage` allows only the first.'
+                "A workload would be left without a Ready pod, or a StatefulSet without its"
+                " majority, and nobody has [allowed that](nodes.md#outages)."
             ),
         },
     )
@@ -1022,13 +1027,13 @@ class Code(OpenEnum):
                 ' period. Run a witness, or accept a loss with `chaosd.io/allow-data-loss: "true"`.'
             ),
             Table.NODE: (
-                "A workload that [keeps data](databases.md#consent) would die with the node, or get"
-                " a shortened grace period. It needs a witness, or `chaosd.io/allow-data-loss`."
+                "A workload that keeps data would be killed abruptly, without"
+                " [consent](databases.md#consent)."
             ),
             Table.WITNESS: (
-                "Replication is asynchronous, and a possible primary wouldn't get its full grace"
-                " period. Set `member: follower`, or accept lost writes with"
-                ' `chaosd.io/allow-data-loss: "true"`.'
+                "[Replication is asynchronous](databases.md#asynchronous-replication), and the"
+                " primary could be killed abruptly. Set `member: follower`, or"
+                " `chaosd.io/allow-data-loss`."
             ),
         },
     )
@@ -1143,9 +1148,8 @@ class Code(OpenEnum):
                 ' `cluster-autoscaler.kubernetes.io/safe-to-evict: "false"`.'
             ),
             Table.NODE: (
-                "It or a pod has `karpenter.sh/do-not-disrupt`,"
-                " `descheduler.alpha.kubernetes.io/prefer-no-eviction` or"
-                ' `cluster-autoscaler.kubernetes.io/safe-to-evict: "false"`, or it has'
+                "It or a pod has an annotation that [spares a"
+                " pod](#reasons-that-exclude-a-workload-or-pod) for this reason, or it has"
                 " `scale-down-disabled`."
             ),
         },
@@ -1180,9 +1184,8 @@ class Code(OpenEnum):
         permanent=Spared.UNSUITED,
         meanings={
             Table.WORKLOAD: (
-                "A helper (chaosd's privileged pod on the node)"
-                " [can't reach the pod](platforms.md#what-chaosd-refuses), as in gVisor or on"
-                " Fargate."
+                "A helper pod [can't reach the pod](platforms.md#what-chaosd-refuses), as in"
+                " gVisor or on Fargate."
             ),
             Table.NODE: (
                 "No helper is configured, or"

@@ -38,26 +38,23 @@ class BackupTls(Keys):
 
 @dataclass(frozen=True, slots=True)
 class EtcdBackup(Keys):
-    """No member is taken down while the newest backup is too old. Set either `prometheus` with
-    `query`, or `file`.
-
-    An unknown age counts as too old ([etcd backups](etcd-backups.md)).
-    """
+    """No member is taken down while the [newest backup](etcd-backups.md#backup-age) is too old, or
+    its age is unknown. Set either `prometheus` with `query`, or `file`. Only `prometheus` takes
+    `tls` and `headers`."""
 
     __pydantic_config__ = one_of("prometheus query", "file")
 
     max_age: types.Duration
     """The maximum age of the newest backup."""
     prometheus: types.Url | None = None
-    """The URL of Prometheus, such as `http://prometheus.monitoring:9090`."""
+    """The Prometheus that answers `query`."""
     query: types.Query | None = None
     """A PromQL query that returns one value, the backup's age in seconds, such as
     `time() - max(etcd_backup_last_success_timestamp)`."""
     tls: BackupTls | None = None
     """TLS settings for an `https` URL in `prometheus`. By default the system's CAs."""
     bearer_token_file: types.FilePath | None = None
-    """With `prometheus`: a file with a bearer token, read again for each query. By default none is
-    sent."""
+    """With `prometheus`: a file with a bearer token, read for each query."""
     file: types.FilePath | None = None
     """A backup file in chaosd's container, or a folder of them. The newest modification time gives
     the age."""
@@ -76,11 +73,9 @@ class EtcdBackup(Keys):
 
 @dataclass(frozen=True, slots=True)
 class RestoreDrill(Keys):
-    """What chaosd expects of the [restore drill](etcd-backups.md#restore-drill), which the
-    chart's CronJob runs.
-
-    A result that is missing, unreadable or too old counts as failed.
-    """
+    """Reads the result of the [restore drill](etcd-backups.md#restore-drill). The chart sets this
+    with `restoreDrill.enabled`. A result that is missing, unreadable or too old counts as
+    failed."""
 
     max_age: types.Duration = timedelta(hours=26)
     """How long a good result counts. Make it longer than the time between two drills."""

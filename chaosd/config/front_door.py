@@ -55,9 +55,8 @@ _Address = Annotated[str, types.text("IP range or DNS name", "203.0.113.0/28", r
 
 @dataclass(frozen=True, slots=True)
 class FrontDoor(Keys):
-    """The load balancers through which chaosd sends requests during an eviction. It calls one only
-    if its class, address, host and port are all listed. See
-    [The front door](clear-result.md#behind-a-load-balancer)."""
+    """The [load balancers](clear-result.md#behind-a-load-balancer) through which evictions are also
+    checked. chaosd calls one only if its class, address, host and port are all listed."""
 
     classes: Annotated[tuple[_Class, ...], OrBare()]
     """Names of IngressClasses and GatewayClasses, and values of `loadBalancerClass`. `default`

@@ -95,12 +95,7 @@ COMPONENTS: tuple[Component, ...] = get_args(Component)
 
 @dataclass(frozen=True, slots=True)
 class WeeklyKeys(Keys):
-    """Hours on some days of the week. A window that crosses midnight belongs to the day it starts
-    on.
-
-    If `to` is before `from`, the window ends on the next day: `{days: Fri, from: "22:00", to:
-    "06:00"}` includes Saturday 05:00, not Friday 05:00.
-    """
+    """Hours on some days of the week."""
 
     days: types.Days
     """The days of the week, such as `Mon-Fri`."""
@@ -120,10 +115,9 @@ class MonthlyKeys(Keys):
     days: types.DaysOfMonth
     """The days of the month, such as `1-5`, `last 3 days` or `last Fri`."""
     from_: types.Start | None = None
-    """The start time on each of these days. Without it, `00:00`."""
+    """The start time. By default `00:00`."""
     to: types.End | None = None
-    """The end time (exclusive). Without it, `24:00`. If it is before `from`, the window ends on the
-    next day."""
+    """The end time (exclusive). By default `24:00`."""
 
     def rule(self, name: str = "") -> Monthly:
         """The rule."""
@@ -230,15 +224,11 @@ AllowRule = Annotated[AnyRule, OrWord("always", Always())]
 
 @dataclass(frozen=True, slots=True)
 class WindowKeys(Keys):
-    """When kills may start. The windows of a policy only narrow the global ones.
-
-    A kill may start while an `allow` rule applies and no `deny` rule does. `chaosd windows FILE
-    --at TIME` shows whether the windows are open, and why.
-    """
+    """When kills may start. The windows of a policy only narrow the global ones."""
 
     allow: Annotated[tuple[AllowRule, ...] | None, OrWord("always", (Always(),))] = None
-    """Open while any of these rules applies, or `always`. Required at the top level, unless
-    `dryRun` is `true`."""
+    """Open while any of these rules applies. Required at the top level, unless `dryRun` is
+    `true`."""
     deny: tuple[AnyRule, ...] = ()
     """Closed while any of these rules applies, whatever `allow` says."""
 
@@ -253,13 +243,8 @@ class WindowKeys(Keys):
 
 @dataclass(frozen=True, slots=True)
 class ScheduleKeys(Keys):
-    """When a policy kills. Set exactly one of `every`, `cron` and `meanTimeBetweenKills`.
-
-    `every` and `cron` kill in one random workload at a time. `meanTimeBetweenKills` applies to each
-    workload, and its owners can lower the rate by annotations (`chaosd.io/mean-time-between-kills`,
-    `chaosd.io/min-gap`). `every: 1d` fires at an arbitrary time of day inside the windows: use
-    `cron` to choose the time.
-    """
+    """When a policy kills. Set exactly one of `every`, `cron` and `meanTimeBetweenKills`
+    ([examples](schedules.md#schedules))."""
 
     __pydantic_config__ = one_of("every", "cron", "meanTimeBetweenKills")
 
@@ -269,8 +254,7 @@ class ScheduleKeys(Keys):
     jitter: types.DurationOrZero | None = None
     """With `every`: delay each attempt by a random time up to this. Must be less than `every`."""
     cron: types.CronTimes | None = None
-    """One attempt at these local times: five fields, as in Debian's cron, `0 10 * * TUE`. Weekdays
-    count from 0 for Sunday; names are safer."""
+    """One attempt at each of these local times, such as `0 10 * * TUE`."""
     mean_time_between_kills: types.Duration | None = None
     """The average time between two kills of each workload, including closed hours. The times are
     random, and spread evenly over the open windows."""
@@ -297,22 +281,24 @@ class ScheduleKeys(Keys):
 
 @dataclass(frozen=True, slots=True)
 class Select(Keys):
-    """Which candidates a policy may choose, among those that opted in. All conditions must hold."""
+    """Which candidates a policy may choose, among those that opted in. All conditions that are set
+    must hold."""
 
     namespaces: tuple[types.NamespaceGlob, ...] = ()
-    """For pods: namespace names or globs, like `team-*`. `!production` excludes one. Empty: all."""
+    """For pods: names or globs, like `team-*`. `!production` excludes one. `kube-system` must be
+    named in full."""
     namespace_labels: types.Labels = EVERYTHING
-    """For pods: a label selector for namespaces, like `env in (test, staging)`. Empty: all."""
+    """For pods: the namespace's labels, like `env in (test, staging)`."""
     labels: types.Labels = EVERYTHING
-    """For pods: a label selector, matched against the workload or its pods. Empty: all."""
+    """For pods: the labels of the workload or its pods."""
     annotations: types.Labels = EVERYTHING
-    """Like `labels`, but matched against annotations. Empty: all."""
+    """Like `labels`, but for annotations."""
     kinds: tuple[types.Kind, ...] = ("Deployment", "StatefulSet")
     """For pods: the [kinds](#how-to-write-values) of workloads."""
     names: types.Regex = ""
-    """A regular expression for the names of workloads or nodes, like `^api-`. Empty: all."""
+    """The names of workloads or nodes, like `^api-`."""
     nodes: types.Labels = EVERYTHING
-    """A label selector for nodes. A pod matches if its node does. Empty: all."""
+    """The labels of nodes. A pod matches if its node does."""
     min_age: types.DurationOrZero = timedelta(minutes=10)
     """Spare candidates that are younger than this."""
     min_replicas: types.Count = 2
@@ -334,18 +320,15 @@ class Select(Keys):
 
 @dataclass(frozen=True, slots=True)
 class NodeRules(Keys):
-    """Limits for policies with `target: node`.
-
-    `select.nodes`, `select.names` and `select.minAge` choose among the nodes that have opted in.
-    Such a policy can't be used with `namespaces`.
-    """
+    """Limits for policies with `target: node`. To choose among the nodes that have opted in, use
+    `select.nodes`, `select.names` and `select.minAge`."""
 
     max_unavailable: types.Count = 1
     """How many of the selected nodes may be out of service at once: not Ready, cordoned, being
     deleted, or taken by chaosd."""
     pool: types.PoolLabel = ""
-    """The label whose value says which pool a node belongs to, like
-    `eks.amazonaws.com/nodegroup`. Empty: all nodes are one pool."""
+    """The label that names a node's pool, like `eks.amazonaws.com/nodegroup`. By default all nodes
+    are one pool."""
     min_nodes: types.CountOrZero = 1
     """How many Ready, schedulable nodes must remain in the pool."""
     last_of_zone: types.Flag = False
@@ -355,8 +338,8 @@ class NodeRules(Keys):
     empty_dir: types.Flag = False
     """Allow evicting pods whose `emptyDir` volumes are lost with them."""
     allow_outage: types.Flag = False
-    """Allow taking down a node that has [all Ready pods of a workload](nodes.md#outages), without
-    that workload's `chaosd.io/allow-outage`. It never allows a loss of data."""
+    """Allow [outages](nodes.md#outages) of workloads that don't have `chaosd.io/allow-outage`. This
+    never allows a loss of data."""
     status_taint: types.Flag = True
     """Drain with [a taint](nodes.md#return-a-node-to-service) that can't keep cluster-autoscaler
     from adding nodes. `false` means `chaosd.io/drain`, which is the default with `partial`."""
@@ -364,18 +347,17 @@ class NodeRules(Keys):
     """Drain the node of a CloudNativePG primary, and wait until the operator has
     [switched over](databases.md#rehearse-the-switchover)."""
     partial: types.Flag = False
-    """With `drain`: [move only the pods that may be evicted](nodes.md#partial-and-full-drains), at
-    most one of each workload, and leave the rest. Their workloads or namespaces must have opted
-    in."""
+    """With `drain`: [move at most one pod](nodes.md#partial-and-full-drains) of each workload that
+    has opted in, and leave the rest."""
 
 
 @dataclass(frozen=True, slots=True)
 class Limits(Keys):
-    """How many kills are allowed. The periods are rolling, and the counts survive restarts. A
-    policy has no limits of its own by default; any that you set apply in addition to the global
-    ones.
+    """How many kills are allowed. The defaults are for the top level, which counts all policies
+    together. A policy's own limits apply in addition.
 
-    Each victim counts as one kill. Refused and failed kills don't count; unclear ones do.
+    Each victim counts as one kill, and so does an unclear kill. Refused and failed ones don't
+    count.
     """
 
     per_hour: types.Kills | None = None
@@ -386,10 +368,10 @@ class Limits(Keys):
     """Maximum kills in progress at once. A kill counts until its workload recovers or its deadline
     passes."""
     unrecovered: types.Kills | None = None
-    """Top level only. A workload that didn't recover by its deadline blocks kills in its namespace.
-    When this many haven't recovered, all kills are blocked."""
+    """Top level only. All kills stop when this many workloads [haven't
+    recovered](operations.md#a-workload-didnt-recover)."""
     min_gap: types.UpToADay | None = None
-    """The minimum time between two kills, which spreads them over the day. At most `24h`."""
+    """The minimum time between two kills. At most `24h`."""
 
 
 _LeaseName = Annotated[
@@ -402,15 +384,16 @@ _LeaseName = Annotated[
 
 @dataclass(frozen=True, slots=True)
 class LeaderKeys(Keys):
-    """How chaosd finds the pod that leads a workload. Set exactly one of `lease` and `labels`."""
+    """For pods with `member`: how chaosd finds the leader. Set either `lease` or `labels`. By
+    default, the leader is the pod that holds a Lease in its namespace."""
 
     __pydantic_config__ = one_of("lease", "labels")
 
     lease: _LeaseName | None = None
-    """The name of a Lease in the workload's namespace, or `kube-system/NAME` for
-    [one in kube-system](pods.md#a-lease-in-kube-system). Its holder leads."""
+    """The Lease that it holds, in the workload's namespace or as
+    [`kube-system/NAME`](pods.md#a-lease-in-kube-system)."""
     labels: types.Labels | None = None
-    """A label selector that matches only the running pod that leads, like `role=primary`."""
+    """Labels that only the running leader has, like `role=primary`."""
 
     def mistakes(self) -> Mistakes:
         if self.labels is not None and not self.labels:
@@ -423,19 +406,18 @@ NO_PROBE = ("none",)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Policy(Keys):
-    """What is killed, when, and within which limits."""
+    """What is killed, when, and within which limits. Only the size of the file limits the number of
+    policies."""
 
     name: types.Name
     """A unique name, for metrics and logs."""
     target: Annotated[TargetKind, Word(TargetKind, "^[a-z0-9][-a-z0-9.]*/[a-z0-9][-a-z0-9]*$")]
     """What is taken down. Plug-ins can add [more kinds](victims.md)."""
     action: Annotated[Action, Word(Action, "^[a-z][a-zA-Z]*$", "target")]
-    """Pods: `evict`, `crash` (SIGKILL of a container's main process), [`freeze`](freeze.md) (stop a
-    container's processes for `hold`), or [`cut`](freeze.md#cut-a-pod-off-from-a-dependency) (a
-    dependency stops answering one pod for `hold`). Nodes: `drain`, `reboot` or `terminate`; the
-    last two drain first, unless `pdb` is `bypass`. etcd members: `kill`, or `moveLeader` (the
-    leader hands its role to a follower). The [control plane](etcd.md#crash-the-control-plane):
-    `crash`."""
+    """For pods: [`evict`, `crash`](pods.md), [`freeze` or `cut`](freeze.md). For
+    [nodes](nodes.md#reboot-or-terminate): `drain`, `reboot` or `terminate`. For
+    [etcd](etcd.md#kill-a-member): `kill` or `moveLeader`. For the [control
+    plane](etcd.md#crash-the-control-plane): `crash`."""
     clusters: tuple[types.Name, ...] = ()
     """Required with `target: etcd`: names of clusters in `etcd`."""
     components: tuple[Component, ...] = COMPONENTS
@@ -463,50 +445,43 @@ class Policy(Keys):
     select: Select = Select()
     """Which victims it may choose from."""
     draw: Draw = "random"
-    """With `every` and `cron`: how the next victim is chosen. `random` picks any. `evidence` is
-    [a queue](report.md#the-queue): possible fixes, then untested workloads, then those tested
-    longest ago."""
+    """With `every` and `cron`: how the next victim is chosen. `evidence` is [a
+    queue](report.md#the-queue) that puts possible fixes and untested workloads first."""
     after: Annotated[tuple[types.FailureName, ...], OrBare(in_schema=True)] = ()
     """For pods: take only workloads that [survived](production.md#from-gentle-to-harsh) their last
     failure of this kind, such as `evict`, or of each kind in a list."""
     pdb: BudgetMode = BudgetMode.RESPECT
-    """`respect` never breaks a PodDisruptionBudget. `exercise` evicts as many pods of a workload at
-    once as its budget allows ([budget drills](pods.md#budget-drills)). `bypass` ignores budgets."""
+    """How the policy treats [PodDisruptionBudgets](pods.md#disruption-budgets). `exercise` evicts
+    as many pods at once as a budget allows, and `bypass` ignores budgets."""
     deadline: types.Duration = timedelta(minutes=10)
     """How long a workload may take to recover, or a node to be drained, held and returned. Nothing
     starts if the window closes before that. For nodes the default is `15m`."""
     hold: types.DurationOrZero = timedelta(minutes=5)
-    """With `drain`: how long the empty node is kept out of service, by default `0s` with
-    `node.partial`. With `freeze`: how long the container is frozen, by default `1m` and at most
-    `5m`. With `cut`: how long the pod is cut off, by default `40s` and at most `5m`. It is at most
-    a third of `deadline`, which also shortens the default."""
+    """How long a drained node stays out of service (`0s` with `node.partial`). Also how long a
+    freeze (`1m`) or a cut (`40s`) lasts, up to `5m`. It is at most a third of `deadline`, which
+    also shortens these defaults."""
     tolerance: types.Duration = timedelta(seconds=30)
-    """With `freeze`: how long requests may fail before the result is NOT SURVIVED.
-    A `hold` that isn't longer than this proves nothing. With a leader that is found by `labels`:
-    how long the failover may take."""
+    """With `freeze`: how long requests may fail. Make `hold` 10 seconds longer. With
+    `leader.labels`: how long the failover may take."""
     node: NodeRules = NodeRules()
     """Limits for nodes."""
     cooldown: types.DurationOrZero = timedelta(hours=1)
     """How long a workload (or node, or etcd cluster) is left alone after it has recovered."""
     spare_failed: types.Flag = False
-    """Spare a workload that [didn't survive](report.md#skip-workloads-that-failed) this action,
-    until it has changed, until `chaosd forgive`, or for 90 days. With `freeze`, `cut` or `take`,
-    for pods with `member`, and for nodes, etcd and the control plane, the default is `true`."""
+    """Spare a workload that [didn't survive](report.md#skip-workloads-that-failed) this action. The
+    default is `true` with `freeze`, `cut` or `take`, for pods with `member`, and for nodes, etcd
+    and the control plane."""
     dry_run: types.Flag = False
     """Decide and report, but kill nothing. `false` can't override a global `true`."""
     windows: Annotated[Windows, WrittenAs(WindowKeys)] = ALWAYS
     """Narrows the global windows."""
     probes: Annotated[tuple[types.Name, ...], OrWord("none", NO_PROBE)] = ()
-    """Names of the `probes` that apply to this policy. Empty: all. `none`: none of them."""
+    """Names of the `probes` that apply to this policy. By default all."""
     shutdown_probe: types.Flag = True
-    """Measure each kill of pods or nodes:
-    [failed requests](clear-result.md#name-a-real-page) at the Service, and
-    [how an evicted pod stops](fixes.md). Only HTTP and gRPC ports are checked."""
+    """Run [the checks](result-reference.md#the-checks) that measure each kill of pods or nodes."""
     service_check: ServiceCheckMode = "requests"
-    """What the [Service check](clear-result.md#name-a-real-page) sends without a `check-path`:
-    `requests` for the application's HTTP or gRPC probe (two a second, or ten
-    [behind a proxy](clear-result.md#behind-nginx-or-another-proxy)), or only `connections`. Without
-    such a probe, it only connects."""
+    """What the [Service check](result-reference.md#the-service-check) sends without a `check-path`:
+    `requests` for the application's HTTP or gRPC probe, or only `connections`."""
     limits: Limits = Limits()
     """Limits for this policy, in addition to the global ones."""
 
@@ -541,7 +516,7 @@ class EtcdPods(Keys):
     namespace: types.Namespace
     """The namespace of the pods. chaosd needs a `Role` there to read them."""
     labels: types.Labels
-    """A label selector that matches all pods of this etcd cluster, and no others."""
+    """Labels that all members have, and no other pods."""
     port: types.Port = 2379
     """The client port."""
     scheme: Literal["https", "http"] = "https"
@@ -556,18 +531,18 @@ class EtcdPods(Keys):
 
 @dataclass(frozen=True, slots=True)
 class TlsFiles(Keys):
-    """PEM files in chaosd's container, read again whenever they change."""
+    """PEM files for `https`, in chaosd's container. They are read again whenever they change."""
 
     __pydantic_config__ = schema(dependentRequired={"cert": ["key"], "key": ["cert"]})
 
     ca: types.FilePath = ""
-    """The CA that signed the servers' certificates. Empty: the system's CAs."""
+    """The CA that signed the servers' certificates. By default the system's CAs."""
     cert: types.FilePath = ""
-    """A client certificate. Empty: none is sent. Needs `key`."""
+    """A client certificate. Needs `key`."""
     key: types.FilePath = ""
-    """The client certificate's private key. Needs `cert`."""
+    """Its private key."""
     server_name: types.HostName = ""
-    """The name that the servers' certificates must have. Empty: the host in the URL."""
+    """The name that the servers' certificates must have. By default the host in the URL."""
 
     def mistakes(self) -> Mistakes:
         if bool(self.cert) != bool(self.key):
@@ -588,7 +563,7 @@ class EtcdAuth(Keys):
     username: Annotated[str, types.text("user name", "root", r"^.*\S.*$")]
     """A user with the role `root`."""
     password_file: types.FilePath
-    """A file in chaosd's container with the password and nothing else, read at each sign-in."""
+    """A file with only the password, read at each sign-in."""
 
     def mistakes(self) -> Mistakes:
         if not self.password_file:
@@ -607,12 +582,8 @@ NO_NODE = ("none",)
 
 @dataclass(frozen=True, slots=True)
 class EtcdCluster(Keys):
-    """An etcd cluster whose quorum no policy may break. Set either `endpoints` or `pods`.
-
-    Pods that look like etcd are never killed unless you declare them. Declaring a cluster protects
-    its quorum from every policy ([etcd.md](etcd.md)). Only a policy with `target: etcd` kills its
-    members on purpose. With `namespaces`, no cluster can be declared, and none is touched.
-    """
+    """[A declared cluster](etcd.md#declare-a-cluster), whose quorum no policy may break. Set either
+    `endpoints` or `pods`."""
 
     __pydantic_config__ = one_of("endpoints", "pods")
 
@@ -634,8 +605,8 @@ class EtcdCluster(Keys):
     """No member is taken down while the newest backup is too old. By default backups don't
     matter."""
     snapshot_check: SnapshotInterval | None = None
-    """How often chaosd reads a snapshot from a follower and checks its hash; it keeps nothing. No
-    member is taken down if the last check failed. At least `1m`. By default never."""
+    """How often chaosd [verifies a snapshot](etcd-backups.md#snapshot-checks), at least `1m`. No
+    member is taken down if the last check failed."""
 
     def mistakes(self) -> Mistakes:
         yield from _check_tls(self.tls, *self.endpoints, self.pods.scheme if self.pods else "")
@@ -657,8 +628,8 @@ class EtcdCluster(Keys):
 
 @dataclass(frozen=True, slots=True)
 class Prometheus(Keys):
-    """How to reach Prometheus. Nothing is killed while a critical alert is firing there, or while
-    it doesn't answer."""
+    """Your Prometheus. [Nothing is killed](probes.md) while a critical alert is firing there, or
+    while it doesn't answer."""
 
     url: types.Url
     """Its address, such as `http://prometheus.monitoring:9090`."""
@@ -667,10 +638,10 @@ class Prometheus(Keys):
     tls: TlsFiles | None = None
     """TLS settings for `https`. By default the system's CAs and no client certificate."""
     bearer_token_file: types.FilePath = ""
-    """A file with a bearer token, read again for each query. Empty: none is sent."""
+    """A file with a bearer token, read for each query."""
     cluster_labels: types.LabelMatchers = ""
-    """If several clusters share this Prometheus: the labels of this cluster's series, such as
-    `cluster="prod"`. chaosd adds them when it counts the requests that failed after a kill."""
+    """If clusters share this Prometheus: the labels of this one's [real
+    traffic](clear-result.md#count-your-users-errors), such as `cluster="prod"`."""
     headers: tuple[Header, ...] = ()
     """More HTTP headers, such as `X-Scope-OrgID` for Mimir."""
 
@@ -681,8 +652,9 @@ class Prometheus(Keys):
 
 @dataclass(frozen=True, slots=True)
 class Alertmanager(Keys):
-    """How to reach Alertmanager, or the one inside Grafana. Nothing is killed while a critical
-    alert is firing there, while it doesn't answer, or while it has no alerts at all."""
+    """Your [Alertmanager](probes.md#alerts-from-alertmanager-or-grafana), for alerts that
+    Prometheus doesn't know. Nothing is killed while a critical alert is firing there, while it
+    doesn't answer, or while it has no alerts at all."""
 
     url: types.Url
     """Its address, such as `http://alertmanager.monitoring:9093`."""
@@ -691,7 +663,7 @@ class Alertmanager(Keys):
     tls: TlsFiles | None = None
     """TLS settings for `https`. By default the system's CAs and no client certificate."""
     bearer_token_file: types.FilePath = ""
-    """A file with a bearer token, read again for each request. Empty: none is sent."""
+    """A file with a bearer token, read for each request."""
     headers: tuple[Header, ...] = ()
     """More HTTP headers, such as `X-Scope-OrgID` for Mimir."""
 
@@ -702,35 +674,31 @@ class Alertmanager(Keys):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Probe(Keys):
-    """A query or URL that must be healthy for chaosd to kill. Set either `query` with `expect`, or
-    `url`. No answer counts as unhealthy.
-
-    [Probes](probes.md) has examples, such as the error budget of an SLO.
-    """
+    """Up to 20 [queries or URLs](probes.md#your-own-probes) that must be healthy for chaosd to
+    kill. Set either `query` with `expect`, or `url`. Only `url` takes `tls` and `headers`."""
 
     __pydantic_config__ = one_of("url", "query expect")
 
     name: types.Name
     """A unique name, for reasons and logs."""
     query: types.Query = ""
-    """A PromQL query, sent to the server configured under `prometheus`."""
+    """A PromQL query for the server under `prometheus`."""
     expect: types.Expectation = ""
-    """The expected result: a comparison for a single value, like `< 0.01`, or `empty` for no
-    result."""
+    """A comparison for a single value, like `< 0.01`, or `empty` for no result."""
     url: types.Url = ""
-    """A URL that must answer a GET with a status from 200 to 299 within 5 seconds."""
+    """It must answer a GET with 2xx within 5 seconds."""
     tls: TlsFiles | None = None
     """TLS settings for an `https` `url`. By default the system's CAs and no client certificate."""
     bearer_token_file: types.FilePath = ""
-    """With `url`: a file with a bearer token. Empty: none is sent."""
+    """With `url`: a file with a bearer token."""
     headers: tuple[Header, ...] = ()
     """With `url`: more HTTP headers."""
     when: tuple[ProbeTime, ...] = ("before", "during", "after")
-    """When the probe must be healthy: `before` a kill, `during` the time until the policy's
-    deadline, and `after` it. A failure before a kill prevents the kill."""
+    """When the probe must be healthy: `before` a kill, `during` the policy's deadline, and `after`
+    it. `before` is required."""
     on_failure: OnFailure = "record"
-    """What happens if the probe fails during or after a kill. `record` only records the failure,
-    `pause` also pauses the policy, and `halt` stops all kills until `chaosd resume`."""
+    """What a failure during or after a kill does, besides being recorded: `pause` the policy, or
+    `halt` all kills until `chaosd resume`."""
 
     def mistakes(self) -> Mistakes:
         yield from check_headers(self.headers, self.bearer_token_file)
@@ -746,8 +714,7 @@ class Probe(Keys):
 
 @dataclass(frozen=True, slots=True)
 class Messages(Keys):
-    """Where chaosd sends [messages](monitoring.md#messages) when something needs attention: e-mail,
-    Slack, Teams or any other service that Apprise supports."""
+    """Where chaosd sends [messages](monitoring.md#messages)."""
 
     addresses: types.FilePath = "/etc/chaosd/messages"
     """A folder with one file of addresses per owner, and a file `platform` for the team that runs
@@ -781,18 +748,14 @@ class OptIn(Keys):
 
 @dataclass(frozen=True, slots=True)
 class Helper(Keys):
-    """The pod for `crash`, `freeze`, `cut`, `reboot` and `kill`: root on its node, off by default.
-
-    `namespace` allows [helper pods](security.md#the-helper-pod). Without them, no policy can use
-    `crash`, `freeze`,
-    `cut` or `reboot`, and `kill` only works for etcd members that are pods with their own disk.
-    """
+    """Allows [helper pods](security.md#the-helper-pod), which run as root on their node. `crash`,
+    `freeze`, `cut` and `reboot` need them. So does `kill`, except for etcd members that are pods
+    with their own disk."""
 
     namespace: types.Namespace = ""
-    """The namespace for helper pods, which must allow privileged pods. By default helper pods are
-    disabled."""
+    """Their namespace, which must allow privileged pods. Without it, helpers are off."""
     image: types.Image = ""
-    """chaosd's own image, by its digest. The chart sets it, by `CHAOSD_HELPER__IMAGE`."""
+    """chaosd's own image, by its digest. The chart sets it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -806,28 +769,25 @@ class Configuration(Keys):
     cluster: types.Text = ""
     """The name of this cluster in metrics and messages."""
     page_url: types.Url | None = None
-    """Where people open the [status page](monitoring.md#links-to-a-kill), such as
-    `https://chaosd.example.com`. Messages and `chaosd history` link to each kill there. By default
-    they show how to reach it with `kubectl port-forward`."""
+    """Where people open the status page, for [links to kills](monitoring.md#links-to-a-kill)."""
     seed: types.Filled | None = None
     """Any text. The same seed gives the same schedule and the same random choices. By default the
     UID of the namespace `kube-system`."""
     namespaces: tuple[types.Namespace, ...] | None = None
-    """Read only these namespaces. Then `seed` must be set, and nodes can't be selected or killed.
-    By default the whole cluster is read."""
+    """Read only these namespaces ([namespaced mode](deploy.md#namespaced-mode)). Then `seed` is
+    required, and nodes, etcd and the control plane are out of reach."""
     opt_in: OptIn = OptIn()
     """The label by which victims opt in."""
     owner_label: types.LabelKey | None = None
-    """The label or annotation that names the owner of a workload or its namespace, for
-    [risks](risks.md#owners). By default `app.kubernetes.io/part-of`, `team` or `owner`."""
+    """The label or annotation that names an [owner](risks.md#owners). By default
+    `app.kubernetes.io/part-of`, `team` or `owner`."""
     placebo_every: types.CountOrZero = 20
-    """chaosd follows one in this many evictions with a [placebo run](report.md#placebo-runs), which
-    does everything but the kill. `0`: never."""
+    """One in this many evictions is followed by a [placebo run](report.md#placebo-runs). `0`:
+    never."""
     survey_every: types.Duration = timedelta(minutes=5)
     """How often workloads are read for `meanTimeBetweenKills`."""
     pause_after_outage: types.DurationOrZero = timedelta(minutes=5)
-    """How long nothing is killed after the API server or chaosd was down for over 15 seconds, so
-    that the cluster can settle."""
+    """How long nothing is killed after the API server or chaosd was down for over 15 seconds."""
     halted: types.Flag = False
     """`true`: kill nothing new."""
     windows: Annotated[Windows, WrittenAs(WindowKeys)] = ALWAYS

@@ -149,8 +149,8 @@ TABLE: Mapping[str, Row] = {
         Effect.RESTRICTS,
         _ANYWHERE,
         "2026-12-24",
-        "Nothing is killed before this date, or a time such as `2026-12-24T18:00:00Z`. Nodes take"
-        " it as a label.",
+        "Nothing is killed before this date in `timezone`, or a time such as"
+        " `2026-12-24T18:00:00Z`. Nodes take it as a label.",
         is_cumulative=True,
         is_for_namespaces=True,
     ),
@@ -158,7 +158,8 @@ TABLE: Mapping[str, Row] = {
         Effect.RESTRICTS,
         ANNOTATIONS,
         "Tue-Thu 10:00-15:00",
-        "Kills happen only while both these windows and the policy's are open.",
+        "Narrows the policy's windows. Separate several by `;`. Each may end in a time zone, such"
+        " as `Europe/Lisbon`.",
         is_cumulative=True,
         is_for_namespaces=True,
     ),
@@ -173,7 +174,7 @@ TABLE: Mapping[str, Row] = {
         Effect.RESTRICTS,
         _ANYWHERE,
         "7d",
-        "A longer gap between two kills than the policy's `minGap`.",
+        "A longer gap between two kills than the policy's `minGap`, up to `366d`.",
         is_for_namespaces=True,
     ),
     WITNESS: Row(

@@ -10,7 +10,7 @@ from chaosd.config.model import Configuration, Limits, OptIn
 from chaosd.loading.document import Problem
 from chaosd.loading.load import load_text
 from chaosd.schedule.windows import Always, Weekly
-from tools.reference.configuration import variables
+from tests.loading.variables import variables
 
 NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
 FILE = """

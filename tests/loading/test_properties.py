@@ -13,8 +13,8 @@ from hypothesis import strategies as st
 
 from chaosd.loading.document import read
 from chaosd.loading.load import LoadResult, load, load_text
+from tests.loading.variables import variables
 from tests.support.tables import named_rows
-from tools.reference.configuration import variables
 
 NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
 EXAMPLES = [path.read_text() for path in sorted((Path(__file__).parents[2] / "config").glob("*"))]

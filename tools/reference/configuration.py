@@ -7,45 +7,28 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from chaosd.config.types import KeyPath
 from chaosd.loading import schema
-from chaosd.loading.document import read, render_path
+from chaosd.loading.document import read
 from chaosd.loading.schema import Json, keys
-from chaosd.loading.sources import PREFIX
 
 TITLES = {
     "windows": "`windows`, `policies[].windows`",
     "windows.allow[]": "`windows.allow[]`, `windows.deny[]`",
     "limits": "`limits`, `policies[].limits`",
-    "etcd[].backup.headers[]": "`headers[]` of `prometheus`, `alertmanager`, probes and backups",
-    "etcd[].tls": "`etcd[].tls`, `prometheus.tls`, `alertmanager.tls`, `probes[].tls`",
+    "etcd[].backup.headers[]": "`headers[]`",
+    "etcd[].tls": "`tls`",
 }
+"""The titles of the groups that several keys share."""
+_GROUPS_WITH_ROWS = ("allow", "deny")
+"""These share their section but differ in meaning. Other groups are only linked."""
 
 
 def markdown() -> str:
     """The reference page, docs/configuration.md."""
     page = Path(__file__).with_suffix(".md").read_text(encoding="utf-8")
     sections = [_section("The file", "", schema.about())]
-    sections += [_section(TITLES.get(path, f"`{path}`"), path, group) for path, group in groups()]
-    rows = [f"| `{name}` | `{render_path(path)}` |" for name, path in variables().items()]
-    table = "\n".join(("| Variable | Key |", "| --- | --- |", *rows))
-    return page.replace("{keys}", "\n\n".join(sections)).replace("{variables}", table)
-
-
-def variables() -> dict[str, KeyPath]:
-    """All variables by name, in the order of the keys, and the path of each."""
-    paths: dict[str, KeyPath] = {}
-
-    def walk(prefix: str, path: KeyPath, group: Json) -> None:
-        for key, key_schema in keys(group).items():
-            name = prefix + re.sub("([A-Z])", r"_\1", key).upper()
-            if key_schema["type"] == "object":
-                walk(f"{name}__", (*path, key), key_schema)
-            else:
-                paths[name] = (*path, key)
-
-    walk(PREFIX, (), schema.about())
-    return paths
+    sections += [_section(_title(path), path, group) for path, group in groups()]
+    return page.replace("{keys}", "\n\n".join(sections))
 
 
 def groups() -> Iterator[tuple[str, Json]]:
@@ -63,29 +46,39 @@ def groups() -> Iterator[tuple[str, Json]]:
     return walk("", schema.about())
 
 
+def _title(path: str) -> str:
+    return TITLES.get(path, f"`{path}`")
+
+
 def _section(title: str, path: str, node: Json) -> str:
     # The global limits have defaults, those of policies have none.
     defaults = keys(schema.about()).get(path, {}).get("default") or {}
-    rows = []
+    rows, links = [], []
     for name, key_schema in keys(node).items():
-        default = _default(
-            {**key_schema, "default": defaults[name]} if name in defaults else key_schema
+        is_required = name in node.get("required", ())
+        if keys(key_schema) and name not in _GROUPS_WITH_ROWS:
+            links.append(_link(name, key_schema) + (" (**required**)" if is_required else ""))
+            continue
+        default = _default(defaults.get(name, key_schema.get("default")))
+        cells = (
+            f"`{name}`",
+            _type(key_schema),
+            "**required**" if is_required else default,
+            key_schema["description"],
         )
-        if name in node.get("required", ()):
-            default = "**required**"
-        cells = (f"`{name}`", _type(key_schema), default, key_schema["description"])
         rows.append(f"| {' | '.join(' '.join(cell.split()) for cell in cells)} |")
-    return "\n".join(
-        (
-            f"## {title}",
-            "",
-            node.get("group") or node["description"],
-            "",
-            "| Key | Type | Default | Meaning |",
-            "| --- | --- | --- | --- |",
-            *rows,
-        )
-    )
+    table = "\n".join(("| Key | Type | Default | Meaning |", "| --- | --- | --- | --- |", *rows))
+    parts = [f"## {title}", node.get("group") or node["description"], table]
+    if links:
+        parts.append(f"More keys: {', '.join(links)}.")
+    return "\n\n".join(parts)
+
+
+def _link(name: str, group: Json) -> str:
+    """A link to the section of a key that has keys of its own."""
+    path = next(path for path, other in groups() if keys(other) == keys(group))
+    anchor = re.sub("[^a-z0-9 -]", "", _title(path).lower()).replace(" ", "-")
+    return f"[`{name}`](#{anchor})"
 
 
 def _type(node: Json) -> str:
@@ -96,19 +89,16 @@ def _type(node: Json) -> str:
             return "list"
         item = node["items"]
         return f"list of {_type(item)}" + ("" if "enum" in item else "s")
-    if "properties" in node:
-        return "map"
+    if node["type"] == "boolean":
+        return "boolean"
     if "enum" in node:
-        return " or ".join(f"`{choice}`" for choice in node["enum"])
+        return ", ".join(f"`{choice}`" for choice in node["enum"])
     return str(node["title"])
 
 
-def _default(node: Json) -> str:
-    value = node.get("default", {})
-    if isinstance(value, dict):
-        return "see below"
-    if value is None:
-        return "none"
+def _default(value: object) -> str:
+    if value in (None, "", []):
+        return "unset"
     if isinstance(value, str) and read(value).value == value:  # it needs no quotes
         return f"`{value}`"
     text = json.dumps(value)

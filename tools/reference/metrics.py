@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 
 from chaosd.config.model import Action, TargetKind
@@ -45,23 +46,18 @@ sum by (namespace) (increase(chaosd_kills_total{{result="killed"}}[1d]))
 ```
 
 `increase` misses the first event of a series that Prometheus never saw at zero. So chaosd starts
-this counter at zero for each namespace that a policy names, or in which a workload has opted in. It
-notices a new opt-in within about half an hour. For namespaces that no policy names, it starts up to
-{MAX_COUNTED} pairs of a policy and a namespace, and `chaosd_recovery_seconds` for the first \
-{MAX_TIMED} of them.
-Dry runs have a cap of their own, and get no such histogram.
-
-In those namespaces, `chaosd_results_total` starts its failures at zero, and its other results with
-that histogram or when a kill begins. `chaosd_attempts_total` starts at zero for skips and for each
-status of a kill. Other series begin with their first event, as do `chaosd_failures_total` and most
-reasons of `chaosd_skips_total`.
+this counter, the failures in `chaosd_results_total`, and `chaosd_attempts_total` at zero. That
+covers each namespace that a policy names. Within about half an hour of an opt-in, it also covers up
+to {MAX_COUNTED} other pairs of a policy and a namespace, and {MAX_TIMED} for \
+`chaosd_recovery_seconds`. Most other
+series begin with their first event.
 
 ## All metrics
 
-chaosd serves these beside those of the process (`process_*`) and of Python
-(`python_*`). Times are Unix time. If the configuration has a `cluster`, every series has it as a
-label. The number of series doesn't grow with the cluster, because the gauges that
-[list kills and workloads](#kills-and-workloads-by-name) have caps.
+chaosd also serves `process_*` and `python_*`. Timestamps are Unix time. If the configuration has a
+`cluster`, every series has it as a label. The number of series
+[has caps](#kills-and-workloads-by-name). A gauge has no series while there is nothing to measure,
+or its value is unknown.
 
 With several replicas, take the `sum` of counters, because only one process counts each kill. Take
 the `max` (or `min`) of gauges. The [alerts](../deploy/monitoring/alerts.yaml) show how. While the
@@ -89,10 +85,8 @@ _CAPS = "\n".join(
 _LISTS = f"""\
 ## Kills and workloads by name
 
-Only the leader has the gauges of kills, services, causes, workloads and
-weeks. It reads them from the ledger and the history, so a
-restart loses nothing. Scrape them with `honor_labels: true`, as the chart's monitors do. Otherwise
-Prometheus renames the workload's `namespace` to `exported_namespace`.
+Only the leader has the gauges of kills, services, causes, workloads and weeks, and a restart loses
+none of them. Scrape them with [`honor_labels: true`](monitoring.md#installation).
 
 **Kills** are served until {KEEP.total_seconds() / 3600:.0f} hours after they ended. \
 A kill has a row for each workload that it
@@ -122,13 +116,14 @@ Labels with free text are put on one line, and cut after {MAX_TEXT_LENGTH} chara
 can change in any release, so select by codes such as `status`, `cause` and `obstacle`.
 """
 
+_NAMES = ("policy", "workload", "etcd", "victim_namespace", "victim_pod", "victim_node")
+_IN_WORDS = ("title", "heading", "note", "why", "affected")
 _LABELS: dict[str, str] = {
-    "policy": "a policy's name",
+    **dict.fromkeys(_NAMES, "a name"),
     "target": "{targets}; `unknown` when the slot could not begin",
     "namespace": "the namespace of the victim or workload; empty for a node or an etcd cluster",
     "workload_type": "`deployment`, `statefulset` and so on, as kube-prometheus writes it; for"
     " kills also `node`, `etcd` and `controlplane`",
-    "workload": "the name of a workload",
     "action": "{actions}",
     "result": "[the result of a kill](results.md#the-words): {kill_results} (only in the gauge)."
     " In `chaosd_kills_total`, whether it happened: {results}; in `chaosd_attempts_total` also"
@@ -151,17 +146,13 @@ _LABELS: dict[str, str] = {
     "outcome": "[a coarser form of the result](result-reference.md#outcomes-and-exit-codes):"
     " `survived`, `recovered`, `failed`, `inconclusive`; in gauges also `unmeasured`, `pending`"
     " and `untested`",
-    "victim_namespace": "the namespace of a frozen pod",
-    "victim_pod": "the name of a frozen pod",
-    "etcd": "the name of a declared etcd cluster",
     "state": "of an etcd member: `healthy`, `unhealthy`, `learner`; of a killed workload:"
     " {comebacks}",
     "member": "the name of an etcd member, or its id if the name isn't unique",
     "alarm": "`NOSPACE`, `CORRUPT`, `other`",
     "kill_id": "the id of a kill; the [status page](api.md#one-kill) shows it at `/kills/ID`",
     "primary": "`true` for what a kill was aimed at, `false` for the other workloads that it hit",
-    "victim": "the name of the pod, node or etcd member that a kill was aimed at",
-    "victim_node": "the victim's node",
+    "victim": "the pod, node or etcd member that a kill was aimed at",
     "pods": "the pods that a workload lost, with commas between them",
     "owner": "the [owner](risks.md#owners) of a workload; empty for a node, and while unknown",
     "weakness": "the code of a weakness or a risk rule. Of a kill that showed none: `probeFailed`"
@@ -172,30 +163,24 @@ _LABELS: dict[str, str] = {
     " has a known weakness), else `survived`, `unmeasured` or `untested`",
     "cause": "the code of a weakness; `notServed-crash` and so on for failed requests that no"
     " weakness explains",
-    "title": "a cause or an obstacle, in words",
-    "affected": "the services with a cause, in words: how many, and from which chart or owner",
+    **dict.fromkeys(_IN_WORDS, "text from `chaosd report`"),
     "settings": "what the suggested patch sets; empty if it is long, or differs among the services",
     "failed": "`true` for services that did not survive a kill that showed the cause, else `false`",
     "obstacle": "why a service has no clear result: {unjudged}; why it is never killed: {spared}",
-    "heading": "the words under which `chaosd report` lists an obstacle",
-    "note": "a sentence of `chaosd report`",
     "chart": "the Helm chart of a service, if it names one",
-    "why": "the causes and obstacles of a service, in words",
-    **dict.fromkeys(COMMON_FAILURES, "the result of this kind of failure, in words"),
-    "other_failures": "the results of all other kinds of failure, in words",
+    **dict.fromkeys((*COMMON_FAILURES, "other_failures"), "the results of those kills, in words"),
     "opted_in": "`true`, `false` or `unknown`, by the labels of the workload, its pod template and"
     " its namespace",
     "week": "the date of a Monday in the last 90 days, in the configured time zone",
     "statistic": "`median`, `max`",
-    "table": "{tables}",
+    "table": "one of [the capped tables](#kills-and-workloads-by-name)",
 }
 
 
 def markdown() -> str:
     """The text of docs/metrics.md."""
-    head = ["| metric | kind | meaning |", "| --- | --- | --- |"]
-    table = [*head, *map(_row, DECLARED), ""]
-    return "\n".join([_HEAD, _most_needed(), _COUNTING, *table, _LISTS, _labels(DECLARED)])
+    tables = map(_table, ("counter", "histogram", "gauge"))
+    return "\n".join([_HEAD, _most_needed(), _COUNTING, *tables, _LISTS, _labels(DECLARED)])
 
 
 def _most_needed() -> str:
@@ -204,8 +189,17 @@ def _most_needed() -> str:
     return "\n".join(["| question | metric |", "| --- | --- |", *rows, ""])
 
 
+def _table(kind: str) -> str:
+    rows = [_row(metric) for metric in DECLARED if metric.kind == kind]
+    return "\n".join(
+        [f"### {kind.title()}s", "", "| metric | meaning |", "| --- | --- |", *rows, ""]
+    )
+
+
 def _row(metric: Declared) -> str:
-    return f"| `{metric.series}` | {metric.kind} | {metric.meaning} |"
+    # That note only marks the metrics that no panel or alert uses.
+    meaning = re.sub("^For your own queries[a-z ]*: ", "", metric.meaning)
+    return f"| `{metric.series}` | {meaning[0].upper()}{meaning[1:]} |"
 
 
 def _labels(declared: tuple[Declared, ...]) -> str:
@@ -221,10 +215,11 @@ def _labels(declared: tuple[Declared, ...]) -> str:
         "statuses": _codes(ServiceStatus),
         "unjudged": _codes(Unjudged),
         "spared": _codes(Spared),
-        "tables": _codes(Table),
     }
-    used = dict.fromkeys(label for metric in declared for label in metric.labels)
-    rows = [f"| `{label}` | {_LABELS[label].format(**values)} |" for label in used]
+    by_meaning: dict[str, list[str]] = {}
+    for label in sorted({label for metric in declared for label in metric.labels}):
+        by_meaning.setdefault(_LABELS[label].format(**values), []).append(label)
+    rows = [f"| {_codes(labels)} | {meaning} |" for meaning, labels in by_meaning.items()]
     table = ["| label | values |", "| --- | --- |", *rows]
     return "\n".join(["## Labels", "", *table, ""])
 

@@ -34,6 +34,9 @@ def _table(effect: Effect) -> str:
 
 
 def _line(key: str, row: Row) -> str:
-    places = ", ".join(_PLACES[place] for place in row.places)
-    namespace = "; also on a namespace" if row.is_for_namespaces else ""
-    return f'| `{key}` | `"{row.example}"` | {places}{namespace} | {row.meaning} |'
+    places = [_PLACES[place] for place in row.places]
+    if row.places == tuple(Place):
+        places = ["any"]
+    if row.is_for_namespaces:
+        places.append("namespace")
+    return f'| `{key}` | `"{row.example}"` | {", ".join(places)} | {row.meaning} |'

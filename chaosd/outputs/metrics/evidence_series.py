@@ -36,8 +36,7 @@ from chaosd.outputs.metrics.rows import (
 
 _READ_AT = Declared(
     "chaosd_evidence_timestamp_seconds",
-    "Unix time at which the gauges of workloads and weeks were read. Until then, they have no"
-    " series.",
+    "When the gauges of workloads and weeks were read.",
 )
 _GAPS = Declared(
     "chaosd_evidence_gaps",
@@ -56,8 +55,7 @@ _UNNAMED = Declared(
 )
 _BY_FAILURE = Declared(
     "chaosd_failure_workloads{failure,outcome}",
-    "All workloads by their result for a kind of failure. One that failed once counts as"
-    " failed. No series for a kind that was never tried.",
+    "All workloads by their result for a kind of failure. One that failed once counts as failed.",
 )
 _BY_DEAD_NODE = Declared(
     "chaosd_dead_node_workloads{failure,outcome}",
@@ -76,7 +74,7 @@ _RECOVERY = Declared(
 )
 _TESTED_AT = Declared(
     f"chaosd_workload_tested_timestamp_seconds{{{_OWNED},failure}}",
-    "Unix time of the newest kill that counts for a workload.",
+    "The time of the newest kill that counts for a workload.",
 )
 _UNTESTED = Declared(
     f"chaosd_workload_untested{{{_OWNED},opted_in}}",
@@ -93,7 +91,7 @@ _BY_OWNER = Declared(
 )
 _WEEK_KILLS = Declared(
     "chaosd_week_kills{week,outcome}",
-    "For your own queries: the kills of a week. No series for a week without any.",
+    "For your own queries: the kills of a week.",
 )
 _WEEK_RECOVERY = Declared(
     "chaosd_week_recovery_seconds{week,statistic}",
@@ -101,8 +99,7 @@ _WEEK_RECOVERY = Declared(
 )
 _WEEK_REQUESTS = Declared(
     "chaosd_week_requests{week}",
-    "How many requests and connections chaosd sent to Services during the kills of a week. No"
-    " series if there were none.",
+    "The test requests and connections of a week's kills.",
 )
 _WEEK_FAILED = Declared(
     "chaosd_week_failed_requests{week}", "How many of `chaosd_week_requests` failed."

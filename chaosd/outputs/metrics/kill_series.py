@@ -53,35 +53,31 @@ _ROW = f"kill_id,{WORKLOAD}"
 _KILL = f"{_ROW},primary,policy,action,victim,victim_node"
 _AT = Declared(
     f"chaosd_kill_timestamp_seconds{{{_KILL},target}}",
-    "Unix time of a recent kill, with a series for each workload that it hit. The labels don't"
-    " depend on the outcome, so use this one for annotations.",
+    "The time of a recent kill, for each workload that it hit. Its labels don't depend on the"
+    " outcome, so use it for annotations.",
 )
 _OUTCOME = Declared(
     "chaosd_kill_outcome_timestamp_seconds"
     f"{{{_KILL},failure,pods,owner,verdict,state,outcome,weakness,problem,fix,"
     "result,cost,next_step}",
-    "The outcome of a recent kill. The value is the Unix time at which the labels were last known"
-    " to be true, so the series with the highest value has the last outcome. `result` has"
-    " [the word](results.md#the-words) of `chaosd history`; `outcome` is coarser.",
+    "The outcome of a recent kill. The value says when the labels were last known to be true, so"
+    " the highest one has the last outcome.",
 )
 _RECOVERY = Declared(
     f"chaosd_kill_recovery_seconds{{{_ROW}}}",
-    "How long the recovery from a recent kill took. No series unless it was within the deadline.",
+    "How long the recovery from a recent kill took, if it was within the deadline.",
 )
 _FAILED_REQUESTS = Declared(
     f"chaosd_kill_failed_requests{{{_ROW}}}",
-    "How many of chaosd's own requests or connections to the Service failed during a recent kill."
-    " No series if that was not measured.",
+    "How many test requests or connections failed during a recent kill.",
 )
 _OUTAGE = Declared(
     f"chaosd_kill_outage_seconds{{{_ROW}}}",
-    "How long the witness of a workload had no success during a recent kill. No series without"
-    " a witness, or if it saw none before it became unreadable.",
+    "How long a workload's witness had no success during a recent kill.",
 )
 _LOST_WRITES = Declared(
     f"chaosd_kill_lost_writes{{{_ROW}}}",
-    "How many acknowledged writes of its witness a workload lost in a recent kill. No series if"
-    " that was not measured.",
+    "How many of its witness's writes a workload lost in a recent kill.",
 )
 _DATA_LOST = Declared(
     f"chaosd_data_lost_writes{{{WORKLOAD},owner}}",

@@ -199,12 +199,12 @@ OF_PROCESS = (
     ),
     Declared(
         "chaosd_configuration_valid",
-        "1 while the configuration file is valid; while it is not, nothing new is killed.",
+        "1 while the configuration file is valid.",
         lambda status: not status.problems,
     ),
     Declared(
         "chaosd_ledger_usable",
-        "1 while the ledger can be read and trusted; while it can't, nothing is killed.",
+        "1 while the ledger can be read and trusted.",
         lambda status: not status.ledger_problem,
     ),
 )
@@ -232,8 +232,7 @@ OF_LEDGER = (
     ),
     Declared(
         "chaosd_halted{source}",
-        "1 for each source of an active halt: command (chaosd halt), annotation (chaosd.io/halt on"
-        " the ledger), configuration (halted: true).",
+        "1 for each source of an active [halt](operations.md#stop-it).",
         _halt_sources,
     ),
     Declared(
@@ -253,13 +252,12 @@ OF_LEDGER = (
     ),
     Declared(
         "chaosd_last_kill_timestamp_seconds{policy}",
-        "Unix time of the policy's newest real kill, if the ledger remembers one (25 hours).",
+        "The time of the policy's newest real kill in the last 25 hours.",
         _per_policy(lambda policy: policy.last_kill),
     ),
     Declared(
         "chaosd_limit_remaining{scope,policy,limit}",
-        "How many more real kills a limit allows now, for all policies together (scope all, policy"
-        " empty) or for one (scope policy).",
+        "How many more real kills a limit allows now.",
         _limits_left,
     ),
     Declared(
@@ -270,13 +268,13 @@ OF_LEDGER = (
     ),
     Declared(
         "chaosd_next_slot_timestamp_seconds{policy}",
-        "Unix time of the policy's next attempt.",
+        "The time of the policy's next attempt.",
         _per_policy(lambda policy: policy.next_slot),
     ),
     Declared(
         "chaosd_expected_kill_interval_seconds{policy}",
-        "Seconds of open window time to expect between two kills of the policy, if every attempt"
-        " finds a victim; from the leader. No series if no kill is expected.",
+        "Seconds of open windows to expect between two kills of the policy, if every attempt finds"
+        " a victim; from the leader.",
         _per_policy(lambda policy: policy.kill_interval),
     ),
     Declared(
@@ -287,7 +285,7 @@ OF_LEDGER = (
     ),
     Declared(
         "chaosd_node_held_since_timestamp_seconds{policy}",
-        "Unix time since which the policy has had a node out of service; no series if it has none.",
+        "Since when the policy has had a node out of service.",
         _held_since,
     ),
     Declared(
@@ -297,31 +295,27 @@ OF_LEDGER = (
     ),
     Declared(
         "chaosd_risks{rule}",
-        "For your own queries: the findings of the newest nightly risk scan, from the leader."
-        " No series before the first scan.",
+        "For your own queries: the findings of the newest nightly risk scan, from the leader.",
         lambda status: status.risks,
     ),
     Declared(
         "chaosd_etcd_members{etcd,state}",
-        "Members of a declared etcd cluster: voters that answer a linearizable read (healthy) or"
-        " don't (unhealthy), and learners, which don't vote. No series if no member answers.",
+        "Members of a declared etcd cluster. A voter is healthy if it answers a linearizable read.",
         _per_cluster(_members),
     ),
     Declared(
         "chaosd_etcd_quorum_margin{etcd}",
-        "How many healthy voters the cluster could lose now and still have its quorum. A kill needs"
-        " 1; below 0 the cluster doesn't work. No series if no member answers.",
+        "How many healthy voters the cluster could lose and keep its quorum. A kill needs 1.",
         _per_cluster(lambda health: health.margin if health.known else None),
     ),
     Declared(
         "chaosd_etcd_seen_timestamp_seconds{etcd}",
-        "Unix time at which members of the cluster last answered (asked every 15 s), or 0.",
+        "When members of the cluster last answered (asked every 15 s), or 0.",
         _per_cluster(lambda health: _number(health.answered_at or 0)),
     ),
     Declared(
         "chaosd_etcd_database_bytes{etcd,member}",
-        "Size of a member's database file. At its quota (2 GiB by default), the cluster accepts no"
-        " more writes. No series for a member that doesn't answer.",
+        "Size of a member's database file. At its quota (2 GiB by default), writes fail.",
         _per_cluster(_sizes),
     ),
     Declared(
@@ -349,7 +343,7 @@ def _good_snapshot(value: Callable[[GoodSnapshot], float]) -> Callable[[BackupSt
 OF_BACKUPS = (
     Declared(
         "chaosd_etcd_backup_age_seconds{etcd}",
-        "Age of the newest backup (`backup`), read once a minute. No series while it is unknown.",
+        "Age of the newest backup, read once a minute.",
         _backup_age,
     ),
     Declared(
@@ -365,12 +359,12 @@ OF_BACKUPS = (
     ),
     Declared(
         "chaosd_etcd_snapshot_success_timestamp_seconds{etcd}",
-        "Unix time at which a snapshot check last passed.",
+        "When a snapshot check last passed.",
         _good_snapshot(lambda good: good.at.timestamp()),
     ),
     Declared(
         "chaosd_etcd_snapshot_bytes{etcd}",
-        "Size of the newest snapshot that passed. chaosd keeps nothing of it.",
+        "Size of the newest snapshot that passed.",
         _good_snapshot(lambda good: good.size),
     ),
     Declared(
@@ -383,45 +377,44 @@ OF_BACKUPS = (
 OF_DRILL = (
     Declared(
         "chaosd_restore_drill_passing",
-        "1 while the newest restore drill passed and is recent. 0 if it failed, is too old, never"
-        " reported, or is unknown. No series without `restoreDrill`.",
+        "With `restoreDrill`: 1 while the newest drill is known to have passed recently, else 0.",
         lambda drill: drill.passed,
     ),
     Declared(
         "chaosd_restore_drill_timestamp_seconds",
-        "Unix time at which a restore drill last reported a result, good or bad.",
+        "When a restore drill last reported a result, good or bad.",
         lambda drill: drill.at and drill.at.timestamp(),
     ),
     Declared(
         "chaosd_restore_drill_data_timestamp_seconds",
-        "Unix time of the data in the backup that was last drilled. No series if it is unknown.",
+        "The time of the data in the backup that was last drilled.",
         lambda drill: drill.data_at and drill.data_at.timestamp(),
     ),
 )
 """These are read from the DrillStatus."""
 _LAST_LOAD = Declared(
     "chaosd_configuration_last_load_success_timestamp_seconds",
-    "Unix time at which this process last loaded a valid configuration, or 0.",
+    "When this process last loaded a valid configuration, or 0.",
 )
 
 _FROZEN_UNTIL = Declared(
     "chaosd_frozen_until_timestamp_seconds{victim_namespace,victim_pod}",
-    "Unix time by which the freeze of a pod should be over. The series exists from the reservation"
-    " of the freeze until its thaw is proven.",
+    "When the freeze of a pod should be over. The series lasts from the reservation until the thaw"
+    " is proven.",
 )
 _FAULT_BUCKETS = (1, 2, 5, 10, 15, 20, 30, 45, 60, 120, 300)
 
 COUNTED = (
     Declared(
         "chaosd_results_total{policy,namespace,result}",
-        "For your own queries and alerts: every real kill by [its result](results.md#the-words),"
-        " once its measurements are complete. A kill counts again if it later turns into another"
-        " failure, such as lostData. `namespace` is the victim's, so a node's kill has none.",
+        "For your own queries and alerts: real kills by [their result](results.md#the-words), once"
+        " it is complete. A kill counts again if it later turns into another failure, such as"
+        " lostData.",
     ),
     Declared(
         "chaosd_attempts_total{policy,target,result}",
-        "Attempts by their status: any status of a kill, or skipped (nothing was tried), begun"
-        " (more steps follow) or unknown (the kill is counted when its status is known).",
+        "Attempts by [their status](output.md#status-result-and-standing), or skipped (nothing was"
+        " tried), begun (more steps follow) or unknown (not settled yet).",
     ),
     Declared(
         "chaosd_skips_total{policy,reason}",
@@ -434,64 +427,56 @@ COUNTED = (
     ),
     Declared(
         "chaosd_kills_total{target,policy,namespace,action,result}",
-        "Kills by their status: killed, refused (by a disruption budget, or a last check), failed"
-        " (nothing happened), unclear (the victim is gone or may still go, for an unknown reason;"
-        " it counts in limits) or dryRun. The action is what was done: drain, if the reboot or"
-        " termination did not follow.",
+        "Kills by [their status](output.md#status-result-and-standing). The action is what was"
+        " done: drain, if the reboot or termination did not follow.",
     ),
     Declared(
         "chaosd_verdicts_total{policy,verdict}",
-        "Verdicts on killed workloads: recovered, notRecovered (past the policy's deadline),"
-        " inconclusive (something else happened to them), forgiven (by a person).",
+        "Killed workloads by [their verdict](output.md#status-result-and-standing): whether they"
+        " were Ready again by the deadline.",
     ),
     Declared(
         "chaosd_recovery_seconds{policy,namespace}",
-        "Seconds from the reservation of a kill (at most 10 s before the kill) until the workload"
-        " was healthy again, for those that recovered within their deadline.",
+        "Seconds from the reservation of a kill (at most 10 s before it) until a recovery within"
+        " the deadline.",
         buckets=(1, 2, 5, 10, 15, 30, 45, 60, 90, 120, 180, 300, 600, 900, 1800),
     ),
     Declared(
         "chaosd_conclusions_total{policy,failure,outcome}",
-        "For your own queries: freezes, cuts, kills with a witness, and kills of a leader or of"
-        " several or all pods, by their [kind of failure](results.md#kinds-of-failure) and outcome:"
-        " survived, recovered, failed or inconclusive. Kills with an inconclusive verdict are not"
-        " counted. A result that a late loss revises counts again, with its new outcome.",
+        "For your own queries: freezes, cuts, and kills with a witness, of a leader or of several"
+        " pods, unless their verdict is inconclusive. A result that a late loss revises counts"
+        " again.",
     ),
     Declared(
         "chaosd_freeze_impact_seconds{policy}",
-        "For your own queries: how long test requests failed during each freeze that was measured"
-        " with requests.",
+        "For your own queries: how long test requests failed during a freeze.",
         buckets=_FAULT_BUCKETS,
     ),
     Declared(
         "chaosd_cut_recovery_seconds{policy}",
         "For your own queries: seconds from the end of a cut that dropped packets until its pod"
-        " recovered, for those that were in time.",
+        " recovered in time.",
         buckets=_FAULT_BUCKETS,
     ),
     Declared(
         "chaosd_failover_seconds{policy}",
-        "For your own queries: seconds from the kill of a leader until its workload had a leader"
-        " again, for the failovers that were seen.",
+        "For your own queries: seconds from the kill of a leader until there was one again.",
         buckets=_FAULT_BUCKETS,
     ),
     Declared(
         "chaosd_kubernetes_api_stall_seconds{policy}",
-        "For each measured kill of the cluster's own etcd or of an API server, the longest"
-        " [stall](etcd.md#the-kubernetes-api) of reads from an API server on another node."
-        " Writes aren't tested, and can hang for longer.",
+        "The longest [stall](etcd.md#the-kubernetes-api) of reads from an API server on another"
+        " node, in a kill of etcd or of an API server.",
         buckets=_COST_BUCKETS,
     ),
     Declared(
         "chaosd_etcd_leaderless_seconds{etcd}",
-        "How long the cluster had no leader, from a kill until its verdict. One observation for"
-        " each kill that was [measured](logs-and-events.md#etcd).",
+        "How long the cluster had no leader during a [measured kill](logs-and-events.md#etcd).",
         buckets=_COST_BUCKETS,
     ),
     Declared(
         "chaosd_etcd_read_gap_seconds{etcd}",
-        "For each measured kill, the longest time between two answered linearizable reads with a"
-        " failed one in between; 0 if none failed.",
+        "How long reads failed during a measured kill, at the longest.",
         buckets=_COST_BUCKETS,
     ),
     Declared(

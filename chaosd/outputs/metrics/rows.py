@@ -50,8 +50,7 @@ MAX_ROWS: Mapping[Table, int] = {
 }
 _OMITTED = Declared(
     "chaosd_rows_omitted{table}",
-    "How many rows of a table have no series because its cap is reached. `chaosd history` and"
-    " `chaosd report` have them all.",
+    "How many rows of a table have no series because its cap is reached.",
 )
 _LIMIT = Declared("chaosd_rows_limit{table}", "The cap of a table, in rows.")
 DECLARED = (_OMITTED, _LIMIT)

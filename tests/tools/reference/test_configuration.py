@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -10,8 +11,9 @@ from jsonschema import Draft202012Validator
 
 from chaosd.loading.load import load, load_text
 from chaosd.loading.schema import about, json_schema, keys
+from tests.loading.variables import variables
 from tests.tools.reference.inputs import plain
-from tools.reference.configuration import groups, markdown, variables
+from tools.reference.configuration import groups, markdown
 
 ROOT = Path(__file__).parents[3]
 NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
@@ -34,11 +36,23 @@ def test_every_key_has_a_meaning() -> None:
     assert result == []
 
 
-def test_the_reference_names_every_variable_and_example() -> None:
-    """What is not in a table of keys is not forgotten either."""
+def test_the_reference_has_a_row_or_a_link_for_every_key() -> None:
+    sections = markdown().split("\n## ")[1:]
+    for section, (path, group) in zip(sections, [("", about()), *groups()], strict=False):
+        named = re.findall(r"(?:^\| |\[)`(\w+)`(?: \||\]\(#)", section, re.MULTILINE)
+        assert sorted(named) == sorted(keys(group)), path
+
+
+def test_the_variables_of_the_reference_exist() -> None:
+    shown = set(re.findall(r"^(CHAOSD_\w+)=", markdown(), re.MULTILINE))
+
+    assert shown
+    assert shown <= set(variables())
+
+
+def test_the_reference_names_every_example() -> None:
     page = markdown()
 
-    assert all(f"`{name}`" in page for name in variables())
     assert all(f"(../config/{path.name})" in page for path in FILES)
 
 
