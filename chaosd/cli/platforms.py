@@ -26,7 +26,7 @@ _MAX_ORDINARY_NODES = 20
 
 
 class Recognition(Struct, frozen=True):
-    """The rows of docs/platforms.md that apply to a cluster."""
+    """The rows of ``PLATFORMS`` that apply to a cluster."""
 
     name: str | None
     """The platform of its ordinary nodes, or else of its API server; None if it is unknown."""

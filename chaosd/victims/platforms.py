@@ -1,7 +1,7 @@
 """What works on each platform, and how a node shows its platform. Pure.
 
-Refusals, ``chaosd check --cluster`` and the table in docs/platforms.md all come from here. That
-page lists the sources.
+Refusals and the table of ``chaosd check --cluster`` come from here. docs/platforms.md sums that
+table up, and lists the sources.
 """
 
 from __future__ import annotations
@@ -154,15 +154,9 @@ WINDOWS = _row("Windows nodes", *_no_helpers("the helper runs on Linux only"), _
 VIRTUAL = _row(
     "Virtual nodes", *_no_helpers("a virtual-kubelet node isn't a machine"), _NOT_EC2, _NO_ETCD
 )
-_TEST_CLUSTER = _row(
-    "chaosd's test cluster",
-    Entry(Feature.NODES, Support.TESTED, "`drain`, and `reboot` of a virtual machine"),
-    Entry(Feature.ETCD, Support.TESTED, "only an etcd beside the cluster's own"),
-    usual=Support.TESTED,
-)
 PLATFORMS = (
     *(EKS, FARGATE, GKE, AUTOPILOT, AKS, OPENSHIFT, K3S, K3D, RKE2, TALOS, KIND, KUBEADM),
-    *(WINDOWS, VIRTUAL, _TEST_CLUSTER),
+    *(WINDOWS, VIRTUAL),
 )
 
 SPECIAL_NODES = {

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
 
+from chaosd.config.model import Action
 from chaosd.sandbox.static_pods import control_plane_node
+from chaosd.victims.platforms import PLATFORMS, Feature, Platform
 from tests.cli.shop import WEB, Shop
 from tests.support import scenarios
 from tests.support.platforms import turn_into
@@ -20,14 +23,30 @@ def platform_of(shop: Shop):
 
 
 @pytest.mark.parametrize("name", ["EKS", "GKE", "AKS", "OpenShift", "k3s", "RKE2", "Talos", "kind"])
-def test_it_prints_the_row_of_the_docs(shop: Shop, name: str) -> None:
+def test_it_prints_the_platforms_row(shop: Shop, name: str) -> None:
     turn_into(shop.cluster, name)
     answer = shop.say("check", shop.file, "--cluster")
-    row = next(line for line in PAGE.read_text().splitlines() if line.startswith(f"| {name} |"))
+    [platform] = (row for row in PLATFORMS if row.name == name)
+    cells = ["; ".join(map(str, platform.entries(feature))) for feature in Feature]
     lines = "On {}: evictions {} helpers {} nodes {} etcd {} Service check {}"
-    assert lines.format(*row[2:-2].split(" | ")) in " ".join(answer.out.split())
+    assert lines.format(name, *cells) in " ".join(answer.out.split())
     assert answer.code == 0
-    assert "tested" not in row
+    assert "tested" not in "".join(cells)
+
+
+@pytest.mark.parametrize("platform", PLATFORMS, ids=lambda platform: platform.name)
+def test_the_docs_say_no_where_chaosd_does(platform: Platform) -> None:
+    name = re.escape(platform.name.removeprefix("EKS ").removesuffix(" nodes"))
+    pattern = rf"^\| ([^|]*\b{name}\b[^|]*\| .*) \|$"
+    row = re.findall(pattern, PAGE.read_text(), re.MULTILINE | re.IGNORECASE)[0]
+    no_nodes = platform.obstacle(Feature.NODES)
+    obstacles = (
+        platform.obstacle(Feature.HELPERS),
+        no_nodes,
+        no_nodes or platform.obstacle(Feature.NODES, Action.REBOOT),
+        platform.obstacle(Feature.ETCD),
+    )
+    assert [cell == "no" for cell in row.split(" | ")[1:]] == [bool(why) for why in obstacles]
 
 
 @pytest.mark.parametrize(

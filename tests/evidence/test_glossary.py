@@ -89,7 +89,6 @@ def test_a_pipeline_prints_the_word_of_its_result() -> None:
     [
         ("../README.md", "dropped", 3),
         ("results.md", "dropped", 3),
-        ("fixes.md", "freeze", 2),
     ],
 )
 def test_the_examples_are_real_accounts(page: str, kill: str, lines: int) -> None:

@@ -10,7 +10,7 @@ import msgspec
 
 from chaosd.loading.schema import json_schema
 from chaosd.victims.rights import TABLE
-from tools.reference import configuration, metrics, owner_keys, platforms, reasons, weaknesses
+from tools.reference import configuration, metrics, owner_keys, reasons, weaknesses
 from tools.reference.chart import configuration_keys, values_schema
 
 ROOT = Path(__file__).parents[2]
@@ -26,7 +26,6 @@ def wanted() -> dict[Path, str]:
         DOCS / "chaosd.schema.json": _json(json_schema()),
         DOCS / "configuration.md": configuration.markdown(),
         DOCS / "metrics.md": metrics.markdown(),
-        DOCS / "platforms.md": platforms.with_table((DOCS / "platforms.md").read_text("utf-8")),
         DOCS / "reasons.md": reasons.markdown(),
         DOCS / "weaknesses.md": weaknesses.markdown(),
         CHART / "values.schema.json": _json(values_schema()),

@@ -99,10 +99,10 @@ def time_range(start: datetime, end: datetime) -> dict[str, str]:
     }
 
 
-def documented(language: str) -> str:
-    """The annotation as the manual has it, in ``promql`` or ``json``."""
-    [block] = re.findall(rf"```{language}\n(.*?)\n```", PAGE.read_text(), re.DOTALL)
-    return str(block)
+def documented() -> Any:
+    """The annotation as the manual has it."""
+    [block] = re.findall(r"```json\n(.*?)\n```", PAGE.read_text(), re.DOTALL)
+    return json.loads(block)
 
 
 def written(first: str) -> Any:
@@ -114,7 +114,7 @@ def written(first: str) -> Any:
 def documented_annotation(namespace: str, workload: str) -> Expression:
     """The manual's query, with a team's own names in it. Its values are times in milliseconds."""
     labels = f'namespace="{namespace}", workload="{workload}"'
-    text = documented("promql").replace('namespace="shop", workload="web"', labels)
+    text = documented()["expr"].replace('namespace="shop", workload="web"', labels)
     return Expression("documented annotation", text)
 
 

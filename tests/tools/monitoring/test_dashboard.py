@@ -111,10 +111,8 @@ def test_each_links_to_the_other(path: Path) -> None:
 
 
 def test_the_manual_has_the_annotation_that_the_dashboard_uses() -> None:
-    """As a query and as JSON."""
     expected = kills.annotation('namespace="shop", workload="web"')
-    assert documented("promql") == expected["expr"]
-    assert expected.items() <= json.loads(documented("json")).items()
+    assert expected.items() <= documented().items()
 
 
 @BOTH

@@ -7,7 +7,6 @@ this walks their types.
 from __future__ import annotations
 
 import importlib
-import json
 from collections.abc import Callable, Iterator
 from enum import Enum
 from functools import cache
@@ -91,7 +90,7 @@ def test_it_is_valid(path: Path) -> None:
 
 def test_the_annotation_of_the_manual_is_valid() -> None:
     """People paste it into their own dashboards."""
-    assert list(errors(json.loads(documented("json")), models.AnnotationQuery, "")) == []
+    assert list(errors(documented(), models.AnnotationQuery, "")) == []
 
 
 @pytest.mark.parametrize(
