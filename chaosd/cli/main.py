@@ -24,11 +24,10 @@ from chaosd.cli.output import (
     print_error,
     print_problems,
 )
+from chaosd.cli.start import FINDING_COMMANDS
 
 INTERRUPTED = 130
 _READ_ONLY_COMMANDS = frozenset(name for name, entry in COMMANDS.items() if entry.panel == INSPECT)
-_FINDING_COMMANDS = frozenset({"risks", "blockers"})
-"""These exit 1 when they find something, so any failure exits 2, as with grep and diff."""
 
 
 class Commands(Group):
@@ -49,16 +48,10 @@ class Commands(Group):
                 describe_error(error, read_only=ctx.invoked_subcommand in _READ_ONLY_COMMANDS)
             )
             is_typo = isinstance(error, SignInFailed) and error.named
-            is_usage_error = is_typo or ctx.invoked_subcommand in _FINDING_COMMANDS
+            is_usage_error = is_typo or ctx.invoked_subcommand in FINDING_COMMANDS
             raise typer.Exit(EXIT_USAGE if is_usage_error else EXIT_FAILURE) from None
         except KeyboardInterrupt:
             raise typer.Exit(INTERRUPTED) from None
-        except MemoryError:
-            if ctx.invoked_subcommand not in _FINDING_COMMANDS:
-                raise
-        # Only here has the traceback let go of what filled the memory.
-        print_error("the input is too large for the available memory: scan less of it at once")
-        raise typer.Exit(EXIT_USAGE)
 
 
 class _ChaosdCommands(Commands):

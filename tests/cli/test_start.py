@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 import sys
 import uuid
@@ -12,20 +11,21 @@ from pathlib import Path
 import pytest
 import yaml
 
-from chaosd.cli.start import MIB, choose_slots, read_memory_limit, take_slot, wait_for_slot
+from chaosd.cli.pod_memory import MIB
+from chaosd.cli.start import choose_share, choose_slots, take_slots, wait_for_slots
 
 linux_only = pytest.mark.skipif(sys.platform != "linux", reason="pods run on Linux")
 
 
 def count_admitted(stack: ExitStack, prefix: str, command: str, limit: int) -> int:
     """Start ten commands, and return how many of them run at once."""
-    holders = [take_slot(choose_slots([command], limit), prefix) for _ in range(10)]
-    return len([stack.enter_context(holder) for holder in holders if holder])
+    groups = [take_slots(choose_slots(command, limit), prefix) for _ in range(10)]
+    return len([[*map(stack.enter_context, holders)] for holders in groups if holders])
 
 
 @linux_only
 @pytest.mark.parametrize(
-    ("mib", "ordinary", "urgent"), [(128, 1, 1), (256, 1, 1), (512, 3, 3), (768, 3, 7)]
+    ("mib", "ordinary", "urgent"), [(128, 1, 1), (256, 1, 1), (512, 2, 3), (768, 3, 3)]
 )
 @pytest.mark.parametrize("command", ["halt", "undo"])
 def test_ordinary_commands_leave_room_for_urgent_ones(
@@ -45,39 +45,41 @@ def test_ten_halts_run_at_once_under_the_limit_of_the_chart() -> None:
         assert count_admitted(stack, uuid.uuid4().hex, "halt", limit) == 10
 
 
-def test_priority_depends_on_the_command_and_not_its_arguments() -> None:
-    limit = 256 * MIB
-    assert not choose_slots(["run", "chaosd.yaml"], limit)
-    assert choose_slots(["attempt", "run"], limit) == choose_slots(["status"], limit)
-    assert choose_slots(["explain", "halt"], limit) == choose_slots([], limit)
+@pytest.mark.parametrize(("mib", "share"), [(256, 96), (512, 96), (768, 144), (2048, 576)])
+def test_a_share_is_what_the_manual_says(mib: int, share: int) -> None:
+    assert choose_share(mib * MIB) == share * MIB
+
+
+def test_all_shares_fit_beside_the_daemon_and_a_halt() -> None:
+    for limit in range(304 * MIB, 40_000 * MIB, 16 * MIB):
+        shares = len(choose_slots("explain", limit)) * choose_share(limit)
+        assert shares + (160 + 48) * MIB <= limit
 
 
 @linux_only
 def test_a_killed_command_frees_its_slot(capsys: pytest.CaptureFixture[str]) -> None:
     prefix = uuid.uuid4().hex
     code = (
-        "from chaosd.cli.start import wait_for_slot\n"
-        f"holder = wait_for_slot(range(1), prefix={prefix!r}); print(flush=True); input()"
+        "from chaosd.cli.start import wait_for_slots\n"
+        f"held = wait_for_slots([range(1)], bool, prefix={prefix!r}); print(flush=True); input()"
     )
     with subprocess.Popen(
         [sys.executable, "-c", code], stdin=subprocess.PIPE, stdout=subprocess.PIPE
     ) as other:
         assert other.stdout.readline()
         with pytest.raises(SystemExit, match="this one did not run"):
-            wait_for_slot(range(1), 0, prefix)
+            wait_for_slots([range(1)], lambda: True, 0, prefix)
         assert "waiting for other commands" in capsys.readouterr().err
         other.kill()
-    wait_for_slot(range(1), 0, prefix).close()
+    wait_for_slots([range(1)], lambda: True, 0, prefix)[0].close()
 
 
-@pytest.mark.parametrize(
-    ("text", "limit"), [("268435456\n", 256 * MIB), ("max\n", None), (f"{2**63 - 4096}\n", None)]
-)
-def test_the_limit_is_read_from_either_cgroup_version(
-    tmp_path: Path, text: str, limit: int | None
-) -> None:
-    (tmp_path / "limit").write_text(text)
-    assert read_memory_limit([str(tmp_path / "missing"), str(tmp_path / "limit")]) == limit
+@linux_only
+def test_a_command_that_waits_holds_no_part_of_a_group() -> None:
+    prefix = uuid.uuid4().hex
+    with take_slots([range(1, 2)], prefix)[0]:
+        assert not take_slots([range(2)], prefix)
+        take_slots([range(1)], prefix)[0].close()
 
 
 def test_a_waiting_command_has_imported_no_library() -> None:
@@ -88,20 +90,3 @@ def test_a_waiting_command_has_imported_no_library() -> None:
     )
     ran = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert ran.stdout.split() == ["chaosd"]
-
-
-@pytest.mark.parametrize(
-    ("command", "host", "gives_way"),
-    [("status", "pod", True), ("halt", "pod", False), ("run", "pod", False), ("status", "", False)],
-)
-def test_ordinary_commands_in_a_pod_leave_the_cpu_to_the_daemon(
-    command: str, host: str, gives_way: bool
-) -> None:
-    code = (
-        "import os, sys; from chaosd.cli.start import give_way\n"
-        "before = os.nice(0); give_way(sys.argv[1:]); print(before, os.nice(0))"
-    )
-    environ = {**os.environ, "KUBERNETES_SERVICE_HOST": host}
-    output = subprocess.check_output([sys.executable, "-c", code, command], env=environ)
-    before, after = map(int, output.split())
-    assert after == (min(before + 15, 19) if gives_way else before)
