@@ -49,7 +49,8 @@ _DOUBTS = {
     " compare that with",
     Doubt.UNANSWERED: "{source} counted no response to {extra:,} requests, so callers may have"
     " timed out",
-    Doubt.OTHER_KILL: "another kill hit the workload in the same minutes",
+    Doubt.OTHER_KILL: "{figures}, but another kill at that time may have caused them",
+    Doubt.SHARED: "{figures}, but they may be those of another Service with a similar name",
 }
 
 
@@ -124,7 +125,7 @@ def _choose_fix(counts: SourceCounts, moments: Moments) -> str:
 
 def _describe_errors(reading: Reading, counted: Counted) -> str:
     """Give the figures of a reading that speaks against the workload."""
-    if reading.doubt not in (None, Doubt.OTHER_KILL):
+    if reading.doubt:
         return _describe_doubt(reading)
     counts, share = reading.counts, reading.counts.before.share
     usual = f"{share:.2%} of requests failed before" if share else "there were none before"

@@ -8,13 +8,16 @@ Other kills have an allowance. Callers that wait for timeouts produce few errors
 allowance of a minute or less also did harm if a fifth of its requests still fail in the fourth
 minute.
 
-Errors can have other causes, so harm fails a kill only if the last such kill did harm too.
+Errors can have other causes, so harm fails a kill only if the last such kill did harm too, and no
+other workload was killed beside all of them.
 
 Harm is neither found nor ruled out if:
 
 - there were too few errors to be sure, or an eviction has less than 3 minutes of baseline
 - the kill's allowance exceeds 2 minutes, or it has one and errors began in the minute before it
 - two kills of the workload overlapped, and either has an allowance
+- the errors came during another kill in its namespace, or of a part of the cluster
+- the gateway may count another Service under the same name
 - the eviction shortened the grace period, chaosd restarted, or Prometheus returned a warning
 
 It can be found, but not ruled out, if:
@@ -80,6 +83,7 @@ class Doubt(Enum):
     NO_BASELINE = auto()
     UNANSWERED = auto()
     OTHER_KILL = auto()
+    SHARED = auto()
 
 
 class Reading(Struct, frozen=True, gc=False):
@@ -104,9 +108,9 @@ def judge_traffic(counted: Counted) -> Reading | None:
 
 
 def is_harm_repeated(counted: Counted) -> bool:
-    """Whether this kill did harm, and the last one like it did too."""
+    """Whether this kill and the last one like it did harm, which no other kill explains."""
     reading = judge_traffic(counted) if counted.follows_harm else None
-    return reading is not None and reading.level is Level.HARM
+    return reading is not None and reading.level is Level.HARM and not counted.suspects
 
 
 def _judge_source(counts: SourceCounts, counted: Counted) -> Reading:
@@ -117,6 +121,8 @@ def _judge_source(counts: SourceCounts, counted: Counted) -> Reading:
         reading = compare_costly(counts, unavoidable)
     else:
         reading = _compare_graceful(counts, counted.pods)
+    if reading.level is Level.HARM and counts.may_be_shared:
+        return Reading(counts, Level.SUSPECT, Doubt.SHARED)
     if reading.level in (Level.HARM, Level.SUSPECT):
         return reading
     if counts.has_gap:  # it also makes requests look unanswered

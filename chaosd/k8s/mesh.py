@@ -89,7 +89,9 @@ MESHES = (
         requests=Source(
             "Istio",
             "istio_requests_total",
-            ('reporter!="destination",destination_service=~"{service}[.]{namespace}[.]svc.*"',),
+            (
+                'reporter!="destination",destination_service=~"{service}[.]{namespace}[.]svc([.].*)?"',
+            ),
             (
                 'response_code=~"5..|429|0"',
                 f'grpc_response_status=~"{GRPC_ERRORS}"',

@@ -6,7 +6,7 @@ kills answers them all, so that they can't disagree about what happened:
     What is open?                   ``TrackRecords.known_failures``
     May this kill be repeated?      ``TrackRecord.sparing``
     Is a harsher one earned?        ``TrackRecord.reasons``, for ``after``
-    Whose turn is it?               ``TrackRecord.draw``, for ``draw: evidence``
+    Whose turn is it?               ``TrackRecord.draw``
 
 For example, web failed its last eviction. It is spared from another, and hasn't earned a crash.
 Once its setup changes, the queue puts its retest first. The rules are pure, and are in
@@ -46,7 +46,7 @@ from chaosd.kill.history_cache import HistoryCache, PieceCache
 from chaosd.kill.measurement_plan import Subject
 from chaosd.kill.spare import Sparing
 from chaosd.kill.survey import ReadCandidates, read_candidates
-from chaosd.ledger.ledger import Ledger
+from chaosd.ledger.ledger import UNKNOWN, Ledger
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.draw import lowest
@@ -75,7 +75,8 @@ class TrackRecord:
         self._now = now
         callers = self.sparing.callers
         has_queue = policy.draw == "evidence"
-        self._turns = Turns(policy, past, now, long_ago, policies, callers) if has_queue else None
+        self._retests = Turns(policy, past, now, long_ago, policies, callers)
+        self._turns = self._retests if has_queue else None
 
     def reasons(self, candidate: Candidate, *, is_drawn: bool = False) -> Reasons:
         """Why earlier kills speak against this one. ``is_drawn``: nobody has named the workload."""
@@ -121,7 +122,7 @@ class TrackRecord:
         """The first ``depth`` candidates. Chance decides between those in the same place."""
         turns = self._turns
         if turns is None:
-            return lowest(eligible, seed, action_id, depth)
+            return self._draw_at_random(eligible, seed, action_id, depth)
         may_retest = turns.may_retest()
         retests: dict[str, tuple[Candidate, Change]] = {}
 
@@ -145,6 +146,21 @@ class TrackRecord:
         first = lowest(due, seed, action_id, depth // 2, retest_place)
         return [*{candidate.key: candidate for candidate in (*first, *queue)}.values()][:depth]
 
+    def _draw_at_random(
+        self, eligible: Iterable[Candidate], seed: str, action_id: str, depth: int
+    ) -> list[Candidate]:
+        """Harm in real traffic comes first: by chance, its second kill could take months."""
+        harmed = {kill.workload for kill in self._past.all if kill.awaits_repeat}
+        if not (harmed and self._retests.may_retest()):
+            return lowest(eligible, seed, action_id, depth)
+
+        def place(candidate: Candidate) -> Sequence[float]:
+            name = str(candidate.workload)
+            change = self._retests.possible_fix(name, UNKNOWN) if name in harmed else None
+            return (change is not Change.NONE,)
+
+        return lowest(eligible, seed, action_id, depth, place)
+
 
 class _Stored(Struct, frozen=True):
     """The history. ``long_ago`` has the last kill in each workload's totals, in Unix seconds."""
@@ -158,6 +174,13 @@ def _has_falls(stored: _Stored, ledger: Ledger) -> bool:
     return any(kill.beside and kill.beside.bystanders.hurt for kill in stored.kills) or any(
         has_hurt_others(intent.shown) for intent in ledger.all_intents()
     )
+
+
+def _has_recent_harm(stored: _Stored, ledger: Ledger, now: datetime) -> bool:
+    """Whether real traffic showed harm in any kill that a retest could still confirm."""
+    return any(
+        kill.awaits_repeat and now - kill.at <= EVIDENCE_SPAN for kill in stored.kills
+    ) or any(intent.shown.real_errors for intent in ledger.all_intents())
 
 
 class TrackRecords:
@@ -181,7 +204,12 @@ class TrackRecords:
         now, zone = self._clock.now(), configuration.windows.zone
         self._prepare_cache(zone, needs_all=policy.goes_by_results)
         stored = self._read_for(policy, ledger)
-        if not (policy.goes_by_results or policy.spare_failed or _has_falls(stored, ledger)):
+        has_harm = _has_recent_harm(stored, ledger, now)
+        if has_harm and not self._keeps_all:  # any later kill may have been its retest
+            self._prepare_cache(zone, needs_all=True)
+            stored = self._read_for(policy, ledger)
+        needs_past = policy.goes_by_results or policy.spare_failed or has_harm
+        if not (needs_past or _has_falls(stored, ledger)):
             return TrackRecord(policy, PastKills(()), now, {})  # judging kills takes time
         past = self._add_ledger(stored, ledger, dry_run=policy.dry_run)
         sparing = Sparing.of(policy, KnownFailures(past.all, ledger.forgiven, now, zone))

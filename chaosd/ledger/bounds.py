@@ -27,7 +27,7 @@ from chaosd.ledger.node_pods import MAX_NOTED, Fate, NodePods, Wait, bound_daemo
 from chaosd.ledger.packing import to_json
 from chaosd.ledger.partial_drain import MAX_CHOSEN, MAX_NAMED, PartialDrain
 from chaosd.ledger.shown import Bystanders, Shown, Weakness
-from chaosd.ledger.traffic import MAX_SOURCES
+from chaosd.ledger.traffic import MAX_SOURCES, MAX_SUSPECTS
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped
 
@@ -217,7 +217,11 @@ def bound_shown(shown: Shown, own: str, most: int = MAX_TEXT_BYTES) -> Shown:
         witnesses=_by_valid_key(shown.witnesses, own),
         real_errors=_by_valid_key(shown.real_errors, own),
         traffic={
-            workload: replace(counted, sources=counted.sources[:MAX_SOURCES])
+            workload: replace(
+                counted,
+                sources=counted.sources[:MAX_SOURCES],
+                suspects=counted.suspects[:MAX_SUSPECTS],
+            )
             for workload, counted in _by_valid_key(shown.traffic, own).items()
         },
         changes={

@@ -19,6 +19,8 @@ TAIL = 60.0
 """The last seconds of ``AFTER``. By then, the errors that a kill must cost have been counted."""
 MAX_SOURCES = 10
 """Of how many gateways and meshes the record of one workload has counts."""
+MAX_SUSPECTS = 50
+"""How many other workloads are kept as possible causes of a workload's errors."""
 MAX_DUE = 10**8
 """More seconds after a kill may not fit into a date."""
 
@@ -74,6 +76,8 @@ class SourceCounts(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Whether the errors include attempts that the gateway retried."""
     lacks_unrouted: bool = False
     """Whether they leave out the requests for which there was no Ready pod."""
+    may_be_shared: bool = False
+    """Whether chaosd couldn't read what would rule out that they include another Service's."""
     who: str = "users"
     """Whose requests it sees."""
     why: str | None = None
@@ -104,7 +108,11 @@ class Counted(Struct, frozen=True, rename="camel", omit_defaults=True):
     was_emptied: bool = False
     """Whether its Service was seen without a Ready pod."""
     has_other_kill: bool = False
-    """Whether a kill of another cost hit the workload in the same minutes."""
+    """Whether a kill of another cost hit the workload in the same minutes, or its errors came
+    during a kill in its namespace, or of a part of the cluster."""
+    suspects: tuple[str, ...] = ()
+    """The hashes of other namespaces' workloads that were killed during its errors, in this kill
+    and in each earlier one of a row with harm. It may depend on them."""
     pods: Annotated[int, Meta(ge=1)] = 1
     """How many pods shared the requests."""
     follows_harm: bool = False

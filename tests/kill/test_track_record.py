@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import timedelta
 
+import pytest
 from msgspec.structs import replace
 
 from chaosd.api_client.documents import history_documents
@@ -15,10 +16,12 @@ from chaosd.kill.track_record import TrackRecords
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.worker import Worker
+from chaosd.victims.draw import lowest
 from chaosd.victims.target import Candidate
 from tests.evidence.kills import DOWN, KEPT, OLD, WEB, checked
 from tests.support.scenes.cluster_side import NAMESPACE, connection
 from tests.support.scenes.scene import Scene, configured, policy
+from tests.support.traffic import counted
 
 EVICT = policy(spare_failed=True)
 CRASH = policy("crash", action=Action.CRASH, after=("evict",))
@@ -26,14 +29,20 @@ CONFIGURATION = configured(EVICT, CRASH)
 CANDIDATE = Candidate(WEB, WorkloadKey.parse(WEB)).with_revision(OLD)
 
 
-def after_evictions(*checks):
-    """Return a scene whose history has an eviction of web on each of the last days, at noon."""
+def after_evictions(*checks, traffic=()):
+    """Return a scene whose history has an eviction of web on each of the last days, at noon.
+
+    ``traffic`` has the real traffic of the last ones, newest first.
+    """
     scene = Scene()
     noon = scene.now().replace(hour=12)
     kills = [
         replace(checked(days, check), at=noon - timedelta(days=days))
         for days, check in enumerate(reversed(checks), 1)
     ]
+    for index, figures in enumerate(traffic):
+        shown = replace(kills[index].shown, traffic={WEB: figures})
+        kills[index] = replace(kills[index], shown=shown)
     connected = connection(scene.sandbox, scene.clock)
     history_documents(connected.api, NAMESPACE)[0].create(Piece(0).plus(kills).encode(), {})
     return scene, TrackRecords(connected.history, connected.clock)
@@ -69,6 +78,26 @@ def test_a_queue_still_has_the_last_history_if_reading_all_of_it_fails():
     ]
     record = records.of(policy(draw="evidence"), Ledger(), CONFIGURATION)
     assert record.draw([CANDIDATE, *untested], "seed", "id", 10)[-1] == CANDIDATE
+
+
+@pytest.mark.parametrize(
+    ("traffic", "is_first"),
+    [
+        ([counted(90)], True),
+        ([counted(0)], False),
+        ([counted(0), counted(90)], False),
+        ([counted(90, follows_harm=True), counted(90)], False),
+    ],
+)
+def test_harm_in_real_traffic_earns_a_retest_with_every_default(traffic, is_first):
+    _, records = after_evictions(KEPT, KEPT, traffic=traffic)
+    names = (WEB, *(f"{WEB}-{n}" for n in range(30)))
+    candidates = [Candidate(name, WorkloadKey.parse(name)) for name in names]
+    record = records.of(policy(), Ledger(), configured(policy()))
+    for action_id in "abcde":
+        by_chance = lowest(candidates, "seed", action_id, 10)
+        drawn = record.draw(candidates, "seed", action_id, 10)
+        assert drawn[0].key == WEB if is_first else drawn == by_chance
 
 
 def test_unreadable_totals_hide_no_unclean_exit_from_a_queue():

@@ -11,7 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.api_client.cluster import ClusterClient
-from chaosd.config.model import Action, Select
+from chaosd.config.model import Action, Select, TargetKind
 from chaosd.config.model import Prometheus as Server
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.cascades import describe_bystanders, find_falls
@@ -19,19 +19,22 @@ from chaosd.evidence.codes import FAILS, KEEPS_FAILING
 from chaosd.evidence.completeness import is_complete
 from chaosd.evidence.judged_figures import judge_figures
 from chaosd.evidence.traffic_findings import find_real_errors
+from chaosd.evidence.traffic_rule import Level, is_harm_repeated, judge_traffic
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.action_state import Role
-from chaosd.ledger.ledger import Intent
+from chaosd.ledger.ledger import Intent, workload_hash
 from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, Shown
-from chaosd.ledger.traffic import AFTER
+from chaosd.ledger.traffic import AFTER, Counted
 from chaosd.measure.aftermath.watch import Aftermath
 from chaosd.measure.traffic.bystanders import MAX_SERVICES, BystanderTraffic
 from chaosd.measure.traffic.cost import is_mixed_with_another_kill, unavoidable_seconds
 from chaosd.measure.traffic.watch import HitService, RealTraffic
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
+from tests.evidence.kills import KEPT
 from tests.evidence.outputs import record_of
 from tests.measure.aftermath import SELDOM
+from tests.measure.front_door.routes import install, route
 from tests.outputs.witness_stories import SOUND
 from tests.support import scenarios
 from tests.support.scenes.helper_side import HELPER, HELPERS
@@ -64,6 +67,15 @@ SERVICES = {
     "falling": failing(-40, 999),
     "later": failing(64, 999),
 }
+_ENVOY = 'envoy_cluster_upstream_rq_xx{envoy_response_code_class="CLASS",envoy_cluster_name='
+NAMESAKES = {
+    'traefik_service_requests_total{code="CODE",service="shop-web-api-80@kubernetes"}': failing(
+        0, 3
+    ),
+    _ENVOY + '"httproute/shop/routed/rule/0"}': failing(0, 0),
+    _ENVOY + '"httproute/shop/routed/rule/1"}': failing(0, 3),
+}
+"""Series whose names don't say which Service they count."""
 
 
 def killed_twice(second: int) -> tuple[float, float]:
@@ -84,6 +96,14 @@ def scrapes(killed: float) -> Iterator[str]:
             total = 0.0
             for second in range(-1200, int(AFTER) + 300):
                 if second % 15 == 0 and total:
+                    yield f"{series} {int(total)} {killed + second:.0f}"
+                total += rates(second)[index]
+    for name, rates in NAMESAKES.items():
+        for index, code in enumerate((200, 502)):
+            total = 0.0
+            for second in range(-1200, int(AFTER) + 300):
+                if second % 15 == 0 and total:
+                    series = name.replace("CODE", str(code)).replace("CLASS", str(code // 100))
                     yield f"{series} {int(total)} {killed + second:.0f}"
                 total += rates(second)[index]
     # A second gateway that sees no errors must not clear what the first one leaves in doubt.
@@ -278,11 +298,11 @@ def test_real_errors_outlast_a_rollback_that_drops_the_figures(
     assert bool(find_real_errors(stripped, f"shop/Deployment/{name}")) is has_errors
 
 
-def add_earlier_harm(shop: Shop, place: str) -> None:
+def add_earlier_harm(shop: Shop, place: str, intent: Intent, **figures: Any) -> None:
     """Record an eviction with real errors 5 minutes earlier, in the ledger or in the history."""
-    intent, context = only(shop.scene), shop.process.context
+    context = shop.process.context
     at = intent.reserved_at - timedelta(minutes=5)
-    traffic = {intent.workload: counted(30)}
+    traffic = {intent.workload: replace(counted(30), **figures)}
     times = dict.fromkeys(("reserved_at", "settled_at", "verdict_at", "closed_at"), at)
     earlier = replace(intent, id="earlier", recovered_at=at, shown=Shown(traffic=traffic), **times)
     if place == "history":
@@ -299,11 +319,131 @@ def test_harm_in_two_kills_in_a_row_fails_the_second(
     shop = Shop(server, killed, name)
     second = only(shop.scene).id
     shop.hit(name)
-    add_earlier_harm(shop, place)
+    add_earlier_harm(shop, place, only(shop.scene))
     shop.count_all()
     intent = shop.process.context.store.newest().ledger.find(second)
     assert intent is not None
     assert assess(record_of(intent)).outcome == "failed"
+
+
+def add_other_kill(shop: Shop, workload: str, seconds: float, **fields: Any) -> None:
+    """Record a kill of another workload that took 10 s, so many ``seconds`` after the shop's."""
+    intent = only(shop.scene)
+    at = intent.reserved_at + timedelta(seconds=seconds)
+    ends = ("settled_at", "verdict_at", "recovered_at", "closed_at")
+    times = dict.fromkeys(ends, at + timedelta(seconds=10))
+    fields = times | {"workload": workload, "uids": {}, "workloads": ()} | fields
+    other = replace(intent, id="other", reserved_at=at, **fields)
+    shop.process.context.change(lambda old: replace(old, outcomes={**old.outcomes, "other": other}))
+
+
+def read_traffic(shop: Shop, intent_id: str) -> Counted:
+    shop.count_all()
+    intent = shop.process.context.store.newest().ledger.find(intent_id)
+    assert intent is not None
+    return intent.shown.traffic[intent.workload]
+
+
+def level_of(traffic: Counted) -> Level | None:
+    reading = judge_traffic(traffic)
+    return reading and reading.level
+
+
+DATABASE, THEIRS = "shop/Deployment/db", "other/Deployment/db"
+SERVED = Shown(checks={DATABASE: KEPT})
+
+
+@pytest.mark.parametrize(
+    ("name", "other", "seconds", "fields", "level"),
+    [
+        ("brief", DATABASE, 1, {}, Level.SUSPECT),
+        ("brief", DATABASE, -30, {}, Level.SUSPECT),
+        ("brief", DATABASE, 1, {"shown": SERVED, "action": Action.CRASH}, Level.SUSPECT),
+        ("brief", THEIRS, 1, {"target": TargetKind.CONTROL_PLANE}, Level.SUSPECT),
+        ("brief", DATABASE, 1, {"shown": SERVED}, Level.HARM),
+        ("brief", DATABASE, 1, {"dry_run": True}, Level.HARM),
+        ("brief", DATABASE, 50, {}, Level.HARM),  # the errors were over by then
+        ("brief", DATABASE, -120, {}, Level.HARM),
+        ("brief", THEIRS, 1, {}, Level.HARM),
+        ("quiet", DATABASE, 1, {}, Level.CALM),
+    ],
+)
+def test_errors_are_no_harm_if_a_kill_of_a_dependency_may_explain_them(
+    server, killed, name, other, seconds, fields, level
+):
+    shop = Shop(server, killed, name)
+    own = only(shop.scene).id
+    shop.hit(name)
+    add_other_kill(shop, other, seconds, **fields)
+    assert level_of(read_traffic(shop, own)) is level
+
+
+@pytest.mark.parametrize(("earlier", "is_repeat"), [(THEIRS, False), ("third/Deployment/db", True)])
+def test_harm_does_not_repeat_if_another_namespace_lost_the_same_workload_each_time(
+    server: Server, killed: float, earlier: str, is_repeat: bool
+) -> None:
+    shop = Shop(server, killed, "brief")
+    intent = only(shop.scene)
+    shop.hit("brief")
+    add_other_kill(shop, THEIRS, 1)
+    add_earlier_harm(shop, "history", intent, suspects=(workload_hash(earlier),))
+    assert is_harm_repeated(read_traffic(shop, intent.id)) is is_repeat
+
+
+@pytest.mark.parametrize(
+    ("namespace", "service", "level"),
+    [
+        ("shop-web", "api", Level.UNKNOWN),
+        ("shop-web", "cart", Level.HARM),
+        ("shop", "web", Level.HARM),  # it has no port "api-80"
+    ],
+)
+def test_errors_blame_nobody_if_traefik_has_one_name_for_two_services(
+    server: Server, killed: float, namespace: str, service: str, level: Level
+) -> None:
+    shop = Shop(server, killed, "web-api")
+    scenarios.deployment(shop.scene.cluster, namespace, service, 1)
+    scenarios.endpoints(shop.scene.cluster, namespace, service)
+    shop.hit("web-api")
+    assert level_of(read_traffic(shop, only(shop.scene).id)) is level
+
+
+def test_errors_are_no_harm_if_a_namesake_cant_be_ruled_out(server: Server, killed: float) -> None:
+    shop = Shop(server, killed, "web-api")
+    shop.scene.fault(do="status", status=403, path="namespaces/shop-web/", count=99)
+    shop.hit("web-api")
+    assert level_of(read_traffic(shop, only(shop.scene).id)) is Level.SUSPECT
+
+
+def test_a_bystander_is_not_named_for_the_errors_of_a_namesake(
+    server: Server, killed: float
+) -> None:
+    shop = Shop(server, killed, "quiet")
+    scenarios.deployment(shop.scene.cluster, "shop-for", "good", 1)
+    scenarios.endpoints(shop.scene.cluster, "shop-for", "good")
+    bystanders = shop.count().bystanders
+    assert bystanders is not None
+    named = {hurt.workload.rpartition("/")[2] for hurt in bystanders.hurt}
+    assert named & {"for-good", "minute"} == {"minute"}
+
+
+@pytest.mark.parametrize(
+    ("backends", "level"),
+    [
+        ([[{"name": "routed"}], [{"name": "routed"}]], Level.HARM),
+        ([[{"name": "routed"}], [{"name": "api"}]], Level.CALM),
+        ([[{"name": "routed"}], [{"name": "routed", "namespace": "other"}]], Level.CALM),
+        ([[{"name": "api"}], [{"name": "routed"}, {"name": "canary"}]], None),
+    ],
+)
+def test_envoy_gateway_counts_only_the_rules_that_lead_to_the_service(
+    server: Server, killed: float, backends: list[Any], level: Level | None
+) -> None:
+    shop = Shop(server, killed, "routed")
+    rules = [{"backendRefs": references} for references in backends]
+    install(shop.scene.cluster, route("shop/routed") | {"spec": {"rules": rules}})
+    shop.hit("routed")
+    assert level_of(read_traffic(shop, only(shop.scene).id)) is level
 
 
 @pytest.mark.parametrize("name", ["brief", "uncounted"])

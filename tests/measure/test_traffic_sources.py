@@ -87,6 +87,7 @@ SERIES: dict[str, Curve] = {
     istio("l7", 'grpc_response_status="0"').replace('"source"', '"waypoint"'): steady,
     istio("grpc", 'grpc_response_status="0"'): steady,
     istio("grpc", 'grpc_response_status="14"'): burst,
+    istio("web", 'response_flags="UC"').replace(".svc.cluster.local", ".svc-hub.example"): burst,
     istio("cut", 'response_flags="-"'): steady,
     istio("cut", 'response_flags="UC"'): burst,
     istio("not-found", 'grpc_response_status="0"'): steady,

@@ -22,6 +22,12 @@ from chaosd.ledger.shown import Served
 from chaosd.ledger.traffic import Counted, RealErrors
 from chaosd.ledger.witnessed import Witnessed
 
+_MAY_BE_CHANCE = "That may be chance, but if it happens again, the next test fails"
+_BESIDE_OTHER_KILL = (
+    "Another kill at that time may be the cause. If it happens again without that one, the test"
+    " fails"
+)
+
 
 class RealTrafficCheck(AdditionalCheck):
     """Doubts a pass if real requests failed, and fails the kill if that repeats.
@@ -62,7 +68,8 @@ class RealTrafficCheck(AdditionalCheck):
             if is_harm_repeated(counted):
                 why = f"{seen}. Real requests failed in the previous such test too"
                 return AdditionalResult(Effect.FAILS, why=why)
-            why = f"{seen}. That may be chance, but if it happens again, the next test fails"
+            doubt = _BESIDE_OTHER_KILL if counted.suspects else _MAY_BE_CHANCE
+            why = f"{seen}. {doubt}"
         elif self._code == KEEPS_FAILING:
             why = "real traffic had more errors than this kill explains"
         elif self._code:

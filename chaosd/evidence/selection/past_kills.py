@@ -146,7 +146,7 @@ def summarize_for_sparing(kills: Iterable[Kill], zone: str = "UTC") -> list[Past
     """Summarize only what ``spareFailed`` needs, for a chaosd without ``after`` or a queue.
 
     A pass hides all earlier results of the same test, so of a thousand passes only one is kept,
-    besides the few in which bystanders are compared.
+    besides the few in which bystanders are compared, or whose harm has yet to repeat.
     """
     summaries = [summary for kill in kills for summary in _summarize_without_record(kill, zone)]
     passes = sorted((kill for kill in summaries if kill.ends_sparing), key=lambda kill: kill.at)
@@ -157,6 +157,7 @@ def summarize_for_sparing(kills: Iterable[Kill], zone: str = "UTC") -> list[Past
         for kill in summaries
         if kill.worker
         or kill.freeze
+        or kill.awaits_repeat
         or (kill.beside and kill.id in compared)
         or (kill.tested_kind and kill.at >= last_passes.get(_test_of(kill), kill.at))
     ]

@@ -38,6 +38,7 @@ from chaosd.measure.service.services import ServiceSlice
 from chaosd.measure.timing import to_boot
 from chaosd.measure.traffic.cost import seconds_until_next_kill, unavoidable_seconds_of_callers
 from chaosd.measure.traffic.count import Window, count_steps, steps_of, summarize
+from chaosd.measure.traffic.namesakes import Namesakes
 from chaosd.measure.traffic.store import STEP, InDoubtError, RequestCounter, Store
 from chaosd.measure.traffic.watch import Process, find_prometheus, read_intents
 
@@ -59,8 +60,9 @@ class _Survey:
     seconds.
     """
 
-    def __init__(self, store: Store, unavoidable: float, alone: float) -> None:
+    def __init__(self, api: Api, store: Store, unavoidable: float, alone: float) -> None:
         self._store = store
+        self._names = Namesakes(api, store)
         self._unavoidable = unavoidable
         self._alone = alone
 
@@ -74,7 +76,7 @@ class _Survey:
     def count_errors(self, namespace: str, service: str, ports: Sequence[str]) -> int | None:
         """Count a Service's errors if the kill doesn't explain them, else 0; None if unknown."""
         try:
-            counters = self._store.find_counters(namespace, service, ports)
+            counters = self._names.find_counters(namespace, service, ports)
         except InDoubtError:
             return None
         results = []
@@ -98,7 +100,7 @@ class _Survey:
         is_whole = not (counts.has_gap or find_unanswered(counts, self._unavoidable))
         if level is Level.CALM and is_whole:
             return 0
-        if level is not Level.HARM:
+        if level is not Level.HARM or counts.may_be_shared:
             raise InDoubtError("no clear result")
         first = count_steps(timeline, steps_of(0, max(1.0, self._alone)))
         if not is_clearly_worse(first, counts.before.share):
@@ -137,7 +139,7 @@ class BystanderTraffic:
         killed = Victims.around(intent, intents.values()).workloads
         calm = {key: pods for key, pods in calm.items() if str(key) not in killed}
         alone = seconds_until_next_kill(intent, intents.values())
-        survey = _Survey(store, unavoidable_seconds_of_callers(intent), alone)
+        survey = _Survey(self._api, store, unavoidable_seconds_of_callers(intent), alone)
         errors = self._count_errors(survey, calm) if survey.can_tell else {}
         if not errors:
             return

@@ -24,7 +24,15 @@ from chaosd.ledger.traffic import (
     Requests,
     SourceCounts,
 )
-from chaosd.measure.traffic.store import STEP, InDoubtError, RequestCounter, Steps, Store, Timeline
+from chaosd.measure.traffic.store import (
+    STEP,
+    InDoubtError,
+    RequestCounter,
+    Sharing,
+    Steps,
+    Store,
+    Timeline,
+)
 
 MAX_LOOKBACK = 3 * BEFORE
 """For how many seconds a baseline reaches back, if earlier kills took up the time since."""
@@ -86,6 +94,7 @@ def summarize(
         has_gap=timeline.has_gap,
         has_retries=source.is_fallback,
         lacks_unrouted=source.lacks_unrouted,
+        may_be_shared=counter.sharing is Sharing.UNKNOWN,
         who=source.who,
         why=timeline.why,
     )

@@ -11,6 +11,7 @@ from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.history.records import Kill
 from chaosd.history.revision import has_same_setup
 from chaosd.ledger.ledger import Intent, Result
+from chaosd.ledger.traffic import Counted
 from chaosd.measure.traffic.count import MAX_LOOKBACK
 
 
@@ -31,21 +32,23 @@ def time_earlier_kills(
     return [(max(began, -2 * MAX_LOOKBACK), end) for began, end in spans if end > -MAX_LOOKBACK]
 
 
-def follows_harm(kill: Kill, others: Iterable[Kill], withdrawals: Sequence[int]) -> bool:
-    """Whether real traffic showed harm in the last kill like this one, with the same setup.
+def find_earlier_harm(
+    kill: Kill, others: Iterable[Kill], withdrawals: Sequence[int]
+) -> Counted | None:
+    """Return the real traffic of the last kill like this one, if it had harm and the same setup.
 
     ``withdrawals`` are the times at which a person forgave the workload, in Unix seconds.
     """
     like = (other for other in others if _is_same_test(kill, other) and _was_over(other, kill))
     last = max(like, key=lambda other: other.at, default=None)
     if last is None or kill.at - last.at > EVIDENCE_SPAN:
-        return False
+        return None
     is_forgiven = last.at.timestamp() < max(withdrawals, default=0)
     if is_forgiven or not has_same_setup(last.revision, kill.revision):
-        return False
+        return None
     # The assessment leaves out harm that somebody else's change may have caused.
     has_harm = any(each.code in (FAILS, KEEPS_FAILING) for _, each in assess(last).weaknesses)
-    return has_harm and last.workload in last.shown.traffic
+    return last.shown.traffic.get(last.workload) if has_harm else None
 
 
 def _is_same_test(kill: Kill, other: Kill) -> bool:

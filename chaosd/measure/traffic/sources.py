@@ -4,15 +4,26 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from itertools import accumulate
 
 from msgspec.structs import replace
 
 from chaosd.k8s.mesh import MESHES
 from chaosd.k8s.request_counters import GRPC_ERRORS, Source
 
-__all__ = ["SOURCES", "Source", "selectors_for"]
+__all__ = [
+    "ENVOY_GATEWAY",
+    "SOURCES",
+    "TRAEFIK",
+    "Source",
+    "is_traefik_name_of",
+    "list_traefik_namespaces",
+    "selector_of_rules",
+    "selectors_for",
+]
 
-
+TRAEFIK, ENVOY_GATEWAY = "Traefik", "Envoy Gateway"
+"""The sources whose names for a Service may be those of another one too."""
 _DNS_LABEL = re.compile("[a-z0-9-]{1,63}")
 """The names of namespaces and Services. None of these characters has a meaning in a selector."""
 _HTTP_ERRORS = "5..|429|499"
@@ -25,7 +36,7 @@ _LOOK_ALIKE = f".+-{_HASH}-svc-.+-{_HASH}-svc-.+"
 # pod it answers 503, or drops the route and answers 404.
 # pkg/middlewares/metrics/metrics.go and pkg/server/router/router.go of Traefik
 _TRAEFIK_ROUTERS = Source(
-    "Traefik",
+    TRAEFIK,
     "traefik_router_requests_total",
     (
         'exported_service=~"{traefik}",exported_service!~"{look_alike}"',
@@ -38,7 +49,7 @@ _TRAEFIK_ROUTERS = Source(
 # becomes a direct response of 500 or 503, which no cluster counts.
 # internal/gatewayapi/route.go of Envoy Gateway
 _ENVOY_GATEWAY = Source(
-    "Envoy Gateway",
+    ENVOY_GATEWAY,
     "envoy_cluster_upstream_rq_xx",
     ('envoy_cluster_name=~"httproute/{namespace}/{service}/rule/.+"',),
     ('envoy_response_code_class="5"',),
@@ -99,6 +110,26 @@ def selectors_for(source: Source, namespace: str, service: str, ports: Sequence[
         )
         for selector in source.selectors
     ]
+
+
+def selector_of_rules(namespace: str, route: str, rules: Sequence[int]) -> str:
+    """Envoy Gateway's selector for some rules of an HTTPRoute, by their positions."""
+    positions = "|".join(map(str, rules))
+    return f'envoy_cluster_name=~"httproute/{namespace}/{route}/rule/({positions})(/.+)?"'
+
+
+def list_traefik_namespaces(name: str) -> list[str]:
+    """The namespaces that one of Traefik's names may begin with, before a Service and a port."""
+    words = re.split(f"-{_HASH}-svc-", name.partition("@")[0], maxsplit=1)[-1].split("-")
+    prefixes = accumulate(words[:-2], lambda prefix, word: f"{prefix}-{word}")
+    return [prefix for prefix in prefixes if _DNS_LABEL.fullmatch(prefix)]
+
+
+def is_traefik_name_of(name: str, namespace: str, service: str, ports: Sequence[str]) -> bool:
+    """Whether Traefik may give this name to a Service whose ports have these names."""
+    if not _DNS_LABEL.fullmatch(service) or _normalized(service) not in _normalized(name):
+        return False
+    return bool(re.fullmatch(_traefik_names(namespace, service, ports), name))
 
 
 def _traefik_names(namespace: str, service: str, ports: Sequence[str]) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from enum import Enum, auto
 from functools import cached_property
 
 from msgspec import Struct
@@ -36,12 +37,21 @@ class InDoubtError(Exception):
     """The numbers that Prometheus gives may not be those of this Service; the message says why."""
 
 
+class Sharing(Enum):
+    """Whether the series of a Service may have the requests of another one too."""
+
+    NO = auto()
+    UNKNOWN = auto()
+    YES = auto()
+
+
 class RequestCounter(Struct, frozen=True):
     """The series in which a source counts one Service. ``scrape``: the seconds between samples."""
 
     source: Source
     selectors: tuple[str, ...]
     scrape: int
+    sharing: Sharing = Sharing.NO
 
 
 class Timeline(Struct, frozen=True):
@@ -98,9 +108,20 @@ class Store:
         results = self._query(f"max(count_over_time({series}[{_SAMPLED}s]))")
         return _check_number(sum(each.value for each in results))
 
+    def list_service_names(self, counter: RequestCounter) -> set[str]:
+        """Return what a counter's series have in the label ``service``, as their source set it."""
+        names = set()
+        for labels in counter.selectors:
+            series = f"count_over_time({self._series(counter.source.metric, labels)}[{_SAMPLED}s])"
+            for each in self._query(f"count by (exported_service, service) ({series})"):
+                names.add(each.labels.get("exported_service") or each.labels.get("service", ""))
+        return names
+
     def read(self, counter: RequestCounter, before: float, after: float) -> Timeline:
         """Read a counter from ``before`` seconds before a kill, which was ``after`` seconds ago."""
         source = counter.source
+        if counter.sharing is Sharing.YES:
+            raise InDoubtError(f"{source.name}'s metrics have the same name for another Service")
 
         def read_steps(*metrics: tuple[str, str]) -> Steps:
             steps: dict[int, float] = defaultdict(float)

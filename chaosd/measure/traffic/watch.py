@@ -8,7 +8,7 @@ Service, that wait ends at once.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from functools import partial
 from threading import Event
 from typing import Protocol
@@ -35,7 +35,9 @@ from chaosd.measure.client.dial import Start
 from chaosd.measure.timing import to_boot
 from chaosd.measure.traffic.cost import excused_seconds, is_mixed_with_another_kill
 from chaosd.measure.traffic.count import Window, count_service
-from chaosd.measure.traffic.earlier import follows_harm, time_earlier_kills
+from chaosd.measure.traffic.earlier import find_earlier_harm, time_earlier_kills
+from chaosd.measure.traffic.namesakes import Namesakes
+from chaosd.measure.traffic.other_kills import with_other_kills
 from chaosd.measure.traffic.store import MAX_SCRAPE, InDoubtError, RequestCounter, Store
 
 _INGESTION = 5.0
@@ -104,6 +106,7 @@ class RealTraffic:
 
     def __init__(self, process: Process, api: Api, start: Start) -> None:
         self._process = process
+        self._api = api
         self._clock = api.clock
         self._start = start
 
@@ -148,8 +151,8 @@ class RealTraffic:
         """Return figures for each workload, or why there are none."""
         nothing = {str(service.workload): Counted() for service in services}
         try:
-            store = Store(client, server)
-            lookups = [_find_counters(store, service, sampled_at) for service in services]
+            names = Namesakes(self._api, Store(client, server))
+            lookups = [_find_counters(names, service, sampled_at) for service in services]
             counted = [each for each in lookups if each.counters]
             return nothing | self._wait_and_count(intent_id, counted, client, server)
         except InDoubtError as doubt:
@@ -184,8 +187,9 @@ class RealTraffic:
                 excused_seconds(intent, name),
                 service.emptied,
                 is_mixed_with_another_kill(intent, name, intents.values()),
-                max(1, service.pods),
+                pods=max(1, service.pods),
             )
+            counted = with_other_kills(counted, intent, service.workload, intents.values())
             is_own = name == intent.workload
             traffic[name] = self._with_earlier_harm(intent, counted) if is_own else counted
         return traffic
@@ -196,10 +200,15 @@ class RealTraffic:
         if not (reading and reading.level is Level.HARM and kill and last):
             return counted
         recent, withdrawals = newest_kills(last.ledger), last.ledger.withdrawals(kill.workload)
-        with suppress(CallFailed):  # the ledger has the newest kills
+        try:
             known = KnownKills(recent, self._process.history.kills(lambda _: None), None)
-            return replace(counted, follows_harm=follows_harm(kill, known.all(), withdrawals))
-        return replace(counted, follows_harm=follows_harm(kill, recent.values(), withdrawals))
+            earlier = find_earlier_harm(kill, known.all(), withdrawals)
+        except CallFailed:  # the ledger has the newest kills
+            earlier = find_earlier_harm(kill, recent.values(), withdrawals)
+        if earlier is None:
+            return counted
+        suspects = tuple(each for each in counted.suspects if each in earlier.suspects)
+        return replace(counted, follows_harm=True, suspects=suspects)
 
 
 def _with_real_errors(shown: Shown) -> Shown:
@@ -208,8 +217,8 @@ def _with_real_errors(shown: Shown) -> Shown:
     return replace(shown, real_errors={name: errors for name, errors in by_name.items() if errors})
 
 
-def _find_counters(store: Store, service: HitService, sampled_at: float) -> _Counters:
-    counters = store.find_counters(service.workload.namespace, service.name, service.ports)
+def _find_counters(names: Namesakes, service: HitService, sampled_at: float) -> _Counters:
+    counters = names.find_counters(service.workload.namespace, service.name, service.ports)
     return _Counters(service, counters, sampled_at - service.since)
 
 

@@ -23,7 +23,7 @@ from chaosd.ledger import changes
 from chaosd.ledger.ledger import Intent, Revision
 from chaosd.ledger.shown import Bystanders, Moments
 from chaosd.ledger.traffic import Counted, Requests, SourceCounts
-from chaosd.measure.traffic.earlier import follows_harm
+from chaosd.measure.traffic.earlier import find_earlier_harm
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.outputs.metrics.new_results import NewResults
 from tests.evidence.every_kill import KILLS
@@ -126,12 +126,12 @@ def test_only_the_last_kill_of_that_kind_and_setup_counts(
     earlier: list[Kill], is_repeat: bool
 ) -> None:
     kill = kill_at(0, HARM)
-    assert follows_harm(kill, [*earlier, kill], ()) is is_repeat
+    assert bool(find_earlier_harm(kill, [*earlier, kill], ())) is is_repeat
 
 
 def test_forgiving_ends_the_row() -> None:
     kill = kill_at(0, HARM)
-    assert not follows_harm(kill, [kill_at(-1, HARM)], [int(kill.at.timestamp()) - 60])
+    assert not find_earlier_harm(kill, [kill_at(-1, HARM)], [int(kill.at.timestamp()) - 60])
 
 
 def test_one_harmful_kill_earns_one_retest() -> None:
