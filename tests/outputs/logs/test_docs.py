@@ -64,8 +64,13 @@ def told(notice: KubeEvent) -> str:
 
 @pytest.mark.parametrize(("number", "scene"), list(enumerate(LOGGED)))
 def test_the_documented_log_lines_match_a_run(number: int, scene: Callable[[], Scene]) -> None:
-    """The examples in docs/logs-and-events.md are what the engine logs, to the letter."""
-    assert blocks("json")[number] == scene().out.getvalue()
+    """The examples are what the engine logs, to the letter. The page names the other lines."""
+    shown = blocks("json")[number].splitlines()
+    logged = scene().out.getvalue().splitlines()
+    assert shown == [line for line in logged if line in shown]
+    page = (DOCS / "logs-and-events.md").read_text()
+    events = [msgspec.json.decode(line)["event"] for line in logged]
+    assert [event for event in events if f"`{event}`" not in page] == []
 
 
 def test_the_documented_events_match_a_run() -> None:
