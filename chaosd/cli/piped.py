@@ -20,7 +20,15 @@ from chaosd.api_client.installation import (
 from chaosd.cli.output import InvalidConfigError, note
 from chaosd.loading.document import Problem
 from chaosd.loading.sources import is_override
-from chaosd.risks.files.documents import MAX_BYTES, Unreadable, read_documents, read_text, split
+from chaosd.risks.files.documents import (
+    MAX_BYTES,
+    TOO_LARGE,
+    Unreadable,
+    read_documents,
+    read_text,
+    refuse_large_file,
+    split,
+)
 
 SOURCE = "stdin"
 _API_VERSION = re.compile(rb'^[ -]*apiVersion:|"apiVersion" *:', re.MULTILINE)
@@ -43,9 +51,11 @@ def read_piped() -> Installed | bytes:
     Only those with ``valueFrom`` are taken from here, or all if the ConfigMap comes alone.
     """
     try:
-        content = sys.stdin.buffer.read(MAX_BYTES + 1) if sys.stdin else b""
+        stream = sys.stdin.buffer if sys.stdin else io.BytesIO()
+        refuse_large_file(stream)
+        content = stream.read(MAX_BYTES + 1)
         if len(content) > MAX_BYTES:
-            raise Unreadable(f"it is larger than {MAX_BYTES // 1024**3} GiB")
+            raise Unreadable(TOO_LARGE)
         text = read_text(io.BytesIO(content))
         if not text.strip():
             raise Unreadable("empty: did the command before the pipe fail?")

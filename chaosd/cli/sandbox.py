@@ -19,7 +19,7 @@ from chaosd.daemon.process import make_process
 from chaosd.daemon.web import listen, serve
 from chaosd.daemon.wiring import connect
 from chaosd.interfaces import Loaded
-from chaosd.loading.load import FileSettings
+from chaosd.loading.load import FileSettings, read_file
 from chaosd.outputs.logs.reporter import Reporter
 from chaosd.outputs.metrics.metrics import Metrics
 from chaosd.risks.night import NightlyScanner
@@ -166,9 +166,9 @@ class _Installed(FileSettings):
 
     def load(self) -> Loaded:
         """Copy the file into the ConfigMap, then load it."""
-        with suppress(OSError, UnicodeDecodeError):
-            content = self._file.read_bytes()
-            text = content.decode(json.detect_encoding(content))  # UTF-8 or UTF-16
-            with self._cluster.edit("configmaps", NAMESPACE, _CONFIG) as item:
-                item["data"] = {"chaosd.yaml": text}
+        with suppress(UnicodeDecodeError):
+            if isinstance(content := read_file(self._file), bytes):
+                text = content.decode(json.detect_encoding(content))  # UTF-8 or UTF-16
+                with self._cluster.edit("configmaps", NAMESPACE, _CONFIG) as item:
+                    item["data"] = {"chaosd.yaml": text}
         return super().load()

@@ -37,6 +37,10 @@ Schema = Any
 """A pydantic core schema or a JSON schema. Both are plain data."""
 
 _MAX_QUOTED_LENGTH = 60
+_MAX_CRON_LENGTH = 1000
+"""Enough to list every value of every field."""
+_MAX_REGEX_LENGTH = 50_000
+"""Compiling one of this length takes about 0.2 s."""
 _SEPARATOR = "[, ]+"
 
 
@@ -378,7 +382,13 @@ def _parse_country(code: str) -> str:
     return code
 
 
+def _check_length(written: str, most: int) -> None:
+    if len(written) > most:
+        raise ValueError(f"longer than {most:,} characters: write a shorter one")
+
+
 def _parse_cron(written: str) -> Cron:
+    _check_length(written, _MAX_CRON_LENGTH)
     return Cron(_CRON_MACROS.get(written.strip().lower()) or unwrap_weekdays(written))
 
 
@@ -398,6 +408,7 @@ def _parse_month_days(value: object) -> object:
 
 
 def _parse_regex(written: str) -> str:
+    _check_length(written, _MAX_REGEX_LENGTH)
     try:
         re.compile(written)
     except (re.error, OverflowError, RecursionError) as error:

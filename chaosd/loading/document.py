@@ -6,9 +6,7 @@ Scalars are read as in YAML 1.2: ``09:00``, ``no`` and ``2026-12-18`` stay text.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from dataclasses import dataclass, field
-from itertools import count
 from typing import cast
 
 import yaml
@@ -19,19 +17,15 @@ from yaml.reader import ReaderError
 
 from chaosd.config.types import KeyPath, quote
 from chaosd.k8s.meta import without_null
-
-MAX_FILE_BYTES = 1024 * 1024
-"""The most that a ConfigMap can hold."""
-
-_MAX_VALUES = 20_000
-"""The most keys and values in a file, with aliases expanded."""
-
-_TOO_LARGE = (
-    f"larger than {MAX_FILE_BYTES // 1024} KiB (the limit of a ConfigMap), nested too deeply,"
-    f" or more than {_MAX_VALUES} keys and values with aliases expanded: write less, and no anchor"
-    " that contains itself"
+from chaosd.loading.size import (
+    LARGER_THAN_CONFIG_MAP,
+    MAX_FILE_BYTES,
+    TOO_DEEP,
+    TooLarge,
+    check_size,
 )
-_PLAIN_KEY = re.compile(r"[A-Za-z_][A-Za-z0-9_-]*")
+
+_PLAIN_KEY = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,252}")
 
 _TAG = "tag:yaml.org,2002:"
 _MERGE = f"{_TAG}merge"
@@ -152,12 +146,13 @@ def read(content: str | bytes) -> Document:
     line = None
     try:
         if len(content) > MAX_FILE_BYTES:
-            raise OverflowError
+            raise TooLarge(f"{LARGER_THAN_CONFIG_MAP}: write less")
+        _check_size(content)
         loader = _Loader(content)
         root = _read_root(loader)
         if root is not None:
             document.lines[()] = root.start_mark.line + 1
-            _record_lines(document, root, (), count(1))
+            _record_lines(document, root, ())
             document.value = without_null(loader.construct_document(root))
         return document
     except ReaderError as error:
@@ -174,12 +169,22 @@ def read(content: str | bytes) -> Document:
             number = text.count("\n", 0, at) + 1
             hints.insert(0, f"; line {number} has a no-break space, so type a plain one there")
         message = f"not YAML: {yaml_error}{''.join(hints[:1])}"
-    except (OverflowError, RecursionError):
-        message = _TOO_LARGE
-    except (AttributeError, LookupError, ValueError):
+    except TooLarge as error:
+        line, message = error.line, str(error)
+    except RecursionError:  # through aliases
+        message = TOO_DEEP
+    except (AttributeError, LookupError, OverflowError, ValueError):
         message = "a tag such as !!int doesn't fit its value: remove the tag"
     document.problems.append(Problem("", line, message))
     return document
+
+
+def _check_size(content: str | bytes) -> None:
+    """Check the limits with libyaml, which is much faster. Raises TooLarge, or PyYAML's errors."""
+    try:
+        check_size(yaml.parse(content, getattr(yaml, "CBaseLoader", _Loader)))
+    except (yaml.YAMLError, UnicodeError):  # libyaml refuses some JSON, and explains less
+        check_size(yaml.parse(content, _Loader))
 
 
 def _read_root(loader: _Loader) -> Node | None:
@@ -196,21 +201,19 @@ def _read_root(loader: _Loader) -> Node | None:
     return root
 
 
-def _record_lines(document: Document, node: Node, path: KeyPath, counter: Iterator[int]) -> None:
+def _record_lines(document: Document, node: Node, path: KeyPath) -> None:
     """Record the line of each key and item under a node, and report duplicate keys."""
-    if next(counter) > _MAX_VALUES:
-        raise OverflowError
     if isinstance(node, SequenceNode):
         for number, item in enumerate(node.value):
             document.lines[*path, number] = item.start_mark.line + 1
-            _record_lines(document, item, (*path, number), counter)
+            _record_lines(document, item, (*path, number))
     elif isinstance(node, MappingNode):
         first_lines: dict[str, int] = {}
         # Merge keys go first, so that a key that overrides a merged one keeps its own line.
         for key, value in sorted(node.value, key=lambda pair: pair[0].tag != _MERGE):
             if key.tag == _MERGE:
                 for merged in value.value if isinstance(value, SequenceNode) else [value]:
-                    _record_lines(document, merged, path, counter)
+                    _record_lines(document, merged, path)
             elif isinstance(key, ScalarNode):
                 key.tag = f"{_TAG}str"  # even if the key looks like a number
                 key_path = (*path, key.value)
@@ -222,4 +225,4 @@ def _record_lines(document: Document, node: Node, path: KeyPath, counter: Iterat
                     document.problems.append(Problem(render_path(key_path), line, message))
                 else:
                     first_lines[key.value] = document.lines[key_path] = line
-                    _record_lines(document, value, key_path, counter)
+                    _record_lines(document, value, key_path)

@@ -22,9 +22,10 @@ from chaosd.config.model import EMPTY_ALLOW, Configuration, Policy, TargetKind
 from chaosd.config.types import KeyPath, Mistakes, clean_pasted, describe_value
 from chaosd.interfaces import Loaded, MountedFile
 from chaosd.loading.checks import check
-from chaosd.loading.document import MAX_FILE_BYTES, Document, Problem, read, render_path
+from chaosd.loading.document import Document, Problem, read, render_path
 from chaosd.loading.kinds import NotInstalled, describe_kind, read_options
 from chaosd.loading.schema import Json, explain_errors
+from chaosd.loading.size import MAX_FILE_BYTES
 from chaosd.loading.sources import merge_sources, select_overrides
 from chaosd.schedule.times import MeanTime
 from chaosd.schedule.week import check_hours

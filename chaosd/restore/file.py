@@ -69,12 +69,19 @@ def read_unpacked(path: Path) -> Iterator[bytes]:
             raise CheckFailed(Outcome.UNREADABLE, f"{path} is not a regular file.")
         file = stack.enter_context(path.open("rb"))
         before = os.fstat(file.fileno())
+        _refuse_large(before.st_size)
         try:
             yield from _read_pieces(file, stack)
         except CheckFailed:
             _require_unchanged(file, before)
             raise
         _require_unchanged(file, before)
+
+
+def _refuse_large(size: int) -> None:
+    if size > MAX_BYTES:
+        detail = f"It is larger than {MAX_BYTES >> 30} GiB, which no etcd database is."
+        raise CheckFailed(Outcome.NOT_A_SNAPSHOT, detail)
 
 
 def _require_unchanged(file: IO[bytes], before: os.stat_result) -> None:
@@ -91,9 +98,7 @@ def _read_pieces(file: IO[bytes], stack: ExitStack) -> Iterator[bytes]:
         source = _open_unpacked(file, stack)
         while piece := source.read(_CHUNK_BYTES):
             size += len(piece)
-            if size > MAX_BYTES:
-                detail = f"It is larger than {MAX_BYTES >> 30} GiB, which no etcd database is."
-                raise CheckFailed(Outcome.NOT_A_SNAPSHOT, detail)
+            _refuse_large(size)
             yield piece
     except EOFError:
         raise CheckFailed(Outcome.TRUNCATED, "The compressed file ends too early.") from None

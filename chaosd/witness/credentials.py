@@ -17,6 +17,8 @@ _TOLERATED_OPTION = re.compile(r"[?&](ssl_?password=[^&]*|password=(?=&|$))")
 _DRIVERS_SCHEMES = ("postgresql", "postgres", "redis", "rediss")
 _VISIBLE = "anybody who can list pods would see its password: use a file"
 
+_MAX_PASSWORD_LENGTH = 64 << 10
+
 
 class Password:
     """A password in a file, or else a given one. Raises Unusable if the file can't be read."""
@@ -42,13 +44,16 @@ class Password:
 def _read_password(file: Path) -> str:
     place = f"can't read the password file {file}"
     try:
-        text = file.read_text(encoding="utf-8-sig")
+        with file.open(encoding="utf-8-sig") as stream:
+            text = stream.read(_MAX_PASSWORD_LENGTH + 1)
     except OSError as error:
         raise Unusable(f"{place}: {error.strerror}") from None
     except UnicodeError:
         raise Unusable(f"{place}: it isn't UTF-8 text") from None
     if "\0" in text:  # as in UTF-16 without a byte order mark
         raise Unusable(f"{place}: it isn't UTF-8 text")
+    if len(text) > _MAX_PASSWORD_LENGTH:
+        raise Unusable(f"{place}: it is larger than {_MAX_PASSWORD_LENGTH >> 10} KiB")
     lines = [line for line in text.split("\n") if line.strip()]
     if not lines:
         raise Unusable(f"{place}: it is empty")

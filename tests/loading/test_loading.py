@@ -282,8 +282,8 @@ def test_a_path_without_a_file(tmp_path: Path) -> None:
         (b"dryRun:\xc2\xa0true\npolicies: []", 2, "line 1 has a no-break space"),
         (b"```yaml\npolicies: []\n```", 1, "remove the lines with Markdown's ```"),
         (b"policies: []\ncluster: \x07", 2, "which YAML forbids"),
-        (b"policies: " + b"[" * 900 + b"]" * 900, None, "nested too deep"),
-        (b"policies: [" + b"x, " * 20_000 + b"]", None, "more than 20000 keys and values"),
+        (b"policies: " + b"[" * 900 + b"]" * 900, 1, "nested more than 100 levels deep"),
+        (b"policies: [" + b"x, " * 20_000 + b"]", 1, "more than 20,000 values"),
     ],
 )
 def test_a_file_that_is_not_a_configuration(

@@ -20,6 +20,7 @@ def test_line_ends_and_a_byte_order_mark_are_not_part_of_it(tmp_path: Path, text
     ("content", "error"),
     [
         (b"\n", "is empty"),
+        pytest.param(b"x" * 70_000, "larger than 64 KiB", id="large"),
         (b"user\nhunter2\n", "more than one line"),
         ("hunter2".encode("utf-16"), "isn't UTF-8"),
         ("hunter2".encode("utf-16-le"), "isn't UTF-8"),

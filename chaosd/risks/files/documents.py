@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import io
 import json
+import os
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import IO, Any, NamedTuple
 
 import msgspec
@@ -25,6 +27,7 @@ MAX_DEPTH = 200
 MAX_ALIAS_GROWTH = 10
 """How many values the aliases of a document may add for each byte of it."""
 
+TOO_LARGE = f"it is larger than {MAX_BYTES // 1024**3} GiB, so split it"
 _TOO_DEEP = f"maps and lists are nested more than {MAX_DEPTH} levels deep"
 _USUAL_KEYS = frozenset({"apiVersion", "kind", "metadata", "spec"})
 _CHUNK = 1024**2
@@ -86,6 +89,13 @@ class Document(NamedTuple):
         return line
 
 
+def refuse_large_file(stream: IO[bytes]) -> None:
+    """Raise Unreadable if a stream is a file past the limit. A pipe's size is unknown."""
+    with suppress(io.UnsupportedOperation):
+        if os.fstat(stream.fileno()).st_size > MAX_BYTES:
+            raise Unreadable(TOO_LARGE)
+
+
 def read_text(stream: IO[bytes]) -> bytes:
     """Read UTF-8 or UTF-16 and close the stream. Returns UTF-8 with Unix line ends.
 
@@ -93,13 +103,14 @@ def read_text(stream: IO[bytes]) -> bytes:
     mark that begins a line is dropped, because files that were concatenated have several.
     Raises Unreadable or OSError.
     """
+    refuse_large_file(stream)
     source = io.BufferedReader(stream)  # type: ignore[type-var]
     text = io.BytesIO()
     with io.TextIOWrapper(source, json.detect_encoding(source.peek()), "replace") as decoded:
         while chunk := decoded.read(_CHUNK):
             text.write(chunk.encode())
             if text.tell() > MAX_BYTES:
-                raise Unreadable(f"it is larger than {MAX_BYTES // 1024**3} GiB, so split it")
+                raise Unreadable(TOO_LARGE)
     return text.getvalue().replace("\n\ufeff".encode(), b"\n")
 
 

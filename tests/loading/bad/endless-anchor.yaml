@@ -1,1 +1,1 @@
-policies: &all [*all]  # ? | nested too deeply, or more than 20000 keys and values with aliases expanded: write less, and no
+policies: &all [*all]  # ! | an anchor contains itself: remove *all
