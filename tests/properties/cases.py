@@ -76,6 +76,20 @@ class Noise(NamedTuple):
     seed: int
     errors: float = 0.0
     hangs: float = 0.0
+    at_new_pod: int | str | None = None
+    """What the first request that chaosd sends straight to the new pod happens to get."""
+
+
+class Stops(NamedTuple):
+    """chaosd's process runs for so many seconds, is then stopped for so many, and so on."""
+
+    runs: float
+    stopped: float
+
+    def resume(self, at: float) -> float:
+        """When something happens that was due ``at`` this time."""
+        into_stop = at % (self.runs + self.stopped) - self.runs
+        return at + self.stopped - into_stop if into_stop > 0 else at
 
 
 class Caller(NamedTuple):
@@ -116,6 +130,7 @@ class Case(Struct, frozen=True, repr_omit_defaults=True):
     callers: tuple[Caller, ...] = ()
     witness: Witness | None = None
     noise: Noise | None = None
+    stops: Stops | None = None
 
     def __hash__(self) -> int:
         return hash((self.action, self.pod, *self.names.values()))

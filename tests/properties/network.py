@@ -14,7 +14,7 @@ from hyperframe.frame import HeadersFrame, SettingsFrame
 
 from tests.properties.cases import PORTS, READY_PATH
 from tests.properties.virtual_time import VirtualTime
-from tests.properties.world import REPLICAS, World
+from tests.properties.world import REPLICAS, SUCCESSOR, World
 
 SERVICE_IP = "127.80.1.1"
 OWN_PATH = "/ping"
@@ -71,6 +71,7 @@ class Network:
         self.time = time
         self.calls: list[Call] = []
         self._dice = Random(world.case.noise.seed) if world.case.noise else None
+        self._at_new_pod = world.case.noise and world.case.noise.at_new_pod
 
     def connect(self, address: str, port: int, timeout: float) -> _Socket:
         return _Socket(self, address, port)
@@ -83,10 +84,13 @@ class Network:
         turn = self._dice.randrange(REPLICAS) if self._dice else None
         return self.world.route(self.time.now, turn)
 
-    def add_noise(self, answer: Answer) -> Answer:
+    def add_noise(self, answer: Answer, pod: int, view: str) -> Answer:
         noise = self.world.case.noise
         if noise is None or answer.is_error:
             return answer
+        if self._at_new_pod and (pod, view) == (SUCCESSOR, "pod"):
+            status, self._at_new_pod = self._at_new_pod, None
+            return Answer(status)
         dice = self._dice.random()
         if dice < noise.errors:
             return Answer(500)
@@ -144,7 +148,8 @@ class _Socket:
             return
         self._is_http2 |= data.startswith(b"PRI")
         path = "*" if self._is_http2 else data.split()[1].decode()
-        answer = self._network.add_noise(self._network.answer(self._pod, self._part, path))
+        answer = self._network.answer(self._pod, self._part, path)
+        answer = self._network.add_noise(answer, self._pod, self._view)
         if self._pod not in self._world.list_pods(self._network.time.now):
             answer = Answer("reset")
         elif self._view == "kept" and self._world.case.lingers and answer.status == "reset":

@@ -234,7 +234,7 @@ class _Kill:
         container = "" if case.action == "evict" else named or name_default_container(pod)
         parts = {name.container: part for part, name in case.names.items()}
         self.world = World(case, parts.get(container))
-        self.time = VirtualTime(now)
+        self.time = VirtualTime(now, case.stops.resume if case.stops else float)
         self.clock = _Clock(self.time)
         self.network = Network(self.world, self.time)
         self._api = Api(_ApiServer(Cluster(self.world), self.time), self.clock)

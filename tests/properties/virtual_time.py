@@ -12,9 +12,13 @@ _MAX_SECONDS = 1000.0
 
 
 class VirtualTime:
-    """Time passes only in :meth:`sleep`, so a run is repeatable and takes no real time."""
+    """Time passes only in :meth:`sleep`, so a run is repeatable and takes no real time.
 
-    def __init__(self, now: float) -> None:
+    ``resume`` says when a sleep really ends, given when it should.
+    """
+
+    def __init__(self, now: float, resume: Callable[[float], float] = float) -> None:
+        self._resume = resume
         self.now = now
         self.may_sleep = True
         """False while work runs on the thread of another, which a sleep would hold up."""
@@ -56,7 +60,8 @@ class VirtualTime:
     def _queue(self, seconds: float) -> Lock:
         turn = Lock()
         turn.acquire()
-        heapq.heappush(self._sleepers, (round(self.now + seconds, 6), next(self._order), turn))
+        ends = round(self._resume(self.now + seconds), 6)
+        heapq.heappush(self._sleepers, (ends, next(self._order), turn))
         return turn
 
     def _wake_next(self) -> None:

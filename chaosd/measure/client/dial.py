@@ -15,6 +15,7 @@ from threading import Condition, Event
 from msgspec.structs import replace
 
 from chaosd.api_client.clock import ServerClock
+from chaosd.evidence.noise_rule import MIN_STRETCH
 from chaosd.http import Deadline, describe_os_error
 from chaosd.ledger.shown import Method
 from chaosd.measure.client.channel import Channel, GoAway, call_health
@@ -179,7 +180,7 @@ class Dialer:
         self.controls: Mapping[str, str] = {}
         """The addresses of untouched pods, by UID. Replace the mapping; never mutate it."""
         self.victim: str | None = None
-        """The address of a pod that gets the request too, until it fails one."""
+        """The address of a pod that gets the request too, until it fails more than noise does."""
         self._of_victim: list[Sample] = []
         self._has_victim_failed = False
         self.siblings: Mapping[str, str] = {}
@@ -327,7 +328,9 @@ class Dialer:
                 with self._changed:
                     # Timed by its end: a proxy may hold a request until the application is back.
                     self._of_victim.append(replace(tried, at=self._clock.boot()))
-                    self._has_victim_failed |= bool(tried.error)
+                    is_noise = route.request.strict and tried.may_be_noise
+                    is_run = all(each.error for each in self._of_victim[-MIN_STRETCH:])
+                    self._has_victim_failed |= is_run or (bool(tried.error) and not is_noise)
         finally:
             self._end(None, None)
 

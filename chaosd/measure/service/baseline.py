@@ -6,10 +6,11 @@ All times are on the boot clock, except for timeouts, which are real seconds.
 from __future__ import annotations
 
 import math
+from itertools import pairwise
 
 from chaosd.actions import CheckName
 from chaosd.kill.measurement_plan import MeasurementPlan
-from chaosd.measure.client.dial import TIMEOUT, Dialer
+from chaosd.measure.client.dial import EVERY, TIMEOUT, Dialer
 from chaosd.measure.service.noise import is_hopeless
 from chaosd.measure.shutdown.check import Sample
 
@@ -67,5 +68,8 @@ class NoisyBaseline:
         if self._has_ended:
             return
         self._has_ended = True
-        derived = round(_TIMEOUT_FACTOR * self._dialer.slowest, 1)
+        # An answer also seems slow if chaosd itself was stopped, which leaves a gap in the tries.
+        gaps = (later.at - earlier.at for earlier, later in pairwise(self._dialer.tries()))
+        stopped = max(0.0, max(gaps, default=0.0) - 2 * EVERY)
+        derived = round(_TIMEOUT_FACTOR * (self._dialer.slowest - stopped), 1)
         self._dialer.timeout = min(max(TIMEOUT, derived), _MAX_TIMEOUT)

@@ -200,7 +200,7 @@ class ServiceSampler:
                 revision = service.subject.revision
                 check = replace(check, setup=revision.setup, stable_setup=revision.stable_setup)
             elif observed.crash and self._crash and not costs_an_outage:
-                shown = self._crash.evaluate(observed.sent)
+                shown = self._crash.evaluate(observed)
             elif not observed.crash and not costs_an_outage:
                 shown = self._evaluate_pods(service, intent, observed)
                 has_failed = check.failed and not service.why_sibling_suspect
@@ -239,8 +239,7 @@ class ServiceSampler:
         """Evaluate the victim and its successor, if they were followed."""
         if self._shutdown is None or self._end is None or self._in_flight is None:
             return Shown()
-        if observed.noise.is_seen:
-            self._shutdown.allow_for_noise(has_slow_tail=service.has_slow_tail(observed))
+        self._shutdown.allow_for_noise(has_slow_tail=service.has_slow_tail(observed))
         shown = self._shutdown.evaluate(intent, observed.kills[0])
         if (grace := _full_grace(service, intent)) is None:
             return shown

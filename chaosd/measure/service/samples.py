@@ -556,6 +556,10 @@ class ServiceSamples:
             observed.tries, kill, observed.limit.near, is_seen=self._baseline.has_failures
         )
         controls = self._list_controls(observed.sent, is_noisy=noise.is_seen)
+        # The victim gets as many requests as the Service, so it may show noise that they missed.
+        before = (tried for tried in observed.of_victim if tried.at < observed.sent)
+        if noise.is_seen or any(tried.may_be_noise for tried in before):
+            observed = replace(observed, of_victim=without_lone_failures(observed.of_victim))
         return replace(observed, tries=tries, controls=controls, noise=noise, noisy_tries=taken_out)
 
     def _list_controls(self, sent: float, *, is_noisy: bool) -> list[Sample]:
@@ -578,10 +582,12 @@ class ServiceSamples:
         return [*mark_overload(own, sent, self._recovered_at), *others]
 
     def has_slow_tail(self, observed: Observed) -> bool:
-        """Whether requests also hung before the kill, or after the workload had settled."""
+        """Whether requests were also slow before the kill, or after the workload had settled."""
+        if self._dialer.timeout > TIMEOUT:
+            return True
         settled = observed.recovered_at or math.inf
         hangs = (tried.at for tried in self._dialer.tries() if tried.has_hung)
-        return any(not observed.sent <= at < settled for at in hangs)
+        return observed.noise.is_seen and any(not observed.sent <= at < settled for at in hangs)
 
     def has_slow_controls(self, at: float) -> bool:
         """Whether a remaining pod timed out while a request that began ``at`` then waited."""

@@ -11,6 +11,7 @@ from chaosd.http import Deadline
 from chaosd.ledger.shown import Shown
 from chaosd.measure.client.channel import Channel, GoAway, call_health
 from chaosd.measure.client.dial import TIMEOUT, Start, judge_call
+from chaosd.measure.service.check import Observed
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.samples import ServiceSamples
 from chaosd.measure.shutdown.check import Sample
@@ -18,6 +19,7 @@ from chaosd.measure.shutdown.holders import peer_of
 from chaosd.measure.shutdown.in_flight import Stop
 from chaosd.measure.shutdown.kept import evaluate_crash
 from chaosd.measure.shutdown.pooled import PooledCaller
+from chaosd.measure.shutdown.proxied import Calls
 
 
 class CrashSamples:
@@ -49,16 +51,23 @@ class CrashSamples:
         """Send nothing more."""
         self._caller.close()
 
-    def evaluate(self, sent: float) -> Shown:
-        """Evaluate the calls of a crash that was ``sent`` at that time of the boot clock."""
-        return evaluate_crash(self._caller.calls, sent, self._proxy)
+    def evaluate(self, observed: Observed) -> Shown:
+        """Evaluate the calls, given what the Service check has seen of the crash."""
+        calls, has_slow_tail = self._caller.calls, self._service.has_slow_tail(observed)
+        hangs = (place for place, call in enumerate(calls.samples) if call.has_hung)
+        if not has_slow_tail and (first := next(hangs, None)) is not None:
+            # The proxy may have held it until the application was back, however long that took.
+            calls = Calls(calls.samples[: first + 1], math.inf)
+        if observed.noise.is_seen or has_slow_tail:
+            calls = calls.without_noise(has_slow_tail=has_slow_tail)
+        return evaluate_crash(calls, observed.sent, self._proxy)
 
 
 class _StayingCaller(PooledCaller):
     """Stays until an error has ended its connection. A real client then goes to the Service."""
 
     def _is_over(self, _now: float, /) -> bool:
-        if self._connection or not self._samples:
+        if self._connection or self._redials or not self._samples:
             return False
         last = self._samples[-1]
         return not (last.is_served or last.wants_slash)

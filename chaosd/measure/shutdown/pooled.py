@@ -1,7 +1,8 @@
 """Call the victim as a caller with a connection pool does. All times are on the boot clock.
 
 If the pod closes the connection, the caller reconnects only while the pod can still be routed to.
-It hangs up before the grace period ends.
+It hangs up before the grace period ends. If a request for the owner's path hangs, it dials again:
+some do in a healthy service, and a real pool would have more connections.
 
 Without a known proxy, the caller also hangs up this *kept connection* once the pod has closed its
 port and still serves, so that it doesn't keep the application from exiting.
@@ -62,6 +63,7 @@ class PooledCaller(VictimClient):
         self._ended: float | None = None
         self._is_pooled = True
         self._has_lost_track = False  # chaosd closed the last connection, and a caller might not
+        self._redials = False
 
     @property
     def calls(self) -> Calls:
@@ -89,6 +91,8 @@ class PooledCaller(VictimClient):
         return bool(self._samples) and self._samples[-1].at >= self.routed_until
 
     def _is_over(self, now: float, /) -> bool:
+        if self._redials:
+            return now >= self._stop.let_go
         if self.is_draining and any(sample.is_served for sample in self._samples[-1:]):
             return True
         if self._is_unrouted:
@@ -102,6 +106,11 @@ class PooledCaller(VictimClient):
     def _call(self, request: Request) -> None:
         at = self._clock.boot()
         sample = self._try_call(at, request) if request.grpc else self._try_get(at, request)
+        has_hung = bool(sample and sample.has_hung)
+        if self._redials and self._is_unrouted and not (has_hung or (sample and sample.status)):
+            # The pod takes no new connections, so the hang is the last that is known of it.
+            sample, self._has_lost_track = None, True
+        self._redials = has_hung and request.strict and not self._is_relayed
         if sample:  # the kill may have come while a failure was under way
             self._samples.append(replace(sample, at=self._clock.boot()) if sample.error else sample)
             if not request.grpc:
@@ -168,8 +177,3 @@ class DirectCaller(PooledCaller):
         kept = [sample for sample in self._samples if sample.is_reused or not sample.error]
         has_hung = any(sample.is_timeout for sample in kept[-1:])
         return Calls(kept, math.inf if has_hung else self._ended)
-
-    def _is_over(self, now: float, /) -> bool:
-        # After its own hang-up it dials again, since a real pool would have more connections.
-        has_hung_up = any(sample.has_hung for sample in self._samples[-1:])
-        return now >= self._stop.let_go if has_hung_up else super()._is_over(now)

@@ -25,6 +25,7 @@ from msgspec.structs import replace
 from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY, STOPS_BEFORE_PROXY
 from chaosd.evidence.limits import STOP_LIMIT
 from chaosd.ledger.shown import Shown, Weakness
+from chaosd.measure.service.noise import without_lone_failures
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import (
     MISSED_STOP,
@@ -70,6 +71,13 @@ class Calls(Struct, frozen=True):
         samples = [replace(sample, at=sample.at - killed_at) for sample in self.samples]
         ended = None if self.ended is None else self.ended - killed_at
         return replace(self, samples=samples, ended=ended)
+
+    def without_noise(self, *, has_slow_tail: bool) -> Calls:
+        """Drop single failures of the owner's path. With a slow tail, also a hang at the end."""
+        samples = without_lone_failures(self.samples)
+        if has_slow_tail and len(samples) > 1 and samples[-2].is_served and samples[-1].has_hung:
+            samples.pop()
+        return replace(self, samples=samples)
 
     def baseline_problem(self, sent: float) -> str | None:
         """Say why the answers before the kill make later ones meaningless; None if they don't."""

@@ -12,7 +12,6 @@ from chaosd.ledger.shown import Method, Shown
 from chaosd.measure.client.dial import Start
 from chaosd.measure.service.check import KillTimes
 from chaosd.measure.service.containers import ServingPod
-from chaosd.measure.service.noise import without_lone_failures
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.samples import ServiceSamples
 from chaosd.measure.shutdown.check import MISSED_STOP, Timeline
@@ -37,6 +36,8 @@ class ProxySamples:
         self._problem: str | None = None
         self.is_relayed = bool(service.subject.why_blind)
         """Whether chaosd's connections may end at a proxy on its own side."""
+        self.has_slow_tail = False
+        """Whether some requests to its Service hang without a kill."""
         may_have_proxy = serving.shape.proxy or serving.blind or serving.shape.alternative
         self._is_direct = service.route.method is Method.PATH and (
             service.senders.is_direct or not may_have_proxy
@@ -106,7 +107,7 @@ class ProxySamples:
     def _all_calls(self) -> Calls:
         calls = Calls.merge([caller.calls for caller in self._callers])
         if self._service.route.method is Method.PATH:
-            calls = replace(calls, samples=without_lone_failures(calls.samples))
+            calls = calls.without_noise(has_slow_tail=self.has_slow_tail)
         stops = [(self._sent, math.inf)] if self._service.is_readiness_path else []
         return replace(calls, samples=self._service.senders.attribute(calls.samples, stops))
 

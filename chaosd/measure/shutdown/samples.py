@@ -236,7 +236,8 @@ class ShutdownSamples:
         return None
 
     def allow_for_noise(self, *, has_slow_tail: bool) -> None:
-        """Don't hold one failed request against the successor of a service that has such anyway."""
+        """Don't hold a single 5xx against a pod, nor a single hang if its service has such ones."""
+        self._proxied.has_slow_tail = has_slow_tail
         tries = self._timeline.successor
         failures = [tried for tried in tries if tried.error]
         if len(failures) != 1 or not (lone := failures[0]).may_be_noise:
