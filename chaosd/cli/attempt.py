@@ -116,6 +116,6 @@ def describe_failure(answer: Answer) -> str:
     if intent is None:
         return f"skipped, so nothing was killed: {why}" if answer.result == SKIPPED else why
     if intent.result in (Result.REFUSED, Result.FAILED) and Kill.of(intent) is None:
-        step = f"run `chaosd explain {intent.workload}` to see whether anything still blocks it"
+        step = f"try again, and if that fails too, run `chaosd explain {intent.workload}`"
         return f"{answer.summary}\n  nothing was killed\n  next step: {step}"
     return why

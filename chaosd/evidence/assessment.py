@@ -198,11 +198,8 @@ def _worst_outcome(
         for assessed in workloads.values()
         if assessed.outcome is not Outcome.RECOVERED or has_callers(kill, assessed.workload)
     } or {Outcome.RECOVERED}
-    lacks_proof = any(
-        assessed.outcome is not Outcome.SURVIVED for assessed in _assess_doubted(kill)
-    )
     # A caller that hung changes no other workload's result, since nobody knows whom it calls.
-    if (lacks_proof or kill.shown.hung) and Outcome.SURVIVED in outcomes:
+    if (list_unproven(kill) or kill.shown.hung) and Outcome.SURVIVED in outcomes:
         outcomes.add(Outcome.RECOVERED)
     return next((outcome for outcome in _WORST_FIRST if outcome in outcomes), undecided)
 
@@ -293,6 +290,11 @@ def _assess_doubted(kill: Kill) -> Iterator[WorkloadAssessment]:
     """Judge the workloads that only a step with an unknown outcome may have hit."""
     doubted = (workload for workload in kill.maybe if workload not in kill.workloads)
     return (_assess_if_recovered(kill, workload, kill.shown) for workload in doubted)
+
+
+def list_unproven(kill: Kill) -> list[str]:
+    """List the workloads that a kill may have hit, and that keep it from a pass."""
+    return [each.workload for each in _assess_doubted(kill) if each.outcome is not Outcome.SURVIVED]
 
 
 def _is_judged_by_api(kill: Kill, workload: str) -> bool:

@@ -26,6 +26,7 @@ from chaosd.schedule.windows import (
 
 _MINUTE = timedelta(minutes=1)
 _MAX_SLOTS_COUNTED = WEEK // _MINUTE + 1
+_LEAP_CYCLE = 209 * WEEK
 
 
 def _span_to_count(schedule: Schedule) -> timedelta:
@@ -40,7 +41,7 @@ def _span_to_count(schedule: Schedule) -> timedelta:
 
 @lru_cache(maxsize=1024)  # more than a configuration has policies
 def _scheduled_per_week(policy: Policy, now: datetime, workloads: int | None = None) -> float:
-    """Count the kills that `every` or `cron` schedules in an average week, over up to a year.
+    """Count the kills that `every` or `cron` schedules in an average week.
 
     Given a number of ``workloads``, it leaves out the times at which all are in their cooldown.
     That begins at the recovery, so an attempt exactly one cooldown after a kill is too early.
@@ -60,6 +61,8 @@ def _scheduled_per_week(policy: Policy, now: datetime, workloads: int | None = N
     windows = recurring(policy.windows, monthly=isinstance(schedule, Cron))
     until = now + (YEAR if has_monthly_rule(windows) else _span_to_count(schedule))
     ordinary = dataclasses.replace(policy, schedule=schedule, windows=windows)
+    if isinstance(schedule, Cron) and not any(slots(ordinary, "", (), now, until)):
+        until = now + _LEAP_CYCLE  # its day may be 29 February
     times = [slot.at for slot in islice(slots(ordinary, "", (), now, until), _MAX_SLOTS_COUNTED)]
     if len(times) == _MAX_SLOTS_COUNTED:  # at least a week; count full weeks, to avoid bias
         until = now + (times[-1] - now) // WEEK * WEEK

@@ -35,6 +35,7 @@ from chaosd.ledger.partial_drain import PartialDrain
 from chaosd.ledger.witnessed import Baseline
 from chaosd.reasons import Reason, Reasons
 from chaosd.schedule.windows import Windows
+from chaosd.text import local
 from chaosd.victims.witness.claims import Claim
 
 
@@ -355,7 +356,7 @@ def hold_detail(intent: Intent, now: datetime) -> str | None:
     if intent.result is not Result.KILLED or intent.settled_at is None:
         return None
     until = intent.settled_at + timedelta(seconds=intent.hold)
-    return f"held until {until:%Y-%m-%dT%H:%M:%SZ}" if now < until else None
+    return f"held until {local(until, 'UTC')}" if now < until else None
 
 
 class Right(Struct, frozen=True, omit_defaults=True):

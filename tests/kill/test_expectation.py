@@ -39,6 +39,11 @@ def policy(schedule: Schedule, windows: Windows = ALWAYS, **changes: Any) -> Pol
     return dataclasses.replace(made, **changes)
 
 
+def test_a_leap_day_is_expected_in_any_year() -> None:
+    now = datetime(2028, 3, 1, tzinfo=UTC)
+    assert expectation(policy(Cron("0 10 29 2 *")), 5, (), now) == pytest.approx(1 / 209)
+
+
 def rates(n: int, mean: timedelta, gap: timedelta) -> list[Rate]:
     return [Rate(f"shop/Deployment/w{number}", mean, gap) for number in range(n)]
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from chaosd.actions import facts_of
-from chaosd.evidence.assessment import Assessment, Caveat, has_callers
+from chaosd.evidence.assessment import Assessment, Caveat, has_callers, list_unproven
 from chaosd.evidence.cascades import list_unexplained
 from chaosd.evidence.codes import (
     ALL_PODS_ON_NODE,
@@ -40,7 +40,7 @@ from chaosd.k8s.admission import find_denier
 from chaosd.k8s.meta import SYSTEM_NAMESPACE, WorkloadKey
 from chaosd.ledger.witnessed import WitnessFault
 from chaosd.ledger.worker import SIGKILLED, Hang
-from chaosd.text import as_sentence, several
+from chaosd.text import as_sentence, listed, several
 
 WAIT = "Next: wait for the result."
 _FIND_EVICTOR = (
@@ -54,8 +54,8 @@ _LET_JOBS_FINISH = (
 
 
 def step_to_explain(target: str) -> str:
-    """The next step after a refusal."""
-    return f"Next: see what blocks it: chaosd explain {target}"
+    """The next step after a refusal. Its cause may be over, as after a slow API server."""
+    return f"Next: try again. If that fails too, see what blocks it: chaosd explain {target}"
 
 
 def step_after_denial(answer: str) -> str | None:
@@ -131,6 +131,8 @@ def _step_after_pass(kill: Kill, assessment: Assessment, workload: str) -> str:
         return _FIND_EVICTOR
     if assessment.caveats:
         return "Next: find out what interfered, and repeat the test."
+    if workload == kill.workload and (unproven := list_unproven(kill)):
+        return f"Next: repeat the test, because it is unclear whether it hit {listed(unproven)}."
     if hurt := _find_hurt_by_drain(kill, assessment):
         whose = "it" if hurt.workload == workload else hurt.workload
         return (

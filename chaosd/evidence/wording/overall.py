@@ -6,6 +6,8 @@ worst result, and needs no verdict, because the measurements may be stored first
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.table import checks_of, checks_of_intent
 from chaosd.evidence.lost_dependency import find_lost_dependency
@@ -64,13 +66,21 @@ def _overall(kind: FailureKind, checks: dict[str, tuple[Check, ...]]) -> tuple[S
     if len(measured) == 1:
         return served, figures
     if worst.served in (Served.YES, Served.NO_SERVICE):
-        text = f"none of {len(measured)} workloads failed its Service check"
         if worst.witnessed:
-            text = f"none of {len(measured)} workloads failed its checks; {name} {figures}"
-        return served, text
+            return served, f"none of {len(measured)} workloads failed its checks; {name} {figures}"
+        return served, _describe_without_failure(measured.values())
     others = sum(_counted_result(other) is served for other in measured.values()) - 1
     more = f" (and {several(others, 'more workload')})" if others else ""
     return served, f"{name}{more}: {figures}"
+
+
+def _describe_without_failure(measured: Collection[Measurement]) -> str:
+    total = len(measured)
+    unchecked = sum(measurement.served is Served.NO_SERVICE for measurement in measured)
+    if unchecked == total:
+        return f"none of {total} workloads has a Service to check"
+    text = f"none of {total} workloads failed its Service check"
+    return f"{text}, but {unchecked} had no Service" if unchecked else text
 
 
 def _describe_other_cause(measurement: Measurement) -> str | None:

@@ -15,6 +15,7 @@ from chaosd.calls import CallFailed, Forbidden
 from chaosd.k8s.pods import Pod
 from chaosd.ledger.action_state import Cut, Freeze, Thaw
 from chaosd.ledger.ledger import Intent, StepState
+from chaosd.text import local
 from chaosd.victims import helper
 from chaosd.victims.pod.freeze_helpers import has_run, report_of, with_start
 from chaosd.victims.target import Undone
@@ -67,7 +68,7 @@ def end_cut(
     is_out_of_reach = pod is None and cut.frozen_at is not None
     must_end = early or cut.ending_at or (pod and pod.deleting) or _is_leaving(reads, intent)
     if is_out_of_reach or not must_end:
-        return Undone(done=False, detail=f"cut off until {ends_at:%Y-%m-%dT%H:%M:%SZ}")
+        return Undone(done=False, detail=f"cut off until {local(ends_at, 'UTC')}")
     _delete(reads, pod)
     waiting = f"waiting for the helper on node {intent.victim.node} to end"
     return Undone(False, waiting, replace(cut, ending_at=cut.ending_at or now))

@@ -27,6 +27,7 @@ from chaosd.config.model import Helper
 from chaosd.k8s.pods import Phase, Pod
 from chaosd.ledger.action_state import Freeze, Thaw
 from chaosd.ledger.ledger import Intent, StepState
+from chaosd.text import local
 from chaosd.victims.helper import MARGIN_ONCE_DELETED, rejection, termination
 from chaosd.victims.helper_owners import HelperOwners
 from chaosd.victims.pod.cut_end import is_kubelet_in_touch
@@ -122,7 +123,7 @@ def thaw(
         return Undone(done=False, detail="its helper may still be pending")
     # A pod that is being deleted must get the chance to shut down.
     if is_held and not (early or freeze.ending_at or container is _Container.DELETING):
-        return Undone(done=False, detail=f"frozen until {ends_at:%Y-%m-%dT%H:%M:%SZ}")
+        return Undone(done=False, detail=f"frozen until {local(ends_at, 'UTC')}")
     ending_at = freeze.ending_at or now
     victim = intent.victim
     frozen = Frozen(victim.path, victim.node, victim.identity, _late_until(intent, helpers))

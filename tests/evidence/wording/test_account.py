@@ -20,6 +20,7 @@ from chaosd.evidence.codes import CUTS_REQUESTS, IGNORES_SIGTERM, KEEPS_FAILING
 from chaosd.evidence.completeness import kills_being_measured
 from chaosd.evidence.wording.account import tell, tell_intent
 from chaosd.evidence.wording.history_answer import judge_kill, judge_kills
+from chaosd.evidence.wording.overall import serving_of
 from chaosd.history.answer import Answer
 from chaosd.kill.events import build_conclusion_events, build_events, build_loss_events
 from chaosd.ledger.callers import RealCallers
@@ -346,3 +347,20 @@ def test_a_missed_deadline_does_not_deny_failed_requests_that_decided_nothing():
     check = replace(REQUESTS, served=Served.NOT_MEASURED, failed=9, why="it had gaps")
     cost = tell_intent(with_shown(KILLS["down"], checks={WEB: check})).cost
     assert cost.endswith("chaosd can't tell whether it kept serving.")
+
+
+def test_a_drain_that_may_have_hit_a_store_asks_for_no_path() -> None:
+    step = tell_intent(KILLS["unclear store in a drain"]).next_step
+    assert step.endswith(f"Next: repeat the test, because it is unclear whether it hit {CART}.")
+
+
+@named_rows(
+    ("of_web", "text"),
+    {
+        "none": (Served.NO_SERVICE, "none of 2 workloads has a Service to check"),
+        "one": (Served.YES, "none of 2 workloads failed its Service check, but 1 had no Service"),
+    },
+)
+def test_a_workload_without_a_service_is_not_said_to_be_checked(of_web: Served, text: str) -> None:
+    checks = {WEB: replace(SERVED, served=of_web), CART: ServiceCheck(Served.NO_SERVICE)}
+    assert serving_of(replace(KILLS["mixed drain"], shown=Shown(checks=checks)))[1] == text
