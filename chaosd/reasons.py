@@ -638,13 +638,13 @@ class Code(OpenEnum):
         predicate="is terminating",
         step="try again when nothing is terminating",
         try_step="try again after the rollout",
-        meanings={Table.WORKLOAD: "The victim is being deleted."},
+        meanings={Table.WORKLOAD: "The victim is being deleted, or has finished."},
     )
     FINISHED = ReasonFacts(
         code="finished",
         predicate="has finished",
         step=_ANOTHER_TARGET,
-        meanings={Table.WORKLOAD: "The victim has finished."},
+        meanings={Table.WORKLOAD: "The victim is being deleted, or has finished."},
     )
     JOB_WOULD_FAIL = ReasonFacts(
         code="jobWouldFail",

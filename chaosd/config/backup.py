@@ -33,7 +33,7 @@ class BackupTls(Keys):
     """How to verify the Prometheus that knows the age of the backup."""
 
     ca: types.FilePath = ""
-    """A PEM file with the CA that signed its certificate. Empty: the system's CAs."""
+    """A PEM file with the CA that signed its certificate. By default the system's CAs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,4 +80,4 @@ class RestoreDrill(Keys):
     max_age: types.Duration = timedelta(hours=26)
     """How long a good result counts. Make it longer than the time between two drills."""
     gate: types.Flag = False
-    """`true`: etcd and node policies kill nothing unless the drill passes."""
+    """Policies for etcd and nodes kill nothing unless the drill passes."""

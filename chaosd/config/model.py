@@ -430,10 +430,10 @@ class Policy(Keys):
     that holds a Lease in its namespace."""
     take: Pods | None = None
     """With `evict`: [how many pods](pods.md#take-several-pods) of one workload go down together,
-    like `2`, `50%` or `all`. Each counts in every limit. By default one."""
+    like `2`, `50%` or `all`. By default one."""
     container: types.Container = ""
-    """With `crash` and `freeze`: the container to act on. By default the pod's default one, or
-    else its first, but never the proxy of a mesh."""
+    """With `crash` and `freeze`: the container to act on. By default the one in
+    `kubectl.kubernetes.io/default-container`, or else the first, but never the proxy of a mesh."""
     options: Annotated[Any, types.MAP] = None
     """With a plug-in's target: the plug-in's own keys."""
     grace_period_seconds: types.GraceSeconds | None = None
@@ -448,8 +448,8 @@ class Policy(Keys):
     """With `every` and `cron`: how the next victim is chosen. `evidence` is [a
     queue](report.md#the-queue) that puts possible fixes and untested workloads first."""
     after: Annotated[tuple[types.FailureName, ...], OrBare(in_schema=True)] = ()
-    """For pods: take only workloads that [survived](production.md#from-gentle-to-harsh) their last
-    failure of this kind, such as `evict`, or of each kind in a list."""
+    """For pods: take only workloads that [survived](production.md#from-gentle-to-harsh) each of
+    these kinds of failure, such as `evict`."""
     pdb: BudgetMode = BudgetMode.RESPECT
     """How the policy treats [PodDisruptionBudgets](pods.md#disruption-budgets). `exercise` evicts
     as many pods at once as a budget allows, and `bypass` ignores budgets."""
@@ -520,7 +520,7 @@ class EtcdPods(Keys):
     port: types.Port = 2379
     """The client port."""
     scheme: Literal["https", "http"] = "https"
-    """`http` is for members that serve clients without TLS."""
+    """`http` is for members without TLS."""
 
     def mistakes(self) -> Mistakes:
         if not self.labels:
@@ -593,8 +593,7 @@ class EtcdCluster(Keys):
     """The client URLs of all its members, such as `https://10.0.0.1:2379`."""
     nodes: Annotated[tuple[types.Text, ...], OrWord("none", NO_NODE)] = ()
     """The node of each endpoint, in the same order, or `none` if the members run outside this
-    Kubernetes cluster. By default chaosd matches node addresses against the members' peer URLs and
-    endpoints."""
+    Kubernetes cluster. By default chaosd goes by the nodes' addresses."""
     pods: EtcdPods | None = None
     """The members, if they are pods of this Kubernetes cluster."""
     tls: TlsFiles | None = None
@@ -720,7 +719,7 @@ class Messages(Keys):
     """A folder with one file of addresses per owner, and a file `platform` for the team that runs
     chaosd. The chart mounts the Secret `messagesSecret` there."""
     kills: types.Flag = False
-    """`true`: owners also get a message for each kill from which their workload recovered."""
+    """Also tell owners of each kill from which their workload recovered."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -732,8 +731,8 @@ class OptIn(Keys):
     value: types.OptInValue = "true"
     """The value that opts in."""
     other_values: OtherValues = "veto"
-    """What other values of the label mean: a `veto`, or nothing (`ignore`), for labels such as
-    `environment=test`. `chaosd.io/enabled` with any value other than `true` is always a veto."""
+    """Whether other values of the label are a veto. Choose `ignore` for a label such as
+    `environment=test`. Any value of `chaosd.io/enabled` but `true` is always a veto."""
 
     @property
     def labels(self) -> tuple[str, ...]:
@@ -763,7 +762,7 @@ class Configuration(Keys):
     """The top level of the configuration file."""
 
     dry_run: types.Flag = True
-    """`true`: decide and report, but kill nothing. `false`: kill."""
+    """Decide and report, but kill nothing."""
     timezone: types.Zone = "UTC"
     """The time zone of windows and schedules, such as `Europe/Berlin`."""
     cluster: types.Text = ""
@@ -771,8 +770,8 @@ class Configuration(Keys):
     page_url: types.Url | None = None
     """Where people open the status page, for [links to kills](monitoring.md#links-to-a-kill)."""
     seed: types.Filled | None = None
-    """Any text. The same seed gives the same schedule and the same random choices. By default the
-    UID of the namespace `kube-system`."""
+    """The same seed gives the same schedule and random choices. By default the UID of the namespace
+    `kube-system`."""
     namespaces: tuple[types.Namespace, ...] | None = None
     """Read only these namespaces ([namespaced mode](deploy.md#namespaced-mode)). Then `seed` is
     required, and nodes, etcd and the control plane are out of reach."""
@@ -789,7 +788,7 @@ class Configuration(Keys):
     pause_after_outage: types.DurationOrZero = timedelta(minutes=5)
     """How long nothing is killed after the API server or chaosd was down for over 15 seconds."""
     halted: types.Flag = False
-    """`true`: kill nothing new."""
+    """Kill nothing new."""
     windows: Annotated[Windows, WrittenAs(WindowKeys)] = ALWAYS
     """When kills may start."""
     limits: Limits = Limits(per_hour=6, per_day=20, concurrent=1, unrecovered=2)

@@ -53,25 +53,28 @@ def _title(path: str) -> str:
 def _section(title: str, path: str, node: Json) -> str:
     # The global limits have defaults, those of policies have none.
     defaults = keys(schema.about()).get(path, {}).get("default") or {}
+    required = node.get("required", ())
     rows, links = [], []
     for name, key_schema in keys(node).items():
-        is_required = name in node.get("required", ())
         if keys(key_schema) and name not in _GROUPS_WITH_ROWS:
-            links.append(_link(name, key_schema) + (" (**required**)" if is_required else ""))
+            links.append(_link(name, key_schema) + (" (**required**)" if name in required else ""))
             continue
         default = _default(defaults.get(name, key_schema.get("default")))
-        cells = (
-            f"`{name}`",
-            _type(key_schema),
-            "**required**" if is_required else default,
-            key_schema["description"],
-        )
-        rows.append(f"| {' | '.join(' '.join(cell.split()) for cell in cells)} |")
-    table = "\n".join(("| Key | Type | Default | Meaning |", "| --- | --- | --- | --- |", *rows))
+        note = "**Required.** " if name in required else ""
+        meaning = " ".join(key_schema["description"].split())
+        rows.append([f"`{name}`", _type(key_schema), default, note + meaning])
+    table = _table(rows)
     parts = [f"## {title}", node.get("group") or node["description"], table]
     if links:
         parts.append(f"More keys: {', '.join(links)}.")
     return "\n\n".join(parts)
+
+
+def _table(rows: list[list[str]]) -> str:
+    """The table of keys, without the columns that are empty."""
+    lines = [["Key", "Type", "Default", "Meaning"], ["---"] * 4, *rows]
+    used = [column for column in range(4) if any(row[column] for row in rows)]
+    return "\n".join(f"| {' | '.join(line[column] for column in used)} |" for line in lines)
 
 
 def _link(name: str, group: Json) -> str:
@@ -98,7 +101,7 @@ def _type(node: Json) -> str:
 
 def _default(value: object) -> str:
     if value in (None, "", []):
-        return "unset"
+        return ""
     if isinstance(value, str) and read(value).value == value:  # it needs no quotes
         return f"`{value}`"
     text = json.dumps(value)

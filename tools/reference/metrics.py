@@ -9,9 +9,8 @@ from chaosd.config.model import Action, TargetKind
 from chaosd.daemon.evidence_watch import MAX_AGE_SECONDS
 from chaosd.evidence.fleet.judgement import COMMON_FAILURES
 from chaosd.evidence.fleet.obstacles import Unjudged
-from chaosd.evidence.fleet.progress import ServiceStatus
 from chaosd.evidence.result import KillResult
-from chaosd.ledger.ledger import KEEP, Result, Verdict
+from chaosd.ledger.ledger import KEEP, Result
 from chaosd.outputs.metrics.declared import Declared
 from chaosd.outputs.metrics.expected_kills import MAX_COUNTED, MAX_TIMED
 from chaosd.outputs.metrics.kill_series import UNCLEAR, Comeback
@@ -60,7 +59,7 @@ chaosd also serves `process_*` and `python_*`. Timestamps are Unix time. If the 
 or its value is unknown.
 
 With several replicas, take the `sum` of counters, because only one process counts each kill. Take
-the `max` (or `min`) of gauges. The [alerts](../deploy/monitoring/alerts.yaml) show how. While the
+the `max` (or `min`) of gauges. While the
 ledger can't be used, gauges keep what was last read in it.
 """
 
@@ -102,11 +101,9 @@ topk by (cluster, kill_id) (1,
 
 **Workloads and weeks** have the figures of [`chaosd report`](report.md), which cover 90 days
 however long Prometheus keeps samples. The leader reads them after its first scrape, after each
-kill, and every {MAX_AGE_SECONDS / 60:.0f} minutes. In a large cluster, \
-it pauses for 100 times as long as the last read
-took, up to that interval.
+kill (later in a large cluster), and every {MAX_AGE_SECONDS / 60:.0f} minutes.
 
-When a table reaches its cap, `chaosd_rows_omitted` is above 0. The totals count every workload.
+These tables have caps, but the totals count every workload:
 
 | table | a row is | cap | kept first |
 | --- | --- | --- | --- |
@@ -131,8 +128,8 @@ _LABELS: dict[str, str] = {
     "cost": "the second line of a result: what happened; empty while it is pending",
     "next_step": "the title of the first fix, or else what would show more; may be empty",
     "reason": "[why nothing was killed](reasons.md); for candidates also `eligible`",
-    "verdict": "{verdicts}; of a recent kill also `pending`, and `{unclear}` if chaosd may not"
-    " have caused it",
+    "verdict": "a [verdict](output.md#status-result-and-standing); of a recent kill also `pending`"
+    " and `{unclear}`",
     "source": "{sources}",
     "scope": "`all` (policies together) or `policy`",
     "limit": "`perHour`, `perDay`, `minGap`, `concurrent`",
@@ -159,8 +156,8 @@ _LABELS: dict[str, str] = {
     " if a [probe](probes.md) failed, else empty",
     "problem": "what was seen, in a sentence; a probe that failed comes first",
     "fix": "the suggested fix in one line, if there is one",
-    "status": "of a service: {statuses} (only in past weeks). In `chaosd_workloads`: `weak` (it"
-    " has a known weakness), else `survived`, `unmeasured` or `untested`",
+    "status": "a service's [standing](output.md#status-result-and-standing). In `chaosd_workloads`:"
+    " `weak` (it has a known weakness), else `survived`, `unmeasured` or `untested`",
     "cause": "the code of a weakness; `notServed-crash` and so on for failed requests that no"
     " weakness explains",
     **dict.fromkeys(_IN_WORDS, "text from `chaosd report`"),
@@ -208,11 +205,9 @@ def _labels(declared: tuple[Declared, ...]) -> str:
         "actions": _codes(Action),
         "kill_results": _codes(it for it in KillResult if it is not KillResult.NOT_KILLED),
         "results": _codes(Result),
-        "verdicts": _codes(verdict.word for verdict in Verdict),
         "sources": _codes(HALT_SOURCES),
         "unclear": UNCLEAR,
         "comebacks": _codes(Comeback),
-        "statuses": _codes(ServiceStatus),
         "unjudged": _codes(Unjudged),
         "spared": _codes(Spared),
     }

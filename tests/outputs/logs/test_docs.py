@@ -122,7 +122,9 @@ def test_every_reason_of_an_event_is_explained() -> None:
         reload.step()
     made += scene.conditions.made
     page = (DOCS / "logs-and-events.md").read_text()
-    rows = re.findall(r"^\| `(\w+)` \| (Normal|Warning) \|", page, re.MULTILINE)
+    cells = re.findall(r"^\| (`[A-Z]\w+`.*?) \|", page.partition("\n## Logs")[0], re.MULTILINE)
+    reasons = re.findall(r"`(\w+)`(?: \((Warning)\))?", " ".join(cells))
+    rows = [(reason, kind or "Normal") for reason, kind in reasons]
     kinds = {(notice.reason, "Warning" if notice.warning else "Normal") for notice in made}
     cut, _ = cut_scene()
     cut.run(45)
