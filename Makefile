@@ -22,7 +22,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .PHONY: help find-python venv test lint types contracts tests test-slow test-real test-browser test-deploy \
 	test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts e2e-doors e2e-proxies e2e-callers e2e-apps e2e-churn e2e-deaths e2e-kubeadm e2e-node e2e-neighbours truth-table \
-	tools tools-go tools-deploy walks planted fmt demo bench bench-endurance bench-fleet bench-page bench-largest bench-real soak-etcd docs site pictures monitoring manifests audit lock clean
+	tools tools-go tools-deploy walks planted fmt demo bench bench-endurance bench-fleet bench-page bench-questions bench-largest bench-real soak-etcd docs site pictures monitoring manifests audit lock clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -174,6 +174,9 @@ bench-fleet: $(READY) ## Simulate a year of 300 services, and measure their repo
 
 bench-page: $(READY) ## Measure the status page of 15,000 workloads in your Chromium
 	$(BIN)/python -m tools.benchmarks page
+
+bench-questions: $(READY) ## Measure each command, page and API route with up to 10,000 Deployments (half an hour)
+	$(BIN)/python -m tools.benchmarks.questions
 
 bench-largest: $(READY) ## Measure the daemon's memory with 150,000 simulated pods (10 minutes)
 	$(BIN)/python -m tools.benchmarks largest

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.controllers import HASH_LABEL, template_hash
 from chaosd.sandbox.objects import Json, owner_reference, stamp
+from chaosd.sandbox.scenarios import TemplateOptions
 from chaosd.sandbox.statuses import container_status
 from tests.support.scenarios import namespace, node, pod_template
 
@@ -31,18 +32,18 @@ def bulk(
         node(cluster, f"node-{number:04}", zone=f"zone-{'abc'[number % 3]}", pods=100_000)
     for number in range(namespaces):
         namespace(cluster, f"ns-{number:03}")
-    fields = _managed_fields() if managed_fields else {}
+    fields = heavy_metadata() if managed_fields else {}
     opt_in_credit = 0.0
     for number in range(deployments):
         opt_in_credit += opted_in
         opt_in = opt_in_credit >= 1
         opt_in_credit -= opt_in
         home = f"ns-{number % namespaces:03}"
-        _add_deployment(cluster, _App(number, home, pods_each, nodes, opt_in, fields))
+        add_deployment(cluster, App(number, home, pods_each, nodes, opt_in, fields))
 
 
 @dataclass(frozen=True, slots=True)
-class _App:
+class App:
     """One Deployment of a large cluster."""
 
     number: int
@@ -52,14 +53,16 @@ class _App:
     opt_in: bool
     fields: Json
     """More metadata: managedFields, or nothing."""
+    template: TemplateOptions = field(default_factory=TemplateOptions)
 
     @property
     def name(self) -> str:
         return f"app-{self.number:05}"
 
 
-def _add_deployment(cluster: Cluster, app: _App) -> None:
-    template = pod_template(app.name, {"pod_opt_in": True if app.opt_in else None})
+def add_deployment(cluster: Cluster, app: App) -> Json:
+    """Add a Deployment with its ReplicaSet and its pods, and return it."""
+    template = pod_template(app.name, {**app.template, "pod_opt_in": app.opt_in or None})
     labels = dict(template["metadata"]["labels"])
     manifest: Json = {
         "metadata": _meta(app, app.name, labels, None),
@@ -95,9 +98,10 @@ def _add_deployment(cluster: Cluster, app: _App) -> None:
         node_name = f"node-{(app.number * app.pods + index) % app.nodes:04}"
         pod = {"metadata": meta, "spec": {**spec, "nodeName": node_name}, "status": status}
         cluster.add("pods", pod)
+    return deployment
 
 
-def _meta(app: _App, name: str, labels: dict[str, str], owner: Json | None) -> Json:
+def _meta(app: App, name: str, labels: dict[str, str], owner: Json | None) -> Json:
     meta: Json = {"name": name, "namespace": app.home, "labels": labels, "generation": 1}
     if owner is not None:
         meta["ownerReferences"] = [owner]
@@ -135,7 +139,7 @@ def _running_status(cluster: Cluster, spec: Json) -> Json:
     }
 
 
-def _managed_fields() -> Json:
+def heavy_metadata() -> Json:
     """About 8 KB of the bookkeeping that an API server keeps about who wrote which field."""
     leaves: Json = {f"f:field-{number:03}": {"f:value": {}, "f:mode": {}} for number in range(95)}
     entries = [

@@ -162,6 +162,10 @@ class Daemon:
         with urlopen(f"{self._page_url}/{path}", timeout=60) as response:
             return bytes(response.read())
 
+    def url(self, path: str) -> str:
+        """The address of a path, on the port that serves it."""
+        return f"{self._address if path == '/metrics' else self._page_url}{path}"
+
     def threads(self) -> int:
         """Count its threads."""
         return len([*(PROC / str(self._process.pid) / "task").iterdir()])
@@ -173,6 +177,10 @@ class Daemon:
     def memory(self) -> Memory:
         """Return its current memory use."""
         return memory_of(self._process.pid)
+
+    def reset_peak(self) -> None:
+        """Let its peak memory begin again at what it uses now."""
+        (PROC / str(self._process.pid) / "clear_refs").write_text("5")
 
     def _is_ready(self) -> bool:
         try:
