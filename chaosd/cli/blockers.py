@@ -10,12 +10,15 @@ from typing import Annotated
 import typer
 from msgspec import structs
 
+from chaosd.cli.blockers_text import list_detailed, list_sections, shorten
+from chaosd.cli.fitting import Fields, choose_fitting
 from chaosd.cli.options import AllNamespaces, FileOption
 from chaosd.cli.output import EXIT_FAILURE, UsageError
 from chaosd.cli.scans import (
     OnlyNamespace,
     OwnerLabel,
     Strict,
+    Verbose,
     fail_if_strict,
     make_reader,
     require_read,
@@ -37,13 +40,14 @@ Ignore = Annotated[
 
 
 @command
-def blockers(
+def blockers(  # noqa: PLR0913, PLR0917 - one for each option
     session: Session,
     owner_label: OwnerLabel = None,
     namespace: OnlyNamespace = None,
     all_namespaces: AllNamespaces = False,
     ignore: Ignore = None,
     strict: Strict = False,
+    verbose: Verbose = False,
     file: FileOption = None,
 ) -> None:
     """Show what will block the next node upgrade, and which workloads will be down during it.
@@ -60,20 +64,24 @@ def blockers(
     outlook = forecast_upgrade(survey, ignore or ())
     checked = count_checked(survey)
     del survey  # the scan for fixes needs its memory
-    fixed = read_fixes(session.connection.api, outlook.blockers, cluster_wide=namespace is None)
-    outlook = structs.replace(outlook, blockers=fixed)
+    shows_all = session.json or verbose
+    wanted = outlook.blockers if shows_all else list_detailed(outlook)
+    fixed = read_fixes(session.connection.api, wanted, cluster_wide=namespace is None)
+    fixes = dict(zip(wanted, fixed, strict=True))
+    outlook = structs.replace(outlook, blockers=tuple(fixes.get(it, it) for it in outlook.blockers))
     unread = reader.cluster.unread
     answer = {"outlook": outlook, "checked": checked, "skipped": list_skipped(reader)}
-    session.print_report(
-        {"source": source, **answer, "unread": unread},
-        "blockers.txt",
-        reader.now(),
-        unread,
+    fields: Fields = {
         **answer,
-        summary=_count_blocked(outlook),
-        managers=MANAGERS,
-        remedy=format_remedy,
-    )
+        **list_sections(outlook),
+        "summary": _count_blocked(outlook),
+        "managers": MANAGERS,
+        "remedy": format_remedy,
+    }
+    if not shows_all:
+        fields = choose_fitting("blockers.txt", reader.now(), "UTC", shorten(fields, outlook))
+    document = {"source": source, **answer, "unread": unread}
+    session.print_report(document, "blockers.txt", reader.now(), unread, **fields)
     fail_if_strict(strict=strict, has_gaps=bool(unread))
     if outlook.blockers:
         raise typer.Exit(EXIT_FAILURE)

@@ -6,6 +6,7 @@ from typing import Annotated
 
 import typer
 
+from chaosd.cli.fitting import MAX_LINES, Fields, choose_fitting
 from chaosd.cli.namespace_option import narrow_target
 from chaosd.cli.options import AllNamespaces, NameArgument, TargetArgument, join_name
 from chaosd.cli.output import UsageError
@@ -17,19 +18,21 @@ from chaosd.evidence.fleet.judged_workload import NO_OWNER
 from chaosd.evidence.fleet.judgement import Evidence
 from chaosd.evidence.wording.history_answer import judge_kills
 from chaosd.evidence.wording.history_text import describe_answer
-from chaosd.history.answer import DEFAULT_LIMIT, Place, Question
+from chaosd.history.answer import DEFAULT_LIMIT, Answer, Place, Question
 from chaosd.history.links import port_forward
 from chaosd.risks.evidence import read_evidence
 from chaosd.text import clipped, closest_match, listed
 
 _DATA_LIMIT = 1000
 """Kills in an answer for programs. The command may share the daemon's memory limit."""
+_SHOWN_KILLS = (DEFAULT_LIMIT, 15, 10, 5, 3, 1)
+_SHOWN_CAUSES_AND_NAMES = ((MAX_LINES, 20), (MAX_LINES, 5), (10, 5), (5, 5), (3, 3), (1, 1))
 
 At = Annotated[str, typer.Option(metavar="TIME", help="Only around this time, or on this date.")]
 Since = Annotated[str, typer.Option(metavar="DURATION", help="Only this far back, like 24h.")]
 Limit = Annotated[
     int | None,
-    typer.Option(metavar="N", min=1, help="List this many kills. Default: 20, or 1000 in JSON."),
+    typer.Option(metavar="N", min=1, help="List this many kills. Default: up to 20, or 1000 in JSON."),
 ]
 Continue = Annotated[
     str, typer.Option("--continue", metavar="TOKEN", help="Go on where the last answer ended.")
@@ -61,12 +64,12 @@ def history(  # noqa: PLR0913, PLR0917
     target = join_name(target, name)
     if not all_namespaces:
         session, target = narrow_target(session, target)
-    connection = session.connection
+    connection = session.connection.for_one_question()
     now = session.clock.now()
     zone = session.zone
-    limit = limit or (_DATA_LIMIT if session.json else DEFAULT_LIMIT)
+    most = limit or (_DATA_LIMIT if session.json else DEFAULT_LIMIT)
     try:
-        question = Question.read(target, at, since, now, zone).paged(limit, token)
+        question = Question.read(target, at, since, now, zone).paged(most, token)
     except ValueError as error:
         raise UsageError(str(error)) from None
     ledger = session.newest()
@@ -74,16 +77,21 @@ def history(  # noqa: PLR0913, PLR0917
     answer = was_it_chaosd(target, question, connection, configuration, ledger, now)
     page_url = configuration.page_url if configuration else None
     answer = judge_kills(answer.linked(page_url), ledger, now)
-    go_on = f": add --continue {answer.token}, or a higher --limit"
-    session.print_report(
-        answer,
-        "history.txt",
-        now,
-        sentences=list(describe_answer(answer, now, zone, go_on)),
-        kills=answer.kills,
-        verbose=verbose,
-        port_forward=None if page_url else port_forward(connection.namespace),
-    )
+
+    def list_fields(shown: Answer) -> Fields:
+        go_on = f": add --continue {shown.token}, or a higher --limit"
+        return {
+            "sentences": list(describe_answer(shown, now, zone, go_on)),
+            "kills": shown.kills,
+            "verbose": verbose,
+            "port_forward": None if page_url else port_forward(connection.namespace),
+        }
+
+    fields = list_fields(answer)
+    if not (session.json or limit or verbose):
+        variants = (list_fields(answer.newest(kills)) for kills in _SHOWN_KILLS)
+        fields = choose_fitting("history.txt", now, zone, variants)
+    session.print_report(answer, "history.txt", now, **fields)
 
 
 @command
@@ -127,15 +135,15 @@ def report(
         evidence = _select_owner(evidence, owner.strip())
         if not evidence.owners_complete:
             unread += ("some owner labels could not be read",)
-    session.print_report(
-        evidence,
-        "report.txt",
-        evidence.now,
-        unread,
-        evidence=evidence,
-        verbose=verbose,
-        with_names=bool(verbose or owner or target),
-    )
+    with_names = bool(verbose or owner or target)
+    fields: Fields = {"evidence": evidence, "verbose": verbose, "with_names": with_names}
+    if with_names and evidence.services > 1 and not (session.json or verbose):
+        variants = [
+            {**fields, "most_causes": causes, "most_names": names}
+            for causes, names in _SHOWN_CAUSES_AND_NAMES
+        ]
+        fields = choose_fitting("report.txt", evidence.now, session.zone, variants)
+    session.print_report(evidence, "report.txt", evidence.now, unread, **fields)
 
 
 def _select_owner(evidence: Evidence, owner: str) -> Evidence:

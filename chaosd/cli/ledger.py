@@ -11,6 +11,7 @@ import typer
 
 from chaosd.api_client.documents import LEDGER_NAME, LedgerDocument
 from chaosd.calls import CallFailed, Conflict, Forbidden
+from chaosd.cli.fitting import MAX_LINES
 from chaosd.cli.output import (
     EXIT_FAILURE,
     Failed,
@@ -39,6 +40,7 @@ from chaosd.text import escape_controls, several
 T = TypeVar("T")
 _MAX_TRIES = 5
 _MAX_LOST_LINES = 20
+_MAX_PART_BYTES = 300
 
 Raw = Annotated[bool, typer.Option("--raw", help="Print the stored text, damaged or not.")]
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Don't ask for confirmation.")]
@@ -71,8 +73,7 @@ def show(session: Session, raw: Raw = False) -> None:
             f"{inspection.ledger.revision}, {inspection.size / 1024:.1f} KiB, "
             f"{_summarize(inspection.ledger)}"
         )
-        text = msgspec.json.format(to_json(inspection.ledger), indent=1).decode()
-        print_text(escape_controls(text))
+        _print_ledger(inspection.ledger)
         _note_lost(inspection)
     if inspection.set_aside and not session.json:
         note(
@@ -84,6 +85,19 @@ def show(session: Session, raw: Raw = False) -> None:
             print_error(problem)
     if problems and (document or inspection.trusted):
         raise typer.Exit(EXIT_FAILURE)
+
+
+def _print_ledger(ledger: Ledger) -> None:
+    """Print all of a small ledger, and a line for each part of a large one."""
+    stored = to_json(ledger)
+    text = msgspec.json.format(stored, indent=1).decode()
+    if len(text.splitlines()) < MAX_LINES:
+        print_text(escape_controls(text))
+        return
+    for name, part in msgspec.json.decode(stored, type=dict[str, msgspec.Raw]).items():
+        content = escape_controls(bytes(part).decode())
+        say(f"{name}: {content if len(part) <= _MAX_PART_BYTES else f'{len(part) / 1024:.1f} KiB'}")
+    say("Of its large parts, only the size is shown. See all of it with --output json.")
 
 
 @command

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from math import inf
@@ -15,6 +15,7 @@ import typer
 
 from chaosd.calls import CallFailed
 from chaosd.cli import scans
+from chaosd.cli.fitting import Fields, choose_fitting
 from chaosd.cli.options import AllNamespaces, not_empty
 from chaosd.cli.output import EXIT_FAILURE, InvalidConfigError, UsageError, print_json, print_page
 from chaosd.cli.session import Session, command
@@ -31,9 +32,11 @@ from chaosd.risks.rules import RULES
 from chaosd.risks.scan import Reader, count_findings, format_remedy, scan_cluster
 
 _MAX_DETAILED_FINDINGS = 3
-"""How many findings of each rule are shown with their fix, unless --rule is given."""
+"""How many findings of each rule are shown with their fix, unless --rule or --verbose is given."""
 _MAX_DETAILED_NEW_FINDINGS = 20
 """The same with a baseline, where each finding has to be fixed."""
+_MAX_BRIEF_GAPS = 5
+"""How many objects that were not judged are named, where the findings need the lines."""
 
 Zone = Annotated[
     str | None,
@@ -109,6 +112,7 @@ def risks(  # noqa: PLR0913, PLR0917 - one for each option
     all_namespaces: AllNamespaces = False,
     baseline: Baseline = None,
     strict: scans.Strict = False,
+    verbose: scans.Verbose = False,
     output: Format = "text",
 ) -> None:
     """Find workloads that a kill or a drain would take down, and suggest fixes.
@@ -121,14 +125,14 @@ def risks(  # noqa: PLR0913, PLR0917 - one for each option
         from chaosd.cli.zones import forecast_zones  # noqa: PLC0415 - slow
 
         _reject_with_zone(file, baseline, output)
-        forecast_zones(session, zone, rule, namespace, owner_label, strict=strict)
+        forecast_zones(session, zone, rule, namespace, owner_label, strict=strict, verbose=verbose)
         return
     if rule is not None and rule not in RULES:
         raise UsageError(f"there is no rule {rule!r}: write one of {', '.join(RULES)}")
     if output == "sarif" and not file:
         raise UsageError("SARIF points at lines in files, so name the manifests with --file")
     known = _read_baseline(baseline) if baseline else None
-    needs_all = rule or baseline or output != "text"
+    needs_all = rule or verbose or baseline or output != "text"
     selection = _Selection(rule, inf if needs_all else _MAX_DETAILED_FINDINGS)
     if file:
         scan = _scan_files(file, selection, namespace, owner_label, with_fields=output == "sarif")
@@ -143,7 +147,7 @@ def risks(  # noqa: PLR0913, PLR0917 - one for each option
     elif session.json:
         _print_document(session, scan, comparison)
     else:
-        _print_text(scan, comparison, show_all=rule is not None)
+        _print_text(scan, comparison, show_all=verbose or rule is not None)
     scans.fail_if_unread(scan.coverage.unread_essentials)
     scans.fail_if_strict(strict=strict, has_gaps=scan.has_gaps)
     if comparison.new if comparison else findings:
@@ -271,7 +275,7 @@ def _print_text(scan: _Scan, comparison: Comparison | None, *, show_all: bool) -
     skipped_rules: dict[str, list[str]] = {}
     for rule, why in scan.coverage.skipped_rules.items():
         skipped_rules.setdefault(why, []).append(rule)
-    fields = {
+    fields: Fields = {
         "scan": scan,
         "counts": {name: count for name, count in counts.items() if count},
         "findings": shown,
@@ -280,4 +284,18 @@ def _print_text(scan: _Scan, comparison: Comparison | None, *, show_all: bool) -
         "unread": scan.unread if scan.files is None else [],
         "remedy": format_remedy,
     }
+    # A pipeline that checks files or a baseline needs each finding that it fails on.
+    if scan.files is None and not (comparison or show_all):
+        fields = choose_fitting("risks.txt", scan.now, "UTC", _shorten(fields))
     print_page("risks.txt", scan.now, "UTC", fields)
+
+
+def _shorten(fields: Fields) -> Iterator[Fields]:
+    """Show fewer findings of each rule, and then only those of the worst rules."""
+    yield fields
+    fields = {**fields, "most_gaps": _MAX_BRIEF_GAPS}
+    for most in range(_MAX_DETAILED_FINDINGS, 0, -1):
+        fields = {**fields, "findings": count_findings(fields["findings"], most)[1]}
+        yield fields
+    for rules in range(len(fields["counts"]) - 1, 0, -1):
+        yield {**fields, "most_rules": rules}

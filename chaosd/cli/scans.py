@@ -33,6 +33,9 @@ OwnerLabel = Annotated[
         metavar="KEY", callback=_check_label_key, help="The label or annotation that names owners."
     ),
 ]
+Verbose = Annotated[
+    bool, typer.Option("--verbose", help="Show everything that was found, however long that is.")
+]
 Strict = Annotated[bool, typer.Option("--strict", help="Exit 2 if anything could not be checked.")]
 
 

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import typer
 from msgspec import structs
 
 from chaosd.cli import scans
+from chaosd.cli.fitting import Fields, choose_fitting
 from chaosd.cli.output import EXIT_FAILURE, Failed, UsageError, print_page
 from chaosd.cli.session import Session
 from chaosd.findings import ZoneForecast, ZoneOutage
 from chaosd.risks.scan import MAX_FINDINGS_PER_RULE, format_remedy
 from chaosd.risks.zone_scan import NoForecast, scan_zones
 from chaosd.risks.zones.forecast import ZONE_RULES
+
+_SHOWN_PER_ZONE = (MAX_FINDINGS_PER_RULE, 10, 5, 3, 2, 1, 0)
 
 
 def forecast_zones(
@@ -22,6 +27,7 @@ def forecast_zones(
     owner_label: str | None,
     *,
     strict: bool,
+    verbose: bool,
 ) -> None:
     """Print the forecast, and exit as ``chaosd risks`` does."""
     if rule is not None and rule not in ZONE_RULES:
@@ -31,6 +37,7 @@ def forecast_zones(
     reader, source = scans.make_reader(session, namespace, owner_label)
     # A file that was named must be valid, or its etcd clusters would go unchecked.
     configuration = session.configuration if session.file else session.valid_configuration
+    needs_all = session.json or verbose or rule is not None
     try:
         forecast = scan_zones(
             session.connection.api,
@@ -38,7 +45,7 @@ def forecast_zones(
             namespace=namespace,
             owner_label=reader.cluster.owner_label,
             declared=configuration.etcd if configuration else (),
-            most=None if session.json or rule else MAX_FINDINGS_PER_RULE,
+            most=None if needs_all else MAX_FINDINGS_PER_RULE,
         )
     except NoForecast as error:
         raise Failed(str(error)) from None
@@ -47,11 +54,20 @@ def forecast_zones(
     if session.json:
         session.print_document({"source": source, "forecast": forecast})
     else:
-        fields = {"forecast": forecast, "rule": rule, "remedy": format_remedy}
+        fields: Fields = {"forecast": forecast, "rule": rule, "remedy": format_remedy}
+        if not needs_all:
+            fields = choose_fitting("zones.txt", reader.now(), "UTC", _shorten(fields, forecast))
         print_page("zones.txt", reader.now(), "UTC", fields)
     scans.fail_if_strict(strict=strict, has_gaps=bool(forecast.unjudged))
     if any(outage.findings for outage in forecast.zones):
         raise typer.Exit(EXIT_FAILURE)
+
+
+def _shorten(fields: Fields, forecast: ZoneForecast) -> Iterator[Fields]:
+    """Show fewer and fewer findings of each zone. They are sorted worst first."""
+    for most in _SHOWN_PER_ZONE:
+        zones = (structs.replace(zone, findings=zone.findings[:most]) for zone in forecast.zones)
+        yield {**fields, "forecast": structs.replace(forecast, zones=tuple(zones))}
 
 
 def _only(rule: str, forecast: ZoneForecast) -> ZoneForecast:

@@ -8,6 +8,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from enum import Enum, auto
 from heapq import nlargest
+from itertools import islice
+from typing import Self
 from zoneinfo import ZoneInfo
 
 from msgspec import Struct, field
@@ -228,6 +230,14 @@ class Answer(Struct, frozen=True, rename="camel"):
             return True
         return None if self.unsure else False
 
+    def newest(self, most: int) -> Self:
+        """The answer that a lower limit would have given. ``most`` is at least 1."""
+        kills = self.kills[:most]
+        more = self.more + len(self.kills) - len(kills)
+        earlier = dict(islice(self.earlier.items(), most))
+        token = _token_of(kills[-1]) if more else None
+        return replace(self, kills=kills, more=more, token=token, earlier=earlier)
+
     def linked(self, page_url: str | None) -> Answer:
         """Give each kill the address of its page."""
 
@@ -345,7 +355,7 @@ def answer(question: Question, known: KnownKills, now: datetime) -> Answer:
         unclear=count - links[_Link.HIT],
         affected=links[_Link.AFFECTED],
         more=unlisted,
-        token="{}-{}".format(*_position(hits[-1])) if unlisted else None,
+        token=_token_of(hits[-1]) if unlisted else None,
     )
 
 
@@ -417,6 +427,10 @@ def _newest(kills: list[Kill], most: int) -> list[Kill]:
 
 def _position(kill: Kill) -> tuple[int, str]:
     return int(kill.at.timestamp()), kill.id
+
+
+def _token_of(kill: Kill) -> str:
+    return "{}-{}".format(*_position(kill))
 
 
 def _time_apart(kill: Kill, question: Question) -> timedelta:

@@ -1,0 +1,42 @@
+"""Keep a command's text within two screens, whatever the size of the cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from datetime import datetime
+from heapq import nlargest
+from typing import Any, Generic, NamedTuple, TypeVar
+
+T = TypeVar("T")
+Fields = Mapping[str, Any]
+
+MAX_LINES = 100
+
+
+class Some(NamedTuple, Generic[T]):
+    """The part of a list that is shown, and the number of the others."""
+
+    shown: Sequence[T]
+    more: int
+
+
+def keep_worst(items: Sequence[T], most: int | None, badness: Callable[[T], float]) -> Some[T]:
+    """Keep the ``most`` worst items, in their order. Of equal ones, the first are kept."""
+    if most is None:
+        return Some(items, 0)
+    indexes = nlargest(most, range(len(items)), key=lambda index: badness(items[index]))
+    return Some([items[index] for index in sorted(indexes)], len(items) - len(indexes))
+
+
+def choose_fitting(template: str, now: datetime, zone: str, variants: Iterable[Fields]) -> Fields:
+    """Return the first fields with which a template fits, or else the last ones.
+
+    ``variants`` say less and less. Each has to say what it leaves out, and how to get that.
+    """
+    from chaosd.outputs.pages.page import text  # noqa: PLC0415 - JSON needs no template
+
+    fields: Fields = {}
+    for fields in variants:
+        if text(template, now, zone, fields).count("\n") <= MAX_LINES:
+            break
+    return fields
