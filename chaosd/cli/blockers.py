@@ -40,7 +40,7 @@ Ignore = Annotated[
 
 
 @command
-def blockers(  # noqa: PLR0913, PLR0917 - one for each option
+def blockers(
     session: Session,
     owner_label: OwnerLabel = None,
     namespace: OnlyNamespace = None,

@@ -12,7 +12,15 @@ from chaosd.risks.blockers.blockers import Blocker, Down, Outlook
 from chaosd.risks.blockers.drain import Cause
 
 _MAX_DETAILED = 10
-_LENGTHS = ((_MAX_DETAILED, MAX_LINES), (_MAX_DETAILED, 10), (5, 10), (3, 10), (3, 5), (2, 3), (1, 1))
+_LENGTHS = (
+    (_MAX_DETAILED, MAX_LINES),
+    (_MAX_DETAILED, 10),
+    (5, 10),
+    (3, 10),
+    (3, 5),
+    (2, 3),
+    (1, 1),
+)
 """How many blockers a section shows with their fixes, and how many rows a table has."""
 
 

@@ -15,10 +15,12 @@ from chaosd.cli.output import Failed, describe_error, note
 from chaosd.cli.session import Session, command, identify_user
 from chaosd.evidence.fleet.control_plane import is_of_control_plane
 from chaosd.evidence.fleet.progress import Progress
-from chaosd.history.answer import newest_kills, read_known
+from chaosd.evidence.selection.known_failures import KnownFailures
+from chaosd.evidence.selection.past_kills import PastKills, summarize_for_sparing
+from chaosd.history.answer import KnownKills, newest_kills
+from chaosd.history.related import read_related
 from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.kill.track_record import TrackRecords
 from chaosd.ledger.ledger import UNKNOWN, Ledger
 from chaosd.ledger.node_rules import forgive_everywhere
 from chaosd.ledger.refusing_hosts import hosts_to_leave_alone, without_hosts
@@ -96,10 +98,15 @@ def _has_failure_to_withdraw(session: Session, workload: str) -> bool:
             revision = revision_of(members.workload)
     kills = [*newest_kills(ledger).values()]
     with suppress(CallFailed):  # `_describe_forgiving` tells the user
-        known = read_known(session.connection.history, ledger, now, session.zone)
+        known = _read_kills(session, ledger, workload)
         kills = [kill for kill in known.all() if workload in kill.workloads]
     progress = Progress.of_kills(workload, kills, now, revision, ledger.withdrawals(workload))
     return progress.has_failure_to_withdraw
+
+
+def _read_kills(session: Session, ledger: Ledger, workload: str) -> KnownKills:
+    name = workload.rpartition("/")[2]
+    return read_related(session.snapshot.history, ledger, session.clock.now(), session.zone, name)
 
 
 def _forgive_hosts(session: Session, ledger: Ledger, workload: str) -> list[str]:
@@ -141,12 +148,13 @@ def _describe_forgiving(session: Session, workload: str) -> str | None:
     unspared = f"chaosd no longer spares {workload} from what it didn't survive"
     if workload in ledger.broken:
         return unspared
-    records = TrackRecords(session.connection.history, session.clock)
     try:
-        known = records.known_failures(ledger, session.zone)
+        stored = summarize_for_sparing(_read_kills(session, ledger, workload).kills, session.zone)
     except CallFailed as error:
         note(f"can't check whether it failed earlier kills: {describe_error(error)}")
         return None
+    past = PastKills.of(stored, ledger, dry_run=False)
+    known = KnownFailures(past.all, ledger.forgiven, session.clock.now(), session.zone)
     callers = known.stuck_callers()
     effects = []
     if any(name == workload for name, _ in known.open()):

@@ -32,7 +32,9 @@ At = Annotated[str, typer.Option(metavar="TIME", help="Only around this time, or
 Since = Annotated[str, typer.Option(metavar="DURATION", help="Only this far back, like 24h.")]
 Limit = Annotated[
     int | None,
-    typer.Option(metavar="N", min=1, help="List this many kills. Default: up to 20, or 1000 in JSON."),
+    typer.Option(
+        metavar="N", min=1, help="List this many kills. Default: up to 20, or 1000 in JSON."
+    ),
 ]
 Continue = Annotated[
     str, typer.Option("--continue", metavar="TOKEN", help="Go on where the last answer ended.")
@@ -64,7 +66,7 @@ def history(  # noqa: PLR0913, PLR0917
     target = join_name(target, name)
     if not all_namespaces:
         session, target = narrow_target(session, target)
-    connection = session.connection.for_one_question()
+    connection = session.snapshot if target else session.connection
     now = session.clock.now()
     zone = session.zone
     most = limit or (_DATA_LIMIT if session.json else DEFAULT_LIMIT)
@@ -116,7 +118,7 @@ def report(
         raise UsageError(str(error)) from None
     if is_of_control_plane(str(place)):
         raise UsageError(f"{place} isn't a service: run `chaosd history {place} --verbose`")
-    connection = session.connection
+    connection = session.snapshot if target else session.connection
     ledger = session.newest()
     # Without a configuration, the whole cluster is read.
     evidence = read_evidence(

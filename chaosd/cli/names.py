@@ -33,7 +33,7 @@ def resolve_workload(session: Session, text: str, *parameters: str) -> str:
             return str(parse_workload(text))
         from chaosd.daemon.names import Names  # noqa: PLC0415 - slow to import, and rarely needed
 
-        names = Names(session.connection, session.valid_configuration, session.newest())
+        names = Names(session.snapshot, session.valid_configuration, session.newest())
         return str(names.workload(text))
     except ValueError as error:
         if full_name := _find_only_namesake(session, text):

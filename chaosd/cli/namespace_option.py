@@ -52,7 +52,7 @@ def read_names(session: Session) -> Names:
     ledger = Ledger()
     with suppress(LedgerUnusable):
         ledger = session.store.read().ledger
-    return Names(session.connection, session.valid_configuration, ledger)
+    return Names(session.snapshot, session.valid_configuration, ledger)
 
 
 def _lacks_chaosd(session: Session, default: Session) -> bool:

@@ -103,6 +103,11 @@ class Session:
         return add_targets(self.access)
 
     @cached_property
+    def snapshot(self) -> Connection:
+        """The connection for the history and for names, which reads each object only once."""
+        return self.connection.for_one_question()
+
+    @cached_property
     def reads(self) -> ClusterClient:
         """The client for objects in the cluster."""
         return ClusterClient(self.access.api)

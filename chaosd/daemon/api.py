@@ -167,7 +167,7 @@ class Api:
         if not _KILL_ID.fullmatch(query.id):
             raise HTTPException(HTTPStatus.NOT_FOUND, _NO_KILL_ID)
         with self._exclusive_connection() as connection:
-            known = read_known(connection.history, ledger, now, self.zone)
+            known = read_known(connection.history, ledger, now, self.zone, [query.id])
             kill = next((kill for kill in known.all() if kill.id == query.id), None)
         if kill is None:
             gaps = [as_sentence(gap) for gap in known.describe_gaps(EPOCH, now)]
@@ -179,7 +179,7 @@ class Api:
         now, ledger = self.now, self._ledger_or_empty()
         workloads = set(kill.workloads)
         with self._exclusive_connection() as connection:
-            known = read_known(connection.history, ledger, now, self.zone).all()
+            known = read_known(connection.history, ledger, now, self.zone, workloads).all()
             kills = [it for it in known if it.at <= kill.at and workloads & {*it.workloads}]
         assessments = RecentAssessments(kills, now)
         return [

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from enum import Enum, auto
 from heapq import nlargest
@@ -65,6 +65,8 @@ class Place(Struct, frozen=True):
 
     def has(self, workload: str, pods: Iterable[str] = ()) -> bool:
         """Whether this place is or contains the workload, or one of these pods of it."""
+        if not workload.startswith(self.namespace):  # this is asked of every kill
+            return False
         key = WorkloadKey.parse(workload)
         if self.namespace not in ("", key.namespace):
             return False
@@ -274,11 +276,18 @@ class KnownKills(Struct, frozen=True):
         return [gap.describe(self.zone) for gap in gaps]
 
 
-def read_known(store: HistoryStore, ledger: Ledger, now: datetime, zone: str) -> KnownKills:
+def read_known(
+    store: HistoryStore,
+    ledger: Ledger,
+    now: datetime,
+    zone: str,
+    containing: Collection[str] | None = None,
+) -> KnownKills:
     """Read the kills of the ledger and the history, one ConfigMap at a time.
 
-    Pass an empty ledger if the real one is unusable. Raises CallFailed, also later, while the kills
-    are iterated.
+    Pass an empty ledger if the real one is unusable. ``containing`` leaves out the kills of the
+    history whose JSON has none of these texts, which saves time. Raises CallFailed, also later,
+    while the kills are iterated.
     """
     gaps: list[Gap] = []
     sums = store.sums(lambda why: gaps.append(Gap(why)))
@@ -286,7 +295,7 @@ def read_known(store: HistoryStore, ledger: Ledger, now: datetime, zone: str) ->
         gaps.append(gap)
     return KnownKills(
         ledger=newest_kills(ledger),
-        kills=store.read_kills(sums, gaps.append),
+        kills=store.read_kills(sums, gaps.append, containing),
         sums=sums,
         zone=zone,
         gaps=gaps,
@@ -297,7 +306,14 @@ def read_known(store: HistoryStore, ledger: Ledger, now: datetime, zone: str) ->
 def look_up(
     question: Question, store: HistoryStore, ledger: Ledger, now: datetime, zone: str
 ) -> Answer:
-    """Answer from the history and the ledger; raises CallFailed."""
+    """Answer from the history and the ledger; raises CallFailed.
+
+    It may read the history twice: only a no needs the kills that don't name the place.
+    """
+    if name := question.place.name:
+        named = answer(question, read_known(store, ledger, now, zone, [name]), now)
+        if named.count:
+            return named
     return answer(question, read_known(store, ledger, now, zone), now)
 
 

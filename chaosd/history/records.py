@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import base64
 import zlib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from datetime import UTC, date, datetime, time, timedelta
 from itertools import chain
 from typing import Annotated, TypeVar
@@ -464,9 +464,19 @@ class Piece(Struct, frozen=True):
 
     def kills(self) -> Iterator[Kill]:
         """Yield the kills that this version can read."""
+        return filter(None, self.select(None))
+
+    def select(self, containing: Collection[str] | None) -> Iterator[Kill | None]:
+        """Yield something for each line that this version can read.
+
+        That is its kill if the line contains one of these texts, in any case, and otherwise None.
+        """
+        texts = None if containing is None else [text.lower() for text in containing]
         for line in self.lines:
             try:
-                yield upgrade_kill(bounded(_KILL_DECODER.decode(line), line))
+                kill = _KILL_DECODER.decode(line)
+                is_wanted = texts is None or any(map(line.lower().__contains__, texts))
+                yield upgrade_kill(bounded(kill, line)) if is_wanted else None
             except (ValueError, RecursionError):
                 continue
 

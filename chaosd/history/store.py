@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from datetime import datetime
 
 import msgspec
@@ -124,10 +124,16 @@ class HistoryStore:
         """Like :meth:`read_kills`, but ``trouble`` only gets the reason for each gap."""
         return self.read_kills(sums, lambda gap: trouble(gap.why))
 
-    def read_kills(self, sums: Sums | None, on_gap: Callable[[Gap], None]) -> Iterator[Kill]:
+    def read_kills(
+        self,
+        sums: Sums | None,
+        on_gap: Callable[[Gap], None],
+        containing: Collection[str] | None = None,
+    ) -> Iterator[Kill]:
         """Yield every stored kill, reading one ConfigMap at a time; raises CallFailed.
 
         ``on_gap`` is called for what is unreadable and, given ``sums``, for what is missing.
+        With ``containing``, it yields only the kills whose JSON has one of these texts.
         """
         for index, name in enumerate(NAMES[:PIECES]):
             document = self._pieces[index].read()
@@ -140,9 +146,10 @@ class HistoryStore:
                 what = "has lost kills" if piece else "is gone"
                 on_gap(piece_gap(f"ConfigMap {name} {what}", index, sums))
             readable = 0
-            for kill in piece.kills() if piece else ():
+            for kill in piece.select(containing) if piece else ():
                 readable += 1
-                yield kill
+                if kill is not None:
+                    yield kill
             if piece and readable < len(piece.lines):
                 on_gap(piece_gap(f"ConfigMap {name} has kills that can't be read", index, sums))
 

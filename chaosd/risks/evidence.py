@@ -17,6 +17,7 @@ from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.placebo import describe_placebos
 from chaosd.findings import Risks
 from chaosd.history.answer import KnownKills, Place, read_known
+from chaosd.history.related import read_related
 from chaosd.history.store import HistoryStore
 from chaosd.k8s.workloads import Workload
 from chaosd.ledger.failing_checks import recent_errors
@@ -49,7 +50,10 @@ def read_evidence(
     api = api.for_one_question(seconds, most=0)
     services = read_services(api, configuration, place, on_service)
     now = api.clock.now()
-    known = read_known(history, ledger, now, zone)
+    if place.name:
+        known = read_related(history, ledger, now, zone, place.name)
+    else:
+        known = read_known(history, ledger, now, zone)
     running = Running(
         workloads=services.revisions,
         kinds=services.complete_kinds,

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
+from functools import partial
 from http import HTTPStatus
 from itertools import chain
 from typing import Any, TypeVar
@@ -159,13 +160,20 @@ def _yaml_lines(value: Mapping[str, Any]) -> Iterator[str]:
 class Reader:
     """Reads a cluster, or some ``namespaces`` of it, with the caller's permissions.
 
-    Raises CallFailed if the API server doesn't answer or doesn't accept the credentials.
+    With a ``name``, its lists have only the objects of that name. Raises CallFailed if the API
+    server doesn't answer or doesn't accept the credentials.
     """
 
     def __init__(
-        self, api: Api, namespaces: Sequence[str] | None = None, owner_label: str | None = None
+        self,
+        api: Api,
+        namespaces: Sequence[str] | None = None,
+        owner_label: str | None = None,
+        *,
+        name: str | None = None,
     ) -> None:
         self._api = api
+        self._fields = f"metadata.name={name}" if name else ""
         self._namespaces = namespaces
         self._texts: dict[str, str] = {}
         self._forbidden_add_ons: list[tuple[Resource, str | None, str]] = []
@@ -219,10 +227,11 @@ class Reader:
         self, resource: Resource, namespace: str | None, into: type[T]
     ) -> Iterator[list[T]]:
         """A custom resource can have any shape, so each one is decoded by itself."""
+        read = partial(self._api.pages, fields=self._fields, limit=SMALL_PAGE_SIZE)
         if resource not in _ADD_ONS:
-            yield from self._api.pages(resource, namespace, into, limit=SMALL_PAGE_SIZE)
+            yield from read(resource, namespace, into)
             return
-        for page in self._api.pages(resource, namespace, Raw, limit=SMALL_PAGE_SIZE):
+        for page in read(resource, namespace, Raw):
             items = []
             for text in map(bytes, page):
                 try:

@@ -160,6 +160,6 @@ def read_services(
     if configuration:
         selection = Selection(configuration, owners.namespaces, Reader(api, scope), api.clock.now())
     services = Services(place, owners, selection, on_service, CustomRevisions(ClusterClient(api)))
-    services.read_built_in(Reader(api, scope))
+    services.read_built_in(Reader(api, scope, name=place.name.lower()))
     services.read_custom(ClusterClient(api), scope)
     return services

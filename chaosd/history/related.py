@@ -1,0 +1,51 @@
+"""Read only the kills that bear on one workload. Judging all the others would take seconds."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from itertools import chain
+
+from msgspec.structs import replace
+
+from chaosd.history.answer import KnownKills, read_known
+from chaosd.history.records import Kill
+from chaosd.history.store import HistoryStore
+from chaosd.k8s.meta import NODE
+from chaosd.ledger.ledger import Ledger
+from chaosd.ledger.packing import to_json
+
+_ANY_NODE = f'"{NODE}/'
+_ANY_CALLERS = '"callers":'
+"""What the record of each kill contains that has watched a pod's real callers."""
+
+
+def read_related(
+    store: HistoryStore, ledger: Ledger, now: datetime, zone: str, name: str
+) -> KnownKills:
+    """Like ``read_known``, with just enough of the history to judge workloads of this ``name``.
+
+    That is the kills that name it, and those with which the rules compare them. It may read the
+    history twice, so ``store`` should cache its reads. Raises CallFailed.
+    """
+    ending = f'/{name}"'.lower()
+    known = read_known(store, ledger, now, zone, containing=[ending])
+    stored = list(known.kills)
+    newest = (kill for kill in known.ledger.values() if ending in to_json(kill).decode().lower())
+    texts = {text for kill in chain(stored, newest) for text in _list_series(kill, ending)}
+    if texts <= {ending}:
+        return replace(known, kills=stored)
+    return read_known(store, ledger, now, zone, containing={ending, *texts})
+
+
+def _list_series(kill: Kill, ending: str) -> list[str]:
+    """What the kills contain that this one is compared with.
+
+    A fall beside a victim counts against all kills of that victim, and all nodes count as one
+    victim. A stuck caller is judged by its freezes of any backend.
+    """
+    victim = f'"{kill.workload}"'
+    if victim.startswith(_ANY_NODE):
+        victim = _ANY_NODE
+    elif victim.lower().endswith(ending):
+        victim = ending
+    return [victim, _ANY_CALLERS] if kill.shown.callers else [victim]
