@@ -13,6 +13,7 @@ import pytest
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.server import SandboxServer
 from tests.cli.support import Answer, chaosd
+from tests.risks.recorded import load_all, serving
 from tools.benchmarks.questions.catalog import write_configuration
 from tools.benchmarks.questions.estate import HOME, Shape, fill
 from tools.benchmarks.questions.past import add_past
@@ -124,6 +125,18 @@ def test_verbose_has_each_finding(large: Large, command: str) -> None:
     count = sum(len(part["findings"]) for part in parts)
     text = large.ask(f"{command} --verbose").out
     assert len(re.findall(r"^  ns-\d+/Deployment/", text, re.MULTILINE)) == count > 20
+
+
+def test_of_many_rules_only_the_worst_are_shown_with_fixes(tmp_path: Path) -> None:
+    with serving(load_all(), tmp_path) as served:
+        findings = served.ask("risks", "-o", "json").json["findings"]
+        lines = served.ask("risks").out.splitlines()
+    counts = Counter(finding["rule"] for finding in findings)
+    detailed = [line for line in lines if line in counts]
+    assert len(lines) <= 100
+    assert all([rule, str(count)] in map(str.split, lines) for rule, count in counts.items())
+    assert detailed == list(counts)[: len(detailed)] != []
+    assert f"The findings of {len(counts) - len(detailed)} more rule" in " ".join(lines)
 
 
 def test_a_shortened_history_goes_on_with_the_next_kill(large: Large) -> None:
