@@ -5,15 +5,16 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterator
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
 
+from chaosd.sandbox import scenarios
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.server import SandboxServer
 from tests.cli.support import Answer, chaosd
-from tests.risks.recorded import load_all, serving
+from tests.risks.recorded import serving
 from tools.benchmarks.questions.catalog import write_configuration
 from tools.benchmarks.questions.estate import HOME, Shape, fill
 from tools.benchmarks.questions.past import add_past
@@ -128,7 +129,19 @@ def test_verbose_has_each_finding(large: Large, command: str) -> None:
 
 
 def test_of_many_rules_only_the_worst_are_shown_with_fixes(tmp_path: Path) -> None:
-    with serving(load_all(), tmp_path) as served:
+    cluster = Cluster(lambda: datetime.now(UTC))
+    probe = {"httpGet": {"path": "/ready", "port": 8080}, "periodSeconds": 1}
+    with cluster.backdated(timedelta(days=1)):
+        fill(cluster, Shape(40))
+        pinned = {"nodeSelector": {"kubernetes.io/hostname": "node-0000"}}
+        scenarios.deployment(cluster, "ns-000", "pinned", 2, pod_spec=pinned)
+        scenarios.deployment(cluster, "ns-000", "old", 2, image="bitnami/nginx:1.25.0")
+        container = {"readinessProbe": probe, "livenessProbe": probe}
+        scenarios.deployment(cluster, "ns-000", "probed", 2, container=container)
+        for name in ("first", "second"):
+            scenarios.pdb(cluster, "ns-000", name, match={"app": "probed"}, max_unavailable=1)
+        scenarios.settle(cluster)
+    with serving(cluster, tmp_path) as served:
         findings = served.ask("risks", "-o", "json").json["findings"]
         lines = served.ask("risks").out.splitlines()
     counts = Counter(finding["rule"] for finding in findings)

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
-from itertools import product
 from pathlib import Path
 
-from chaosd.sandbox.cluster import Cluster, Taken
-from chaosd.sandbox.objects import thaw
+from chaosd.sandbox.cluster import Cluster
 from tests.cli.support import Answer, chaosd
 from tests.real.kubeconfig import write_kubeconfig
 from tests.support.sandbox import SandboxServer
@@ -43,17 +41,6 @@ def load(case: str, later: timedelta = timedelta(0)) -> Cluster:
     for plural, items in state["lists"].items():
         for item in items:
             cluster.add(plural + _GROUPS.get(plural, ""), item)
-    return cluster
-
-
-def load_all() -> Cluster:
-    """One cluster with the objects of every case, a month after the first was recorded."""
-    files = sorted(_CASES.glob("*.state.json"))
-    cluster, *others = (load(file.name.partition(".")[0], timedelta(days=30)) for file in files)
-    for other, kind in product(others, cluster.resources):
-        for item in other.all(kind):
-            with suppress(Taken):  # the cases share their nodes
-                cluster.add(kind, thaw(item))
     return cluster
 
 
