@@ -85,11 +85,14 @@ class Selection:
         if not self.has_opted_in(workload):
             return Spared.NOT_OPTED_IN
         obstacles = [Spared.NOT_SELECTED]
-        is_taken = False
+        is_taken = may_skip = False
+        labels = {**workload.labels, **_pod_labels(workload)}
         for rules in self._filters_for(namespace.name):
             policy = rules.policy
             if is_taken and not self._has_queue:  # only rounds need the services of each policy
                 break
+            if may_skip and not rules.select.labels.matches(labels):
+                continue
             spared = min(self._obstacles(rules, workload, namespace), key=_ORDER, default=None)
             if spared is None and self._has_queue:
                 self._taken[policy.name].add(str(workload.key))
@@ -97,6 +100,8 @@ class Selection:
                 continue
             if spared is Spared.VETOED:
                 return spared
+            # A veto holds for all policies, so those that select other labels have nothing to add.
+            may_skip = workload.key.kind in resources.WORKLOADS
             if spared:
                 obstacles.append(spared)
             else:
