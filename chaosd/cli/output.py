@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import os
 import re
 import shutil
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
 EXIT_FAILURE = 1
 EXIT_USAGE = 2
+_JSON_PART_BYTES = 65_536
 
 
 class Failed(Exception):
@@ -134,8 +136,11 @@ def _printable(text: str) -> str:
 
 def print_json(value: object) -> None:
     """Print one indented JSON document, as UTF-8 in any locale. Times are RFC 3339, in UTC."""
-    text = msgspec.json.format(msgspec.json.encode(value), indent=2).decode()
-    typer.echo(escape_controls(text).encode())
+    document = io.BytesIO(msgspec.json.format(msgspec.json.encode(value), indent=2))
+    # In parts, because the report of a large cluster has 20 MB, and each step would copy it.
+    while lines := document.readlines(_JSON_PART_BYTES):
+        typer.echo(escape_controls(b"".join(lines).decode()).encode(), nl=False)
+    typer.echo()
 
 
 def print_text(text: str) -> None:
