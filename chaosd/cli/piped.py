@@ -6,7 +6,6 @@ import io
 import os
 import re
 import sys
-from itertools import islice
 
 from msgspec.structs import replace
 
@@ -23,7 +22,9 @@ from chaosd.loading.sources import is_override
 from chaosd.risks.files.documents import (
     MAX_BYTES,
     TOO_LARGE,
+    Part,
     Unreadable,
+    name_bad_character,
     read_documents,
     read_text,
     refuse_large_file,
@@ -36,11 +37,6 @@ _WITHOUT_DEPLOYMENT = (
     "the Deployment's variables, such as the chart's helper image, are missing. To include them:"
     " kubectl -n chaosd get deployment,configmap -o yaml | chaosd check -"
 )
-_HINTS = {
-    rb"^ *\t": "has a tab, so indent with spaces",
-    rb"^```": "has Markdown's ```, so remove it",
-    rb"\xc2\xa0": "has a no-break space, so type a plain one there",
-}
 
 
 def read_piped() -> Installed | bytes:
@@ -90,15 +86,7 @@ def _read_objects(text: bytes) -> list[Json]:
         ]
     except Unreadable as error:
         if _API_VERSION.search(text):
-            raise _add_hint(error, text) from None
+            raise Unreadable(
+                f"{error}{name_bad_character(error, Part(text, 1))}", error.line
+            ) from None
         return []
-
-
-def _add_hint(error: Unreadable, text: bytes) -> Unreadable:
-    """Name the character that the parser doesn't. It may notice it only on the next line."""
-    last = error.line or 0
-    for number, line in islice(enumerate(io.BytesIO(text), 1), max(last - 2, 0), last):
-        for pattern, hint in _HINTS.items():
-            if re.search(pattern, line):
-                return Unreadable(f"{error}; line {number} {hint}", error.line)
-    return error

@@ -22,7 +22,7 @@ def parse_time(option: str, text: str | None, zone: str) -> datetime:
         at = parse_instant(text.strip().upper())
         at = at if at.tzinfo else at.replace(tzinfo=ZoneInfo(zone))
         if not 1970 < at.year < 2199:
-            raise ValueError
+            raise UsageError(f"{option} {text!r} is out of range: write a year from 1971 to 2198")
     except ValueError:
         raise UsageError(
             f"{option} {text!r} is not a time: write one like 2026-12-18 10:00"

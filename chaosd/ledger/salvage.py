@@ -46,6 +46,8 @@ _DAY = re.compile(r'"(\d{4}-\d\d-\d\d)"\s*:\s*(?={)')
 _NOT_HALTED = re.compile(r'"halt"\s*:\s*null')
 _PACKED = re.compile(r'"packedOutcomes"\s*:\s*"([A-Za-z0-9+/=]+)')
 _SECTIONS = ("paused", "intents", "outcomes", "lastKills", "lastDryKills")
+_MAX_LAST_KILL = 1000
+"""Characters, however an editor has indented it."""
 _DECODER = json.JSONDecoder()
 _EMPTY_LEDGER = msgspec.to_builtins(Ledger())
 _LOST_PACKED = "older outcomes in packedOutcomes"
@@ -162,7 +164,7 @@ class _Reader:
 
     def read_section(self, section: str, kind: type[T]) -> T | None:
         position = self.find(section)
-        return None if position is None else self._read(position, kind)
+        return None if position is None else _read_value(self.text, position, kind)
 
     def read_halts(self) -> tuple[Halt | None, dict[str, Halt]]:
         """The halt of everything, and the pauses by policy."""
@@ -172,7 +174,7 @@ class _Reader:
             name = match[1]
             # A policy can have the name of a section. The section comes first.
             is_halt = name == "halt" and match.end() == self.find("halt")
-            stop = self._read(match.end(), Halt)
+            stop = _read_value(self.text, match.end(), Halt)
             if is_halt:
                 halt = stop
             elif stop:
@@ -194,7 +196,7 @@ class _Reader:
     def read_plain_intents(self) -> Iterator[Intent]:
         """The intents and outcomes that aren't packed, without placebo runs."""
         for match in _INTENT.finditer(self.text):
-            intent = self._to_intent(self._read(match.end(), dict[str, Any]))
+            intent = self._to_intent(_read_value(self.text, match.end(), dict[str, Any]))
             if intent is None:
                 self.lost.append(f"intent {match[1]}")
             elif not intent.placebo:
@@ -207,7 +209,8 @@ class _Reader:
         real_start = self.find("lastKills")
         dry_start = self.find("lastDryKills")
         for match in _LAST_KILL.finditer(self.text):
-            kill = self._read(match.end(), LastKill)
+            # An error of ``json`` counts the lines before it, and there can be 40,000 entries.
+            kill = _read_value(self.text[match.end() : match.end() + _MAX_LAST_KILL], 0, LastKill)
             if kill is None:
                 self.lost.append(f"last kill {match[1]}")
                 continue
@@ -222,7 +225,7 @@ class _Reader:
     def read_days(self) -> dict[date, Tally]:
         days: dict[date, Tally] = {}
         for match in _DAY.finditer(self.text):
-            if tally := self._read(match.end(), Tally):
+            if tally := _read_value(self.text, match.end(), Tally):
                 with suppress(ValueError):
                     days[date.fromisoformat(match[1])] = tally
             else:
@@ -263,12 +266,13 @@ class _Reader:
         except ValueError:
             return None
 
-    def _read(self, position: int, kind: type[T]) -> T | None:
-        try:
-            end = _DECODER.raw_decode(self.text, position)[1]
-        except (ValueError, RecursionError):
-            return None
-        return _decode(self.text[position:end], kind)
+
+def _read_value(text: str, position: int, kind: type[T]) -> T | None:
+    try:
+        end = _DECODER.raw_decode(text, position)[1]
+    except (ValueError, RecursionError):
+        return None
+    return _decode(text[position:end], kind)
 
 
 def _decode(text: str, kind: type[T]) -> T | None:

@@ -76,9 +76,7 @@ def test_text_says_it_in_local_time_and_in_utc(tmp_path: Path) -> None:
     assert "closes at Mon 2026-11-23 17:00:00 Europe/Berlin (Mon 2026-11-23 16:00:00 UTC)" in then
 
 
-@pytest.mark.parametrize(
-    "at", ["tomorrow", "2026-11-23T25:00:00Z", "2026-02-30T10:00:00Z", "0001-01-01T00:00Z", ""]
-)
+@pytest.mark.parametrize("at", ["tomorrow", "2026-11-23T25:00:00Z", "2026-02-30T10:00:00Z", ""])
 def test_an_invalid_time_gets_a_hint(tmp_path: Path, at: str) -> None:
     """Like all wrong input, in one sentence."""
     answer = asked(tmp_path, at, "-o", "json")
@@ -123,3 +121,9 @@ def test_every_example_opens_some_time_and_closes_some_time(path: Path) -> None:
     assert answer.code == 0
     assert answer.json["open"] or answer.json["nextChange"]
     assert answer.json["because"]
+
+
+@pytest.mark.parametrize("at", ["0001-01-01T00:00Z", "2199-01-01 00:00"])
+def test_a_year_out_of_range_is_told_the_range(tmp_path: Path, at: str) -> None:
+    answer = asked(tmp_path, at)
+    assert (answer.code, "write a year from 1971 to 2198" in answer.err) == (2, True)

@@ -12,6 +12,7 @@ import os
 import re
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import islice
 from typing import IO, Any, NamedTuple
 
 import msgspec
@@ -26,6 +27,8 @@ MAX_DEPTH = 200
 """How deeply maps and lists may be nested."""
 MAX_ALIAS_GROWTH = 10
 """How many values the aliases of a document may add for each byte of it."""
+_MAX_ALIAS_VALUES = 1_200_000
+"""Beyond these, they may add one for ten bytes. kubectl allows no more (allowedAliasRatio)."""
 
 TOO_LARGE = f"it is larger than {MAX_BYTES // 1024**3} GiB, so split it"
 _TOO_DEEP = f"maps and lists are nested more than {MAX_DEPTH} levels deep"
@@ -37,6 +40,11 @@ _JSON_START = re.compile(rb'\s*\{\s*"')
 _SPACES = re.compile(r"\s*")
 _SURROGATE = re.compile(rb"\\u[dD][89a-fA-F]")
 _ESCAPE = re.compile(rb"\\\\|\\ud[89ab]\w\w\\ud[c-f]\w\w|(\\ud[89a-f]\w\w)", re.IGNORECASE)
+_HINTS = {
+    rb"^ *\t": "has a tab, so indent with spaces",
+    rb"^```": "has Markdown's ```, so remove it",
+    rb"\xc2\xa0": "has a no-break space, so type a plain one there",
+}
 _Parser: Any = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
 """libyaml, unless PyYAML was built without it."""
 
@@ -144,6 +152,19 @@ def read_documents(part: Part, *, notes_lines: bool = False) -> Iterator[Documen
             yield from _read_json(value)
 
 
+def name_bad_character(error: Unreadable, part: Part) -> str:
+    """A clause on the character that the parser doesn't name; empty if there is none.
+
+    The parser may notice it only on the next line.
+    """
+    last = max((error.line or 0) - part.line + 1, 0)
+    for number, line in islice(enumerate(io.BytesIO(part.text), part.line), max(last - 2, 0), last):
+        for pattern, hint in _HINTS.items():
+            if re.search(pattern, line):
+                return f"; line {number} {hint}"
+    return ""
+
+
 def _replace_lone_surrogates(part: Part) -> Part:
     """Replace the escape of half an emoji, which can't be printed."""
     if not _SURROGATE.search(part.text):
@@ -221,7 +242,9 @@ class _YamlReader:
         self._part = part
         self._next_event = _Parser(part.text).get_event
         self._anchors: dict[str, Any] = {}
-        self._alias_values_left = MAX_ALIAS_GROWTH * len(part.text)
+        size = len(part.text)
+        self._max_alias_values = min(MAX_ALIAS_GROWTH * size, _MAX_ALIAS_VALUES + size // 10)
+        self._alias_values_left = self._max_alias_values
         self._key_lines: KeyLines = {}
 
     def read(self) -> Iterator[Document]:
@@ -339,7 +362,7 @@ class _YamlReader:
         """Expand an alias, within the limits."""
         self._alias_values_left -= 1
         if self._alias_values_left < 0:
-            message = f"aliases expand to more than {MAX_ALIAS_GROWTH} values for each byte"
+            message = f"aliases expand to more than {self._max_alias_values:,} values"
             raise self._error(message, alias)
         if isinstance(value, dict | list) and depth > MAX_DEPTH:
             raise self._error(_TOO_DEEP, alias)

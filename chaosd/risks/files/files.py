@@ -19,6 +19,7 @@ from chaosd.risks.files.documents import (
     Document,
     Part,
     Unreadable,
+    name_bad_character,
     read_documents,
     read_text,
     split,
@@ -147,17 +148,17 @@ def read_manifests(
                 if _is_known(file, document, contents):
                     yield Manifest(document.value, file, document)
         except Unreadable as error:
-            contents.problems.append(Problem("", error.line, f"{error}{_hint(part)}"))
+            contents.problems.append(Problem("", error.line, f"{error}{_hint(error, part)}"))
             if len(contents.problems) >= MAX_PROBLEMS:
                 return
 
 
-def _hint(part: Part) -> str:
+def _hint(error: Unreadable, part: Part) -> str:
     """The likely cause of a syntax error."""
     if b"{{" in part.text:
         return "; render a Helm chart with `helm template` first"
-    is_yaml = bool(_find_kinds(part))
-    return "; indent with spaces, YAML forbids tabs" if is_yaml and b"\n\t" in part.text else ""
+    is_json = part.text[:100].lstrip().startswith(b"{")  # which may have tabs
+    return "" if is_json else name_bad_character(error, part)
 
 
 def _find_kinds(part: Part) -> list[str]:

@@ -66,7 +66,10 @@ BOMB = "a0: &a0 [x, x]\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for 
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        (BOMB, "aliases expand to more than 10 values"),
+        (BOMB, f"aliases expand to more than {10 * len(BOMB):,} values"),
+        pytest.param(
+            BOMB.ljust(1_000_000, "#"), "more than 1,300,000 values", marks=pytest.mark.slow
+        ),
         ("a: &a [*a]", "no anchor &a"),
         ("a: " + "[" * 300 + "]" * 300, "more than 200 levels"),
         ('{"a": ' * 100_000, "more than 200 levels"),

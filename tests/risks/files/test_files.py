@@ -60,6 +60,7 @@ def test_a_list_is_as_good_as_documents() -> None:
         (WEB.replace("app: web", "app: 7"), 8, "spec.selector", "quote numbers"),
         (f"kind: Secret\n---\n{WEB}  oops\n", 12, "", "not YAML"),
         (WEB.replace("  name", "\tname"), 4, "", "indent with spaces"),
+        ("---\n\n```yaml\n" + WEB, 3, "", "line 3 has Markdown's ```"),
         (WEB.replace("kind: Deployment\n", ""), 1, "", "expected a manifest"),
         (f"{WEB}  template: {{{{ .Values.pods }}}}\n", 9, "", "helm template"),
     ],
