@@ -165,7 +165,7 @@ def _reject_with_zone(file: list[str] | None, baseline: Path | None, output: str
 def _scan_cluster(
     session: Session, selection: _Selection, namespace: str | None, owner_label: str | None
 ) -> _Scan:
-    from chaosd.risks.night import server_addresses  # noqa: PLC0415 - slow, and not for files
+    from chaosd.risks.night_scan import server_addresses  # noqa: PLC0415 - slow, and not for files
 
     reader, source = scans.make_reader(session, namespace, owner_label)
     servers = {} if namespace else server_addresses(source, session.valid_configuration)
@@ -178,7 +178,7 @@ def _scan_cluster(
 
 def _add_evidence(findings: list[Finding], session: Session, reader: Reader) -> list[Finding]:
     """Add what past kills showed to the findings, if chaosd runs in this cluster."""
-    from chaosd.risks.night import add_proof  # noqa: PLC0415
+    from chaosd.risks.night_scan import add_proof  # noqa: PLC0415
 
     ledger = Ledger()
     try:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import sys
 
 from chaosd.ledger.store import LedgerStore
 
@@ -22,9 +23,13 @@ class GarbageCollector:
     def __init__(self, store: LedgerStore) -> None:
         self._store = store
         self._revision: int | None = None
+        self._modules = len(sys.modules)
 
     def step(self) -> None:
         last = self._store.last
         if last and last.ledger.revision != self._revision:
             self._revision = last.ledger.revision
             gc.collect()
+            if len(sys.modules) > self._modules:  # spare later collections a feature's code
+                self._modules = len(sys.modules)
+                gc.freeze()

@@ -2,23 +2,20 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Mapping
 from datetime import datetime
 from functools import partial
 from threading import Lock, Thread
 from types import MappingProxyType
 
-from chaosd.api_client.cluster import ClusterClient
 from chaosd.daemon.config_lag import LagWatch
-from chaosd.daemon.etcd_meter import EtcdMeter
 from chaosd.daemon.etcd_watch import EtcdWatch
-from chaosd.daemon.evidence_watch import EvidenceWatch
 from chaosd.daemon.failure_watch import FailureWatch
+from chaosd.daemon.features import add_evidence, add_measuring, add_messages, add_page
 from chaosd.daemon.loop import Loop
 from chaosd.daemon.preflight import Preflight
 from chaosd.daemon.scheduler import Timetable
-from chaosd.daemon.web import Answers, Web
+from chaosd.daemon.web import Answers
 from chaosd.daemon.wiring import Connection, build_context, daemon_event_template, run_in_background
 from chaosd.http_server import HttpServer
 from chaosd.interfaces import Settings
@@ -27,17 +24,10 @@ from chaosd.kill.lead import Lead
 from chaosd.kill.observer import Observer
 from chaosd.kill.reload import Reload
 from chaosd.kill.state import NOT_READ
-from chaosd.measure.aftermath.watch import Aftermath
-from chaosd.measure.callers.watch import CallerWatch
-from chaosd.measure.kubernetes_api.meter import ApiMeter
-from chaosd.measure.sampler import KillMeter
-from chaosd.measure.traffic.bystanders import BystanderTraffic
-from chaosd.notify.messenger import Messenger
 from chaosd.outputs.logs.reporter import Reporter
 from chaosd.outputs.metrics.metrics import Metrics
 from chaosd.outputs.status import current_status
 from chaosd.probes.ask import ProbeChecker, ProbeWatch
-from chaosd.risks.cluster import name_owner
 from chaosd.risks.night import NightlyScanner
 from chaosd.risks.status_recorder import StatusRecorder
 
@@ -98,7 +88,7 @@ class Process:
 
     def answers(self, metrics: Metrics) -> Answers:
         """Collect what the HTTP servers need to answer requests."""
-        web = Web(self.context, self._connection)
+        web = add_page(self.context, self._connection)
         return Answers(metrics.render, self.unhealthy, self.unready, web)
 
     def stop_serving(self) -> None:
@@ -181,17 +171,6 @@ def make_process(
     risk scan.
     """
     context = build_context(connection, settings, reporter, holder)
-    context.instruments.kill_meter = KillMeter(
-        context, connection.api, run_in_background, connection.own_pod
-    )
-    context.instruments.etcd_meter = EtcdMeter(context, connection.etcd, run_in_background)
-    context.instruments.api_meter = None if sandbox else _make_api_meter(context, connection)
-    traffic = BystanderTraffic(context, connection.api, run_in_background)
-    aftermath = Aftermath(context, ClusterClient(connection.api), run_in_background, traffic)
-    context.instruments.bystanders = aftermath
-    context.instruments.callers = CallerWatch(
-        context, connection.api, run_in_background, name_owner, connection.own_pod
-    )
     metrics.record_status(current_status(context))
     metrics.observed(context)
     api = connection.api
@@ -201,9 +180,9 @@ def make_process(
     watchers: dict[str, Callable[[], datetime]] = {
         "preflight": Preflight(connection, context).step,
         "etcd": EtcdWatch(context, connection.etcd, connection.backups, run_in_background).step,
-        "aftermath": aftermath.step,
-        "messages": Messenger(context, api, namespace, lambda: night.blockers).step,
-        "evidence": partial(_in_turn, large_read, EvidenceWatch(context, connection, metrics).step),
+        "aftermath": add_measuring(context, connection, sandbox=sandbox),
+        "messages": add_messages(context, connection, night),
+        "evidence": partial(_in_turn, large_read, add_evidence(context, connection, metrics)),
         "failures": FailureWatch(context, api, metrics).step,
     }
     if sandbox:
@@ -216,15 +195,6 @@ def make_process(
         checker = ProbeChecker(now=context.clock.now)
         watchers["probes"] = ProbeWatch(context, checker, run_in_background).step
     return Process(context, connection, watchers=watchers)
-
-
-def _make_api_meter(context: Context, connection: Connection) -> ApiMeter | None:
-    """Outside the cluster, the address of an endpoint may be another machine's."""
-    if not connection.in_cluster:
-        return None
-    new_reader = connection.new_api_reader
-    reads = ClusterClient(connection.api)
-    return ApiMeter(context, reads, connection.etcd, new_reader, run_in_background, time.sleep)
 
 
 def _in_turn(lock: Lock, step: Callable[[], datetime]) -> datetime:

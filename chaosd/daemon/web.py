@@ -12,12 +12,12 @@ import logging
 import socket
 from collections.abc import Callable, Collection, Sequence
 from email.utils import formatdate
-from functools import cache, partial
+from functools import partial
 from http import HTTPStatus
-from typing import Any, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
-import msgspec
 from starlette.applications import Starlette
+from starlette.concurrency import run_in_threadpool
 from starlette.datastructures import MutableHeaders
 from starlette.exceptions import HTTPException
 from starlette.middleware.trustedhost import TrustedHostMiddleware
@@ -27,22 +27,13 @@ from starlette.routing import BaseRoute, Route
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
-from chaosd.daemon.api import Api
-from chaosd.daemon.json_response import json_response
-from chaosd.daemon.openapi import PROBLEM_TYPE, Endpoint, Problem, openapi_document
-from chaosd.daemon.pages import Pages, wants_html
-from chaosd.daemon.queries import BadQuery, read_query
-from chaosd.daemon.wiring import Connection
 from chaosd.http_server import HttpServer
-from chaosd.kill.context import Context
+from chaosd.on_demand import OnDemand
 
-API = "/api/v1"
+if TYPE_CHECKING:
+    from chaosd.daemon.web_routes import Web
+
 _logger = logging.getLogger(__name__)
-_DEFAULT_DETAILS = {
-    HTTPStatus.NOT_FOUND: f"{API}/openapi.json lists the available paths",
-    HTTPStatus.METHOD_NOT_ALLOWED: "everything here is read-only: GET or HEAD",
-    HTTPStatus.INTERNAL_SERVER_ERROR: "chaosd failed to answer: its log says why",
-}
 _PAGE_HINT = """\
 chaosd serves /metrics, /healthz and /readyz here. To see its status page:
   kubectl --namespace chaosd port-forward deployment/chaosd 8081
@@ -66,30 +57,6 @@ SECURE = {
 """Nothing is stored, guessed at, framed, or loaded from anywhere else."""
 
 
-class Web:
-    """The API and the pages of one process."""
-
-    def __init__(self, context: Context, connection: Connection) -> None:
-        self.api = Api(context, connection)
-        self.pages = Pages(self.api, context, connection.namespace)
-
-    def routes(self) -> list[BaseRoute]:
-        endpoints = self.api.endpoints()
-        document = cache(partial(openapi_document, endpoints))
-        return [
-            *(
-                Route(f"{API}/{endpoint.name}", partial(_respond, endpoint))
-                for endpoint in endpoints
-            ),
-            Route(f"{API}/openapi.json", lambda _: json_response(document())),
-            *self.pages.routes(),
-        ]
-
-
-def _respond(endpoint: Endpoint, request: Request) -> Response:
-    return json_response(endpoint.respond(read_query(endpoint.query, request.query_params)))
-
-
 class Answers(NamedTuple):
     """The sources of the HTTP answers.
 
@@ -100,13 +67,30 @@ class Answers(NamedTuple):
     metrics: Callable[[str], tuple[bytes, str]]
     unhealthy: Callable[[], tuple[str, ...]]
     unready: Callable[[], tuple[str, ...]]
-    web: Web | None = None
+    web: OnDemand[Web] | None = None
 
 
 def application(answers: Answers, names: Collection[str] = ()) -> ASGIApp:
     """Build the ASGI application. The page accepts loopback host names and ``names``."""
     web = answers.web
+    if web is None:
+        return SecureHeaders(_make_router(answers, None))
+    app = _load_at_first_request(OnDemand(lambda: _make_router(answers, web())))
+    # Otherwise a web site could read the page through a browser on this machine, by a name that
+    # leads to 127.0.0.1 (DNS rebinding).
+    allowed_hosts = ["localhost", "127.0.0.1", "[::1]", *names]
+    return SecureHeaders(TrustedHostMiddleware(app, allowed_hosts, www_redirect=False))
 
+
+def _load_at_first_request(load: OnDemand[ASGIApp]) -> ASGIApp:
+    async def respond(scope: Scope, receive: Receive, send: Send) -> None:
+        app = load() if load.is_loaded else await run_in_threadpool(load)
+        await app(scope, receive, send)
+
+    return respond
+
+
+def _make_router(answers: Answers, web: Web | None) -> ASGIApp:
     def metrics(request: Request) -> Response:
         body, content_type = answers.metrics(request.headers.get("accept", ""))
         return Response(body, headers={"Content-Type": content_type})
@@ -130,12 +114,7 @@ def application(answers: Answers, names: Collection[str] = ()) -> ASGIApp:
     )
     # A redirect would name the host that the client claims to have asked.
     app.router.redirect_slashes = False
-    if not web:
-        return SecureHeaders(app)
-    # Otherwise a web site could read the page through a browser on this machine, by a name that
-    # leads to 127.0.0.1 (DNS rebinding).
-    allowed_hosts = ["localhost", "127.0.0.1", "[::1]", *names]
-    return SecureHeaders(TrustedHostMiddleware(app, allowed_hosts, www_redirect=False))
+    return app
 
 
 def _error_response(web: Web | None, request: Request, error: Exception) -> Response:
@@ -147,12 +126,8 @@ def _error_response(web: Web | None, request: Request, error: Exception) -> Resp
         code = HTTPStatus(error.status_code)
         headers = dict(error.headers or {})
         detail = "" if error.detail == code.phrase else error.detail
-    if web and request.scope["path"].startswith(API):
-        errors = error.errors if isinstance(error, BadQuery) else ()
-        problem = Problem(code.phrase, code.value, detail or _DEFAULT_DETAILS.get(code, ""), errors)
-        return Response(msgspec.json.encode(problem), code, headers, PROBLEM_TYPE)
-    if web and wants_html(request.headers.get("accept", "")):
-        return web.pages.failure(request, code, headers, detail)
+    if web and (response := web.explain_error(request, error, code, headers, detail)):
+        return response
     text = f"{code.phrase}: {detail}" if detail else code.phrase
     return PlainTextResponse(f"{text}\n", code, headers)
 

@@ -222,6 +222,8 @@ class Attempt:
         """Check that a kill is allowed now, draw workloads, and kill a pod of one of them."""
         context = self._context
         policy = self._policy
+        if not policy.dry_run:
+            context.instruments.load()  # a reload may just have ended the dry run
         key = intent_id(self._action_id)
         current = context.store.read()
         if self._executor.settle_left_over(current.ledger):

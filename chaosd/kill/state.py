@@ -8,7 +8,7 @@ kill may happen.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Protocol
@@ -254,14 +254,18 @@ class BystanderWatch(Protocol):
 
 @dataclass(slots=True)
 class Instruments:
-    """Set once while the process is put together, before any thread starts. They need the
-    ``Context`` themselves, so they can't be passed to it."""
+    """Set once, by ``load``. They need the ``Context`` themselves, so they can't be passed to it.
+
+    A process that has only seen dry runs has none.
+    """
 
     kill_meter: KillMeter | None = None
     etcd_meter: EtcdMeter | None = None
     api_meter: ApiMeter | None = None
     bystanders: BystanderWatch | None = None
     callers: CallerWatch | None = None
+    load: Callable[[], object] = lambda: None
+    """Sets the others if that hasn't happened yet. Any thread may call it."""
 
 
 @dataclass(slots=True)

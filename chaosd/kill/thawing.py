@@ -82,6 +82,7 @@ class Thawing:
             if undo.done:
                 self._last_resorts.pop(intent.id, None)
                 context.report.stepped(intent, IntentEvent.PUT_BACK, detail=fault.detail)
+                context.instruments.load()  # an earlier leader may have begun this freeze
                 if callers := context.instruments.callers:
                     callers.begin(intent.with_fault(fault), undo.report)
                 target.undo(intent.with_fault(fault), now, early=False)

@@ -14,6 +14,7 @@ import msgspec
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from chaosd.api_client.api import decoder_of
 from chaosd.evidence.assessment import Assessment, assess, assess_intent
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.callers import suggest_caller_fix
@@ -180,7 +181,7 @@ class Message(Struct, frozen=True):
         return any(notification.is_failure for notification in self.notifications)
 
 
-_SENT_LOG_DECODER = msgspec.json.Decoder(SentLog)
+_SENT_LOG_DECODER = decoder_of(SentLog)
 
 
 class Situation(Struct, frozen=True):

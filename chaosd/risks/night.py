@@ -2,45 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
 from datetime import datetime, time, timedelta
-from typing import Any, TypeVar
 from zoneinfo import ZoneInfo
 
 import msgspec
 from msgspec import Struct
-from msgspec.structs import asdict, replace
+from msgspec.structs import replace
 
 from chaosd.api_client.api import Api
 from chaosd.api_client.documents import RISKS_NAME, HistoryDocument
 from chaosd.api_client.resources import PERSISTENT_VOLUMES, SERVICES
 from chaosd.config.model import Configuration
-from chaosd.evidence.fleet.recent_assessments import RecentAssessments
 from chaosd.evidence.fleet.status_log import StatusLog
-from chaosd.evidence.outcome import EVIDENCE_SPAN
-from chaosd.findings import Finding, Risks, ZoneForecast
-from chaosd.history.answer import read_known
+from chaosd.findings import Risks
 from chaosd.history.old_records.scans import upgrade_risks
 from chaosd.history.records import MAX_DOCUMENT_BYTES, pack, unpack
-from chaosd.history.revision import FULL_WORKLOAD_TYPES
-from chaosd.history.store import HistoryStore, write_document
-from chaosd.k8s.meta import LONG_AGO, WorkloadKey
+from chaosd.history.store import write_document
+from chaosd.k8s.meta import LONG_AGO
 from chaosd.kill.context import Context
-from chaosd.ledger.bounds import clip
-from chaosd.ledger.ledger import Ledger, Revision
+from chaosd.on_demand import LOADING
 from chaosd.risks.blockers.blockers import Blocker
-from chaosd.risks.blockers.survey import lasting_blockers
-from chaosd.risks.proof import with_proof
-from chaosd.risks.revisions import read_custom_revision, read_revisions
-from chaosd.risks.scan import MAX_FINDINGS_PER_RULE, Reader, count_findings, scan_cluster
-from chaosd.risks.zone_scan import EACH, NoForecast, scan_zones
 from chaosd.schedule.times import number
-from chaosd.victims.custom_revisions import CustomRevisions
 from chaosd.victims.rights import find_missing_permissions, permissions_for_risks
 
-_Entry = TypeVar("_Entry", bound=Finding | Blocker)
-_MAX_FIX_BYTES = 4000
-_FIX_TOO_LONG = "The suggested fix is too long to store: run chaosd risks or chaosd blockers."
 _WINDOW_START = time(1)
 _WINDOW_LENGTH = timedelta(hours=4)
 MAX_LATENESS = timedelta(hours=1)
@@ -56,80 +40,6 @@ def last_scan_due(seed: str, zone: str, now: datetime) -> datetime:
     after = timedelta(minutes=number(seed, "risks") % (_WINDOW_LENGTH // timedelta(minutes=1)))
     due = datetime.combine(local.date(), _WINDOW_START, local.tzinfo) + after
     return due if due <= local else due - timedelta(days=1)
-
-
-def server_addresses(
-    server: str, configuration: Configuration | None
-) -> Mapping[str, Sequence[str]]:
-    """The addresses of the API server, and of the etcd clusters that are declared."""
-    declared = configuration.etcd if configuration else ()
-    addresses = {etcd.key: etcd.endpoints for etcd in declared if etcd.endpoints}
-    return {**addresses, "API server": (server,)}
-
-
-def add_proof(
-    findings: Sequence[Finding], reader: Reader, history: HistoryStore, ledger: Ledger, zone: str
-) -> list[Finding]:
-    """Add to each finding what kills have shown about its workload.
-
-    What can't be read is noted in the reader's cluster. Raises CallFailed.
-    """
-    now = reader.now()
-    known = read_known(history, ledger, now, zone)
-    about = {finding.about for finding in findings}
-    relevant = (kill for kill in known.all() if not about.isdisjoint(kill.workloads))
-    assessments = RecentAssessments(relevant, now)
-    reader.cluster.unread.extend(known.describe_gaps(now - EVIDENCE_SPAN, now))
-    kinds = {WorkloadKey.parse(workload).kind for workload in about & assessments.keys()}
-    revisions: dict[str, Revision] = {}
-    for kind in sorted(kinds & FULL_WORKLOAD_TYPES.keys()):
-        revisions |= read_revisions(reader, kind, lambda workload: str(workload.key) in assessments)
-    customs = CustomRevisions(reader.client())
-    for name in sorted((about & assessments.keys()) - revisions.keys()):
-        if (revision := read_custom_revision(customs, reader.cluster.unread, name)).setup:
-            revisions[name] = revision
-    return with_proof(findings, assessments, revisions, zone)
-
-
-def forecast_zones(api: Api, configuration: Configuration) -> ZoneForecast:
-    """The worst findings for each zone, or why there is no forecast. Raises CallFailed."""
-    if configuration.namespaces:
-        reason = "it needs the nodes, and chaosd reads only the configured namespaces."
-    else:
-        try:
-            forecast = scan_zones(
-                api,
-                EACH,
-                owner_label=configuration.owner_label,
-                declared=configuration.etcd,
-                most=MAX_FINDINGS_PER_RULE,
-            )
-        except NoForecast as error:
-            reason = str(error)
-        else:
-            return forecast
-    return ZoneForecast(unjudged=(f"There is no forecast: {reason}",))
-
-
-def bounded(entry: _Entry) -> _Entry:
-    """Clip what a finding or a blocker quotes of a manifest, so that there is room for all."""
-    fields = asdict(entry)
-    fix = {name: fields[name] for name in ("change", "create", "run") if fields.get(name)}
-    changes: dict[str, Any] = {
-        name: clip(fields[name]) for name in ("what", "why", "check") if fields.get(name)
-    }
-    if len(msgspec.json.encode(fix)) > _MAX_FIX_BYTES:  # half of a patch would do harm
-        changes |= {name: part[:0] for name, part in fix.items()} | {"check": _FIX_TOO_LONG}
-    return replace(entry, **changes)
-
-
-def _bounded_forecast(forecast: ZoneForecast) -> ZoneForecast:
-    zones = (replace(zone, findings=tuple(map(bounded, zone.findings))) for zone in forecast.zones)
-    return replace(forecast, zones=tuple(zones), unjudged=_first_sentences(forecast.unjudged))
-
-
-def _first_sentences(sentences: Sequence[str]) -> tuple[str, ...]:
-    return tuple(map(clip, sentences[:MAX_FINDINGS_PER_RULE]))
 
 
 class Night(Struct, frozen=True):
@@ -240,32 +150,13 @@ class NightlyScanner:
             return
         began = context.clock.now()
         self._write(Night(began, context.night.risks, self.blockers))
-        reader = Reader(api, configuration.namespaces, configuration.owner_label)
-        reader.read_namespaces()
-        counts, worst, more = count_findings(
-            scan_cluster(reader, server_addresses(self._server, configuration))
-        )
-        coverage = reader.coverage()
-        unread = reader.cluster.unread
-        ledger = context.current.ledger if context.current else Ledger()
-        worst = add_proof(worst, reader, context.history, ledger, configuration.windows.zone)
-        context.night.risks = Risks(
-            at=reader.now(),
-            # A rule that was skipped has no count, since 0 would be an all-clear.
-            counts={
-                rule: count
-                for rule, count in counts.items()
-                if count or rule not in coverage.skipped_rules
-            },
-            worst=tuple(map(bounded, worst)),
-            more=more,
-            unread=_first_sentences(unread),
-            coverage=replace(coverage, unjudged=_first_sentences(coverage.unjudged)),
-        )
-        del reader  # the survey reads the cluster again, and both may not fit into memory
-        blockers = lasting_blockers(api, configuration.namespaces, configuration.owner_label)
-        self.blockers = tuple(map(bounded, blockers))
-        zones = _bounded_forecast(forecast_zones(api, configuration))
+        with LOADING:
+            from chaosd.risks import night_scan  # noqa: PLC0415 - all the rules
+
+        # Each reads the cluster again, because their objects may not fit into memory together.
+        context.night.risks = night_scan.find_risks(api, configuration, self._server, context)
+        self.blockers = night_scan.find_blockers(api, configuration)
+        zones = night_scan.forecast_zones(api, configuration)
         context.night.risks = replace(context.night.risks, zones=zones)
         self._write(Night(began, context.night.risks, self.blockers))
 

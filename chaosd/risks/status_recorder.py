@@ -13,7 +13,7 @@ from chaosd.history.answer import Place
 from chaosd.history.store import write_document
 from chaosd.kill.context import Context
 from chaosd.ledger.ledger import Ledger
-from chaosd.risks.evidence import read_evidence
+from chaosd.on_demand import LOADING
 from chaosd.risks.night import MAX_LATENESS, Night, last_scan_due
 
 _STEP_SECONDS = 60.0
@@ -51,6 +51,9 @@ class StatusRecorder:
 
     def record(self, configuration: Configuration, ledger: Ledger) -> None:
         """Record now, unless workloads or kills are missing. Raises CallFailed."""
+        with LOADING:
+            from chaosd.risks.evidence import read_evidence  # noqa: PLC0415 - the whole report
+
         store = HistoryDocument(self._api, self._namespace, RISKS_NAME)
         document = store.read()  # first, so that a leader that stalls can't replace a newer one
         history = self._context.history

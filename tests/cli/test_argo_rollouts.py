@@ -11,7 +11,7 @@ from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.ledger.store import LedgerStore
-from chaosd.risks.night import add_proof
+from chaosd.risks.night_scan import add_proof
 from chaosd.risks.scan import Reader
 from chaosd.sandbox.access import Denial
 from chaosd.victims.workloads import read_workload

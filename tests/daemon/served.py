@@ -15,7 +15,8 @@ from typing import Any
 
 import httpx
 
-from chaosd.daemon.web import Web, serve
+from chaosd.daemon.web import serve
+from chaosd.daemon.web_routes import Web
 from chaosd.sandbox.cluster import Cluster
 from tests.daemon.inside import START, Inside
 from tests.daemon.site import Site
@@ -137,7 +138,7 @@ def served(
         daemon.process.http.append(server)
         try:
             with plain_http.client(base_url=server.address) as client:
-                result = Served(site, daemon, client, answers.web, clock)
+                result = Served(site, daemon, client, answers.web(), clock)
                 if started:
                     result.pass_second()
                 yield result

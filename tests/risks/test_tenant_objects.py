@@ -12,7 +12,8 @@ from chaosd.k8s.meta import LONG_AGO, is_workload_key
 from chaosd.k8s.pods import Pod
 from chaosd.risks import objects
 from chaosd.risks.cluster import workload_of
-from chaosd.risks.night import Night, bounded
+from chaosd.risks.night import Night
+from chaosd.risks.night_scan import bounded
 from chaosd.risks.scan import Reader
 from tests.support import scenarios
 from tests.support.clock import VirtualClock

@@ -25,7 +25,8 @@ from chaosd.cli.session import Session
 from chaosd.config.model import Configuration
 from chaosd.daemon.evidence_watch import EvidenceWatch
 from chaosd.daemon.failure_watch import FailureWatch
-from chaosd.daemon.web import API, application
+from chaosd.daemon.web import application
+from chaosd.daemon.web_routes import API
 from chaosd.daemon.wiring import ExternalClients, connect
 from chaosd.history.records import unpack
 from chaosd.history.store import NAMES
@@ -197,7 +198,7 @@ def _pages(
         *(f"/{page}{query}" for page in ("why", "workloads") for query in about[1:2]),
         *(
             f"{API}/{endpoint.name}{query}"
-            for endpoint in answers.web.api.endpoints()
+            for endpoint in answers.web().api.endpoints()
             for query in queries.get(endpoint.name, [""])
         ),
         "/calendar",
