@@ -25,7 +25,7 @@ from chaosd.cli.scans import (
 )
 from chaosd.cli.session import Session, command
 from chaosd.risks.blockers.blockers import MANAGERS, Outlook, count_checked, forecast_upgrade
-from chaosd.risks.blockers.drain import Cause
+from chaosd.risks.blockers.record import Cause
 from chaosd.risks.blockers.survey import ESSENTIALS, list_skipped, read_fixes, read_survey
 from chaosd.risks.scan import format_remedy
 from chaosd.text import several

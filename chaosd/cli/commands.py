@@ -51,7 +51,7 @@ COMMANDS: Mapping[str, Entry] = {
         "halt", ACT, "Stop everything, or one policy, until `chaosd resume` or for some time."
     ),
     "resume": Entry(
-        "halt", ACT, "Allow kills again after a global halt, or after the pause of one policy."
+        "resume", ACT, "Allow kills again after a global halt, or after the pause of one policy."
     ),
     "undo": Entry(
         "undo",

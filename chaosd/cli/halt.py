@@ -1,8 +1,8 @@
-"""``chaosd halt`` and ``chaosd resume``."""
+"""``chaosd halt``. It loads little before it writes the halt."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import timedelta
 from typing import Annotated
@@ -12,14 +12,14 @@ import typer
 from chaosd import duration
 from chaosd.calls import CallFailed
 from chaosd.cli.options import HaltReason, PolicyName, Timeout
-from chaosd.cli.output import Failed, InvalidConfigError, UsageError, note, print_error
+from chaosd.cli.output import Failed, UsageError, note, print_error
 from chaosd.cli.session import Session, command, identify_user, poll
-from chaosd.kill.admission import Conditions
-from chaosd.kill.halt import Halting, resume_now
+from chaosd.config.model import TargetKind
+from chaosd.kill.halt import Halting
 from chaosd.kill.lead import ACTIVITY, Activity
 from chaosd.ledger.ledger import Halt
-from chaosd.outputs.status import HaltNow, status
 from chaosd.text import local
+from chaosd.victims.target import Target
 
 HaltDuration = Annotated[
     str, typer.Option("--for", metavar="DURATION", help="End the halt after this time, like 2h.")
@@ -75,7 +75,7 @@ def _check_policy_name(session: Session, policy: str) -> None:
     """
     names = None
     with suppress(CallFailed):
-        lease = session.connection.lease.read()
+        lease = session.access.lease.read()
         names = Activity.read(lease.annotations.get(ACTIVITY)).policies if lease else None
     intents = session.store.read().ledger.all_intents()
     if policy in (names or ()) or any(policy == intent.policy for intent in intents):
@@ -90,6 +90,22 @@ def _check_policy_name(session: Session, policy: str) -> None:
         f"warning: is there a policy {policy}? The ledger has no record of it. If the name is "
         f"wrong, nothing was halted: check it with --file, or {advice}"
     )
+
+
+class _TargetsOnDemand(Mapping[TargetKind, Target]):
+    """The session's targets. Their code is loaded only if the halt has something to stop."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+
+    def __getitem__(self, kind: TargetKind) -> Target:
+        return self._session.connection.targets[kind]
+
+    def __iter__(self) -> Iterator[TargetKind]:
+        return iter(self._session.connection.targets)
+
+    def __len__(self) -> int:
+        return len(self._session.connection.targets)
 
 
 def halt_and_wait(
@@ -114,7 +130,7 @@ def halt_and_wait(
     halting = Halting(
         session.store,
         clock,
-        session.connection.targets,
+        _TargetsOnDemand(session),
         requested,
         policy,
         read_configuration=lambda: session.valid_configuration,
@@ -127,53 +143,3 @@ def halt_and_wait(
 
 def _describe_pending(actions: Sequence[str]) -> str | None:
     return f"waiting for {', '.join(actions)}" if actions else None
-
-
-@command
-def resume(session: Session, policy: PolicyName = "") -> None:
-    """Allow kills again after a global halt, or after the pause of one policy.
-
-    This ends a halt that was set by the command or by the annotation chaosd.io/halt, and the wait
-    after an outage of the API server or chaosd. It lists what still stops chaosd: paused policies,
-    and halted: true in the configuration.
-    """
-    session.connect_to_change()
-    before = _list_halts(session)
-    outage = session.store.read().ledger.resumed
-    if policy and all(policy != halt.policy for halt in before):
-        session.check_policy(policy)
-    resume_now(session.store, policy)
-    remaining = _list_halts(session)
-    ended = [halt for halt in before if halt not in remaining]
-    lines = [f"resumed {_describe_halt(halt)}" for halt in ended]
-    if not ended:
-        what = f"policy {policy} was not paused" if policy else "no global halt was active"
-        lines = [f"{what}: there was nothing to resume"]
-    if outage and not ended and not policy:
-        until = local(outage.at, session.zone)
-        lines = [f"no halt was active; kills no longer wait because of the outage until {until}"]
-    lines += [f"not resumed: {_describe_halt(halt)}" for halt in remaining]
-    paused = [halt.policy for halt in remaining if halt.policy]
-    lines += [f"to resume policy {name}: chaosd resume --policy {name}" for name in paused]
-    session.print_change({"resumed": bool(ended), "was": ended, "stillHalted": remaining}, *lines)
-    if session.configuration_error and not isinstance(
-        session.configuration_error, InvalidConfigError
-    ):
-        note(f"can't check the configuration for halted: true: {session.configuration_error}")
-
-
-def _list_halts(session: Session) -> list[HaltNow]:
-    """List everything that stops chaosd now, including an invalid configuration."""
-    version = session.store.read()
-    error = session.configuration_error
-    conditions = Conditions(session.clock.now(), annotation_halt=version.annotation_halt)
-    current = status(version.ledger, session.valid_configuration, conditions)
-    halts = [*current.halts, *current.paused]
-    if isinstance(error, InvalidConfigError):
-        halts.append(HaltNow("configuration", "the configuration", str(error)))
-    return halts
-
-
-def _describe_halt(halt: HaltNow) -> str:
-    what = f"policy {halt.policy}, paused" if halt.policy else "everything, halted"
-    return f"{what} by {halt.who}: {halt.why}"

@@ -25,6 +25,7 @@ from chaosd.cli.output import (
     print_problems,
 )
 from chaosd.cli.start import FINDING_COMMANDS
+from chaosd.cli.version import print_version
 
 INTERRUPTED = 130
 _READ_ONLY_COMMANDS = frozenset(name for name, entry in COMMANDS.items() if entry.panel == INSPECT)
@@ -107,9 +108,7 @@ app = typer.Typer(
 
 def _print_version(requested: bool) -> None:
     if requested:
-        from importlib.metadata import version  # noqa: PLC0415 - slow, and only this needs it
-
-        typer.echo(f"chaosd {version('chaosd')}")
+        print_version()
         raise typer.Exit
 
 

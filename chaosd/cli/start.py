@@ -24,6 +24,7 @@ from chaosd.cli.pod_memory import (
     read_memory_limit,
     read_spare_memory,
 )
+from chaosd.cli.version import print_version
 
 FINDING_COMMANDS = ("risks", "blockers")
 """These exit 1 when they find something, so any failure exits 2, as with grep and diff."""
@@ -190,6 +191,8 @@ def main(cgroup: str = CGROUP, prefix: str = _PREFIX) -> None:
     except SystemExit as refusal:
         print(refusal, file=sys.stderr)
         raise SystemExit(_choose_failure_code(command)) from None
+    if sys.argv[1:] == ["--version"]:
+        return print_version()
     try:
         from chaosd.cli.main import main as run_command  # noqa: PLC0415 - this takes the memory
 

@@ -17,14 +17,12 @@ from chaosd.calls import CallFailed
 from chaosd.config.backup import RestoreDrill
 from chaosd.config.model import Configuration, EtcdCluster
 from chaosd.kill.context import Context
-from chaosd.measure.client.dial import Start
 from chaosd.victims.etcd.backup_gate import BackupGate
 from chaosd.victims.etcd.backups import GoodSnapshot, SnapshotCheck
 from chaosd.victims.etcd.clusters import EtcdClusters
 from chaosd.victims.etcd.drill.status import DrillReading, judge_drill
-from chaosd.victims.etcd.health import ClusterHealth, Member
+from chaosd.victims.etcd.health import ClusterHealth, Member, choose_next_leader
 from chaosd.victims.etcd.snapshot import SnapshotVerifier
-from chaosd.victims.etcd.target import choose_next_leader
 
 _READ_AGE_EVERY = timedelta(minutes=1)
 _RETRY_SNAPSHOT_AFTER = timedelta(minutes=5)
@@ -38,7 +36,11 @@ class EtcdWatch:
     """
 
     def __init__(
-        self, context: Context, clusters: EtcdClusters, gate: BackupGate, start: Start
+        self,
+        context: Context,
+        clusters: EtcdClusters,
+        gate: BackupGate,
+        start: Callable[[Callable[[], None]], None],
     ) -> None:
         self._context = context
         self._clusters = clusters

@@ -29,7 +29,7 @@ from chaosd.notify.notifications import (
 )
 from chaosd.notify.send import PLATFORM, file_name, read_addresses, send
 from chaosd.notify.witnesses import WitnessRoll
-from chaosd.risks.blockers.blockers import Blocker
+from chaosd.risks.blockers.record import Blocker
 from chaosd.risks.read_owner import read_owner
 
 _STEP_SECONDS = 20.0

@@ -52,7 +52,7 @@ from chaosd.ledger.unrecovered import all_stuck, blocking_everything, stuck_in
 from chaosd.ledger.verbs import from_dependency, verb
 from chaosd.notify.send import PLATFORM
 from chaosd.outputs.status import KillView
-from chaosd.risks.blockers.blockers import Blocker
+from chaosd.risks.blockers.record import Blocker
 from chaosd.risks.scan import format_remedy
 from chaosd.text import as_sentence, listed, one_line, several
 from chaosd.victims.witness.roll import Roll

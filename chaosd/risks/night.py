@@ -21,7 +21,7 @@ from chaosd.history.store import write_document
 from chaosd.k8s.meta import LONG_AGO
 from chaosd.kill.context import Context
 from chaosd.on_demand import LOADING
-from chaosd.risks.blockers.blockers import Blocker
+from chaosd.risks.blockers.record import Blocker
 from chaosd.schedule.times import number
 from chaosd.victims.rights import find_missing_permissions, permissions_for_risks
 

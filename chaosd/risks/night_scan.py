@@ -20,7 +20,7 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.context import Context
 from chaosd.ledger.bounds import clip
 from chaosd.ledger.ledger import Ledger, Revision
-from chaosd.risks.blockers.blockers import Blocker
+from chaosd.risks.blockers.record import Blocker
 from chaosd.risks.blockers.survey import lasting_blockers
 from chaosd.risks.proof import with_proof
 from chaosd.risks.revisions import read_custom_revision, read_revisions

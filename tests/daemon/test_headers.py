@@ -12,6 +12,7 @@ from starlette.routing import Route
 from chaosd.daemon.pages import wants_html
 from chaosd.daemon.web import Answers, application, listen
 from chaosd.http_server import HttpServer
+from chaosd.on_demand import OnDemand
 from tests.support import plain_http
 
 
@@ -37,12 +38,15 @@ class Pages:
     def routes(self) -> list[Any]:
         return [Route("/", lambda _: PlainTextResponse("the page"))]
 
+    def explain_error(self, *_: object) -> None:
+        return None
+
 
 @pytest.fixture(scope="module")
 def page() -> Iterator[str]:
     """The address of a page that has a name besides loopback's."""
     pages: Any = Pages()
-    answers = Answers(lambda _: (b"", ""), tuple, tuple, pages)
+    answers = Answers(lambda _: (b"", ""), tuple, tuple, OnDemand(lambda: pages))
     server = HttpServer(application(answers, {"Chaos.example"}), listen("127.0.0.1", 0))
     server.start()
     yield server.address

@@ -18,7 +18,7 @@ from chaosd.ledger.ledger import Halt, Intent, Ledger, Result, Revision, Verdict
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.notify.notifications import SentLog, Situation, compose_messages, pending_notifications
 from chaosd.notify.send import PLATFORM
-from chaosd.risks.blockers.blockers import Blocker
+from chaosd.risks.blockers.record import Blocker
 from tests.ledger.ledgers import HOUR, NOW, WEB, intent
 from tests.notify.messages import kill, remembered, tell
 

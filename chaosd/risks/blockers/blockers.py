@@ -11,17 +11,16 @@ from typing import NamedTuple
 
 from msgspec import Struct, structs
 
-from chaosd.findings import Manifest
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.risks.blockers.drain import Cause, Survey, WorkloadPods
+from chaosd.risks.blockers.drain import Survey, WorkloadPods
 from chaosd.risks.blockers.obstacles import (
     Case,
-    Drainer,
     Explanation,
     blocked_nodes,
     explain,
     explain_protected_node,
 )
+from chaosd.risks.blockers.record import Blocker, Cause, Drainer
 from chaosd.risks.cluster import KARPENTER
 from chaosd.text import several
 
@@ -63,28 +62,6 @@ MANAGERS: Mapping[str, Manager] = {
     "": Manager("waits", "kubectl drain retries forever, unless it has a --timeout"),
 }
 """By the name that :func:`chaosd.risks.cluster.manager_of` gives them; as documented in 2026."""
-
-
-class Blocker(Struct, frozen=True, rename="camel", kw_only=True):
-    """Pods of one workload, or a node, that stop a drain: ``always``, or only at the moment."""
-
-    owner: str
-    owner_from: str
-    workload: str
-    always: bool
-    pods: int
-    nodes: int
-    why: str
-    change: tuple[Manifest, ...] = ()
-    run: str = ""
-    cause: Cause = Cause.BUDGET
-    holds_for: tuple[Drainer, ...] = tuple(Drainer)
-    override: str | None = None
-    """The flag or setting with which a drain goes on anyway."""
-    check: str | None = None
-    """What a person should check or do, where no fix is known to be safe."""
-    node_names: tuple[str, ...] = ()
-    """The first 20 of its nodes."""
 
 
 class Down(Struct, frozen=True, rename="camel", kw_only=True):

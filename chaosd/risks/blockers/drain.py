@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections import Counter
 from datetime import datetime, timedelta
-from enum import StrEnum
 from sys import intern
 from typing import NamedTuple
 
@@ -17,6 +16,7 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Phase, Pod, PodSpec, PodStatus
 from chaosd.k8s.scheduling import CORDON, are_tolerated
 from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT, FOREVER, parse_protection
+from chaosd.risks.blockers.record import Cause
 from chaosd.risks.cluster import HOSTNAME, KARPENTER, Cluster, SelectorIndex, workload_of
 from chaosd.risks.objects import Budget
 from chaosd.risks.pod_template import Affinity, TemplateSpec
@@ -27,20 +27,6 @@ _JOB_FINALIZER = "batch.kubernetes.io/job-tracking"
 """Kubernetes removes it as soon as it has counted the pod."""
 _TERMINATION_SLACK = timedelta(minutes=1)
 """How long a kubelet may take to remove a pod after its grace period."""
-
-
-class Cause(StrEnum):
-    """Why a drain stops or waits."""
-
-    BUDGET = "budget"
-    SEVERAL_BUDGETS = "several-budgets"
-    NO_REPLACEMENT = "no-replacement"
-    TERMINATING = "terminating"
-    FINALIZER = "finalizer"
-    NO_CONTROLLER = "no-controller"
-    EMPTY_DIR = "empty-dir"
-    DO_NOT_DISRUPT = "do-not-disrupt"
-    TOLERATES_CORDON = "tolerates-cordon"
 
 
 class DrainedSpec(PodSpec, frozen=True):

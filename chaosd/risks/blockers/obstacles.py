@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from datetime import datetime, timedelta
-from enum import StrEnum
 from typing import NamedTuple
 
 from msgspec import Struct
 
 from chaosd.k8s.meta import WorkloadKey, find_condition
 from chaosd.risks.advice import format_span
-from chaosd.risks.blockers.drain import Cause, CoveredPods, HeldPods, Obstacle, Survey
+from chaosd.risks.blockers.drain import CoveredPods, HeldPods, Obstacle, Survey
 from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT
+from chaosd.risks.blockers.record import Cause, Drainer
 from chaosd.risks.cluster import KARPENTER
 from chaosd.risks.objects import Budget
 from chaosd.risks.operators import Operator, operator_of
@@ -23,14 +23,6 @@ _NO_SCALE = "does not implement the scale subresource"
 _SCALABLE_KINDS = ("Deployment", "StatefulSet", "ReplicaSet", "Rollout", "DeploymentConfig")
 _BYPASS_BUDGETS = "kubectl drain --disable-eviction, which ignores all budgets"
 _KARPENTER_DEADLINE = "a terminationGracePeriod in the NodePool"
-
-
-class Drainer(StrEnum):
-    """A way of draining a node."""
-
-    KUBECTL = "kubectl drain"
-    KARPENTER = "Karpenter"
-    MANAGED = "managed upgrades"
 
 
 class Explanation(Struct, frozen=True):

@@ -18,9 +18,10 @@ from chaosd.k8s.meta import Object, Record, WorkloadKey
 from chaosd.k8s.nodes import Node
 from chaosd.k8s.selector import from_label_selector
 from chaosd.k8s.volumes import PersistentVolume
-from chaosd.risks.blockers.blockers import Blocker, permanent_blockers
-from chaosd.risks.blockers.drain import Cause, CoveredPods, DrainedPod, DrainedStatus, Survey
+from chaosd.risks.blockers.blockers import permanent_blockers
+from chaosd.risks.blockers.drain import CoveredPods, DrainedPod, DrainedStatus, Survey
 from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT
+from chaosd.risks.blockers.record import Blocker, Cause
 from chaosd.risks.blockers.unblock import add_fixes, is_about_budgets
 from chaosd.risks.cluster import KARPENTER, Cluster, NodeSummary, manager_of
 from chaosd.risks.compactor import Compactor, only_readiness, pod_metadata

@@ -10,8 +10,7 @@ from datetime import datetime
 
 from msgspec import structs
 
-from chaosd.risks.blockers.blockers import Blocker
-from chaosd.risks.blockers.drain import Cause
+from chaosd.risks.blockers.record import Blocker, Cause
 from chaosd.risks.census import Census
 from chaosd.risks.rules import budgets
 from chaosd.risks.rules.subject import MIN_AGE, Plan, Scan, Subject

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from chaosd.config.model import ETCD, MemberRole
 from chaosd.ledger.ledger import Intent, Verdict
 from chaosd.reasons import Code, Reason, Reasons, is_only_unchecked
+from chaosd.victims.draw import rank
 
 MAX_LAG = 1_000
 """By how many applied log entries a member may be behind its leader."""
@@ -388,3 +389,20 @@ def role_reasons(role: MemberRole, cluster: ClusterHealth, member: Member) -> Re
     elif role == "follower" and (member.role == LEADER or not cluster.leader):
         detail = f"only followers are chosen, and {leadership}"
     return (Reason(Code.ETCD_ROLE, detail),) if detail else ()
+
+
+def choose_next_leader(cluster: ClusterHealth, intent_id: str) -> Member | None:
+    """Choose the next leader: the healthy follower with the least lag, ties broken by a draw.
+
+    None if no follower has caught up.
+    """
+    followers = (
+        member
+        for member in cluster.members
+        if member.role == FOLLOWER and member.lag is not None and member.lag <= MAX_LAG
+    )
+    return min(
+        followers,
+        key=lambda member: (member.lag or 0, rank("", intent_id, member.id)),
+        default=None,
+    )

@@ -25,10 +25,9 @@ from chaosd.k8s.pods import Pod
 from chaosd.ledger.ledger import NOT_SENT, Intent, Step, StepAction, StepState, Victim
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.budgets import budget_reasons
-from chaosd.victims.draw import rank
 from chaosd.victims.eligibility import unhealthy_reasons
 from chaosd.victims.etcd.clusters import EtcdClusters
-from chaosd.victims.etcd.health import FOLLOWER, MAX_LAG, ClusterHealth, Member, role_reasons
+from chaosd.victims.etcd.health import Member, choose_next_leader, role_reasons
 from chaosd.victims.etcd.placement import peer_port_on, pods_serving
 from chaosd.victims.helper_reach import room_reasons, unsupported_node_reasons
 from chaosd.victims.opt_in import eviction_opt_outs, label_state, vetoes
@@ -330,23 +329,6 @@ class EtcdTarget(Target):
 def role_of(policy: Policy) -> MemberRole:
     """The role that a policy wants. Only the leader can transfer leadership."""
     return "leader" if policy.action is Action.MOVE_LEADER else policy.member
-
-
-def choose_next_leader(cluster: ClusterHealth, intent_id: str) -> Member | None:
-    """Choose the next leader: the healthy follower with the least lag, ties broken by a draw.
-
-    None if no follower has caught up.
-    """
-    followers = (
-        member
-        for member in cluster.members
-        if member.role == FOLLOWER and member.lag is not None and member.lag <= MAX_LAG
-    )
-    return min(
-        followers,
-        key=lambda member: (member.lag or 0, rank("", intent_id, member.id)),
-        default=None,
-    )
 
 
 def _require_cluster(scope: Scope, key: WorkloadKey) -> EtcdCluster:

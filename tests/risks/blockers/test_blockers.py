@@ -12,9 +12,10 @@ import pytest
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Taint
 from chaosd.k8s.selector import Selector
-from chaosd.risks.blockers.blockers import MANAGERS, Blocker, Outlook, forecast_upgrade
-from chaosd.risks.blockers.drain import Cause, CoveredPods, DrainedPod, Survey
+from chaosd.risks.blockers.blockers import MANAGERS, Outlook, forecast_upgrade
+from chaosd.risks.blockers.drain import CoveredPods, DrainedPod, Survey
 from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT
+from chaosd.risks.blockers.record import Blocker, Cause
 from chaosd.risks.cluster import HOSTNAME, MANAGER_LABELS, Cluster, NodeSummary
 from chaosd.risks.objects import Budget
 from tests.support.tables import named_rows

@@ -8,7 +8,8 @@ import pytest
 
 from chaosd.calls import ServerFault
 from chaosd.ledger.ledger import StepState
-from chaosd.victims.etcd.target import MARGIN, choose_next_leader
+from chaosd.victims.etcd.health import choose_next_leader
+from chaosd.victims.etcd.target import MARGIN
 from tests.support import scenarios
 from tests.support.etcd import health, reply
 from tests.victims.etcd.asked import examined, moving, reserved
