@@ -4,6 +4,9 @@ All of them run at the same time, so a busy machine slows them alike. Each runs 
 makes a dry run at short intervals, and its twin makes none. A decision costs what the first uses
 beyond its twin. An idle hour is extrapolated from the twin's few minutes.
 
+Both programs scan the cluster once when they start, so a start is all that the twin has used beyond
+idling. chaosd is ready before that scan ends, and its releases are also compared up to that point.
+
 On a busy machine, a survey of everything can outlast the time that an attempt has. That still
 counts as a decision, although it ends before its write to the ledger.
 """
@@ -30,6 +33,7 @@ from tools.benchmarks.lab import Lab, Scale
 from tools.benchmarks.stock import BY_NAMESPACE, BY_POD, OptIn, Stock
 
 OURS = "this checkout"
+RELEASE = f"release {LATEST}"
 GOALS = {BY_POD: 1 / 2, BY_NAMESPACE: 1 / 5}
 """A decision's share of the CPU time that chaoskube takes for one."""
 _NEVER = "8760h"
@@ -45,11 +49,15 @@ class Contender(Protocol):
 
 
 class Twins(NamedTuple):
-    """Two processes of one program. ``start`` is its CPU seconds until it is ready, if it says."""
+    """Two processes of one program. ``began`` is when the idle one started, on the monotonic clock.
+
+    ``ready`` is its CPU seconds until it is ready, if it says.
+    """
 
     deciding: Contender
     idle: Contender
-    start: float | None = None
+    began: float
+    ready: float | None = None
 
 
 class Reading(NamedTuple):
@@ -67,6 +75,7 @@ class Costs(NamedTuple):
     start: float
     decision: float
     idle_hour: float
+    ready: float | None = None
 
 
 def measure(lab: Lab) -> Iterator[Figure]:
@@ -82,7 +91,7 @@ def compare(scale: Scale, server: ApiServer, progress: Callable[[str], None]) ->
     """Start all twins, and watch them until each has made its decisions."""
     released = check_out(LATEST, server.folder / LATEST, "chaosd")
     compile_dir(released, quiet=2)
-    sources = {OURS: ROOT, f"release {LATEST}": released}
+    sources = {OURS: ROOT, RELEASE: released}
     if not chaoskube.is_installed():
         print("LEFT OUT: the comparison with chaoskube, which is not on the PATH", file=sys.stderr)
     homes = iter(HOMES)
@@ -94,12 +103,13 @@ def compare(scale: Scale, server: ApiServer, progress: Callable[[str], None]) ->
             for name, source in sources.items():
                 daemons = (_daemon(server, source, way, next(homes), it) for it in (every, _NEVER))
                 deciding, idle = map(running.enter_context, daemons)
-                twins[way, name] = Twins(deciding, idle, min(deciding.cpu, idle.cpu))
+                began = time.monotonic() - idle.seconds
+                twins[way, name] = Twins(deciding, idle, began, min(deciding.cpu, idle.cpu))
             if chaoskube.is_installed():
                 selector = f"{way.label}=true" if way is BY_POD else ""
                 start = partial(chaoskube.run, server.kubeconfig, selector)
                 pair = running.enter_context(start(every)), running.enter_context(start(_NEVER))
-                twins[way, chaoskube.NAME] = Twins(*pair)
+                twins[way, chaoskube.NAME] = Twins(*pair, time.monotonic())
         progress("waiting for decisions")
         costs = _watch(twins, scale)
     for way in GOALS:
@@ -123,7 +133,7 @@ def _watch(
     counted = {key: pair.deciding.decisions() for key, pair in twins.items()}
 
     def read_all() -> bool:
-        for key, (deciding, idle, _) in twins.items():
+        for key, (deciding, idle, *_) in twins.items():
             if (count := deciding.decisions()) > counted[key]:
                 counted[key] = count
                 cpu = deciding.cpu_seconds(), idle.cpu_seconds()
@@ -133,31 +143,38 @@ def _watch(
     seconds = (scale.versus_decisions + 2) * scale.versus_every + _SLACK_SECONDS
     until(read_all, "decisions", seconds, every=0.5)
     return {
-        key: split_costs(taken[0], taken[scale.versus_decisions], twins[key].start)
+        key: split_costs(
+            taken[0], taken[scale.versus_decisions], twins[key].began, twins[key].ready
+        )
         for key, taken in readings.items()
     }
 
 
-def split_costs(first: Reading, last: Reading, start: float | None) -> Costs:
-    """Work out the costs. Without ``start``, it is what the decisions so far don't explain."""
+def split_costs(first: Reading, last: Reading, began: float, ready: float | None) -> Costs:
+    """Work out the costs of twins. The idle one started at ``began``."""
     idle = last.idle - first.idle
     decision = (last.deciding - first.deciding - idle) / (last.decisions - first.decisions)
-    if start is None:
-        start = max(0.0, first.deciding - first.decisions * decision)
-    return Costs(start, decision, 3600 * idle / (last.at - first.at))
+    idle_second = idle / (last.at - first.at)
+    start = first.idle - idle_second * (first.at - began)
+    return Costs(start, decision, 3600 * idle_second, ready)
 
 
 def figures(way: OptIn, costs: Mapping[str, Costs]) -> Iterator[Figure]:
     """Compare each cost with chaoskube's, or else with this checkout's."""
     against = chaoskube.NAME if chaoskube.NAME in costs else OURS
-    for index, what in enumerate(("a start", "a decision", "an idle hour, extrapolated")):
+    parts = ("a start, with its first scan", "a decision", "an idle hour, extrapolated")
+    for index, what in enumerate(parts):
         for name, cost in costs.items():
             has_goal = (what, name, against) == ("a decision", OURS, chaoskube.NAME)
             yield Figure(
                 f"{way.name}: {what}: {name}",
-                cost[index],
+                cost[:3][index],
                 "CPU s",
-                costs[against][index],
+                costs[against][:3][index],
                 against,
                 ratio_at_most=GOALS[way] if has_goal else None,
             )
+    ours, released = costs[OURS].ready, costs[RELEASE].ready if RELEASE in costs else None
+    if ours and released:
+        what = f"{way.name}: until ready: {OURS}"
+        yield Figure(what, ours, "CPU s", released, RELEASE)
