@@ -1,9 +1,10 @@
-"""Commands start quickly, because they import only what they use."""
+"""The daemon and the commands start quickly, because they import only what they use."""
 
 from __future__ import annotations
 
 import subprocess
 import sys
+from functools import partial
 from typing import Any
 
 import pytest
@@ -13,11 +14,20 @@ from chaosd.cli.commands import COMMANDS
 from chaosd.cli.main import app
 from chaosd.ledger.ledger import Ledger
 from tests.cli.shop import FILE, Shop
+from tests.daemon import site as sites
+from tests.daemon.child import Child
+from tests.daemon.launch import Executed
+from tools.benchmarks.daemon import zone_at_noon
 
 DAEMON = {"apscheduler", "prometheus_client", "starlette", "structlog", "uvicorn", "asyncio"}
 UNUSED_CLIENT = {"kubernetes.config", "kubernetes.client.models", "requests", "websocket"}
 OTHER_WORK = {"apprise", "cryptography", "chaosd.notify", "chaosd.risks", "chaosd.sandbox"}
 NEVER = DAEMON | UNUSED_CLIENT | OTHER_WORK | {"pydantic_settings"}
+MEASURING = {"chaosd.measure.sampler", "chaosd.measure.aftermath", "chaosd.measure.client"}
+PAGE = {"chaosd.daemon.api", "chaosd.daemon.explain", "chaosd.daemon.pages", "jinja2"}
+SCANS = {"chaosd.risks.scan", "chaosd.risks.rules", "chaosd.risks.zones", "chaosd.risks.evidence"}
+MESSAGES = {"chaosd.notify.messenger", "chaosd.notify.notifications", "apprise"}
+OTHER_LIBRARIES = {"boto3", "cryptography", "h2", "holidays", "pydantic_settings"}
 
 
 def run_python(code: str, *arguments: str, **environ: str) -> str:
@@ -49,6 +59,37 @@ def test_halt_imports_only_what_it_uses(shop: Shop) -> None:
     modules = imported_by("halt", "-f", str(shop.file), KUBECONFIG=str(shop.kubeconfig))
     assert shop.ledger().halt is not None
     assert modules & (NEVER | {"holidays", "jinja2", "rich"}) == set()
+    assert modules & {"chaosd.daemon.wiring", "chaosd.outputs", "chaosd.victims.pod"} == set()
+
+
+def test_the_version_needs_no_library() -> None:
+    assert imported_by("--version") & {"typer", "msgspec", "chaosd.cli.main"} == set()
+
+
+@pytest.mark.slow
+def test_the_daemon_loads_a_feature_once_it_is_used(tmp_path):
+    # No nightly scan is due at noon.
+    live = f"timezone: {zone_at_noon()}{sites.FILE}"
+    listing_imports = partial(Executed, before=("env", "PYTHONPROFILEIMPORTTIME=1"))
+    with (
+        sites.Site(tmp_path, live.replace("dryRun: false", "")) as site,
+        Child(site, launch=listing_imports) as child,
+    ):
+
+        def imported() -> set[str]:
+            return {line.rpartition("|")[2].strip() for line in [*child.words]}
+
+        child.says("attempt ended", result="dryRun")
+        unused = SCANS | MESSAGES | OTHER_LIBRARIES
+        assert imported() & (MEASURING | PAGE | unused) == set()
+
+        site.file.write_text(live)
+        child.says("attempt ended", result="killed")
+        assert all(intent.shown.sampling for intent in site.intents(result="killed"))
+        assert imported() & (MEASURING | PAGE | unused) == MEASURING
+
+        assert child.get("/api/v1/status").status_code == 200
+        child.until(lambda: "chaosd.daemon.api" in imported())
 
 
 @pytest.mark.slow

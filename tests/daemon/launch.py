@@ -20,7 +20,14 @@ _NOT_OURS = ("CHAOSD_", "KUBE", "POD_", "PYTEST")
 _FORKS = multiprocessing.get_context("forkserver")
 # What a daemon needs is imported once, in a process that does nothing but fork.
 _FORKS.set_forkserver_preload(
-    ["chaosd.cli.main", "chaosd.cli.run", "chaosd.daemon.process", "kubernetes.client.rest"]
+    [
+        "chaosd.cli.main",
+        "chaosd.cli.run",
+        "chaosd.daemon.process",
+        "chaosd.daemon.instruments",
+        "chaosd.daemon.web_routes",
+        "kubernetes.client.rest",
+    ]
 )
 
 

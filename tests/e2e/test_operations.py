@@ -124,6 +124,7 @@ def test_no_module_of_the_image_has_to_be_compiled(chaosd: Release) -> None:
     chaosd.install()
     code = (
         "import os, sys, chaosd.cli.main, chaosd.cli.halt, chaosd.daemon.process\n"
+        "import chaosd.daemon.instruments, chaosd.daemon.web_routes\n"
         "cached = [getattr(m.__spec__, 'cached', None) for m in sys.modules.values()"
         " if getattr(m, '__spec__', None)]\n"
         "print(sum(map(bool, cached)), *(c for c in cached if c and not os.path.exists(c)))"
