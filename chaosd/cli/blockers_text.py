@@ -8,8 +8,8 @@ from operator import attrgetter
 from typing import Any
 
 from chaosd.cli.fitting import MAX_LINES, Fields, Some, keep_worst
-from chaosd.risks.blockers.blockers import Blocker, Down, Outlook
-from chaosd.risks.blockers.drain import Cause
+from chaosd.risks.blockers.blockers import Down, Outlook
+from chaosd.risks.blockers.record import Blocker, Cause
 
 _MAX_DETAILED = 10
 _LENGTHS = (
