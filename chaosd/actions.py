@@ -270,9 +270,12 @@ def facts_of(action: Action) -> ActionFacts:
     return ACTIONS.get(action) or _of_plugin(str(action))
 
 
+_BUILT_IN_TARGETS = frozenset(TargetKind)
+
+
 def facts_of_policy(policy: Policy) -> ActionFacts:
     """The same for a policy. A plug-in's action may have a name that was built in later."""
-    is_built_in = policy.target in [*TargetKind]
+    is_built_in = policy.target in _BUILT_IN_TARGETS
     return facts_of(policy.action) if is_built_in else _of_plugin(str(policy.action))
 
 
