@@ -2,7 +2,7 @@
 #   kubectl apply -f deploy/manifests/halt.yaml
 #   kubectl create rolebinding on-call-halts-chaosd -n chaosd --role=chaosd-halt --group=on-call
 #
-# Whoever has this role can write to the ledger. docs/operations.md says what that allows.
+# Whoever has this role can write to the ledger. docs/security.md says what that allows.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
