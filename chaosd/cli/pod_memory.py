@@ -16,7 +16,7 @@ from typing import NoReturn
 
 MIB = 1024 * 1024
 SMALL_COMMAND_BYTES = 48 * MIB
-"""What ``halt`` or ``undo`` needs for itself, in a cluster of any size."""
+"""What ``halt`` or ``undo`` needs for itself. They keep no list of the cluster's objects."""
 CGROUP = "/sys/fs/cgroup"
 _UNLIMITED_BYTES = 1 << 60
 """cgroup v1 writes "no limit" as a number above this."""

@@ -161,10 +161,12 @@ _RECORDS: dict[str, type[Object]] = {
     "poddisruptionbudgets": Budget,
     **dict.fromkeys(("deployments", "replicasets", "statefulsets", "daemonsets", "jobs"), Workload),
 }
+_MAX_REPLICAS = 1000
+"""The controllers create all pods of a workload in one step."""
 
 
 def _check(resource: Resource, item: Json) -> None:
-    """Raise a 422 for an object that chaosd couldn't read, or a ConfigMap that is too large."""
+    """Raise a 422 for an object that chaosd couldn't read, or that is too large."""
     name = item["metadata"]["name"]
     try:
         msgspec.convert(item, _RECORDS.get(resource.plural, Object))
@@ -172,6 +174,9 @@ def _check(resource: Resource, item: Json) -> None:
             from_label_selector(field(item, "spec.selector"))
     except ValueError as error:
         raise invalid(resource, name, "spec", str(error)) from error
+    for path in ("spec.replicas", "spec.parallelism"):
+        if isinstance(count := field(item, path), int) and count > _MAX_REPLICAS:
+            raise invalid(resource, name, path, f"the sandbox allows at most {_MAX_REPLICAS}")
     if sum(len(text.encode()) for text in (item.get("data") or {}).values()) > CONFIG_MAP_BYTES:
         raise invalid(resource, name, "data", f"may not be more than {CONFIG_MAP_BYTES} bytes")
 

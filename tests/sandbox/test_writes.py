@@ -70,3 +70,10 @@ def test_a_collection_is_deleted_by_its_selector() -> None:
 )
 def test_broken_protobuf_is_refused(body: bytes) -> None:
     assert shop().refused("POST", CONFIG_MAPS, body, {"Content-Type": MEDIA_TYPE})[0] == 415
+
+
+def test_more_replicas_than_it_can_simulate_are_refused() -> None:
+    wanted = {"spec": {"replicas": 1_000_000}}
+    response = shop().call("PATCH", DEPLOYMENTS + "/web/scale", wanted, MERGE)
+    assert response.status == 422
+    assert "the sandbox allows at most 1000" in response.json()["message"]
