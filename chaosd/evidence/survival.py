@@ -73,7 +73,7 @@ def _find_suspicions(measurement: Measurement) -> list[AdditionalCheck]:
 def _could_pass(measurement: Measurement) -> bool:
     """Whether a view that could have failed shows what users get."""
     main = measurement.checks.main
-    is_proof = main.could_have_failed and main.basis in CAN_PASS
+    is_proof = main.could_have_failed and main.basis in CAN_PASS and main.has_met_failure
     return _is_valid(measurement) and (is_proof or _has_other_proof(measurement))
 
 

@@ -186,7 +186,9 @@ def test_the_failover_time_is_what_the_controllers_saw(cluster: Cluster, chaosd:
         assert -1 <= true_seconds - verdict["failoverSeconds"] <= (2 if action == "evict" else 10)
         # A leader that is evicted releases the Lease. The others let it expire.
         assert (verdict["failoverSeconds"] > 13) == (action != "evict")
-        assert (code, verdict["outcome"], verdict["kind"]) == (0, "survived", f"{action}Leader")
+        # A restarted leader may win its own Lease, which shows no failover.
+        ending = (4, "inconclusive") if successor == leader else (0, "survived")
+        assert (code, verdict["outcome"], verdict["kind"]) == (*ending, f"{action}Leader")
 
     with ThreadPoolExecutor() as pool:
         list(pool.map(kill_leader, actions))

@@ -72,6 +72,11 @@ class Check(ABC):
         """Whether a workload that can't take this kill would have got another result."""
 
     @property
+    def has_met_failure(self) -> bool:
+        """Whether the workload had to do what this check is about. Without that, it can't pass."""
+        return True
+
+    @property
     @abstractmethod
     def coverage(self) -> Coverage:
         """How it measured, and what that can't see. The caller adds unchecked data."""

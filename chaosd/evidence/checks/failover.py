@@ -88,6 +88,11 @@ class FailoverCheck(Check):
         return is_timed and not was_saved
 
     @property
+    def has_met_failure(self) -> bool:
+        """A victim that leads again has shown how fast it restarts, but no failover."""
+        return not self.has_same_leader
+
+    @property
     def _has_led_after_thaw(self) -> bool:
         """Whether there was a leader again only because the freeze ended, not after a restart."""
         pod = self.shown.frozen_pod

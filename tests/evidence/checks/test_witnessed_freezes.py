@@ -6,6 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
+from chaosd.evidence.assessment import assess
 from chaosd.evidence.steps import Step
 from chaosd.evidence.wording.account import tell
 from chaosd.ledger.failure_kind import FailureKind
@@ -119,16 +120,17 @@ def test_a_short_freeze_of_a_leader_passes_only_with_a_failover(failover, word):
 
 
 @named_rows(
-    ("pod", "word"),
+    ("pod", "has_withstood"),
     {
-        "thawed": (FrozenPod(45, 30), "recovered"),
-        "not stored": (None, "recovered"),
-        "restarted": (FrozenPod(45, 30, restarted=True), "survived"),
+        "thawed": (FrozenPod(45, 30), False),
+        "not stored": (None, False),
+        "restarted": (FrozenPod(45, 30, restarted=True), True),
     },
 )
-def test_a_leader_does_not_pass_by_leading_again_after_its_thaw(pod, word):
+def test_a_leader_does_not_pass_by_leading_again_after_its_thaw(pod, has_withstood):
     shown = Shown(freeze=pod, failover=Failover(48, lease=60, is_victim=True))
-    assert tell(kill(1, action=FailureKind.FREEZE_LEADER, shown=shown)).word == word
+    assessed = assess(kill(1, action=FailureKind.FREEZE_LEADER, shown=shown)).workloads[WEB]
+    assert (assessed.outcome, assessed.has_withstood) == ("recovered", has_withstood)
 
 
 @pytest.mark.parametrize("witnesses", [{WEB: CALM}, {}])
