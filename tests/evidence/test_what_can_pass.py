@@ -10,7 +10,8 @@ from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.fleet.progress import Progress
-from chaosd.evidence.selection.past_kills import summarize_kill
+from chaosd.evidence.selection.known_failures import find_open_failures
+from chaosd.evidence.selection.past_kills import summarize_for_sparing, summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.stuck_callers import StayState, StuckCallers, summarize_freeze
 from chaosd.evidence.wording.account import tell
@@ -18,10 +19,11 @@ from chaosd.history.old_records import upgrade_kill
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
-from chaosd.ledger.shown import CheckCause, DoorResult, Method, Served, Shown, Weakness
+from chaosd.ledger.shown import CheckCause, DoorResult, Failover, Method, Served, Shown, Weakness
 from chaosd.ledger.store import decode
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
+from tests.evidence.every_kill import KILLS
 from tests.evidence.findings import drops, showed
 from tests.evidence.kills import KEPT, NOW, OLD, WEB, checked, kill
 from tests.evidence.sparing import open_failures
@@ -94,6 +96,27 @@ def test_the_test_that_found_a_failure_confirms_its_fix(then, now, is_fixed):
     assert assess(kills[1]).outcome == "recovered"
     expected = ("recovered", True) if is_fixed else ("changed", False)
     assert (progress.status, bool(progress.fixed)) == expected
+    assert bool(open_failures(kills)) is not is_fixed
+
+
+def test_a_weaker_test_neither_ends_sparing_nor_undoes_its_end():
+    page = replace(KEPT, path="/orders")
+    failed, weak = checked(9, failing(page)), checked(1, HEALTH)
+    assert open_failures([failed, weak])
+    assert open_failures([failed, checked(5, failing(HEALTH)), weak])
+    assert not open_failures([failed, checked(5, page), weak])
+    # Each piece of the history is summarized by itself.
+    pieces = [failed], [checked(5, page), checked(3, HEALTH), weak]
+    assert not find_open_failures(it for piece in pieces for it in summarize_for_sparing(piece))
+
+
+@pytest.mark.parametrize(("is_victim", "outcome"), [(False, "survived"), (True, "recovered")])
+def test_a_leader_that_leads_again_has_shown_no_failover(is_victim, outcome):
+    shown = replace(
+        KILLS["crashedLeader"].shown, failover=Failover(5, lease=15, is_victim=is_victim)
+    )
+    assessed = assess_intent(replace(KILLS["crashedLeader"], shown=shown)).workloads[WEB]
+    assert (assessed.outcome, assessed.has_withstood) == (outcome, True)
 
 
 @named_rows(

@@ -58,7 +58,7 @@ def test_after_sees_a_failure_that_sparing_had_no_need_to_keep():
 def test_sparing_keeps_no_result_from_before_the_last_pass():
     kills = [checked(4, DOWN), checked(3, KEPT), checked(2, KEPT), checked(1, DOWN)]
     kept = summarize_for_sparing(kills)
-    assert [(each.id, each.record) for each in kept] == [(each.id, None) for each in kills[2:]]
+    assert [each.id for each in kept] == [each.id for each in kills[2:]]
 
 
 def test_a_failure_is_dated_in_the_present_time_zone():

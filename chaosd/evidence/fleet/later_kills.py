@@ -15,6 +15,7 @@ change to one is made in sight of the others.
 
 from __future__ import annotations
 
+from chaosd.evidence.fleet.finding import Finding
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.ledger.shown import CheckCause
@@ -46,11 +47,16 @@ def decides_after(later: WorkloadAssessment) -> bool:
     return later.outcome.is_conclusive or withdraws_pass(later)
 
 
-def ends_sparing(later: WorkloadAssessment) -> bool:
-    """Whether ``spareFailed`` stops sparing a workload from the failure that this kill repeated.
-
-    Any pass does, even without a fix. Sparing only avoids a kill whose result is known, and the
-    result of a workload that fails sometimes is not. Such a pass usually comes from a policy
-    without ``spareFailed``.
-    """
+def may_end_sparing(later: WorkloadAssessment) -> bool:
+    """Whether a kill has a clear result without a failure, which :func:`ends_sparing` needs."""
     return later.is_decided and not later.has_own_failure
+
+
+def ends_sparing(failure: Finding, later: WorkloadAssessment) -> bool:
+    """Whether ``spareFailed`` stops sparing a workload from a failure, after such a kill.
+
+    It must have withstood the test that found the failure: a health check says nothing about a page
+    that failed. No fix is needed. Sparing only avoids a kill whose result is known, and the result
+    of a workload that fails sometimes is not.
+    """
+    return failure.is_ruled_out_by(later)

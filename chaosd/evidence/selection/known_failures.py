@@ -6,7 +6,7 @@ on, because each kind of failure counts separately.
 
 Four things can be open: a failure, a worker's unclean exit, a caller that stayed on a frozen pod,
 and another workload that falls with the victim. Each counts for 90 days, or until somebody runs
-``chaosd forgive``. Unlike in the report, any later pass ends a failure:
+``chaosd forgive``. Unlike in the report, a pass of the same test ends a failure without a fix:
 :mod:`chaosd.evidence.fleet.later_kills` says why.
 """
 
@@ -22,7 +22,7 @@ from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.selection.caller_retests import CallerRetests
 from chaosd.evidence.selection.failure import Failure
 from chaosd.evidence.selection.falls import FallsByVictim, find_sparing_falls
-from chaosd.evidence.selection.past_kills import PastKill
+from chaosd.evidence.selection.past_kills import PastKill, group_by_failure, list_standing_failures
 from chaosd.evidence.selection.unclean_exits import find_unclean_exits
 from chaosd.evidence.stuck_callers import StuckCallers
 from chaosd.history.revision import has_new_release, has_new_setup
@@ -77,30 +77,25 @@ def find_open_failures(kills: Iterable[PastKill]) -> Failures:
     """The newest failure of each workload and kind, unless it passed a later one of that kind.
 
     The kills can come in any order, and twice. One whose serving was not measured clears nothing.
-    Nor does a cut from another dependency, or a fault in a sidecar.
+    Nor does a weaker test, a cut from another dependency, or a fault in a sidecar.
     """
     failures = [
         ((workload, kind), failure)
-        for (workload, kind, _), series in _since_last_pass(kills).items()
-        if (failure := _newest_failure(series))
+        for (workload, kind, _), series in group_by_failure(kills).items()
+        if (failure := _newest_failure(_since_last_pass(series)))
     ]
     return dict(sorted(failures, key=lambda pair: pair[1].at))
 
 
-def _since_last_pass(
-    kills: Iterable[PastKill],
-) -> dict[tuple[str, FailureKind, str | None], list[PastKill]]:
-    """List the results from the last pass on, for each workload, kind and dependency."""
-    by_test: dict[tuple[str, FailureKind, str | None], list[PastKill]] = {}
-    # Times are in whole seconds. Within one second, the failure wins.
-    for kill in sorted(kills, key=lambda kill: (kill.at, kill.failure is not None)):
-        if kill.tested_kind is None:
-            continue
-        series = by_test.setdefault((kill.workload, kill.tested_kind, kill.dependency), [])
-        if kill.ends_sparing:
-            series[:] = (earlier for earlier in series if not kill.aim.retests(earlier.aim))
-        series.append(kill)
-    return by_test
+def _since_last_pass(series: Sequence[PastKill]) -> list[PastKill]:
+    """Keep the results from the last pass on, and the failures that no pass has ended."""
+    standing = {kill.id for kill in list_standing_failures(series)}
+    kept: list[PastKill] = []
+    for kill in series:
+        if kill.may_end_sparing:
+            kept = [it for it in kept if it.id in standing or not kill.aim.retests(it.aim)]
+        kept.append(kill)
+    return kept
 
 
 def _newest_failure(series: Sequence[PastKill]) -> Failure | None:

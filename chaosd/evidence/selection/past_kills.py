@@ -26,7 +26,8 @@ from chaosd.evidence.cascades import MAX_KILLS, Beside, Series, find_beside
 from chaosd.evidence.checks.service import follows_pod
 from chaosd.evidence.checks.traffic import RealTrafficCheck
 from chaosd.evidence.codes import CALLER_STAYS
-from chaosd.evidence.fleet.later_kills import decides_after, ends_sparing
+from chaosd.evidence.fleet.finding import Finding
+from chaosd.evidence.fleet.later_kills import decides_after, ends_sparing, may_end_sparing
 from chaosd.evidence.hit import Aim, Tested
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.proxy_doubts import ProxyDoubts, method_of_pass, proxy_of
@@ -68,7 +69,9 @@ class PastKill(Struct, frozen=True, gc=False):
     dependency: str | None = None
     """What a cut took away from it."""
     failure: Failure | None = None
-    ends_sparing: bool = False
+    may_end_sparing: bool = False
+    test_hash: int = 0
+    """Equal for kills that were measured alike, so that one's pass can stand for the others."""
     worker: Worker | None = None
     """How it exited, if it is a worker and was evicted."""
     freeze: PastFreeze | None = None
@@ -84,7 +87,7 @@ class PastKill(Struct, frozen=True, gc=False):
     passed_by: Method | None = None
     """The method of its Service check, if it has withstood that alone, maybe through a proxy."""
     record: bytes | None = None
-    """The compressed kill. Only the few workloads with a failure and a later pass need it."""
+    """The compressed kill. It is unpacked only for a workload with a failure and a later pass."""
     dictionary: bytes = b""
     """The zlib dictionary of ``record``, which many kills share."""
 
@@ -113,6 +116,43 @@ def records_of(kills: Iterable[PastKill]) -> Iterator[Kill]:
     for kill in kills:
         if kill.record:
             yield _DECODER.decode(zlib.decompressobj(zdict=kill.dictionary).decompress(kill.record))
+
+
+def list_standing_failures(kills: Iterable[PastKill]) -> list[PastKill]:
+    """List the failures that no later kill has ended. The kills can come in any order."""
+    standing: list[PastKill] = []
+    for series in group_by_failure(kills).values():
+        unread: list[PastKill] = []  # unpacked only if a pass follows
+        alike: dict[Hashable, tuple[Finding, list[PastKill]]] = {}
+        for kill in series:
+            if kill.failure:
+                unread.append(kill)
+            elif kill.may_end_sparing and (unread or alike):
+                for failed in unread:
+                    finding = Finding(_assess_again(failed))
+                    key = finding.key, failed.aim, failed.test_hash
+                    alike[key] = finding, [*alike.get(key, (finding, []))[1], failed]
+                unread, later = [], _assess_again(kill)
+                alike = {key: it for key, it in alike.items() if not ends_sparing(it[0], later)}
+        standing += [*unread, *(failed for _, group in alike.values() for failed in group)]
+    return standing
+
+
+def group_by_failure(
+    kills: Iterable[PastKill],
+) -> dict[tuple[str, FailureKind, str | None], list[PastKill]]:
+    """Group the conclusive kills by workload, kind and dependency, oldest first."""
+    groups: dict[tuple[str, FailureKind, str | None], list[PastKill]] = {}
+    # Times are in whole seconds. Within one second, the failure wins.
+    for kill in sorted(kills, key=lambda kill: (kill.at, kill.failure is not None)):
+        if kill.tested_kind is not None:
+            groups.setdefault((kill.workload, kill.tested_kind, kill.dependency), []).append(kill)
+    return groups
+
+
+def _assess_again(kill: PastKill) -> WorkloadAssessment:
+    (record,) = records_of([kill])
+    return assess(record).workloads[kill.workload]
 
 
 def doubts_from(kills: Iterable[PastKill]) -> ProxyDoubts:
@@ -148,9 +188,11 @@ def summarize_for_sparing(kills: Iterable[Kill], zone: str = "UTC") -> list[Past
     A pass hides all earlier results of the same test, so of a thousand passes only one is kept,
     besides the few in which bystanders are compared, or whose harm has yet to repeat.
     """
-    summaries = [summary for kill in kills for summary in _summarize_without_record(kill, zone)]
-    passes = sorted((kill for kill in summaries if kill.ends_sparing), key=lambda kill: kill.at)
+    summaries = [*summarize_kills(kills, zone)]
+    standing = {(kill.id, kill.workload) for kill in list_standing_failures(summaries)}
+    passes = sorted((kill for kill in summaries if kill.may_end_sparing), key=lambda kill: kill.at)
     last_passes = {_test_of(kill): kill.at for kill in passes}
+    last_alike = {(_test_of(kill), kill.test_hash): kill.at for kill in passes}
     compared = _find_compared(summaries)
     return [
         replace(kill, proxied=None, check_settings=None)  # these take memory of their own
@@ -159,6 +201,8 @@ def summarize_for_sparing(kills: Iterable[Kill], zone: str = "UTC") -> list[Past
         or kill.freeze
         or kill.awaits_repeat
         or (kill.beside and kill.id in compared)
+        or (kill.id, kill.workload) in standing
+        or (kill.may_end_sparing and kill.at >= last_alike[_test_of(kill), kill.test_hash])
         or (kill.tested_kind and kill.at >= last_passes.get(_test_of(kill), kill.at))
     ]
 
@@ -226,7 +270,8 @@ def _summarize_result(
         tested_kind=assessed.kind if assessed.outcome.is_conclusive else None,
         dependency=assessed.subject,
         failure=failure,
-        ends_sparing=failure is None and ends_sparing(assessed),
+        may_end_sparing=failure is None and may_end_sparing(assessed),
+        test_hash=_hash_test(assessed),
         decides_after=decides_after(assessed),
         has_caveat=has_caveat,
         proxied=proxy_of(assessed),
@@ -236,6 +281,12 @@ def _summarize_result(
         dead_end=DeadEnd.NO if has_caveat else dead_end_of(assessed),
         check_settings=assessed.shown.check_settings,
     )
+
+
+def _hash_test(assessed: WorkloadAssessment) -> int:
+    result, shown = assessed.checks.main.result, assessed.shown
+    views = assessed.witnessed is None, shown.kept is None, shown.front_door is None
+    return hash((assessed.outcome, result.method, result.path, result.port, views, *shown.passed))
 
 
 def _awaits_repeat(assessed: WorkloadAssessment) -> bool:

@@ -128,7 +128,7 @@ def test_the_report_and_after_use_one_judgement(story, status, note, why):
     ("story", "status", "is_earned", "is_spared"),
     {
         "a failure": ("fail", "needsFix", False, True),
-        "any pass ends the sparing": ("fail pass", "needsFix", False, False),
+        "a pass ends the sparing": ("fail pass", "needsFix", False, False),
         "no measurement ends nothing": ("fail blind", "needsFix", False, True),
         "a pass": ("pass", "passed", True, False),
         "only after waits for a measurement": ("pass blind", "passed", False, False),

@@ -31,7 +31,6 @@ def test_the_newest_failure_is_open_in_whatever_order_the_kills_come() -> None:
     ("later", "is_open"),
     {
         "kept serving": (checked(1, KEPT), False),
-        "no Service": (checked(1, ServiceCheck(Served.NO_SERVICE)), False),
         "not measured": (checked(1, ServiceCheck(why="the control failed too")), True),
         "another action": (checked(1, KEPT, action=Action.CRASH), True),
         "inconclusive": (checked(1, KEPT, verdict="inconclusive"), True),
@@ -43,6 +42,12 @@ def test_the_newest_failure_is_open_in_whatever_order_the_kills_come() -> None:
 def test_only_a_later_survival_of_the_same_kind_clears_it(later: Kill, *, is_open: bool) -> None:
     for failure in (kill(2, None), checked(2, DOWN)):
         assert bool(open_failures([later, failure])) is is_open
+
+
+def test_a_kill_without_a_service_clears_a_missed_recovery_but_no_failed_requests() -> None:
+    later = checked(1, ServiceCheck(Served.NO_SERVICE))
+    assert not open_failures([later, kill(2, None)])
+    assert open_failures([later, checked(2, DOWN)])
 
 
 @pytest.mark.parametrize("verdict", ["inconclusive", "forgiven", ""])
