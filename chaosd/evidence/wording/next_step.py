@@ -29,6 +29,7 @@ from chaosd.evidence.wording.partial_drain import describe_full_drain
 from chaosd.evidence.wording.untested import describe_untested, find_worst_blind_spot
 from chaosd.evidence.wording.workload_names import name_worst_first
 from chaosd.evidence.wording.worth import (
+    NEITHER,
     describe_recovery,
     describe_worth,
     warn_of_open_connections,
@@ -76,8 +77,12 @@ def describe_next_step(kill: Kill, assessment: Assessment, workload: str) -> str
     step = _choose_step(kill, assessment, workload)
     # These two words alone leave a newcomer in doubt.
     if assessment.outcome.has_passed and assessment.caveats:
-        return f"Not a pass. {step}"
-    if assessment.outcome is Outcome.RECOVERED and not assessment.weaknesses:
+        return f"{NEITHER}. {step}"
+    if assessment.outcome is Outcome.RECOVERED and (fixes := fixes_after(assessment)):
+        whose = "" if fixes[0].workload == workload else f" in {fixes[0].workload}"
+        problem = facts_of_weakness(fixes[0].code).problem
+        return f'{NEITHER}, but chaosd found a weakness{whose}: "{problem}". {step}'
+    if assessment.outcome is Outcome.RECOVERED:
         is_calm = not (_has_warning(kill) or _find_hurt_by_drain(kill, assessment))
         return f"{describe_recovery(kill, assessment, is_calm=is_calm)} {step}"
     return step

@@ -17,6 +17,7 @@ from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import Kill
 
 NOTHING_TO_FIX = "Found nothing to fix."
+NEITHER = "Neither a pass nor a failure"
 _WITH_FAILURES = "It passed, but real clients may have seen failures too."
 _NOTICE_SOONER = "To shorten them, make its readiness probe notice a hang sooner."
 _OWNERS_BASES = (Basis.PATH, Basis.URL)
@@ -32,7 +33,7 @@ def describe_recovery(kill: Kill, assessment: Assessment, *, is_calm: bool) -> s
     bases = {each.checks.main.basis for each in hit if each.outcome is Outcome.RECOVERED}
     tested = [name for basis, name in _STAND_INS.items() if basis in bases]
     if not (is_calm and tested and all(each.has_withstood for each in hit)):
-        return "Neither a pass nor a failure."
+        return f"{NEITHER}."
     news = "Within the limit" if any(map(has_failures, hit)) else "Good so far"
     if len(hit) > 1:
         return f"{news}, but not a pass yet: chaosd tested some only with {' or '.join(tested)}."

@@ -110,6 +110,17 @@ def test_a_recovery_says_what_it_is_worth_and_ends_with_one_command(check, lead)
     )
 
 
+def test_a_recovery_with_a_weakness_says_that_it_is_no_failure_and_what_to_fix():
+    intent = checked(HEALTH, weaknesses=(DROPS,))
+    lead = (
+        'Neither a pass nor a failure, but chaosd found a weakness: "Drops requests at each'
+        ' deploy". Fix: add a preStop sleep'
+    )
+    assert tell_intent(intent).next_step.startswith(lead)
+    silent = {name for name, text in texts_of(intent).items() if lead not in text}
+    assert silent <= {"table", "report"}
+
+
 @pytest.mark.parametrize("weaknesses", [(), (DROPS,)])
 def test_a_freezes_pass_says_that_streams_were_not_tested(weaknesses):
     intent = replace(SLOW_FREEZE, shown=replace(SLOW_FREEZE.shown, weaknesses=weaknesses))

@@ -129,7 +129,7 @@ def test_pods_that_others_take_are_named_and_spoil_only_the_nodes_pass(with_node
     kill = measure(scene)
     account = tell(kill)
     assert account.word == "survived, with a caveat"
-    assert account.next_step.startswith("Not a pass. Next: find out what removed the pods")
+    assert account.next_step.startswith("Neither a pass nor a failure. Next: find out what removed")
     assert "left the node without chaosd's eviction" in account.warnings[0]
     assert f"tools/{lost}" in account.warnings[0]
     assert "had no Ready pod on another node, and may have been down" in account.warnings[2]
