@@ -17,6 +17,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.judgement import Evidence
+from chaosd.evidence.fleet.progress import ServiceStatus
 from chaosd.evidence.fleet.tally import Tally
 from chaosd.evidence.fleet.weeks import Week
 from chaosd.evidence.outcome import Outcome
@@ -164,10 +165,13 @@ def _may_name(judged: Judgement, has_opted_in: HasOptedIn) -> bool:
 
 
 def _add_totals(series: Series, evidence: Evidence) -> None:
+    sound = (judged for judged in evidence.workloads if not (judged.weaknesses or judged.survived))
+    recovered = sum(bool(it.kills) and it.status is ServiceStatus.RECOVERED for it in sound)
     statuses = {
         "weak": evidence.weak,
         "survived": evidence.survived,
-        "unmeasured": evidence.recovered - evidence.survived,
+        "recovered": recovered,
+        "unmeasured": evidence.recovered - evidence.survived - recovered,
         "untested": evidence.untested,
     }
     for status, count in statuses.items():

@@ -53,7 +53,23 @@ def test_the_caps_keep_the_worst_and_the_totals_count_all() -> None:
     omitted = {table: count for (table,), count in series["rows_omitted"].items() if count}
     assert omitted == {"tested": 3, "untested": 1}
     totals = {status: count for (status,), count in series["workloads"].items()}
-    assert totals == {"weak": 1, "survived": len(sound), "unmeasured": 0, "untested": len(idle) + 1}
+    assert (totals["weak"], totals["survived"], totals["untested"]) == (
+        1,
+        len(sound),
+        len(idle) + 1,
+    )
+    assert sum(totals.values()) == len(sound) + len(idle) + 2
+
+
+def test_all_gauges_tell_a_recovery_from_a_kill_that_was_not_measured() -> None:
+    healthy, unseen = "shop/Deployment/healthy", "shop/Deployment/unseen"
+    probed = Shown(checks={healthy: ServiceCheck(Served.YES, "web", Method.PROBE_PATH, 100)})
+    kills = [kill(WEB, 0), replace(kill(healthy, 0), shown=probed), kill(unseen, None)]
+    series = gauges([WEB, healthy, unseen], kills)
+    statuses = {"survived": "passed", "recovered": "recovered", "unmeasured": "unjudged"}
+    for outcome, status in statuses.items():
+        assert series["workloads"][outcome,] == series["services"][status,] == 1
+        assert series["failure_workloads"]["evict", outcome] == 1
 
 
 def test_a_workload_that_neither_opted_in_nor_was_hit_is_only_counted() -> None:
