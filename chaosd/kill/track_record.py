@@ -35,13 +35,11 @@ from chaosd.evidence.selection.past_kills import (
     summarize_for_sparing,
     summarize_kills,
 )
-from chaosd.evidence.selection.prerequisites import unearned_reasons
+from chaosd.evidence.selection.prerequisites import is_asked_for, unearned_reasons
 from chaosd.evidence.selection.queue import Change, Turns
 from chaosd.evidence.selection.standings import Standings
 from chaosd.history.store import HistoryStore
 from chaosd.interfaces import Clock
-from chaosd.k8s.owner_keys import ACTIONS
-from chaosd.k8s.owner_values import parse_list
 from chaosd.kill.history_cache import HistoryCache, PieceCache
 from chaosd.kill.measurement_plan import Subject
 from chaosd.kill.spare import Sparing
@@ -100,13 +98,12 @@ class TrackRecord:
         if not self._policy.after:
             return ()
         kills = self._past.of_workload(str(candidate.workload))
-        is_asked = self._policy.action in parse_list(candidate.annotations.get(ACTIONS, ""))
         return unearned_reasons(
             self._policy,
             kills,
             candidate.revision,
             self._now,
-            is_asked=is_asked,
+            is_asked=is_asked_for(self._policy, candidate.annotations),
             withdrawals=self._past.withdrawals(str(candidate.workload)),
             standings=self._standings,
         )

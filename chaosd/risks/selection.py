@@ -10,6 +10,7 @@ from chaosd.calls import CallFailed
 from chaosd.config.model import BudgetMode, Configuration, Policy, TargetKind
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.rounds import Round
+from chaosd.evidence.selection.prerequisites import is_asked_for
 from chaosd.history.kinds import intended_kind
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.meta import Object
@@ -24,7 +25,7 @@ from chaosd.victims.eligibility import Filter
 from chaosd.victims.opt_in import NO_LABELS, OptInState
 from chaosd.victims.service_selectors import ServiceSelectors
 from chaosd.victims.target import Scope
-from chaosd.victims.workloads import namespace_state
+from chaosd.victims.workloads import chaosd_annotations, namespace_state
 
 _ORDER = list(Spared).index
 
@@ -49,6 +50,8 @@ class Selection:
             if policy.target is TargetKind.POD
         ]
         self._taken: dict[str, set[str]] = {rules.policy.name: set() for rules in self._filters}
+        self._asked: dict[str, set[str]] = {name: set() for name in self._taken}
+        """Those of the taken services whose annotation names the policy's action."""
         self._has_queue = any(rules.policy.draw == "evidence" for rules in self._filters)
         self._deciding = _first_steps([rules.policy for rules in self._filters])
         self._services = ServiceSelectors(
@@ -96,6 +99,8 @@ class Selection:
             spared = min(self._obstacles(rules, workload, namespace), key=_ORDER, default=None)
             if spared is None and self._has_queue:
                 self._taken[policy.name].add(str(workload.key))
+                if policy.after and is_asked_for(policy, chaosd_annotations(workload)):
+                    self._asked[policy.name].add(str(workload.key))
             if policy.name not in self._deciding:
                 continue
             if spared is Spared.VETOED:
@@ -156,7 +161,9 @@ class Selection:
     def _is_in_queue(self, service: Judgement, policy: Policy) -> bool:
         if service.workload not in self._taken[policy.name] or service.is_witness:
             return False
-        return all(service.has_passed(FailureKind(kind)) for kind in policy.after)
+        is_asked = service.workload in self._asked[policy.name]
+        kinds = map(FailureKind, policy.after)
+        return all(service.has_passed(kind, accepts_recovery=is_asked) for kind in kinds)
 
 
 def _first_steps(policies: Sequence[Policy]) -> set[str]:

@@ -2,16 +2,24 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
+from chaosd.api_client.documents import history_documents
+from chaosd.history.records import Piece
+from chaosd.ledger.ledger import UNKNOWN
+from chaosd.ledger.shown import Method
 from chaosd.sandbox import scenarios
 from chaosd.sandbox.access import Denial
 from chaosd.sandbox.faults import Rule
 from tests.cli.shop import FILE
 from tests.cli.support import config
+from tests.evidence.kills import KEPT, checked
 from tests.support.consent import TO_LOST_DATA
+from tests.support.scenes.cluster_side import NAMESPACE
 
 FLEET = (Path(__file__).parents[2] / "config/fleet.yaml").read_text()
 LIVE = FLEET.replace("dryRun: true", "dryRun: false")
@@ -124,3 +132,22 @@ def test_the_round_follows_schedules_and_limits(shop, ask):
     idle = "  - {name: idle, target: pod, action: evict, schedule: {every: 1h}, select: {names: x}}"
     assert "At 5 evictions" in words(ask(file=LIVE.replace("perDay: 36", "perDay: 1") + idle))
     assert "is tested every" not in words(ask("shop"))  # the other namespaces were not read
+
+
+def test_the_round_counts_services_that_meet_after_by_consent(shop, ask):
+    notes = {"asked": {"chaosd.io/actions": "evict,crash"}, "silent": {}}
+    for name, written in notes.items():
+        scenarios.deployment(shop.cluster, "shop", name, 2, opt_in=True, annotations=written)
+        scenarios.service(shop.cluster, "shop", name)
+    health = replace(KEPT, method=Method.PROBE_PATH)
+    kills = [
+        replace(
+            checked(days, health, f"shop/Deployment/{name}", revision=UNKNOWN),
+            at=shop.now - timedelta(days=days),
+        )
+        for days, name in enumerate(notes, 1)
+    ]
+    history_documents(shop.connection.api, NAMESPACE)[0].create(Piece(0).plus(kills).encode(), {})
+    rounds = {each["policy"]: each["services"] for each in ask("-o", "json").json["rounds"]}
+    assert rounds.get("crash") == 1
+    assert "freeze" not in rounds

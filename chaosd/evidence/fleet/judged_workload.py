@@ -172,9 +172,12 @@ class Judgement(Struct, frozen=True, rename="camel"):
             return "fixed since"
         return "forgiven" if kind in self.withdrawn else None
 
-    def has_passed(self, kind: FailureKind) -> bool:
+    def has_passed(self, kind: FailureKind, *, accepts_recovery: bool = False) -> bool:
         """Whether it has survived this kind, and no failure of it awaits a fix or a retest."""
-        has_survived = any(tally.survived for tally in self.by_action if tally.action == kind)
+        of_kind = (tally for tally in self.by_action if tally.action == kind)
+        has_survived = any(
+            it.survived or (accepts_recovery and it.only_recovered) for it in of_kind
+        )
         pending = (*self.to_fix, *(each for each in self.to_retest if each.is_withdrawn))
         has_failure = any(each.has_failed and each.action == kind for each in pending)
         return has_survived and not has_failure

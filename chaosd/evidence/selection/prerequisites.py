@@ -13,7 +13,7 @@ Dry runs don't count. ``after`` isn't checked again once the kill is recorded in
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import datetime
 
 from chaosd.config.model import Policy
@@ -24,9 +24,15 @@ from chaosd.evidence.selection.standings import Standings
 from chaosd.history.kinds import nouns, possible_kinds
 from chaosd.history.revision import has_new_setup
 from chaosd.k8s.owner_keys import ACTIONS, CHECK_PATH
+from chaosd.k8s.owner_values import parse_list
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
 from chaosd.reasons import Code, Reason, Reasons
+
+
+def is_asked_for(policy: Policy, annotations: Mapping[str, str]) -> bool:
+    """Whether a workload's own annotation lists the policy's action."""
+    return policy.action in parse_list(annotations.get(ACTIONS, ""))
 
 
 def unearned_reasons(
