@@ -516,8 +516,7 @@ class Shown(Struct, frozen=True, omit_defaults=True):
     kept: KeptConnection | None = None
     """None unless the victim got such requests, and they were recorded."""
     real_errors: dict[str, RealErrors] = field(default_factory=dict, name="realErrors")
-    """By ``namespace/Kind/name``. It is read only if ``traffic`` lacks the workload: release 0.4.0
-    stores no figures, and drops those that it finds."""
+    """By ``namespace/Kind/name``. Only releases up to 0.4.0 store it, in place of ``traffic``."""
     traffic: dict[str, Counted] = {}
     """What gateways and meshes counted of each workload, by ``namespace/Kind/name``."""
 

@@ -18,7 +18,6 @@ from chaosd.evidence.cascades import describe_bystanders, find_falls
 from chaosd.evidence.codes import FAILS, KEEPS_FAILING
 from chaosd.evidence.completeness import is_complete
 from chaosd.evidence.judged_figures import judge_figures
-from chaosd.evidence.traffic_findings import find_real_errors
 from chaosd.evidence.traffic_rule import Level, is_harm_repeated, judge_traffic
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.action_state import Role
@@ -269,7 +268,7 @@ def test_seconds_of_errors_are_a_weakness_only_after_an_eviction(
     shop = Shop(server, killed, "brief", action=action)
     shop.hit("brief")
     stored = shop.count()
-    assert (stored.weaknesses, stored.passed) == ((), {})
+    assert (stored.weaknesses, stored.passed, stored.real_errors) == ((), {}, {})
     shown = judge_figures(record_of(only(shop.scene)))
     assert [weakness.code for weakness in shown.weaknesses] == codes
     assert [*shown.passed] == ([] if codes else [KEEPS_FAILING])
@@ -286,16 +285,6 @@ def test_the_log_says_what_real_traffic_showed(
     shop.hit(name)
     shop.count_all()
     assert said in shop.process.context.report.lines[-1]
-
-
-@pytest.mark.parametrize(("name", "has_errors"), [("brief", True), ("quiet", False)])
-def test_real_errors_outlast_a_rollback_that_drops_the_figures(
-    server: Server, killed: float, name: str, has_errors: bool
-) -> None:
-    shop = Shop(server, killed, name)
-    shop.hit(name)
-    stripped = replace(shop.count(), traffic={})
-    assert bool(find_real_errors(stripped, f"shop/Deployment/{name}")) is has_errors
 
 
 def add_earlier_harm(shop: Shop, place: str, intent: Intent, **figures: Any) -> None:

@@ -19,7 +19,6 @@ from msgspec.structs import replace
 from chaosd.api_client.api import Api
 from chaosd.calls import CallFailed
 from chaosd.config.model import Prometheus
-from chaosd.evidence.traffic_findings import find_real_errors
 from chaosd.evidence.traffic_rule import Level, judge_traffic
 from chaosd.history.answer import KnownKills, newest_kills
 from chaosd.history.records import Kill
@@ -138,7 +137,7 @@ class RealTraffic:
         with closing(Client()) as client:
             traffic = self._count(intent_id, services, client, server, sampled_at)
         if self._clock.boot() < give_up_at:  # afterwards, the result has been published
-            self._process.showed(intent_id, _with_real_errors(Shown(traffic=traffic)))
+            self._process.showed(intent_id, Shown(traffic=traffic))
 
     def _count(
         self,
@@ -209,12 +208,6 @@ class RealTraffic:
             return counted
         suspects = tuple(each for each in counted.suspects if each in earlier.suspects)
         return replace(counted, follows_harm=True, suspects=suspects)
-
-
-def _with_real_errors(shown: Shown) -> Shown:
-    """Release 0.4.0 drops the figures from the ledger, which would leave a pass for good."""
-    by_name = {name: find_real_errors(shown, name) for name in shown.traffic}
-    return replace(shown, real_errors={name: errors for name, errors in by_name.items() if errors})
 
 
 def _find_counters(names: Namesakes, service: HitService, sampled_at: float) -> _Counters:
