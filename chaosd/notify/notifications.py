@@ -181,7 +181,7 @@ class Message(Struct, frozen=True):
         return any(notification.is_failure for notification in self.notifications)
 
 
-_SENT_LOG_DECODER = decoder_of(SentLog)
+_SENT_LOG_DECODER: msgspec.json.Decoder[SentLog] = decoder_of(SentLog)
 
 
 class Situation(Struct, frozen=True):
