@@ -64,7 +64,7 @@ def check_size(events: Iterable[Any]) -> None:
             parents.append(_Open(event.anchor, is_map, values, characters))
             values += 1
         elif any(event.anchor == outer.anchor for outer in parents):
-            raise TooLarge(f"an anchor contains itself: remove *{event.anchor[:60]}", line)
+            raise TooLarge(f"an anchor contains itself: remove *{event.anchor!s:.60}", line)
         else:
             more_values, more_characters = anchors.get(event.anchor, (1, 0))
             values += more_values
