@@ -46,6 +46,9 @@ _INSTANT = re.compile(rb"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[\d.]*(Z|[+-]\d\d:\d\d)")
 _QUIET_SECONDS = 1.0
 _QUIET_CPU_SECONDS = 0.05
 _SCAN_SECONDS = 1800.0
+_CLIENT = httpx.Client(
+    timeout=MAX_SECONDS, trust_env=False, limits=httpx.Limits(max_keepalive_connections=0)
+)
 
 
 class Cost(NamedTuple):
@@ -116,10 +119,9 @@ class Installation:
         daemon = self._daemon
         children.until(self._is_quiet, "the daemon comes to rest", _SCAN_SECONDS)
         daemon.reset_peak()
-        with httpx.Client(timeout=MAX_SECONDS, trust_env=False) as client:
-            began, cpu_before = time.monotonic(), daemon.cpu_seconds()
-            response = client.get(daemon.url(path), headers={"Accept": "text/html"})
-            cpu, wall = daemon.cpu_seconds() - cpu_before, time.monotonic() - began
+        began, cpu_before = time.monotonic(), daemon.cpu_seconds()
+        response = _CLIENT.get(daemon.url(path), headers={"Accept": "text/html"})
+        cpu, wall = daemon.cpu_seconds() - cpu_before, time.monotonic() - began
         answer.write_bytes(response.content)
         requests, peak = self._count_daemon_requests(), daemon.memory().peak
         return Cost(response.status_code, requests, cpu, wall, peak, *_describe(answer))
@@ -137,12 +139,11 @@ class Installation:
 
 
 def _clear_requests(server: str) -> None:
-    httpx.delete(f"{server}/sandbox/requests", timeout=MAX_SECONDS, trust_env=False)
+    _CLIENT.delete(f"{server}/sandbox/requests")
 
 
 def _list_requests(server: str) -> list[str]:
-    response = httpx.get(f"{server}/sandbox/requests", timeout=MAX_SECONDS, trust_env=False)
-    return [request["path"] for request in response.json()]
+    return [request["path"] for request in _CLIENT.get(f"{server}/sandbox/requests").json()]
 
 
 def _describe(answer: Path) -> tuple[int, int, str | None]:
