@@ -3,7 +3,7 @@
 Before an attempt picks a victim, it has four questions about the past. One cached list of past
 kills answers them all, so that they can't disagree about what happened:
 
-    What is open?                   ``TrackRecords.known_failures``
+    What is open?                   ``KnownFailures``
     May this kill be repeated?      ``TrackRecord.sparing``
     Is a harsher one earned?        ``TrackRecord.reasons``, for ``after``
     Whose turn is it?               ``TrackRecord.draw``
@@ -214,12 +214,6 @@ class TrackRecords:
         return TrackRecord(
             policy, past, now, stored.long_ago, policies, sparing, standings=self._standings
         )
-
-    def known_failures(self, ledger: Ledger, zone: str) -> KnownFailures:
-        """Return what is open, whichever policy goes by it. Raises CallFailed."""
-        self._prepare_cache(zone, needs_all=False)
-        past = self._add_ledger(self._read(ledger, is_required=True), ledger)
-        return KnownFailures(past.all, ledger.forgiven, self._clock.now(), zone)
 
     def refutations(self, ledger: Ledger, zone: str) -> Callable[[Subject], Subject]:
         """Return a function that adds the requests which a subject's proxy answers by itself.

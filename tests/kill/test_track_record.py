@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.api_client.documents import history_documents
-from chaosd.config.model import Action
+from chaosd.config.model import Action, Configuration
 from chaosd.evidence.selection.past_kills import summarize_for_sparing
 from chaosd.history.records import Piece
 from chaosd.k8s.meta import WorkloadKey
@@ -16,6 +16,7 @@ from chaosd.kill.track_record import TrackRecords
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.worker import Worker
+from chaosd.schedule.windows import Windows
 from chaosd.victims.draw import lowest
 from chaosd.victims.target import Candidate
 from tests.evidence.kills import DOWN, KEPT, OLD, WEB, checked
@@ -65,7 +66,9 @@ def test_a_failure_is_dated_in_the_present_time_zone():
     scene, records = after_evictions(DOWN)
     today = scene.now().date()
     for zone, day in (("UTC", today - timedelta(days=1)), ("Pacific/Kiritimati", today)):
-        failure = records.known_failures(Ledger(), zone).open()[WEB, FailureKind.EVICT]
+        configuration = Configuration(windows=Windows(zone), policies=(EVICT,))
+        record = records.of(EVICT, Ledger(), configuration)
+        failure = record.sparing.failures[WEB, FailureKind.EVICT]
         assert f" on {day.day} {day:%B}" in failure.summary
 
 
