@@ -16,17 +16,20 @@ from contextlib import contextmanager
 from copy import copy
 from email.utils import parsedate_to_datetime
 from functools import lru_cache
+from operator import attrgetter
 from threading import Lock
 from typing import Any, Generic, Protocol, Self, TypeVar, cast
 
 import msgspec
-from msgspec import Struct, field
+from msgspec import Struct, StructMeta, field
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.api_client.errors import error_decoder, error_of
+from chaosd.api_client.listing import Selectable
 from chaosd.api_client.nesting import without_deep_values
 from chaosd.api_client.resources import NAMESPACES, Resource
 from chaosd.api_client.retries import RetryPolicy, with_retries
+from chaosd.api_client.shared_lists import RawPage, SharedLists, Subject
 from chaosd.calls import AnswerTooLarge, CallFailed, Expired, NotSent, Unanswered
 from chaosd.http import UNREADABLE, Reply
 from chaosd.k8s.meta import Object
@@ -55,6 +58,7 @@ _CACHED_APART = frozenset(
     {"services", "endpointslices", "networkpolicies", "ingresses", "httproutes"}
 )
 """Lists that all workloads of a namespace need, and that come after the long list of workloads."""
+_APART_FACTOR = 10  # these objects are small, and each workload has one
 _SOCKET_MARGIN = 1.0
 """Seconds that the socket waits beyond the timeout that the server is given."""
 
@@ -91,6 +95,7 @@ class _Call(Struct, frozen=True):
     accept: str = JSON
     content_type: str = JSON
     body: Any = None
+    subject: Subject | None = None
 
 
 class Api:
@@ -116,15 +121,28 @@ class Api:
         self._timeout = timeout
         self._list_timeout = list_timeout
         self._cache: _ReadCache | None = None
+        self._lists: SharedLists | None = None
 
     def for_one_question(self, seconds: float = math.inf, most: int = _MAX_CACHED_OBJECTS) -> Self:
         """Return a copy that caches its reads, and fails them after ``seconds`` real seconds.
 
-        It caches up to ``most`` objects, and as many of each resource in ``_CACHED_APART``. Any
+        It caches up to ``most`` objects, and more of each resource in ``_CACHED_APART``. Any
         others are read again each time.
         """
         api = copy(self)
         api._cache = _ReadCache(seconds, self.clock.boot(), most)
+        return api
+
+    def with_shared_lists(self, cheap: int, *, may_list_all: bool) -> Self:
+        """Return a copy that answers many reads of a kind from one list.
+
+        The arguments are those of ``SharedLists``. Use it only on a copy for one question.
+        """
+        reader = copy(self)
+        if cache := self._cache:  # the same deadline, but its pages aren't kept twice
+            reader._cache = _ReadCache(cache.seconds, cache.began, 0)
+        api = copy(self)
+        api._lists = SharedLists(reader._read_raw_pages, cheap, may_list_all=may_list_all)
         return api
 
     def seed(self) -> str:
@@ -158,7 +176,10 @@ class Api:
         seconds = self._timeout if timeout is None else timeout
         accept = _META if into is Object else JSON
         path = resource.path(namespace, name)
-        call = _Call("get", resource.plural, "GET", path, seconds, accept=accept)
+        # In a list, an object lacks its kind and API version, which no Struct here decodes.
+        is_typed = isinstance(into, StructMeta)
+        subject = Subject(resource, namespace, name, into is Object) if is_typed and name else None
+        call = _Call("get", resource.plural, "GET", path, seconds, accept=accept, subject=subject)
         return self._send_and_decode(call, into) if once else self._read(call, into)
 
     def pages(
@@ -181,17 +202,30 @@ class Api:
         """
         parameters = {"labelSelector": labels, "fieldSelector": fields}
         query = tuple((key, text) for key, text in parameters.items() if text)
-        accept = _META_LIST if into is Object else JSON
-        path = resource.path(namespace)
-        call = _Call("list", resource.plural, "GET", path, self._list_timeout, query, accept)
-        return self._iterate_pages(call, into, limit)
+        call = self._list_call(Subject(resource, namespace, is_metadata=into is Object), query)
+        return filter(None, map(attrgetter("items"), self._iterate_pages(call, into, limit)))
+
+    def _list_call(self, subject: Subject, query: Query = ()) -> _Call:
+        resource = subject.resource
+        accept = _META_LIST if subject.is_metadata else JSON
+        path = resource.path(subject.namespace)
+        timeout = self._list_timeout
+        return _Call("list", resource.plural, "GET", path, timeout, query, accept, subject=subject)
+
+    def _read_raw_pages(self, subject: Subject) -> Iterator[RawPage]:
+        limit = PAGE_SIZE if subject.is_metadata else SMALL_PAGE_SIZE
+        for page in self._iterate_pages(self._list_call(subject), msgspec.Raw, limit):
+            bodies = map(bytes, page.items or ())
+            objects = ((_decode_answer(body, Selectable, "a list"), body) for body in bodies)
+            yield RawPage(objects, page.metadata.remaining or 0)
 
     def find(
         self, resource: Resource, namespace: str, name: str, into: type[T]
     ) -> tuple[str, T | None]:
         """Return a recent resourceVersion, and the object if it exists. Uses a list request."""
         query = (("fieldSelector", f"metadata.name={name}"),)
-        call = _Call("list", resource.plural, "GET", resource.path(namespace), self._timeout, query)
+        call = self._list_call(Subject(resource, namespace), query)
+        call = msgspec.structs.replace(call, timeout=self._timeout)
         page: _Page[T] = self._read(call, _Page[into])  # type: ignore[valid-type]
         return page.metadata.version, next(iter(page.items or ()), None)
 
@@ -294,7 +328,7 @@ class Api:
         where = resource, namespace, name, ""
         self._write("delete", "DELETE", where, options, msgspec.Raw, JSON, timeout)
 
-    def _iterate_pages(self, call: _Call, into: type[T], limit: int) -> Iterator[list[T]]:
+    def _iterate_pages(self, call: _Call, into: type[T], limit: int) -> Iterator[_Page[T]]:
         page_type: type[_Page[T]] = _Page[into]  # type: ignore[valid-type]
         token = ""
         expired = 0
@@ -315,8 +349,7 @@ class Api:
                     raise
                 continue
             size = min(limit, size * 2)
-            if page.items:
-                yield page.items
+            yield page
             token = page.metadata.continue_token
             del page  # not needed while the next one arrives
             if not token:
@@ -329,6 +362,9 @@ class Api:
             return with_retries(lambda: self._send_and_decode(call, into), retry, self.clock)
 
         def read() -> T:
+            lists, subject = self._lists, call.subject
+            if lists and subject and (body := lists.answer(subject, dict(call.query))):
+                return _decode_answer(body, into, f"{call.verb} {call.resource}")
             remaining = cache.seconds - (self.clock.boot() - cache.began) * retry.pace
             if remaining <= 0:
                 raise Unanswered(f"the answer took longer than {cache.seconds:g} s")
@@ -373,11 +409,7 @@ class Api:
         body = self._send(call)
         if into is msgspec.Raw:
             return cast(T, msgspec.Raw(body))
-        try:
-            return decode(body, into)
-        except msgspec.MsgspecError as error:
-            what = f"can't read the answer to {call.verb} {call.resource}"
-            raise Unanswered(f"{what}: {error}") from error
+        return _decode_answer(body, into, f"{call.verb} {call.resource}")
 
     def _send(self, call: _Call) -> bytes:
         """Send a request, record its metrics, and return a 2xx body. Raises CallFailed."""
@@ -421,6 +453,7 @@ def _synchronize_clock(clock: ServerClock, reply: Reply, sent: float, received: 
 class _ListMeta(Struct):
     continue_token: str = field(default="", name="continue")
     version: str = field(default="", name="resourceVersion")
+    remaining: int | None = field(default=None, name="remainingItemCount")
 
 
 class _WatchEvent(Struct):
@@ -452,6 +485,13 @@ def decode(body: bytes, into: type[T]) -> T:
             return cast(T, _decode_any_time(decoder, without_deep_values(body)))
     except (RecursionError, UnicodeError) as error:
         raise msgspec.ValidationError(str(error)) from None
+
+
+def _decode_answer(body: bytes, into: type[T], request: str) -> T:
+    try:
+        return decode(body, into)
+    except msgspec.MsgspecError as error:
+        raise Unanswered(f"can't read the answer to {request}: {error}") from error
 
 
 def _decode_any_time(decoder: msgspec.json.Decoder[Any], body: bytes) -> Any:
@@ -503,7 +543,7 @@ class _ReadCache:
                 result = copy(error)
             part = resource if resource in _CACHED_APART else None
             self._objects[part] += len(result.items or ()) if isinstance(result, _Page) else 1
-            if self._objects[part] <= self._max_objects:
+            if self._objects[part] <= self._max_objects * (_APART_FACTOR if part else 1):
                 self._results[key] = result
         if isinstance(result, CallFailed):
             raise copy(result)

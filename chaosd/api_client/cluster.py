@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from http import HTTPStatus
@@ -42,6 +43,8 @@ _TAINTS = "/spec/taints"
 _ANNOTATIONS = "/metadata/annotations"
 
 _FEW_SLICES = 10
+_SELECTABLE_NAME = re.compile(r"[-.a-z0-9]+")
+"""Every workload's name is like this, and needs no escapes in a field selector."""
 
 
 class _Name(Record, frozen=True):
@@ -106,6 +109,14 @@ class ClusterClient:
             resource, namespace, into, labels=labels, limit=SMALL_PAGE_SIZE
         ):
             yield [workload for workload in page if workload.topmost]
+
+    def namesakes(self, kind: str, name: str) -> Iterator[WorkloadKey]:
+        """List the objects of one of ``kinds`` that have this name, in all namespaces."""
+        if not _SELECTABLE_NAME.fullmatch(name):
+            return
+        fields = f"metadata.name={name}"
+        for page in self._api.pages(resources.WORKLOADS[kind], None, Object, fields=fields):
+            yield from (WorkloadKey(item.namespace, kind, item.name) for item in page)
 
     def workload(self, key: WorkloadKey) -> Workload | None:
         """Read a workload of one of ``kinds``; None if it is missing or part of another."""

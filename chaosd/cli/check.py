@@ -28,6 +28,7 @@ from chaosd.daemon.wiring import Connection
 from chaosd.kill.expectation import limit_warnings
 from chaosd.kill.survey import survey_witnessed
 from chaosd.kill.track_record import TrackRecords
+from chaosd.ledger.store import LedgerStore
 from chaosd.loading.document import Problem, read, render_path
 from chaosd.loading.load import read_file
 from chaosd.measure.kubernetes_api.foresight import describe_api_readiness
@@ -42,6 +43,8 @@ from chaosd.victims.node.owner_kinds import find_unreadable_kinds, read_owner_ki
 from chaosd.victims.rights import config_map_permission, find_missing_permissions
 from chaosd.victims.target import Right
 from chaosd.victims.witness.roll import Roll, call_roll
+
+_MAX_POLICIES_DESCRIBED = 15
 
 Cluster = Annotated[bool, typer.Option("--cluster", help="Also check it against the cluster.")]
 At = Annotated[str | None, typer.Option(metavar="TIME", help=TIME_HELP)]
@@ -76,7 +79,7 @@ def check(session: Session, bare: BareFile = None, cluster: Cluster = False) -> 
         write(warning, err=True, color="yellow")  # so that it shows with JSON too
     summary = f"{session.source} is valid: {_count_policies(configuration)}"
     if uses_cluster:
-        connection = session.connection.for_command()
+        connection = session.connection.for_command(configuration)
         _check_cluster(session, configuration, connection, summary)
     else:
         now = datetime.now(UTC)
@@ -170,8 +173,9 @@ def _read_outlook(
 ) -> Outlook:
     """Forecast each policy's kills, without the workloads that earlier kills spare."""
     records = TrackRecords(connection.history, connection.clock)
-    read = records.with_past(session.store, connection.targets[TargetKind.POD])
-    return outlook(configuration, connection.targets, now, read)
+    read = records.with_past(LedgerStore(connection.ledger), connection.targets[TargetKind.POD])
+    most = None if session.json else _MAX_POLICIES_DESCRIBED
+    return outlook(configuration, connection.targets, now, read, most)
 
 
 def _find_absent_permissions(

@@ -52,8 +52,8 @@ def _find_only_namesake(session: Session, text: str) -> str | None:
             return None
         keys = {key for key in read_names(session).recorded if (key.kind, key.name) == (kind, name)}
         if configuration := session.valid_configuration:
-            targets = session.connection.targets
-            keys.update(workloads_called(kind, name, configuration, targets, session.clock.now()))
+            connection = session.connection.for_command(configuration, is_named=True)
+            keys.update(workloads_called(kind, name, configuration, connection))
         if len(keys) == 1:
             return str(keys.pop())
     return None

@@ -19,12 +19,13 @@ from chaosd.cli.output import InvalidConfigError, UsageError, note
 from chaosd.cli.session import Session, command
 from chaosd.cli.times import TIME_HELP, parse_time
 from chaosd.config.model import Configuration, TargetKind
+from chaosd.daemon.wiring import Connection
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.names import parse_workload
 from chaosd.kill.expectation import kills_left_by_cooldown
 from chaosd.kill.forecast import forecast
 from chaosd.kill.named_rates import rates_by_name
-from chaosd.kill.survey import ReadCandidates, is_awaiting_fix, survey, survey_rates
+from chaosd.kill.survey import ReadCandidates, Surveyed, is_awaiting_fix, survey, survey_rates
 from chaosd.kill.track_record import TrackRecords
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
@@ -75,8 +76,8 @@ def plan(
     ledger = None
     reader = _CandidateReader(session)
     if not has_options or seed is None or rates is None:
-        seed, rates, ledger = _ask_cluster(session, seed, rates, after, reader.read)
-    takes = _read_takes(session, after, reader.read, uses_cluster=ledger is not None)
+        seed, rates, ledger = _ask_cluster(session, seed, rates, after, reader)
+    takes = _read_takes(session, after, reader, uses_cluster=ledger is not None)
     fewest_pods = {name: min(sizes) for name, sizes in takes.items() if sizes}
     until = after + timedelta(days=days)
     kills = list(forecast(configuration, seed, rates, after, until, ledger, fewest_pods))
@@ -84,7 +85,7 @@ def plan(
         note("the configuration says halted: true, so nothing is planned")
     counts = Counter(kill.policy for kill in kills)
     uses_cluster = ledger is not None and not session.json
-    shortages = _find_shortages(session, counts, after, reader.read, uses_cluster=uses_cluster)
+    shortages = _find_shortages(session, counts, after, reader, uses_cluster=uses_cluster)
     _note_takes(configuration, takes, rates)
     reader.name_spared()
     session.print_report(
@@ -123,15 +124,23 @@ class _CandidateReader:
             names = listed(sorted(self._spared))
             note(f"earlier kills spare {names} until a fix or chaosd forgive. See: chaosd explain")
 
+    def survey(self, scope: Scope) -> Surveyed:
+        """Count a policy's candidates. Raises CallFailed."""
+        return survey(scope, self.connection.targets[scope.policy.target], self.read)
+
+    @cached_property
+    def connection(self) -> Connection:
+        return self._session.connection.for_command(self._session.configuration)
+
     @cached_property
     def _read_with_past(self) -> ReadCandidates:
-        connection = self._session.connection
+        connection = self.connection
         records = TrackRecords(connection.history, connection.clock)
-        return records.with_past(self._session.store, connection.targets[TargetKind.POD])
+        return records.with_past(LedgerStore(connection.ledger), connection.targets[TargetKind.POD])
 
 
 def _read_takes(
-    session: Session, now: datetime, read: ReadCandidates, *, uses_cluster: bool
+    session: Session, now: datetime, reader: _CandidateReader, *, uses_cluster: bool
 ) -> dict[str, frozenset[int]]:
     """How many pods each policy with a `take` in percent may take; empty where that is unknown."""
     configuration = session.configuration
@@ -141,9 +150,7 @@ def _read_takes(
             takes[policy.name] = frozenset[int]()
             with suppress(CallFailed):  # the times need no permission to list workloads
                 if uses_cluster and not isinstance(policy.schedule, MeanTime):
-                    target = session.connection.for_one_question().targets[policy.target]
-                    scope = Scope(configuration, policy, now)
-                    takes[policy.name] = survey(scope, target, read).takes
+                    takes[policy.name] = reader.survey(Scope(configuration, policy, now)).takes
     return takes
 
 
@@ -167,7 +174,7 @@ def _find_shortages(
     session: Session,
     planned: Collection[str],
     now: datetime,
-    read: ReadCandidates,
+    reader: _CandidateReader,
     *,
     uses_cluster: bool,
 ) -> dict[str, str]:
@@ -176,16 +183,15 @@ def _find_shortages(
     They stay in the plan: which ones kill depends on the draw, and on how long recoveries take.
     """
     configuration = session.configuration
-    targets = session.connection.for_one_question().targets if uses_cluster else None
     shortages = {}
     for policy in configuration.policies:
         if policy.name not in planned or isinstance(policy.schedule, MeanTime):
             continue
         scope = Scope(configuration, policy, now)
         selected = None
-        if targets:
+        if uses_cluster:
             with suppress(CallFailed):  # the times need no permission to list workloads
-                selected = survey(scope, targets[policy.target], read).selected
+                selected = reader.survey(scope).selected
         if selected is None:
             if kills_left_by_cooldown(configuration, policy, 1, now) is not None:
                 shortages[policy.name] = _UNCOUNTED
@@ -195,7 +201,11 @@ def _find_shortages(
 
 
 def _ask_cluster(
-    session: Session, seed: str | None, rates: Rates | None, after: datetime, read: ReadCandidates
+    session: Session,
+    seed: str | None,
+    rates: Rates | None,
+    after: datetime,
+    reader: _CandidateReader,
 ) -> tuple[str, Rates, Ledger | None]:
     """Read the ledger from the cluster, and the seed and the rates if they are None.
 
@@ -203,10 +213,10 @@ def _ask_cluster(
     """
     ledger = Ledger()
     try:
-        connection = session.connection.for_one_question()
+        connection = reader.connection
         seed = seed or connection.api.seed()
         if rates is None:
-            rates = survey_rates(session.configuration, connection.targets, after, read)
+            rates = survey_rates(session.configuration, connection.targets, after, reader.read)
         with suppress(LedgerUnusable):
             ledger = LedgerStore(connection.ledger).read().ledger
     except NotSent as error:

@@ -6,7 +6,6 @@ every check on every candidate, or on the one that was named.
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Collection, Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
@@ -49,7 +48,7 @@ from chaosd.kill.guards import VictimChecks
 from chaosd.kill.measurement_plan import Subject
 from chaosd.kill.partial_drain import PodScreen
 from chaosd.kill.spare import Sparing
-from chaosd.kill.survey import ELIGIBLE
+from chaosd.kill.survey import AWAITING_FIX, ELIGIBLE, NOT_SELECTED, ReasonCounts
 from chaosd.kill.track_record import TrackRecords
 from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.measure.own_pod import read_why_blind
@@ -63,11 +62,14 @@ from chaosd.victims.guard import Guard
 from chaosd.victims.kinds import kind_of
 from chaosd.victims.opt_in import ignored_keys
 from chaosd.victims.pod.drawn import DrawnWorkload
+from chaosd.victims.shared_surveys import Unselected
 from chaosd.victims.target import Candidate, Examined, Scope, Target
 from chaosd.victims.workloads import WorkloadPods, pods_on, read_workload, read_workload_key
 
 DEFAULT_DEPTH = 50
 """How many workloads are checked pod by pod, unless one is named."""
+_MAX_LISTED = 20_000
+"""How many workloads several policies list together."""
 _SUMMARY_FACTOR = 6
 """The summary covers so many times more workloads."""
 _MAX_SUMMARY_SECONDS = 30.0
@@ -77,6 +79,10 @@ _SMART_SHUTDOWN = (
     " (180 s by default) before a standby takes over. A drain with node.switchover avoids that"
 )
 _MAX_IGNORED_KEYS = 10
+_FAULTS = frozenset(
+    {Code.UNRECOVERED, Code.BAD_ANNOTATION, Code.FORBIDDEN, Code.UNREADABLE, *AWAITING_FIX}
+)
+"""The reasons that somebody should do something about."""
 
 
 class PodExplained(Struct, frozen=True, rename="camel"):
@@ -129,6 +135,17 @@ class WorkloadExplained(Struct, frozen=True, rename="camel"):
         return is_only_unchecked(self.reasons)
 
     @property
+    def is_selected(self) -> bool:
+        """Whether the policy's selectors match it."""
+        return NOT_SELECTED.isdisjoint(reason.code for reason in self.reasons)
+
+    @property
+    def rank(self) -> tuple[bool, bool, bool]:
+        """Its place in a list that is cut short. Faults come first, and the unselected last."""
+        has_fault = not _FAULTS.isdisjoint(reason.code for reason in self.reasons)
+        return not self.is_selected, not has_fault, not self.looked
+
+    @property
     def worth_a_line(self) -> bool:
         """Whether to list its reasons. Nodes that never opted in are only counted.
 
@@ -145,7 +162,8 @@ class PolicyExplained(Struct, frozen=True, rename="camel"):
     """The explanation for one policy.
 
     ``against`` is why it may not kill at all now. ``counts`` has the candidates by reason code
-    (``eligible`` for none). ``unread`` is the error that cut the explanation short.
+    (``eligible`` for none). ``unread`` is the error that cut the explanation short. ``unlisted``
+    candidates are only in ``counts``, because there are too many for so many policies.
     """
 
     policy: str
@@ -155,6 +173,18 @@ class PolicyExplained(Struct, frozen=True, rename="camel"):
     counts: Mapping[str, int] = {}
     workloads: tuple[WorkloadExplained, ...] = ()
     unread: str = ""
+    unlisted: int = 0
+
+    @property
+    def total(self) -> int:
+        """How many candidates it has."""
+        return len(self.workloads) + self.unlisted
+
+    @property
+    def main_reason(self) -> str | None:
+        """The commonest code of a reason, if possible other than that of a selector."""
+        codes = (code for code in self.counts if code != ELIGIBLE)
+        return min(codes, key=lambda code: code in NOT_SELECTED, default=None)
 
     @property
     def eligible(self) -> tuple[WorkloadExplained, ...]:
@@ -173,11 +203,11 @@ class _Named(Struct, frozen=True):
 class Explainer:
     """Explains one configuration against one cluster and its ledger.
 
-    ``against`` holds the reasons against whole policies, by policy name. ``deep`` limits how many
-    workloads of a policy are checked pod by pod. ``most`` limits how many pods of a named workload
-    are checked (None: all). ``closed`` has the namespaces in which nothing may be killed, with the
-    reason. ``failures`` is for policies that spare workloads that didn't survive, and ``records``
-    for those with ``after``. Without ``api``, it doesn't say what a kill can show.
+    ``against`` names the policies to explain, with the reasons against each. ``deep`` limits how
+    many workloads of a policy are checked pod by pod. ``most`` limits how many pods of a named
+    workload are checked (None: all). ``closed`` has the namespaces in which nothing may be killed,
+    with the reason. ``records`` has the earlier kills, for policies that go by them.
+    Without ``api``, it doesn't say what a kill can show.
     """
 
     configuration: Configuration
@@ -194,6 +224,7 @@ class Explainer:
     own_pod: str = ""
     own_namespace: str = ""
     etcd: Mapping[str, ClusterHealth] = field(default_factory=dict)  # filled as clusters are read
+    _unlisted: set[WorkloadKey] = field(default_factory=set)  # by any policy for pods
     _killable: dict[str, tuple[Policy, Candidate]] = field(default_factory=dict)  # now or later
     _sparing: Sparing = field(default_factory=Sparing)  # of the policy that is being explained
     _with_data: set[str] = field(default_factory=set)  # as far as pods were examined
@@ -202,9 +233,13 @@ class Explainer:
     def __post_init__(self) -> None:
         self._guard_checks = VictimChecks(self.guards)
 
+    @cached_property
+    def _policies(self) -> Sequence[Policy]:
+        return [it for it in self.configuration.policies if it.name in self.against]
+
     def everything(self) -> Iterator[PolicyExplained]:
         """Explain each policy with all its candidates, checking the pods of the eligible ones."""
-        for policy in self.configuration.policies:
+        for policy in self._policies:
             yield self._explain_policy(policy)
 
     def outlook(self, policies: Sequence[PolicyExplained], most: int) -> Outlook | None:
@@ -229,7 +264,8 @@ class Explainer:
                 if best := self._foresee(*self._killable[name]):
                     results[name] = [best]
                 unread.remove(name)
-        spared = {workload.workload for workload in workloads} - results.keys() - unread
+        names = {*(workload.workload for workload in workloads), *map(str, self._unlisted)}
+        spared = names - results.keys() - unread
         return summarize(results, len(spared), len(unread)) if workloads else None
 
     def _foresee(self, policy: Policy, workload: Candidate) -> BestResult | None:
@@ -258,7 +294,7 @@ class Explainer:
         the ``component`` of the control plane that ``pod`` is an instance of.
         """
         named = _Named(key, f"{key.namespace}/{pod}" if pod else "")
-        for policy in self.configuration.policies:
+        for policy in self._policies:
             if kind_of(policy.target).has(key):
                 yield self._explain_policy(policy, named)
             elif names := [name for name in policy.clusters if name in clusters]:
@@ -270,34 +306,55 @@ class Explainer:
 
     def _explain_policy(self, policy: Policy, *named: _Named) -> PolicyExplained:
         explained: dict[str, WorkloadExplained] = {}
+        counts = ReasonCounts()
         unread = ""
         try:
             for only in named or (None,):
-                self._explain_candidates(policy, only, explained)
+                self._explain_candidates(policy, only, explained, counts)
         except CallFailed as error:
             unread = str(failed_call_reason(error))
-        workloads = tuple(explained[key] for key in sorted(explained))
-        counts = Counter[str]()
-        for workload in workloads:
-            counts.update({str(reason.code) for reason in workload.reasons} or {ELIGIBLE})
+        for workload in explained.values():
+            counts.add(workload.reasons)
+        workloads = self._choose_listed(policy, explained.values())
         return PolicyExplained(
             policy=policy.name,
             target=policy.target,
             dry_run=policy.dry_run,
             against=self.against[policy.name],
             counts=dict(
-                sorted(counts.items(), key=lambda item: (item[0] != ELIGIBLE, -item[1], item[0]))
+                sorted(
+                    counts.by_code.items(),
+                    key=lambda item: (item[0] != ELIGIBLE, -item[1], item[0]),
+                )
             ),
             workloads=workloads,
             unread=unread,
+            unlisted=len(explained) + counts.unjudged - len(workloads),
         )
 
+    def _choose_listed(
+        self, policy: Policy, workloads: Collection[WorkloadExplained]
+    ) -> tuple[WorkloadExplained, ...]:
+        """A single policy lists all. Several share ``_MAX_LISTED``, or memory would be squared."""
+        most = _MAX_LISTED // len(self._policies)
+        if len(self._policies) > 1 and len(workloads) > most:
+            ranked = sorted(workloads, key=lambda it: (not it.looked, it.rank, it.workload))
+            workloads = ranked[:most]
+            if policy.target is TargetKind.POD:
+                self._unlisted.update(WorkloadKey.parse(it.workload) for it in ranked[most:])
+        return tuple(sorted(workloads, key=lambda workload: workload.workload))
+
     def _explain_candidates(
-        self, policy: Policy, only: _Named | None, explained: dict[str, WorkloadExplained]
+        self,
+        policy: Policy,
+        only: _Named | None,
+        explained: dict[str, WorkloadExplained],
+        counts: ReasonCounts,
     ) -> None:
         """Add all candidates, or the named one, to ``explained``.
 
-        Raises CallFailed; what was added until then stays.
+        Those that the survey only counted go to ``counts``. Raises CallFailed;
+        what was added until then stays.
         """
         scope = self._scope(policy)
         now = self.clock.now()
@@ -312,6 +369,10 @@ class Explainer:
         )
         eligible = 0
         for candidate in self.targets[policy.target].candidates(scope, only.key if only else None):
+            if isinstance(candidate, Unselected):
+                counts.add_unjudged(candidate)
+                self._unlisted.update(*candidate.keys.values())
+                continue
             # First the workload itself and the ledger; its pods cost further requests.
             reasons = _unique(*candidate.reasons, *checks.all_reasons(candidate, now))
             explained[candidate.key] = WorkloadExplained(candidate.key, reasons)
@@ -641,14 +702,18 @@ def _resolve(
     if named.kind != POD and (key := names.find_workload(place.namespace, place.name)):
         return key, ""
     missing = f"there is no pod {place.name} in namespace {place.namespace}"
+    if owner := names.find_former_owner(place.namespace, place.name):
+        raise TargetNotFoundError(
+            f"{missing} any more, but chaosd has a record of it: see `chaosd history {place}`."
+            f" For its workload, write {owner}"
+        )
     raise TargetNotFoundError(f"{missing}; for a workload write namespace/Kind/name")
 
 
 def _only_workload(
     place: Place, connection: Connection, configuration: Configuration
 ) -> WorkloadKey:
-    now = connection.clock.now()
-    keys = workloads_called(place.kind, place.name, configuration, connection.targets, now)
+    keys = workloads_called(place.kind, place.name, configuration, connection)
     if not keys and place.kind == POD:  # its workload may well have opted in
         raise TargetNotFoundError(f"{place} lacks its namespace: write it like shop/{place}")
     if not keys:

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from datetime import datetime
 from functools import cached_property
+from itertools import chain, islice
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed, Forbidden
-from chaosd.config.model import Configuration, TargetKind
+from chaosd.config.model import Configuration, Policy, TargetKind
 from chaosd.daemon.wiring import Connection
 from chaosd.history.answer import Place, read_known
 from chaosd.k8s.meta import WorkloadKey
@@ -24,9 +24,13 @@ from chaosd.k8s.names import (
     parse_workload,
 )
 from chaosd.ledger.ledger import Ledger
+from chaosd.reasons import Code
 from chaosd.text import listed
-from chaosd.victims.target import Scope, Target
+from chaosd.victims.shared_surveys import Unselected
+from chaosd.victims.target import Candidate, Scope
 from chaosd.victims.workloads import read_workload
+
+_MAY_NOT_BE_SURVEYED = frozenset({Code.NOT_OPTED_IN, Code.GONE})
 
 
 class Names:
@@ -131,19 +135,55 @@ class Names:
             raise ValueError(f"{namespace}/{name} is ambiguous: write one of {choices}")
         return next(iter(keys), None)
 
+    def find_former_owner(self, namespace: str, pod: str) -> WorkloadKey | None:
+        """The workload that is on record as having lost this pod."""
+        owners = (key for key, pods in self.recorded_pods.items() if pod in pods)
+        return next((key for key in owners if key.namespace == namespace), None)
+
 
 def workloads_called(
-    kind: str,
-    name: str,
-    configuration: Configuration,
-    targets: Mapping[TargetKind, Target],
-    now: datetime,
+    kind: str, name: str, configuration: Configuration, connection: Connection
 ) -> list[WorkloadKey]:
     """The candidates that ``Kind/name`` without a namespace can stand for. Raises CallFailed."""
+    now = connection.clock.now()
+    scopes = [Scope(configuration, policy, now) for policy in configuration.policies]
+    with suppress(Forbidden):  # its policies may name the only namespaces that it may read
+        if (namesakes := _find_only_namesake(kind, name, scopes, connection)) is not None:
+            return namesakes
     keys = {
-        candidate.workload
-        for policy in configuration.policies
-        for candidate in targets[policy.target].candidates(Scope(configuration, policy, now), None)
-        if candidate.workload.name == name and is_kind(kind, candidate.workload.kind)
+        key
+        for scope in {_search_of(scope.policy): scope for scope in scopes}.values()
+        for candidate in connection.targets[scope.policy.target].candidates(scope, None)
+        for key in _keys_of(candidate)
+        if key.name == name and is_kind(kind, key.kind)
     }
     return sorted(keys, key=str)
+
+
+def _search_of(policy: Policy) -> Hashable:
+    """What decides whom a policy's survey finds. Its other selectors only add reasons."""
+    select = policy.select
+    return (select.kinds, select.namespaces) if policy.target is TargetKind.POD else policy.name
+
+
+def _keys_of(candidate: Candidate) -> Iterable[WorkloadKey]:
+    if isinstance(candidate, Unselected):
+        return chain.from_iterable(candidate.keys.values())
+    return (candidate.workload,)
+
+
+def _find_only_namesake(
+    kind: str, name: str, scopes: Sequence[Scope], connection: Connection
+) -> list[WorkloadKey] | None:
+    """Ask for a built-in kind by name. None if only a survey can tell. Raises CallFailed."""
+    reads = ClusterClient(connection.api)
+    built_in = next((each for each in reads.kinds if is_kind(kind, each)), None)
+    scope = next((each for each in scopes if each.policy.target is TargetKind.POD), None)
+    if built_in is None or scope is None or scope.configuration.namespaces is not None:
+        return None
+    keys = list(islice(reads.namesakes(built_in, name), 2))
+    if len(keys) != 1:
+        return None if keys else []
+    (candidate,) = connection.targets[TargetKind.POD].candidates(scope, keys[0])
+    is_in_doubt = any(reason.code in _MAY_NOT_BE_SURVEYED for reason in candidate.reasons)
+    return None if is_in_doubt else keys

@@ -49,6 +49,7 @@ from chaosd.outputs.pages.recent import describe_recent, recently_killed
 from chaosd.outputs.pages.story import Story
 from chaosd.outputs.status import current_status
 from chaosd.risks.scan import format_remedy
+from chaosd.text import as_sentence
 
 _VARY = {"Vary": "Accept"}
 _MAX_TIME_LENGTH = 40
@@ -202,7 +203,8 @@ class Pages:
             history = self._api.history(question)
             asked = {"target": question.target, "at": question.at, "since": question.since}
             fields["asked"] = {name: text for name, text in asked.items() if text}
-            fields["history_lines"] = list(describe_answer(history, self._api.now, self._api.zone))
+            lines = describe_answer(history, self._api.now, self._api.zone)
+            fields["history_lines"] = [as_sentence(line) for line in lines]
             fields |= {"kills": history.kills, "near": history.near, "older": history.token}
             if not history.known:
                 return self._render("why.html", "./", fields, HTTPStatus.NOT_FOUND)

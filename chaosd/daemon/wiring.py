@@ -42,8 +42,12 @@ from chaosd.victims.node.cloud import Ec2
 from chaosd.victims.node.target import NodeTarget
 from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.rights import needed_permissions
+from chaosd.victims.shared_surveys import SharedSurveys
 from chaosd.victims.target import Right, Target
 
+_CHEAP_FOR_ONE = 500
+_CHEAP_FOR_ALL = 15_000
+"""How many objects of a kind are worth listing, for a question about one workload or about all."""
 _OUTSIDE_HINT = " (asked from outside the cluster, where pods may be out of reach)"
 
 
@@ -71,6 +75,7 @@ class Connection(Access):
         backups: BackupGate,
         *,
         is_remote: bool = False,
+        surveys: SharedSurveys | None = None,
     ) -> None:
         api = access.api
         namespace = access.namespace
@@ -84,7 +89,7 @@ class Connection(Access):
         reads = ClusterClient(api)
         self.own_pod = own_pod = f"{namespace}/{pod}" if pod else ""
         kinds = (
-            PodTarget(reads, own_pod, partial(has_route, api)),
+            PodTarget(reads, own_pod, partial(has_route, api), surveys),
             NodeTarget(
                 reads, own_pod, Ec2(is_remote=True) if is_remote else outside.cloud, namespace
             ),
@@ -111,19 +116,28 @@ class Connection(Access):
         access = Access(api, self.server, self.namespace, self.pod)
         return Connection(access, etcd, self._outside, self.backups)
 
-    def for_command(self) -> Connection:
+    def for_command(self, configuration: Configuration, *, is_named: bool = False) -> Connection:
         """Like `for_one_question`, for a command that predicts what the daemon would do.
 
+        Its policies share their lists. ``is_named`` says that it asks about one workload or node.
         Outside a pod, it lacks the daemon's files and network. What it can't reach is then reported
         as not checked, and not as broken.
         """
-        if self.in_cluster:
-            return self.for_one_question()
-        api = self.api.for_one_question()
-        etcd = self.etcd.for_one_question(ClusterClient(api), is_remote=True)
-        backups = BackupGate(DrillRecord(api, self.namespace), is_remote=True)
+        api = self.api.for_one_question().with_shared_lists(
+            _CHEAP_FOR_ONE if is_named else _CHEAP_FOR_ALL,
+            may_list_all=configuration.namespaces is None,
+        )
+        is_remote = not self.in_cluster
+        etcd = self.etcd.for_one_question(ClusterClient(api), is_remote=is_remote)
+        backups = self.backups
+        if is_remote:
+            backups = BackupGate(DrillRecord(api, self.namespace), is_remote=True)
         access = Access(api, self.server, self.namespace, self.pod)
-        return Connection(access, etcd, self._outside, backups, is_remote=True)
+        policies = sum(policy.target is TargetKind.POD for policy in configuration.policies)
+        surveys = SharedSurveys(policies)
+        return Connection(
+            access, etcd, self._outside, backups, is_remote=is_remote, surveys=surveys
+        )
 
     def new_api_reader(self) -> ApiReader:
         """Return a client for test reads from single API servers. It works only in a pod."""

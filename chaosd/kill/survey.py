@@ -16,12 +16,55 @@ from chaosd.reasons import Code, Reasons, has_permanent
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.victims.opt_in import is_vetoed_by_other_value
 from chaosd.victims.rate import rate_of
+from chaosd.victims.shared_surveys import Unselected
 from chaosd.victims.target import Candidate, Scope, Target
 from chaosd.victims.unlisted import UnlistedKind
 
 ELIGIBLE = "eligible"
 """The code of candidates with nothing against them."""
-_AWAITING_FIX = (Code.NOT_SURVIVED, Code.UNCLEAN_EXIT, Code.STUCK_CALLER, Code.HURTS_OTHERS)
+AWAITING_FIX = (Code.NOT_SURVIVED, Code.UNCLEAN_EXIT, Code.STUCK_CALLER, Code.HURTS_OTHERS)
+"""The reasons by which earlier kills spare a candidate."""
+NOT_SELECTED = frozenset(
+    {
+        Code.NAMESPACE_NOT_SELECTED,
+        Code.SYSTEM_NAMESPACE,
+        Code.KIND_NOT_SELECTED,
+        Code.NAME_NOT_SELECTED,
+        Code.LABELS_NOT_SELECTED,
+        Code.ANNOTATIONS_NOT_SELECTED,
+        Code.NODE_NOT_SELECTED,
+    }
+)
+"""The reasons that a policy's selectors give."""
+
+
+class ReasonCounts:
+    """Counts candidates under each of their reasons.
+
+    If a survey has left some that the policy doesn't select ``unjudged``, all unselected ones
+    count only under a selector. Otherwise the other counts would cover an arbitrary part of them.
+    """
+
+    def __init__(self) -> None:
+        self.unjudged = 0
+        self._by_reasons = Counter[tuple[Code, ...]]()
+
+    def add(self, reasons: Reasons) -> None:
+        self._by_reasons[tuple(reason.code for reason in reasons) if reasons else ()] += 1
+
+    def add_unjudged(self, unselected: Unselected) -> None:
+        for code, keys in unselected.keys.items():
+            self._by_reasons[(code,)] += len(keys)
+            self.unjudged += len(keys)
+
+    @property
+    def by_code(self) -> Mapping[str, int]:
+        """The number of candidates by reason code; ``eligible`` for those without a reason."""
+        counts = Counter[str]()
+        for codes, count in self._by_reasons.items():
+            selectors = [code for code in codes if self.unjudged and code in NOT_SELECTED]
+            counts.update(dict.fromkeys(map(str, selectors[:1] or codes or (ELIGIBLE,)), count))
+        return counts
 
 
 class Surveyed(Struct, frozen=True):
@@ -51,13 +94,13 @@ def read_candidates(scope: Scope, target: Target) -> Iterable[Candidate]:
 
 def is_awaiting_fix(candidate: Candidate) -> bool:
     """Whether earlier kills spare a candidate until somebody fixes or forgives a workload."""
-    return any(reason.code in _AWAITING_FIX for reason in candidate.reasons)
+    return any(reason.code in AWAITING_FIX for reason in candidate.reasons)
 
 
 def survey(scope: Scope, target: Target, read: ReadCandidates = read_candidates) -> Surveyed:
     """Count all candidates of a policy. Raises CallFailed."""
     schedule = scope.policy.schedule
-    counts = Counter[str]()
+    counts = ReasonCounts()
     selected = 0
     other_value = 0
     rates: list[Rate] = []
@@ -66,11 +109,14 @@ def survey(scope: Scope, target: Target, read: ReadCandidates = read_candidates)
     seen = Seen()
     for candidate in read(scope, target):
         if isinstance(candidate, UnlistedKind):  # no workload, so nothing to plan a kill for
-            counts.update({str(reason.code) for reason in candidate.reasons})
+            counts.add(candidate.reasons)
+            continue
+        if isinstance(candidate, Unselected):
+            counts.add_unjudged(candidate)
             continue
         if not seen.add(candidate.key):  # a list had to be started again
             continue
-        counts.update({str(reason.code) for reason in candidate.reasons} or {ELIGIBLE})
+        counts.add(candidate.reasons)
         other_value += is_vetoed_by_other_value(candidate.reasons)
         if has_permanent(candidate.reasons) or is_awaiting_fix(candidate):
             continue  # a time planned for it would never kill
@@ -84,7 +130,8 @@ def survey(scope: Scope, target: Target, read: ReadCandidates = read_candidates)
             if isinstance(rate, Rate):
                 rates.append(replace(rate, pods=pods) if pods else rate)
     rates.sort(key=lambda rate: rate.workload)
-    return Surveyed(len(seen), selected, counts, tuple(rates), other_value, frozenset(takes))
+    total = len(seen) + counts.unjudged
+    return Surveyed(total, selected, counts.by_code, tuple(rates), other_value, frozenset(takes))
 
 
 def survey_witnessed(

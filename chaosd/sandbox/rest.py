@@ -207,6 +207,8 @@ def list_page(cluster: Cluster, target: Target, request: Request) -> tuple[list[
     if limit and len(page) > limit:
         page.pop()
         metadata["continue"] = "/".join(key_of(page[-1]))
+        if not (request.param("labelSelector") or request.param("fieldSelector")):
+            metadata["remainingItemCount"] = len(keys) - bisect_right(keys, key_of(page[-1]))
     return page, metadata
 
 

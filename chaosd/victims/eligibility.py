@@ -129,6 +129,19 @@ class Filter:
             + self._name_reasons(workload.key, namespace)
         )
 
+    def find_exclusion(self, workload: Workload, namespace: OptInState | None) -> Code | None:
+        """The first selector that a workload's own object doesn't match, at little cost."""
+        select = self.select
+        if reasons := self._name_reasons(workload.key, namespace):
+            return reasons[0].code
+        if select.labels.requirements and not select.labels.matches(_labels_of(workload)):
+            return Code.LABELS_NOT_SELECTED
+        if select.annotations.requirements:
+            of_pods = workload.template.metadata.annotations
+            if describe_mismatch(select.annotations, workload.annotations, of_pods):
+                return Code.ANNOTATIONS_NOT_SELECTED
+        return None
+
     def rate_reasons(self, workload: Workload, namespace: OptInState) -> Reasons:
         """Why the policy can't follow the rate that a workload or its namespace asks for."""
         settings = rate_settings(workload)

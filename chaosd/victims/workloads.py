@@ -36,6 +36,7 @@ from chaosd.victims.opt_in import (
 )
 from chaosd.victims.rate import rate_settings
 from chaosd.victims.service_selectors import ServiceSelectors
+from chaosd.victims.shared_surveys import Found, Lead, SharedSurveys, Unselected
 from chaosd.victims.target import Candidate, Scope
 from chaosd.victims.unlisted import UnlistedKind
 
@@ -317,18 +318,24 @@ class Survey:
     """Finds one policy's workloads, each once, however many ways it opted in.
 
     To save memory it keeps no objects, only namespace states and which workloads it has seen.
+    A command's surveys instead keep what they find in ``shared``.
     """
 
-    def __init__(self, reads: ClusterClient, rules: Filter) -> None:
+    def __init__(
+        self, reads: ClusterClient, rules: Filter, shared: SharedSurveys | None = None
+    ) -> None:
+        self._shared = shared
         self._reads = reads
         self._namespaces = rules.scope.configuration.namespaces
         self._rules = rules
         self._select = rules.select
-        with_setup = rules.policy.goes_by_results or may_stop_abruptly(rules.policy)
-        self._list_workloads = partial(reads.workloads, with_setup=with_setup)
+        self._with_setup = rules.policy.goes_by_results or may_stop_abruptly(rules.policy)
+        self._list_workloads = partial(reads.workloads, with_setup=self._with_setup)
         self._seen = Seen()
         self._custom_revisions = CustomRevisions(reads)
-        self._services = ServiceSelectors(reads, may_list_all=None in _namespaces_to_search(rules))
+        may_list_all = None in _namespaces_to_search(rules)
+        self._services = ServiceSelectors(reads, may_list_all=may_list_all)
+        self._shares_pod_lists = may_list_all and shared is not None
         self._namespace_states: dict[str, OptInState | None] = {}
         self._pod_labels: dict[tuple[str | None, str], dict[WorkloadKey, list[Texts]]] = {}
 
@@ -344,6 +351,39 @@ class Survey:
             and state.labels.get(label) == value
             and _is_namespace_selected(self._select, name)
         )
+        search = partial(self._search, opted_in)
+        if self._shared is None:
+            yield from self._judge_all(search(), None)
+            return
+        places = tuple(_namespaces_to_search(self._rules))
+        terms = label, value, places, opted_in, self._select.kinds, self._with_setup
+        yield from self._judge_all(self._shared.find(terms, search), self._shared.max_unselected)
+
+    def _judge_all(self, found: Iterable[Found], max_unselected: int | None) -> Iterator[Candidate]:
+        """Judge each workload. Beyond ``max_unselected``, those that are excluded come as one."""
+        judged = 0
+        unselected: dict[Code, list[WorkloadKey]] = {}
+        for entry in found:
+            if isinstance(entry, Candidate):
+                yield entry
+                continue
+            workload, lead = entry
+            is_listed = lead is Lead.LIST or lead is Lead.POD
+            if max_unselected is not None and is_listed:
+                code = self._find_exclusion(workload)
+                if code and judged >= max_unselected:
+                    unselected.setdefault(code, []).append(workload.key)
+                    continue
+                judged += code is not None
+            yield self._judge(workload, lead)
+        if unselected:
+            key = WorkloadKey("*", "*", "*")
+            yield Unselected(str(key), key, tuple(map(Reason, unselected)), keys=unselected)
+
+    def _search(self, opted_in: frozenset[str]) -> Iterator[Found]:
+        """Find the workloads. ``opted_in`` are the selected namespaces that have the label."""
+        label = self._rules.opt_in.label
+        value = self._rules.opt_in.value
         # Each list is a namespace and a label selector.
         labelled_lists = [
             (namespace, f"{label}={value}") for namespace in _namespaces_to_search(self._rules)
@@ -354,7 +394,7 @@ class Survey:
             for namespace, selector in labelled_lists + full_lists:
                 for page in self._list_workloads(kind, namespace, selector):
                     workloads = (item for item in page if selector or item.namespace in opted_in)
-                    yield from self._judge_unseen(workloads)
+                    yield from self._unseen(workloads, Lead.LIST)
         for kind in self._select.kinds:
             if kind not in (*listable, BARE):
                 yield from self._labelled_customs(kind, f"{label}={value}")
@@ -362,7 +402,7 @@ class Survey:
         if len(listable) < len(self._select.kinds):
             # Bare pods, and custom objects without the label, are found through pods.
             pod_lists = labelled_lists + full_lists
-        yield from self._candidates_from_pods(
+        yield from self._search_pods(
             pod
             for namespace, selector in pod_lists
             for page in self._reads.pod_metadata(namespace, selector)
@@ -370,18 +410,14 @@ class Survey:
             if selector or pod.namespace in opted_in
         )
 
-    def _labelled_customs(self, kind: str, selector: str) -> Iterator[Candidate]:
-        """Candidates for the objects of a custom kind that have the opt-in label themselves."""
-        rules = self._rules
+    def _labelled_customs(self, kind: str, selector: str) -> Iterator[Found]:
+        """The objects of a custom kind that have the opt-in label themselves."""
         refusals = []
-        for workload in self._reads.customs(kind, _namespaces_to_search(rules), selector):
+        for workload in self._reads.customs(kind, _namespaces_to_search(self._rules), selector):
             if isinstance(workload, Reason):
                 refusals.append(workload)
             elif self._seen.add(workload.key):
-                namespace = self._namespace_states.get(workload.namespace, UNMARKED)
-                reasons = rules.key_reasons(workload, namespace, pods_opted_in=False)
-                reasons += rules.rate_reasons(workload, namespace or UNMARKED)
-                yield self._with_revision(candidate_of(rules, workload, namespace, reasons))
+                yield workload, Lead.CUSTOM_LIST
         if refusals:
             key = WorkloadKey("*", kind, "*")
             yield UnlistedKind(str(key), key, tuple(refusals[:_MAX_REFUSALS]))
@@ -392,43 +428,43 @@ class Survey:
             return custom
         return custom.with_revision(self._custom_revisions.read(custom.workload))
 
-    def _judge_unseen(
-        self, workloads: Iterable[Workload], *, pods_opted_in: bool = False
-    ) -> Iterator[Candidate]:
-        """A candidate for each workload that has not been seen yet."""
-        for workload in workloads:
-            key = workload.key
-            if self._seen.add(key):
-                namespace = self._namespace_states.get(key.namespace, UNMARKED)
-                judge = partial(
-                    self._rules.reasons, workload, namespace, pods_opted_in=pods_opted_in
-                )
-                reasons = judge()
-                if pod_labels := self._read_pod_labels(workload, reasons):
-                    reasons = judge(pod_labels=pod_labels)
-                if not has_permanent(reasons):
-                    reasons += template_reasons(
-                        self._rules.scope, workload, self._services.may_select
-                    )
-                yield candidate_of(self._rules, workload, namespace, reasons)
+    def _unseen(self, workloads: Iterable[Workload], lead: Lead) -> Iterator[Found]:
+        return ((workload, lead) for workload in workloads if self._seen.add(workload.key))
 
-    def _read_pod_labels(self, workload: Workload, reasons: Reasons) -> Sequence[Texts]:
-        """The labels of the workload's pods that have a selected label which it lacks itself.
+    def _judge(self, workload: Workload, lead: Lead) -> Candidate:
+        rules = self._rules
+        namespace = self._namespace_states.get(workload.namespace, UNMARKED)
+        if lead in (Lead.CUSTOM_LIST, Lead.NAME):
+            reasons = rules.key_reasons(workload, namespace, pods_opted_in=lead is Lead.NAME)
+            if lead is Lead.CUSTOM_LIST:
+                reasons += rules.rate_reasons(workload, namespace or UNMARKED)
+            return self._with_revision(candidate_of(rules, workload, namespace, reasons))
+        judge = partial(rules.reasons, workload, namespace, pods_opted_in=lead is Lead.POD)
+        reasons = judge()
+        # Nothing is read for a workload that the policy doesn't select anyway.
+        if reasons and _SELECTORS.intersection(reason.code for reason in reasons) == _ONLY_LABELS:
+            pod_labels = self._read_pod_labels(workload)
+            reasons = judge(pod_labels=pod_labels) if pod_labels else reasons
+        if not has_permanent(reasons):
+            reasons += template_reasons(rules.scope, workload, self._services.may_select)
+        return candidate_of(rules, workload, namespace, reasons)
 
-        Nothing is read for a workload that the policy doesn't select anyway.
-        """
-        if (
-            not reasons
-            or _SELECTORS.intersection(reason.code for reason in reasons) != _ONLY_LABELS
-        ):
-            return ()
+    def _find_exclusion(self, workload: Workload) -> Code | None:
+        """The first selector that is sure to exclude a listed workload."""
+        namespace = self._namespace_states.get(workload.namespace, UNMARKED)
+        code = self._rules.find_exclusion(workload, namespace)
+        is_left_to_pods = code is Code.LABELS_NOT_SELECTED and self._read_pod_labels(workload)
+        return None if is_left_to_pods else code
+
+    def _read_pod_labels(self, workload: Workload) -> Sequence[Texts]:
+        """The labels of the workload's pods that have a selected label which it lacks itself."""
         label = label_left_to_pods(self._select.labels, workload)
         if label is None:
             return ()
         place: str | None = workload.namespace
         selector = str(label)
         is_many = self._namespaces is None and len(self._pod_labels) >= _MANY_NAMESPACES
-        if is_many and (place, selector) not in self._pod_labels:
+        if (is_many or self._shares_pod_lists) and (place, selector) not in self._pod_labels:
             place = None
         if (place, selector) not in self._pod_labels:
             self._pod_labels[place, selector] = self._list_pod_labels(place, selector)
@@ -446,8 +482,8 @@ class Survey:
                 known.append(labels)
         return by_workload
 
-    def _candidates_from_pods(self, pods: Iterable[Pod]) -> Iterator[Candidate]:
-        """Candidates for the workloads of these pods.
+    def _search_pods(self, pods: Iterable[Pod]) -> Iterator[Found]:
+        """Find the workloads of these pods.
 
         A kind that can be listed is read, in as few lists as possible, if one of its pods has the
         label. Of other kinds only the name is known.
@@ -462,21 +498,19 @@ class Survey:
                 continue
             if not is_selected or key.kind not in self._reads.kinds:
                 self._seen.add(key)
-                namespace = self._namespace_states.get(key.namespace, UNMARKED)
                 workload = (
                     known_by_name(key, pod, pod.metadata)
                     if key.kind == BARE
                     else known_by_name(key)
                 )
-                reasons = self._rules.key_reasons(workload, namespace, pods_opted_in=True)
-                yield self._with_revision(candidate_of(self._rules, workload, namespace, reasons))
+                yield workload, Lead.NAME
             elif is_labelled:
                 unread.setdefault(key.kind, set()).add(key)
         for kind, keys in unread.items():
             for place in self._namespaces_to_list({key.namespace for key in keys}):
                 for page in self._list_workloads(kind, place, ""):
                     wanted = (workload for workload in page if workload.key in keys)
-                    yield from self._judge_unseen(wanted, pods_opted_in=True)
+                    yield from self._unseen(wanted, Lead.POD)
 
     def _with_workloads(self, pods: Iterable[Pod]) -> Iterator[tuple[WorkloadKey, Pod]]:
         """The workloads of these pods, each with one or more of its pods.

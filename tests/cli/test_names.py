@@ -285,3 +285,10 @@ def test_an_unknown_kind_points_to_the_kills_of_that_name(shop, name):
     *_, kind, meant = ask(shop, f"history {name}")["unsure"]
     assert "is not a known kind" in kind
     assert meant == f"chaosd hit {WEB}: did you mean that?"
+
+
+def test_explain_points_from_a_killed_pod_to_its_workload(shop):
+    record(shop, WEB)
+    answer = shop.say("explain", "shop/web-6c9d-x2k4p", "-f", shop.file)
+    assert answer.code == 2
+    assert f"`chaosd history shop/web-6c9d-x2k4p`. For its workload, write {WEB}" in answer.err

@@ -70,7 +70,7 @@ policies:
     assert "often: With few candidates, its cooldown allows fewer kills." in answer.out
     assert "daily: " not in answer.out
     assert "by policy: often 1440, daily 10" in answer.out
-    assert answer.out.count(" any") == 100
+    assert answer.out.count(" any") == 70
 
 
 def test_text_is_a_table_with_a_sum(tmp_path: Path) -> None:

@@ -64,8 +64,12 @@ def outlook(
     targets: Mapping[TargetKind, Target],
     now: datetime,
     read: ReadCandidates = read_candidates,
+    most: int | None = None,
 ) -> Outlook:
-    """Survey the cluster once for each policy, and say what to expect. Raises CallFailed."""
+    """Survey the cluster for each policy, and say what to expect. Raises CallFailed.
+
+    With ``most``, the sentences describe only so many policies.
+    """
     outlooks = []
     shortages = {}
     for policy in configuration.policies:
@@ -78,7 +82,7 @@ def outlook(
         configuration, sum(entry.a_week for entry in outlooks if not entry.dry_run)
     )
     warnings = list_warnings(configuration)
-    says = (*_sentences(configuration, outlooks, total, shortages), *warnings)
+    says = (*_sentences(configuration, outlooks, total, shortages, most), *warnings)
     return Outlook(tuple(outlooks), total, says)
 
 
@@ -136,6 +140,7 @@ def _sentences(
     outlooks: Sequence[PolicyOutlook],
     total: float,
     shortages: Mapping[str, str],
+    most: int | None,
 ) -> Iterator[str]:
     if configuration.halted:
         yield "The configuration says halted: true, so nothing is killed until you remove that."
@@ -147,7 +152,10 @@ def _sentences(
         has_drills = any(policy.pdb is BudgetMode.EXERCISE for policy in configuration.policies)
         drill_note = ", counting each budget drill as one" if has_drills else ""
         yield f"Expect {_weekly(total, 'kill') or 'no kills'}{drill_note}."
-    for policy, entry in zip(configuration.policies, outlooks, strict=True):
+    described = list(zip(configuration.policies, outlooks, strict=True))
+    if most is not None and len(described) > most:
+        described = sorted(described, key=lambda pair: _rank(pair[1]))[:most]
+    for policy, entry in described:
         frequency = _weekly(entry.a_week, "time") or "but currently never"
         yield f"{policy.name}: {_describe_policy(policy)}, {frequency}."
         yield f"  {_describe_candidates(policy, entry)}."
@@ -162,6 +170,13 @@ def _sentences(
                 f" {entry.other_value} of them. If the label only classifies, write"
                 " optIn.otherValues: ignore."
             )
+    if more := len(outlooks) - len(described):
+        yield f"And {several(more, 'more policy', 'more policies')}. To see all, add: --output json"
+
+
+def _rank(entry: PolicyOutlook) -> tuple[bool, bool, bool, float]:
+    """What bypasses budgets comes first, then what can kill nothing, then what kills most."""
+    return not entry.bypasses, entry.eligible > 0, entry.dry_run, -entry.a_week
 
 
 _BUDGET_PHRASES = {

@@ -6,7 +6,9 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from functools import cache
+from heapq import nsmallest
 from itertools import groupby
+from operator import attrgetter
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any
 from zoneinfo import ZoneInfo
@@ -154,6 +156,13 @@ def few(items: Sequence[Any], most: int = 10) -> dict[str, Any]:
     return {"shown": items[:most], "more": max(0, len(items) - most)}
 
 
+def worst(items: Sequence[Any], most: int | None) -> Sequence[Any]:
+    """Return all items in their order, or if they are too many, the ``most`` of lowest ``rank``."""
+    return (
+        items if most is None or len(items) <= most else nsmallest(most, items, attrgetter("rank"))
+    )
+
+
 def tested_by(judgements: Sequence[Judgement], column: Column) -> list[tuple[Judgement, Tally]]:
     """List the workloads that met a kind of failure, each with its counts, worst first."""
     tested = [
@@ -217,5 +226,6 @@ def _environment(*, for_browsers: bool) -> Environment:
         "tested_by": tested_by,
         "tone": _imported_on_use("chaosd.outputs.pages.banner:tone"),
         "words": words,
+        "worst": worst,
     }
     return environment

@@ -38,6 +38,7 @@ from chaosd.victims.pod.take import next_pod
 from chaosd.victims.pod.workers import HasRoute, read_worker_reasons
 from chaosd.victims.recovery import read_recovery
 from chaosd.victims.serving import outage_reasons
+from chaosd.victims.shared_surveys import SharedSurveys
 from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Candidate, Examined, Next, Recovery, Scope, Struck, Target, Undone
 from chaosd.victims.unseen import read_budgets
@@ -57,21 +58,26 @@ class PodTarget(Target):
     """Pods of the workloads that opted in.
 
     ``own`` is the pod that this process runs in, as ``namespace/name``; empty outside the cluster.
-    ``has_route`` helps to tell a server from a worker.
+    ``has_route`` helps to tell a server from a worker. Only a command has ``surveys`` to share.
     """
 
     kind = TargetKind.POD
 
     def __init__(
-        self, reads: ClusterClient, own: str = "", has_route: HasRoute = lambda *_: False
+        self,
+        reads: ClusterClient,
+        own: str = "",
+        has_route: HasRoute = lambda *_: False,
+        surveys: SharedSurveys | None = None,
     ) -> None:
+        self._surveys = surveys
         self._has_route = has_route
         self._reads = reads
         self._own = own
 
     def candidates(self, scope: Scope, only: WorkloadKey | None) -> Iterable[Candidate]:
         if only is None:
-            return Survey(self._reads, Filter(scope, self._own)).candidates()
+            return Survey(self._reads, Filter(scope, self._own), self._surveys).candidates()
         drawn = self.read(scope, only)
         if isinstance(drawn, Reason):
             return [Candidate(str(only), only, (drawn,))]

@@ -1,0 +1,104 @@
+"""Many reads of a kind are answered from one list, as the API server would answer them."""
+
+from __future__ import annotations
+
+from itertools import chain
+
+import pytest
+
+from chaosd.api_client.api import Api
+from chaosd.api_client.resources import CONFIG_MAPS, HTTP_ROUTES, PODS
+from chaosd.calls import NotFound
+from chaosd.k8s.meta import Object
+from chaosd.k8s.pods import Pod
+from tests.support import scenarios
+from tests.support.lab import Lab
+from tests.support.sandbox import Denial
+
+
+def lab_with(pods: int) -> Lab:
+    lab = Lab()
+    with lab.filled() as cluster:
+        for number in range(pods):
+            labels = {"app": f"app-{number % 3}", **({"n": str(number)} if number % 2 else {})}
+            scenarios.pod(cluster, f"ns-{number % 2}", f"pod-{number}", labels=labels)
+    return lab
+
+
+def sharing(lab: Lab, cheap: int = 1_000, *, may_list_all: bool = True) -> Api:
+    return lab.api.for_one_question(most=0).with_shared_lists(cheap, may_list_all=may_list_all)
+
+
+def read_pods(api: Api, numbers: range) -> None:
+    for number in numbers:
+        assert api.get(PODS, f"ns-{number % 2}", f"pod-{number}", Pod).name == f"pod-{number}"
+
+
+@pytest.mark.parametrize("namespace", [None, "ns-1", "nowhere"])
+@pytest.mark.parametrize(
+    ("labels", "fields"),
+    [
+        ("", ""),
+        ("app=app-1", ""),
+        ("app!=app-1,n", ""),
+        ("app in (app-0,app-2),!n", ""),
+        ("n>11", "spec.nodeName=node-a"),
+        ("", "metadata.name=pod-3"),
+        ("", "status.phase!=Succeeded,status.phase!=Failed"),
+    ],
+)
+def test_selectors_and_pages_are_the_servers(
+    namespace: str | None, labels: str, fields: str
+) -> None:
+    lab = lab_with(40)
+    api = sharing(lab)
+    read_pods(api, range(5))
+    expected = list(lab.api.pages(PODS, namespace, Pod, labels=labels, fields=fields, limit=7))
+    lab.requests()
+    assert list(api.pages(PODS, namespace, Pod, labels=labels, fields=fields, limit=7)) == expected
+    assert not lab.requests()
+
+
+def test_the_server_decides_what_the_list_cannot() -> None:
+    lab = lab_with(6)
+    api = sharing(lab)
+    read_pods(api, range(6))
+    scenarios.pod(lab.cluster, "ns-0", "pod-6")
+    lab.requests()
+    read_pods(api, range(6, 7))
+    with pytest.raises(NotFound):
+        api.get(PODS, "ns-0", "gone", Pod)
+    list(api.pages(PODS, None, Pod, fields="status.podIP=10.0.0.1"))
+    assert len(lab.requests()) == 3
+
+
+def test_a_long_list_waits_until_single_reads_have_cost_as_much() -> None:
+    lab = lab_with(600)
+    read_pods(sharing(lab, cheap=0), range(100))
+    verbs = [request.verb for request in lab.requests()]
+    assert verbs == [*["get"] * 4, "list", *["get"] * 9, *["list"] * 3]
+
+
+@pytest.mark.parametrize("may_list_all", [True, False])
+def test_without_the_permission_reads_stay_single(may_list_all: bool) -> None:
+    lab = lab_with(40)
+    lab.sandbox.access.deny(Denial("list", "", "pods"))
+    read_pods(sharing(lab, may_list_all=may_list_all), range(40))
+    refused = [request.path for request in lab.requests() if request.verb == "list"]
+    assert len(refused) == len(set(refused)) == 2 + may_list_all
+
+
+def test_a_missing_kind_is_not_asked_for_in_each_namespace() -> None:
+    lab = lab_with(0)
+    api = sharing(lab)
+    for number in range(20):
+        with pytest.raises(NotFound):
+            list(api.pages(HTTP_ROUTES, f"ns-{number}", Object))
+    assert len(lab.requests()) == 5
+
+
+def test_config_maps_are_never_listed_for_others() -> None:
+    lab = lab_with(0)
+    api = sharing(lab)
+    assert not list(chain(*(api.pages(CONFIG_MAPS, f"ns-{n}", Object) for n in range(9))))
+    assert all("/namespaces/" in request.path for request in lab.requests())

@@ -1,0 +1,116 @@
+"""A command's shared lists give the answers of the daemon, which reads each object by itself."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+
+from chaosd.config.model import Configuration
+from chaosd.daemon.explain import explain
+from chaosd.daemon.wiring import Connection
+from chaosd.kill.survey import survey
+from chaosd.ledger.ledger import Ledger
+from chaosd.loading.load import load_text
+from chaosd.sandbox.cluster import Cluster
+from chaosd.victims.target import Scope
+from tests.measure.kills import PROBED, web
+from tests.support import scenarios
+from tests.support.sandbox import Denial
+from tests.support.scenes.scene import Scene, configured, policy
+
+POLICIES = """
+policies:
+  - {name: all, target: pod, action: evict, schedule: {every: 1h}, select: {minAge: 0s}}
+  - {name: role, target: pod, action: evict, schedule: {every: 1h}, select: {labels: role=primary}}
+  - {name: label, target: pod, action: evict, schedule: {every: 1h}, select: {labels: app=app-1}}
+  - {name: not, target: pod, action: evict, schedule: {every: 1h}, select: {labels: app!=app-1}}
+  - {name: glob, target: pod, action: evict, schedule: {every: 1h}, select: {namespaces: ["*-1"]}}
+  - {name: one, target: pod, action: evict, schedule: {every: 1h}, select: {namespaces: [team-2]}}
+  - {name: name, target: pod, action: evict, schedule: {every: 1h}, select: {names: ^db}}
+  - {name: harsh, target: pod, action: evict, schedule: {every: 1h}, gracePeriodSeconds: 1}
+  - name: kinds
+    target: pod
+    action: evict
+    schedule: {every: 1h}
+    select: {kinds: [Pod, CronJob, DaemonSet], minReplicas: 1}
+"""
+NODES = "  - {name: drain, target: node, action: drain, schedule: {every: 1h}}\n"
+NAMESPACED = "seed: abc\nnamespaces: [shop, team-0, team-1, team-2]\n"
+
+
+def fill(cluster: Cluster) -> None:
+    web(2, PROBED)(cluster)
+    with cluster.backdated(timedelta(days=1)):
+        for number in range(6):
+            scenarios.node(cluster, f"worker-{number}", labels={"chaosd.io/enabled": "true"})
+        scenarios.namespace(cluster, "team-0", labels={"chaosd.io/enabled": "true"})
+        for number in range(24):
+            namespace, name = f"team-{number % 4}", f"app-{number}"
+            opt_in = ({"opt_in": True}, {"pod_opt_in": True}, {})[number % 3]
+            scenarios.deployment(cluster, namespace, name, 1 + number % 5, **opt_in)
+            if number % 7 == 0:
+                scenarios.pdb(cluster, namespace, name, min_available=5)
+        for number in range(6):
+            scenarios.stateful_set(cluster, f"team-{number % 3}", f"db{number}", 3, opt_in=True)
+        scenarios.pod(cluster, "team-1", "bare", pod_opt_in=True)
+        scenarios.settle(cluster)
+    with cluster.edit("pods", "team-1", "db1-0") as pod:
+        pod["metadata"]["labels"]["role"] = "primary"
+
+
+def load(text: str) -> Configuration:
+    loaded = load_text(text, {})
+    assert loaded.configuration, loaded.problems
+    return loaded.configuration
+
+
+@pytest.fixture
+def scene() -> Scene:
+    return Scene(configured(policy()), fill)
+
+
+@pytest.mark.parametrize(
+    ("text", "denied"),
+    [
+        pytest.param(POLICIES + NODES, None, id="all permissions"),
+        pytest.param(NAMESPACED + POLICIES, None, id="namespaced"),
+        pytest.param(POLICIES, Denial("list", "", "nodes"), id="nodes only by name"),
+        pytest.param(POLICIES, Denial("list", "apps", "statefulsets"), id="a kind is denied"),
+    ],
+)
+def test_the_explanation_is_the_same(scene: Scene, text: str, denied: Denial | None) -> None:
+    configuration = load(text)
+    daemon = scene.leader(without=("plan",)).connection
+    if denied:
+        scene.sandbox.api.access.deny(denied)
+    against = {each.name: () for each in configuration.policies}
+    journal = scene.sandbox.journal
+
+    def ask(connection: Connection) -> tuple[object, list[str]]:
+        journal.clear()
+        answer = explain("", connection, configuration, Ledger(), against, {})
+        assert any(each.eligible for each in answer.policies)
+        return answer, [request.path for request in journal.requests if request.verb == "list"]
+
+    expected, single_lists = ask(daemon)
+    shared, lists = ask(daemon.for_command(configuration))
+    assert shared == expected
+    assert len(lists) < len(single_lists) / 3
+    if configuration.namespaces:
+        assert all("/namespaces/" in path for path in lists)
+
+
+def test_counting_the_unselected_loses_no_candidate(scene: Scene) -> None:
+    """With so many policies, none may judge a workload that it doesn't select."""
+    configuration = load(POLICIES)
+    crowded = replace(configuration, policies=configuration.policies * 2_000)
+    daemon = scene.leader(without=("plan",)).connection
+    command = daemon.for_command(crowded)
+    for each in configuration.policies:
+        scope = Scope(configuration, each, scene.now())
+        expected, shared = (survey(scope, it.targets[each.target]) for it in (daemon, command))
+        assert (shared.candidates, shared.selected) == (expected.candidates, expected.selected)
+        assert shared.counts.get("eligible") == expected.counts.get("eligible")
+        assert shared.selected, each.name
