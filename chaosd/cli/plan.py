@@ -255,8 +255,12 @@ def _read_workloads(file: Path) -> list[WorkloadKey]:
             workloads.add(parse_workload(line.strip()))
         except ValueError as error:
             problems.append(Problem("", number, clipped(str(error), 400)))
+            if len(problems) == _MAX_BAD_LINES:
+                break
     if problems:
-        raise InvalidConfigError(_name_of(file), problems[:_MAX_BAD_LINES])
+        raise InvalidConfigError(_name_of(file), problems)
+    if not workloads:  # as after a failed export
+        note(f"{_name_of(file)} lists no workload, so meanTimeBetweenKills plans no kill")
     return sorted(workloads)
 
 

@@ -228,3 +228,13 @@ def test_a_take_in_percent_counts_the_pods_of_the_real_workloads(shop: Shop, sch
 def test_without_a_cluster_the_plan_says_that_it_guesses_a_take(tmp_path: Path) -> None:
     answer = chaosd("plan", config(tmp_path, FILE + "    take: 50%\n"), "--seed", "abc")
     assert "tuesdays takes 1 or more pods" in answer.err
+
+
+def test_an_empty_list_of_workloads_is_pointed_out(tmp_path: Path) -> None:
+    answer = chaosd("plan", config(tmp_path, MEAN), "--workloads", "-", stdin="# none\n")
+    assert "stdin lists no workload" in answer.err
+
+
+def test_only_the_first_bad_workloads_are_reported(tmp_path: Path) -> None:
+    answer = chaosd("plan", config(tmp_path, MEAN), "--workloads", "-", stdin="x\n" * 1_000_000)
+    assert (answer.code, len(answer.err.splitlines())) == (2, 20)
