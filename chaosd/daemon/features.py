@@ -1,7 +1,7 @@
 """The parts of the daemon that many installations never use, and when each is loaded.
 
-A feature is loaded once the configuration, the ledger or a request needs it, and then stays. No
-undo waits for any of these. tests/cli/test_startup.py names what a default start must not load.
+A feature is loaded once the configuration, the ledger or a request needs it, and then stays.
+tests/cli/test_startup.py names what a default start must not load.
 """
 
 from __future__ import annotations

@@ -21,6 +21,7 @@ from chaosd.api_client.retries import RetryPolicy
 from chaosd.config.model import Configuration, TargetKind
 from chaosd.daemon.access import Access, open_access
 from chaosd.daemon.config_lag import read_lag
+from chaosd.daemon.targets import other_targets
 from chaosd.daemon.witness_reader import WitnessNetwork, WitnessReader
 from chaosd.history.store import HistoryStore
 from chaosd.interfaces import KubeEvent, Settings
@@ -31,15 +32,12 @@ from chaosd.ledger.store import LedgerStore
 from chaosd.loading.kinds import Targets
 from chaosd.measure.front_door.listing import has_route
 from chaosd.measure.kubernetes_api.reader import ApiReader
-from chaosd.victims.control_plane.target import ControlPlaneTarget
 from chaosd.victims.etcd.backup_gate import BackupGate, BackupGuard
 from chaosd.victims.etcd.clusters import EtcdClusters, EtcdGuard
 from chaosd.victims.etcd.drill.record import DrillRecord
 from chaosd.victims.etcd.gateway import HttpGateway
-from chaosd.victims.etcd.target import EtcdTarget
 from chaosd.victims.guard import Guard
 from chaosd.victims.node.cloud import Ec2
-from chaosd.victims.node.target import NodeTarget
 from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.rights import needed_permissions
 from chaosd.victims.shared_surveys import SharedSurveys
@@ -88,16 +86,11 @@ class Connection(Access):
         self.events = KubeEvents(api, pod)
         reads = ClusterClient(api)
         self.own_pod = own_pod = f"{namespace}/{pod}" if pod else ""
-        kinds = (
-            PodTarget(reads, own_pod, partial(has_route, api), surveys),
-            NodeTarget(
-                reads, own_pod, Ec2(is_remote=True) if is_remote else outside.cloud, namespace
-            ),
-            EtcdTarget(reads, etcd),
-            ControlPlaneTarget(reads, etcd),
-        )
+        pods = PodTarget(reads, own_pod, partial(has_route, api), surveys)
+        cloud = Ec2(is_remote=True) if is_remote else outside.cloud
+        others = other_targets(reads, etcd, cloud, namespace, own_pod)
         self.targets: Mapping[TargetKind, Target]
-        self.targets = Targets({target.kind: target for target in kinds}, reads, own_pod)
+        self.targets = Targets({pods.kind: pods}, reads, own_pod, others)
         self.etcd_guard: Guard = BackupGuard(EtcdGuard(reads, etcd), backups)
         hint = "" if self.in_cluster or is_remote else _OUTSIDE_HINT
         self.witnesses = WitnessReader(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import UserDict
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache
 from importlib.metadata import entry_points
@@ -14,6 +15,7 @@ from chaosd.calls import CallFailed, Unanswered
 from chaosd.config import types
 from chaosd.config.model import Action, TargetKind
 from chaosd.loading.schema import explain_errors
+from chaosd.on_demand import LOADING
 from chaosd.victims.kinds import ANY_ACTION, KINDS, Kind, kind_of
 from chaosd.victims.target import Target
 
@@ -51,14 +53,33 @@ class Absent(Target):
     candidates = examine = recheck = strike = fence = recovered = next = undo = _fail
 
 
-class Targets(dict[TargetKind, Target]):
-    """Targets by kind: the built-in ones (``own``), and plug-ins, loaded on first use."""
+class Targets(UserDict[TargetKind, Target]):
+    """Targets by kind: ``own``, and on first use those that ``later`` builds, and plug-ins."""
 
-    def __init__(self, own: Mapping[TargetKind, Target], reads: Any, pod: str) -> None:
+    def __init__(
+        self,
+        own: Mapping[TargetKind, Target],
+        reads: Any,
+        pod: str,
+        later: Mapping[TargetKind, Callable[[], Target]],
+    ) -> None:
         super().__init__(own)
+        self._later = later
         self._plugin_arguments = reads, pod
 
+    def __iter__(self) -> Iterator[TargetKind]:
+        return iter({**self.data, **self._later})
+
+    def __len__(self) -> int:
+        return len({**self.data, **self._later})
+
+    def __contains__(self, kind: object) -> bool:
+        return kind in self.data or kind in self._later
+
     def __missing__(self, kind: TargetKind) -> Target:
+        if build := self._later.get(kind):
+            with LOADING:
+                return self.data.setdefault(kind, build())
         try:
             self[kind] = guard_plugin(_load_plugin(kind)(*self._plugin_arguments))
         except Exception as error:  # noqa: BLE001 - a plug-in's bug must not stop chaosd

@@ -27,6 +27,7 @@ MEASURING = {"chaosd.measure.sampler", "chaosd.measure.aftermath", "chaosd.measu
 PAGE = {"chaosd.daemon.api", "chaosd.daemon.explain", "chaosd.daemon.pages", "jinja2"}
 SCANS = {"chaosd.risks.scan", "chaosd.risks.rules", "chaosd.risks.zones", "chaosd.risks.evidence"}
 MESSAGES = {"chaosd.notify.messenger", "chaosd.notify.notifications", "apprise"}
+OTHER_VICTIMS = {f"chaosd.victims.{kind}.target" for kind in ("node", "etcd", "control_plane")}
 OTHER_LIBRARIES = {"boto3", "cryptography", "h2", "holidays", "pydantic_settings"}
 
 
@@ -80,7 +81,7 @@ def test_the_daemon_loads_a_feature_once_it_is_used(tmp_path):
             return {line.rpartition("|")[2].strip() for line in [*child.words]}
 
         child.says("attempt ended", result="dryRun")
-        unused = SCANS | MESSAGES | OTHER_LIBRARIES
+        unused = SCANS | MESSAGES | OTHER_VICTIMS | OTHER_LIBRARIES
         assert imported() & (MEASURING | PAGE | unused) == set()
 
         site.file.write_text(live)

@@ -28,9 +28,8 @@ from chaosd.victims.control_plane.instances import (
     Instance,
     read_control_plane,
 )
-from chaosd.victims.etcd.health import ClusterHealth, Member
+from chaosd.victims.etcd.health import MEMBER, ClusterHealth, Member
 from chaosd.victims.etcd.placement import host_of, port_of
-from chaosd.victims.etcd.target import MEMBER
 
 _LOOPBACK = frozenset({"127.0.0.1", "::1", "localhost"})
 

@@ -23,6 +23,8 @@ _MIN_VOTERS = 3
 LEADER = "leader"
 FOLLOWER = "follower"
 LEARNER = "learner"
+MEMBER = "Member"
+"""The kind of a victim that keeps running: a leader that transfers leadership."""
 _CHECK_MEMBERS = "Check `etcdctl member list`, and add any missing member again"
 
 

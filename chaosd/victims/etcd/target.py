@@ -27,7 +27,7 @@ from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.budgets import budget_reasons
 from chaosd.victims.eligibility import unhealthy_reasons
 from chaosd.victims.etcd.clusters import EtcdClusters
-from chaosd.victims.etcd.health import Member, choose_next_leader, role_reasons
+from chaosd.victims.etcd.health import MEMBER, Member, choose_next_leader, role_reasons
 from chaosd.victims.etcd.placement import peer_port_on, pods_serving
 from chaosd.victims.helper_reach import room_reasons, unsupported_node_reasons
 from chaosd.victims.opt_in import eviction_opt_outs, label_state, vetoes
@@ -49,8 +49,6 @@ from chaosd.victims.witness.claims import Hit, is_abrupt
 from chaosd.victims.witness.search import WitnessSearch
 from chaosd.victims.workloads import pods_on, read_workload_key, read_workload_object, workload_of
 
-MEMBER = "Member"
-"""The kind of a victim that keeps running: a leader that transfers leadership."""
 PROGRAM = "etcd"
 MARGIN = timedelta(seconds=30)
 """How long after ``strike_by`` a leadership transfer may still take effect."""

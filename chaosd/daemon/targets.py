@@ -1,0 +1,42 @@
+"""Build the built-in kinds of victims other than pods, which few installations use.
+
+Whatever first asks for a kind loads it: a policy, a command, or an open intent. So a held node is
+returned even if its policy is gone.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from chaosd.api_client.cluster import ClusterClient
+from chaosd.config.model import TargetKind
+from chaosd.victims.etcd.clusters import EtcdClusters
+from chaosd.victims.node.cloud import Ec2
+from chaosd.victims.target import Target
+
+
+def other_targets(
+    reads: ClusterClient, etcd: EtcdClusters, cloud: Ec2, namespace: str, own_pod: str
+) -> Mapping[TargetKind, Callable[[], Target]]:
+    """Return a function for each kind, which imports and builds its Target."""
+
+    def nodes() -> Target:
+        from chaosd.victims.node.target import NodeTarget
+
+        return NodeTarget(reads, own_pod, cloud, namespace)
+
+    def members() -> Target:
+        from chaosd.victims.etcd.target import EtcdTarget
+
+        return EtcdTarget(reads, etcd)
+
+    def control_plane() -> Target:
+        from chaosd.victims.control_plane.target import ControlPlaneTarget
+
+        return ControlPlaneTarget(reads, etcd)
+
+    return {
+        TargetKind.NODE: nodes,
+        TargetKind.ETCD: members,
+        TargetKind.CONTROL_PLANE: control_plane,
+    }
