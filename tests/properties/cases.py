@@ -78,6 +78,8 @@ class Noise(NamedTuple):
     hangs: float = 0.0
     at_new_pod: int | str | None = None
     """What the first request that chaosd sends straight to the new pod happens to get."""
+    on_kept: int | str | None = None
+    """The same for the first request to the victim on a connection that was used before."""
 
 
 class Stops(NamedTuple):

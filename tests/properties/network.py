@@ -12,9 +12,9 @@ from typing import NamedTuple, Self
 from hpack import Encoder
 from hyperframe.frame import HeadersFrame, SettingsFrame
 
-from tests.properties.cases import PORTS, READY_PATH
+from tests.properties.cases import PORTS, READY_PATH, Noise
 from tests.properties.virtual_time import VirtualTime
-from tests.properties.world import REPLICAS, SUCCESSOR, World
+from tests.properties.world import REPLICAS, SUCCESSOR, VICTIM, World
 
 SERVICE_IP = "127.80.1.1"
 OWN_PATH = "/ping"
@@ -71,7 +71,11 @@ class Network:
         self.time = time
         self.calls: list[Call] = []
         self._dice = Random(world.case.noise.seed) if world.case.noise else None
-        self._at_new_pod = world.case.noise and world.case.noise.at_new_pod
+        noise = world.case.noise or Noise(0)
+        self._first_answers = {
+            (SUCCESSOR, "pod"): noise.at_new_pod,
+            (VICTIM, "kept"): noise.on_kept,
+        }
 
     def connect(self, address: str, port: int, timeout: float) -> _Socket:
         return _Socket(self, address, port)
@@ -88,8 +92,7 @@ class Network:
         noise = self.world.case.noise
         if noise is None or answer.is_error:
             return answer
-        if self._at_new_pod and (pod, view) == (SUCCESSOR, "pod"):
-            status, self._at_new_pod = self._at_new_pod, None
+        if status := self._first_answers.pop((pod, view), None):
             return Answer(status)
         dice = self._dice.random()
         if dice < noise.errors:

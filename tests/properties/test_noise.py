@@ -62,6 +62,15 @@ def test_noise_on_a_proxys_kept_connection_costs_no_pass(
     assert run(noisy(seed, action, BEHIND_PROXY, **shares)).word == "survived"
 
 
+@pytest.mark.parametrize(("restart", "word"), [(1.2, "survived"), (8, "recovered")])
+def test_a_hang_before_a_crash_hides_no_proxy_that_keeps_its_clients(
+    restart: float, word: str
+) -> None:
+    result = run(replace(noisy(1, "crash", BEHIND_PROXY, on_kept="hangs"), restart=restart))
+    assert result.word == word
+    assert "On a connection that chaosd kept open" in result.cost
+
+
 def test_a_slow_tail_hides_no_application_that_stops_before_its_proxy() -> None:
     case = noisy(2, pod=BEHIND_PROXY, hangs=0.03)
     assert run(replace(case, proxy_sleep=case.app_sleep + 8)).word == "not survived"

@@ -54,7 +54,7 @@ class CrashSamples:
     def evaluate(self, observed: Observed) -> Shown:
         """Evaluate the calls, given what the Service check has seen of the crash."""
         calls, has_slow_tail = self._caller.calls, self._service.has_slow_tail(observed)
-        hangs = (place for place, call in enumerate(calls.samples) if call.has_hung)
+        hangs = (n for n, it in enumerate(calls.samples) if it.has_hung and it.at >= observed.sent)
         if not has_slow_tail and (first := next(hangs, None)) is not None:
             # The proxy may have held it until the application was back, however long that took.
             calls = Calls(calls.samples[: first + 1], math.inf)
