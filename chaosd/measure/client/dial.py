@@ -191,8 +191,7 @@ class Dialer:
         """The request that settled the route behind a proxy. It is not among the tries."""
         self.timeout = TIMEOUT
         """Real seconds for each try that begins from now on."""
-        self.slowest = 0.0
-        """The real seconds that the slowest request to the Service took, of those served."""
+        self._durations: dict[float, float] = {}
         self._route = route
         self._pod_port = pod_port
         self._clock = clock
@@ -312,7 +311,7 @@ class Dialer:
                 tried = self._dial(self._clock.boot(), address, port, request, linger=_RESET_WITHIN)
                 if tried and tried.is_served and control is None:
                     with self._changed:
-                        self.slowest = max(self.slowest, time.monotonic() - began)
+                        self._durations[tried.at] = time.monotonic() - began
                 tried = tried and replace(tried, is_request=request is not None)
         finally:
             self._end(control, tried)
@@ -369,6 +368,11 @@ class Dialer:
         with self._changed:
             ended = [tried for control, tried in self._tries if control is None]
         return sorted(ended, key=lambda tried: tried.at)
+
+    def durations(self) -> dict[float, float]:
+        """Return the real seconds that the Service's served requests took, by when they began."""
+        with self._changed:
+            return dict(self._durations)
 
     def control_tries(self) -> list[tuple[str, Sample]]:
         """List the finished control tries, with the UIDs of their pods."""

@@ -6,6 +6,7 @@ All times are on the boot clock, except for timeouts, which are real seconds.
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping, Sequence
 from itertools import pairwise
 
 from chaosd.actions import CheckName
@@ -28,6 +29,20 @@ def longest_baseline(plan: MeasurementPlan) -> float:
     if plan.check is not CheckName.SERVICE or not has_path:
         return 0.0
     return max(0.0, min(LONG_BASELINE, _MAX_LATE - plan.late))
+
+
+def time_slowest_answer(tries: Sequence[Sample], durations: Mapping[float, float]) -> float:
+    """Return the longest of the ``durations``, less any time for which chaosd was stopped in it.
+
+    Such a stop leaves a gap in the ``tries``.
+    """
+    gaps = ((earlier.at, later.at - earlier.at - 2 * EVERY) for earlier, later in pairwise(tries))
+    stops = [(since, seconds) for since, seconds in gaps if seconds > 0]
+    own = (
+        took - sum(seconds for since, seconds in stops if began <= since < began + took)
+        for began, took in durations.items()
+    )
+    return max(own, default=0.0)
 
 
 class NoisyBaseline:
@@ -68,8 +83,6 @@ class NoisyBaseline:
         if self._has_ended:
             return
         self._has_ended = True
-        # An answer also seems slow if chaosd itself was stopped, which leaves a gap in the tries.
-        gaps = (later.at - earlier.at for earlier, later in pairwise(self._dialer.tries()))
-        stopped = max(0.0, max(gaps, default=0.0) - 2 * EVERY)
-        derived = round(_TIMEOUT_FACTOR * (self._dialer.slowest - stopped), 1)
+        slowest = time_slowest_answer(self._dialer.tries(), self._dialer.durations())
+        derived = round(_TIMEOUT_FACTOR * slowest, 1)
         self._dialer.timeout = min(max(TIMEOUT, derived), _MAX_TIMEOUT)
