@@ -107,10 +107,15 @@ def judge_traffic(counted: Counted) -> Reading | None:
     return worst
 
 
+def has_harm(counted: Counted | None) -> bool:
+    """Whether there are figures, and they show clear harm."""
+    reading = judge_traffic(counted) if counted else None
+    return reading is not None and reading.level is Level.HARM
+
+
 def is_harm_repeated(counted: Counted) -> bool:
     """Whether this kill and the last one like it did harm, which no other kill explains."""
-    reading = judge_traffic(counted) if counted.follows_harm else None
-    return reading is not None and reading.level is Level.HARM and not counted.suspects
+    return counted.follows_harm and has_harm(counted) and not counted.suspects
 
 
 def _judge_source(counts: SourceCounts, counted: Counted) -> Reading:

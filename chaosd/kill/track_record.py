@@ -38,6 +38,7 @@ from chaosd.evidence.selection.past_kills import (
 from chaosd.evidence.selection.prerequisites import is_asked_for, unearned_reasons
 from chaosd.evidence.selection.queue import Change, Turns
 from chaosd.evidence.selection.standings import Standings
+from chaosd.evidence.traffic_rule import has_harm
 from chaosd.history.store import HistoryStore
 from chaosd.interfaces import Clock
 from chaosd.kill.history_cache import HistoryCache, PieceCache
@@ -177,7 +178,7 @@ def _has_recent_harm(stored: _Stored, ledger: Ledger, now: datetime) -> bool:
     """Whether real traffic showed harm in any kill that a retest could still confirm."""
     return any(
         kill.awaits_repeat and now - kill.at <= EVIDENCE_SPAN for kill in stored.kills
-    ) or any(intent.shown.real_errors for intent in ledger.all_intents())
+    ) or any(has_harm(it.shown.traffic.get(it.workload)) for it in ledger.all_intents())
 
 
 class TrackRecords:
@@ -201,11 +202,11 @@ class TrackRecords:
         now, zone = self._clock.now(), configuration.windows.zone
         self._prepare_cache(zone, needs_all=policy.goes_by_results)
         stored = self._read_for(policy, ledger)
-        has_harm = _has_recent_harm(stored, ledger, now)
-        if has_harm and not self._keeps_all:  # any later kill may have been its retest
+        is_harmed = _has_recent_harm(stored, ledger, now)
+        if is_harmed and not self._keeps_all:  # any later kill may have been its retest
             self._prepare_cache(zone, needs_all=True)
             stored = self._read_for(policy, ledger)
-        needs_past = policy.goes_by_results or policy.spare_failed or has_harm
+        needs_past = policy.goes_by_results or policy.spare_failed or is_harmed
         if not (needs_past or _has_falls(stored, ledger)):
             return TrackRecord(policy, PastKills(()), now, {})  # judging kills takes time
         past = self._add_ledger(stored, ledger, dry_run=policy.dry_run)

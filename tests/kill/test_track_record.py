@@ -15,11 +15,13 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.track_record import TrackRecords
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Ledger
+from chaosd.ledger.shown import Shown
 from chaosd.ledger.worker import Worker
 from chaosd.schedule.windows import Windows
 from chaosd.victims.draw import lowest
 from chaosd.victims.target import Candidate
 from tests.evidence.kills import DOWN, KEPT, OLD, WEB, checked
+from tests.outputs.stories import killed
 from tests.support.scenes.cluster_side import NAMESPACE, connection
 from tests.support.scenes.scene import Scene, configured, policy
 from tests.support.traffic import counted
@@ -101,6 +103,15 @@ def test_harm_in_real_traffic_earns_a_retest_with_every_default(traffic, is_firs
         by_chance = lowest(candidates, "seed", action_id, 10)
         drawn = record.draw(candidates, "seed", action_id, 10)
         assert drawn[0].key == WEB if is_first else drawn == by_chance
+
+
+def test_harm_earns_its_retest_before_the_history_has_it():
+    _, records = after_evictions()
+    harmed = killed(7, shown=Shown(checks={WEB: KEPT}, traffic={WEB: counted(90)}))
+    others = [f"{WEB}-{n}" for n in range(30)]
+    candidates = [Candidate(name, WorkloadKey.parse(name)) for name in (*others, WEB)]
+    record = records.of(policy(), Ledger(outcomes={harmed.id: harmed}), configured(policy()))
+    assert {record.draw(candidates, "seed", each, 10)[0].key for each in "abcde"} == {WEB}
 
 
 def test_unreadable_totals_hide_no_unclean_exit_from_a_queue():
