@@ -23,8 +23,8 @@ _UNLIMITED_BYTES = 1 << 60
 _CHECK_CPU_SECONDS = 0.01
 _MARGIN_BYTES = 8 * MIB
 """More than Python code allocates between two checks."""
-_THREAD_STACK_BYTES = MIB
-"""The kernel counts a whole stack as data, and the default is 8 MiB."""
+_THREAD_STACK_BYTES = _MARGIN_BYTES // 2
+"""The kernel counts a whole stack as data. With 2 MiB, deeply nested JSON crashes Python 3.13."""
 _NEXT_STEP = (
     "Ask about one namespace or workload, run the command on your own machine, or raise the"
     " chart's resources.limits.memory"
@@ -86,11 +86,17 @@ class MemoryShare:
             self.end() if issubclass(failure.exc_type, MemoryError) else report_error(failure)
         )
         threading.stack_size(_THREAD_STACK_BYTES)
+        sys.addaudithook(self._make_room_for_thread)
         self._check()
         signal.signal(signal.SIGPROF, self._check)
         signal.setitimer(signal.ITIMER_PROF, _CHECK_CPU_SECONDS, _CHECK_CPU_SECONDS)
         # An exiting Python removes its handlers, and the signal would then kill it.
         atexit.register(signal.setitimer, signal.ITIMER_PROF, 0)
+
+    def _make_room_for_thread(self, event: str, _: object) -> None:
+        """Many threads can start between two checks, and their unused stacks would add up."""
+        if event.startswith("_thread.start_"):
+            self._check()
 
     def _check(self, *_: object) -> None:
         import resource  # noqa: PLC0415 - Windows lacks it

@@ -105,12 +105,26 @@ def test_a_process_ends_before_it_passes_its_share(pod: Pod, growth: str) -> Non
 
 
 def test_threads_take_little_of_a_share(pod: Pod) -> None:
+    """A command reads each witness on a thread of its own."""
     code = (
-        "import threading; share_pod('explain', *pod); all_there = threading.Barrier(41)\n"
-        "for _ in range(40): threading.Thread(target=all_there.wait, daemon=True).start()\n"
+        "import threading; share_pod('explain', *pod); kept = b'x' * 50_000_000\n"
+        "all_there = threading.Barrier(201)\n"
+        "for _ in range(200): threading.Thread(target=all_there.wait, daemon=True).start()\n"
         "all_there.wait()"
     )
-    assert pod.run(code).returncode == 0
+    ended = pod.run(code)
+    assert (ended.returncode, ended.stderr) == (0, "")
+
+
+def test_deeply_nested_json_does_not_overflow_the_stack_of_a_thread(pod: Pod) -> None:
+    code = (
+        "import msgspec; from concurrent.futures import ThreadPoolExecutor\n"
+        "share_pod('explain', *pod)\n"
+        "decoding = ThreadPoolExecutor().submit(msgspec.json.decode, '{\"a\":' * 100_000)\n"
+        "print(type(decoding.exception()).__name__)"
+    )
+    ended = pod.run(code)
+    assert (ended.returncode, ended.stdout) == (0, "RecursionError\n")
 
 
 @pytest.mark.slow
