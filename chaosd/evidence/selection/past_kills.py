@@ -284,9 +284,20 @@ def _summarize_result(
 
 
 def _hash_test(assessed: WorkloadAssessment) -> int:
-    result, shown = assessed.checks.main.result, assessed.shown
-    views = assessed.witnessed is None, shown.kept is None, shown.front_door is None
-    return hash((assessed.outcome, result.method, result.path, result.port, views, *shown.passed))
+    """Hash what decides which failures a pass ends."""
+    result, shown, witnessed = assessed.checks.main.result, assessed.shown, assessed.witnessed
+    door = shown.front_door
+    return hash(
+        (
+            (assessed.outcome, assessed.has_withstood, assessed.has_failed_probe),
+            (result.served, result.method, result.service, result.port, result.path),
+            frozenset(spot.code for spot in assessed.coverage.blind_spots),
+            frozenset(shown.passed),
+            shown.kept is None,
+            door and (door.route, door.served),
+            witnessed and (witnessed.tolerance, witnessed.lost),
+        )
+    )
 
 
 def _awaits_repeat(assessed: WorkloadAssessment) -> bool:
