@@ -117,7 +117,7 @@ def test_a_command_outside_the_pod_does_not_blame_a_witness_out_of_its_reach() -
     scene, process, _ = scene_of()
     scene.cluster.witnesses.clear()
     assert Code.WITNESS_UNREACHABLE in codes(process.attempt())
-    connection = process.connection.for_command()
+    connection = process.connection.for_command(scene.configuration)
     explained = explain(DB, connection, scene.configuration, scene.ledger(), {"web": ()}, {})
     assert explained.policies[0].workloads[0].is_undecided
 
