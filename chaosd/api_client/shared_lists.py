@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass
+from http import HTTPStatus
 from threading import Lock
 from typing import NamedTuple
 
@@ -18,7 +19,7 @@ import msgspec
 from chaosd.api_client import resources
 from chaosd.api_client.listing import Listing, Selectable, Selection, parse_selection
 from chaosd.api_client.resources import Resource
-from chaosd.calls import CallFailed, NotFound
+from chaosd.calls import Answered, CallFailed
 
 _SHARED = frozenset(
     {
@@ -42,6 +43,8 @@ _OBJECTS_PER_SEARCH = 5_000
 """The same for a list of all namespaces, in which the API server tests every object's labels."""
 _MAX_BYTES = 48 * 1024**2
 """Of all lists: a third of what a command may use in the pod. Other kinds are read singly."""
+_FULL_PAGE_BYTES = 4 * 1024**2
+"""A tenant's objects can have a megabyte each, and take next to nothing in a list."""
 _OWN_TOKEN = "listed:"
 
 
@@ -94,7 +97,7 @@ class SharedLists:
     def answer(self, subject: Subject, query: Mapping[str, str]) -> bytes | None:
         """The body that the API server would send; None if it has to be asked.
 
-        Raises NotFound for a kind that the cluster doesn't have.
+        Raises the API server's 404 for a kind that the cluster doesn't have.
         """
         selection = parse_selection(query.get("labelSelector", ""), query.get("fieldSelector", ""))
         token = query.get("continue", _OWN_TOKEN)
@@ -120,9 +123,14 @@ class SharedLists:
             self._last_selected = key, listing.select(namespace, selection)
         positions = self._last_selected[1]
         start = int(query.get("continue", "0").removeprefix(_OWN_TOKEN))
-        end = start + int(query.get("limit", len(positions)))
+        items, size = [], 0
+        for position in positions[start : start + int(query.get("limit", len(positions)))]:
+            items.append(msgspec.Raw(listing.body(position)))
+            size += len(items[-1])
+            if size > _FULL_PAGE_BYTES:
+                break
+        end = start + len(items)
         metadata = {"continue": f"{_OWN_TOKEN}{end}"} if end < len(positions) else {}
-        items = [msgspec.Raw(listing.body(position)) for position in positions[start:end]]
         return msgspec.json.encode({"metadata": metadata, "items": items})
 
     def _find_listing(self, subject: Subject, selection: Selection) -> Listing | None:
@@ -142,10 +150,13 @@ class SharedLists:
             demand.worth += _OBJECTS_PER_SEARCH if is_search else _OBJECTS_PER_READ
             if demand.reads > _SINGLE_READS and demand.listing is None and not demand.failure:
                 self._list_if_worth_it(wanted, demand)
-            if isinstance(demand.failure, NotFound) and not subject.name:
-                raise copy(demand.failure)
-            if demand.failure is None:
+            failure = demand.failure
+            if failure is None:
                 return demand.listing
+            # Without the kind's API group, the 404 is plain text, and so no NotFound.
+            is_unserved = isinstance(failure, Answered) and failure.status == HTTPStatus.NOT_FOUND
+            if is_unserved and not subject.name:
+                raise copy(failure)
         return None
 
     def _list_if_worth_it(self, subject: Subject, demand: _Demand) -> None:

@@ -8,12 +8,13 @@ import pytest
 
 from chaosd.api_client.api import Api
 from chaosd.api_client.resources import CONFIG_MAPS, HTTP_ROUTES, PODS
-from chaosd.calls import NotFound
+from chaosd.calls import Answered, NotFound
 from chaosd.k8s.meta import Object
 from chaosd.k8s.pods import Pod
 from tests.support import scenarios
 from tests.support.lab import Lab
 from tests.support.sandbox import Denial
+from tests.support.scripted import NO_RETRIES, ScriptedTransport, reply
 
 
 def lab_with(pods: int) -> Lab:
@@ -102,3 +103,29 @@ def test_config_maps_are_never_listed_for_others() -> None:
     api = sharing(lab)
     assert not list(chain(*(api.pages(CONFIG_MAPS, f"ns-{n}", Object) for n in range(9))))
     assert all("/namespaces/" in request.path for request in lab.requests())
+
+
+def test_nor_is_one_whose_api_group_is_missing() -> None:
+    """A real API server answers that with plain text."""
+    transport = ScriptedTransport([reply(404, b"404 page not found\n")] * 5)
+    api = Api(transport, lab_with(0).api.clock, retry=NO_RETRIES)
+    api = api.for_one_question().with_shared_lists(1_000, may_list_all=True)
+    for number in range(20):
+        with pytest.raises(Answered) as raised:
+            list(api.pages(HTTP_ROUTES, f"ns-{number}", Object))
+        assert raised.value.status == 404
+
+
+def test_a_page_of_large_objects_is_short() -> None:
+    """Compressed, a tenant's thousand pods of a megabyte each fit into a list."""
+    lab = lab_with(40)
+    for namespace, name in lab.cluster.keys("pods"):
+        with lab.cluster.edit("pods", namespace, name) as pod:
+            pod["metadata"]["annotations"] = {"filler": "x" * 250_000}
+    api = sharing(lab)
+    read_pods(api, range(5))
+    lab.requests()
+    pages = [[pod.name for pod in page] for page in api.pages(PODS, None, Pod)]
+    assert not lab.requests()
+    assert max(map(len, pages)) < 20
+    assert [*chain(*pages)] == [name for _, name in sorted(lab.cluster.keys("pods"))]
