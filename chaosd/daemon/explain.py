@@ -136,8 +136,13 @@ class WorkloadExplained(Struct, frozen=True, rename="camel"):
 
     @property
     def is_selected(self) -> bool:
-        """Whether the policy's selectors match it."""
-        return NOT_SELECTED.isdisjoint(reason.code for reason in self.reasons)
+        """Whether the policy's selectors match it, and at least one of its pods."""
+        own, *of_pods = (
+            NOT_SELECTED.intersection(reason.code for reason in each)
+            for each in (self.reasons, *(pod.reasons for pod in self.pods))
+        )
+        # If no pod can be killed, its reasons include theirs.
+        return not own or (not all(of_pods) and own <= frozenset[Code]().union(*of_pods))
 
     @property
     def rank(self) -> tuple[bool, bool, bool]:
@@ -314,7 +319,7 @@ class Explainer:
         except CallFailed as error:
             unread = str(failed_call_reason(error))
         for workload in explained.values():
-            counts.add(workload.reasons)
+            counts.add(workload.reasons, is_selected=workload.is_selected)
         workloads = self._choose_listed(policy, explained.values())
         return PolicyExplained(
             policy=policy.name,

@@ -47,22 +47,25 @@ class ReasonCounts:
 
     def __init__(self) -> None:
         self.unjudged = 0
-        self._by_reasons = Counter[tuple[Code, ...]]()
+        self._by_reasons = Counter[tuple[tuple[Code, ...], bool]]()
 
-    def add(self, reasons: Reasons) -> None:
-        self._by_reasons[tuple(reason.code for reason in reasons) if reasons else ()] += 1
+    def add(self, reasons: Reasons, *, is_selected: bool = False) -> None:
+        """``is_selected`` says that any selector in ``reasons`` excludes only some of its pods."""
+        codes = tuple(reason.code for reason in reasons) if reasons else ()
+        self._by_reasons[codes, is_selected] += 1
 
     def add_unjudged(self, unselected: Unselected) -> None:
         for code, keys in unselected.keys.items():
-            self._by_reasons[(code,)] += len(keys)
+            self._by_reasons[(code,), False] += len(keys)
             self.unjudged += len(keys)
 
     @property
     def by_code(self) -> Mapping[str, int]:
         """The number of candidates by reason code; ``eligible`` for those without a reason."""
         counts = Counter[str]()
-        for codes, count in self._by_reasons.items():
-            selectors = [code for code in codes if self.unjudged and code in NOT_SELECTED]
+        for (codes, is_selected), count in self._by_reasons.items():
+            is_cut = self.unjudged and not is_selected
+            selectors = [code for code in codes if is_cut and code in NOT_SELECTED]
             counts.update(dict.fromkeys(map(str, selectors[:1] or codes or (ELIGIBLE,)), count))
         return counts
 

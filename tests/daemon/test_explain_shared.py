@@ -8,7 +8,7 @@ from datetime import timedelta
 import pytest
 
 from chaosd.config.model import Configuration
-from chaosd.daemon.explain import explain
+from chaosd.daemon.explain import PolicyExplained, explain
 from chaosd.daemon.wiring import Connection
 from chaosd.kill.survey import survey
 from chaosd.ledger.ledger import Ledger
@@ -114,3 +114,20 @@ def test_counting_the_unselected_loses_no_candidate(scene: Scene) -> None:
         assert (shared.candidates, shared.selected) == (expected.candidates, expected.selected)
         assert shared.counts.get("eligible") == expected.counts.get("eligible")
         assert shared.selected, each.name
+
+
+def test_a_workload_with_one_selected_pod_counts_as_selected(scene: Scene) -> None:
+    """Its other pods don't match, but what spares it is the budget of the one that does."""
+    scenarios.pdb(scene.cluster, "team-1", "db1", min_available=3)
+    scene.settle()
+    configuration = load(POLICIES)
+    crowded = replace(configuration, policies=configuration.policies * 2_000)
+    command = scene.leader(without=("plan",)).connection.for_command(crowded)
+
+    def ask(target: str) -> PolicyExplained:
+        return explain(target, command, configuration, Ledger(), {"role": ()}, {}).policies[0]
+
+    (with_primary,) = ask("team-1/StatefulSet/db1").workloads
+    (without,) = ask("team-1/StatefulSet/db4").workloads
+    assert (with_primary.is_selected, without.is_selected) == (True, False)
+    assert ask("").counts["disruptionBudget"] == 1
