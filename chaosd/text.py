@@ -9,6 +9,9 @@ from datetime import datetime
 from enum import StrEnum
 from zoneinfo import ZoneInfo
 
+MAX_LINES = 100
+"""How long a text about the whole cluster may be."""
+
 
 class OpenEnum(StrEnum):
     """A string enum that accepts any value, so that plug-ins can add their own.

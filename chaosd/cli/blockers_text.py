@@ -7,9 +7,10 @@ from math import inf
 from operator import attrgetter
 from typing import Any
 
-from chaosd.cli.fitting import MAX_LINES, Fields, Some, keep_worst
+from chaosd.cli.fitting import Fields, Some, keep_worst
 from chaosd.risks.blockers.blockers import Down, Outlook
 from chaosd.risks.blockers.record import Blocker, Cause
+from chaosd.text import MAX_LINES
 
 _MAX_DETAILED = 10
 _LENGTHS = (

@@ -6,9 +6,10 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 
-from chaosd.cli.fitting import MAX_LINES, Fields, choose_fitting
+from chaosd.cli.fitting import Fields, choose_fitting
 from chaosd.daemon.explain import Explanation, PolicyExplained
 from chaosd.kill.survey import ELIGIBLE
+from chaosd.text import MAX_LINES
 
 _ENTRIES = (MAX_LINES, 10, 5, 3, 1)
 """How many workloads or pods each list may have, tried in this order."""

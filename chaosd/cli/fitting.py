@@ -7,10 +7,10 @@ from datetime import datetime
 from heapq import nlargest
 from typing import Any, Generic, NamedTuple, TypeVar
 
+from chaosd.text import MAX_LINES
+
 T = TypeVar("T")
 Fields = Mapping[str, Any]
-
-MAX_LINES = 100
 
 
 class Some(NamedTuple, Generic[T]):

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from datetime import datetime
 from typing import Annotated
 
 import typer
 
-from chaosd.cli.fitting import MAX_LINES, Fields, choose_fitting
+from chaosd.cli.fitting import Fields, choose_fitting
 from chaosd.cli.namespace_option import narrow_target
 from chaosd.cli.options import AllNamespaces, NameArgument, TargetArgument, join_name
 from chaosd.cli.output import UsageError
@@ -21,7 +22,7 @@ from chaosd.evidence.wording.history_text import describe_answer
 from chaosd.history.answer import DEFAULT_LIMIT, Answer, Place, Question
 from chaosd.history.links import port_forward
 from chaosd.risks.evidence import read_evidence
-from chaosd.text import clipped, closest_match, listed
+from chaosd.text import MAX_LINES, clipped, closest_match, listed
 
 _DATA_LIMIT = 1000
 """Kills in an answer for programs. The command may share the daemon's memory limit."""
@@ -140,12 +141,17 @@ def report(
     with_names = bool(verbose or owner or target)
     fields: Fields = {"evidence": evidence, "verbose": verbose, "with_names": with_names}
     if with_names and evidence.services > 1 and not (session.json or verbose):
-        variants = [
-            {**fields, "most_causes": causes, "most_names": names}
-            for causes, names in _SHOWN_CAUSES_AND_NAMES
-        ]
-        fields = choose_fitting("report.txt", evidence.now, session.zone, variants)
+        fields = fit_report(fields, evidence.now, session.zone)
     session.print_report(evidence, "report.txt", evidence.now, unread, **fields)
+
+
+def fit_report(fields: Fields, now: datetime, zone: str) -> Fields:
+    """Shorten a report that names the workloads of each cause: first the names, then the causes."""
+    variants = (
+        {**fields, "most_causes": causes, "most_names": names}
+        for causes, names in _SHOWN_CAUSES_AND_NAMES
+    )
+    return choose_fitting("report.txt", now, zone, variants)
 
 
 def _select_owner(evidence: Evidence, owner: str) -> Evidence:

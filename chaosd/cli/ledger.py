@@ -11,7 +11,6 @@ import typer
 
 from chaosd.api_client.documents import LEDGER_NAME, LedgerDocument
 from chaosd.calls import CallFailed, Conflict, Forbidden
-from chaosd.cli.fitting import MAX_LINES
 from chaosd.cli.output import (
     EXIT_FAILURE,
     Failed,
@@ -35,7 +34,7 @@ from chaosd.kill.repair import (
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.packing import to_json
 from chaosd.ledger.store import MAX_BYTES
-from chaosd.text import escape_controls, several
+from chaosd.text import MAX_LINES, escape_controls, several
 
 T = TypeVar("T")
 _MAX_TRIES = 5

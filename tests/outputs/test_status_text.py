@@ -8,6 +8,7 @@ from datetime import timedelta
 from typing import Any
 
 import pytest
+from msgspec import structs
 
 from chaosd.config.model import Configuration
 from chaosd.kill.admission import Conditions
@@ -15,10 +16,10 @@ from chaosd.ledger.ledger import Halt, StepState
 from chaosd.ledger.rules import halt
 from chaosd.ledger.store import HALT_ANNOTATION
 from chaosd.outputs.pages.page import WIDTH, status_text
-from chaosd.outputs.status import Status, StatusInputs, status
+from chaosd.outputs.status import LimitUse, Status, StatusInputs, status
 from chaosd.victims.target import Struck
 from tests.outputs.scene import START, Scene, configuration, nights, policy
-from tests.outputs.statuses import drain, ledger, section, text_of, told
+from tests.outputs.statuses import drain, ledger, section, seen, text_of, told
 
 
 def stop(scene: Scene, why: str = "deploy freeze") -> None:
@@ -226,3 +227,22 @@ def test_the_status_and_an_attempt_agree(changes: dict[str, Any], against: dict[
     assert happened is not None
     assert foretold.policies[0].against == happened.reasons
     assert foretold.can_kill == (happened.result == "killed")
+
+
+def test_a_text_that_fits_names_every_policy() -> None:
+    closed = [policy(f"p{number}", windows=nights()) for number in range(14)]
+    text = status_text(seen(settings=configuration(policy(), *closed)), "chaosd")
+    assert text.count("can't kill, because") == 14
+    assert len(section(text, "POLICIES")) == 1 + 15
+    assert " more: see" not in text
+
+
+def test_a_shortened_text_keeps_what_is_held_and_the_limit_that_is_used_up() -> None:
+    policies = [policy(f"p{number}", windows=nights()) for number in range(100)]
+    roomy = (LimitUse(each.name, "perDay", 5, 9, 4) for each in policies)
+    limits = (*roomy, LimitUse("p99", "concurrent", 1, 1, 0))
+    text = status_text(structs.replace(busy(configuration(*policies)), limits=limits), "chaosd")
+    assert len(text.splitlines()) <= 100
+    assert "chaosd undo n1" in text
+    assert section(text, "LIMITS")[1][::2] == ["p99", "1 of 1"]
+    assert "and 88 more: see `chaosd status -o json`" in text

@@ -16,7 +16,7 @@ from zoneinfo import ZoneInfo
 from chaosd.duration import render
 from chaosd.reasons import Reason
 from chaosd.refusals import describe_counts, describe_refusal, find_step
-from chaosd.text import one_line, several, table_lines, wrap
+from chaosd.text import MAX_LINES, one_line, several, table_lines, wrap
 
 if TYPE_CHECKING:
     from jinja2 import Environment
@@ -114,7 +114,10 @@ def configmap(namespace: str) -> str:
 def status_text(status: Status, namespace: str) -> str:
     """Render the status for ``curl`` and ``chaosd status``. ``namespace`` is chaosd's own."""
     fields = {"status": status, "configmap": configmap(namespace)}
-    return text("status.txt", status.now, status.zone, fields)
+    whole = text("status.txt", status.now, status.zone, {**fields, "is_short": False})
+    if whole.count("\n") <= MAX_LINES:
+        return whole
+    return text("status.txt", status.now, status.zone, {**fields, "is_short": True})
 
 
 def text(template: str, now: datetime, zone: str, fields: Mapping[str, Any]) -> str:
