@@ -48,12 +48,8 @@ def explain(
     nothing.
     """
     target = join_name(target, name)
-    if check and not target:
-        raise UsageError(
-            "--check needs a workload, as in: chaosd explain shop/Deployment/web --check"
-        )
-    if check and policy:
-        raise UsageError("--check sends the same requests for every policy: leave out --policy")
+    if check:
+        _validate_check(target, policy)
     if target and not all_namespaces:
         session, target = narrow_target(session, target)
     elif not target and _asks_about_namespace(session):
@@ -83,6 +79,15 @@ def explain(
         note("only the daemon knows whether etcd's last snapshot check passed: see its metrics")
     if explanation.policies and all(each.unread for each in explanation.policies):
         raise Failed(f"nothing could be read: {explanation.policies[0].unread}")
+
+
+def _validate_check(target: str, policy: str) -> None:
+    if not target:
+        raise UsageError(
+            "--check needs a workload, as in: chaosd explain shop/Deployment/web --check"
+        )
+    if policy:
+        raise UsageError("--check sends the same requests for every policy: leave out --policy")
 
 
 def _asks_about_namespace(session: Session) -> bool:

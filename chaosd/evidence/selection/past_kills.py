@@ -287,17 +287,16 @@ def _hash_test(assessed: WorkloadAssessment) -> int:
     """Hash what decides which failures a pass ends."""
     result, shown, witnessed = assessed.checks.main.result, assessed.shown, assessed.witnessed
     door = shown.front_door
-    return hash(
-        (
-            (assessed.outcome, assessed.has_withstood, assessed.has_failed_probe),
-            (result.served, result.method, result.service, result.port, result.path),
-            frozenset(spot.code for spot in assessed.coverage.blind_spots),
-            frozenset(shown.passed),
-            shown.kept is None,
-            door and (door.route, door.served),
-            witnessed and (witnessed.tolerance, witnessed.lost),
-        )
+    test = (
+        (assessed.outcome, assessed.has_withstood, assessed.has_failed_probe),
+        (result.served, result.method, result.service, result.port, result.path),
+        sorted({spot.code for spot in assessed.coverage.blind_spots}),
+        sorted(shown.passed),
+        shown.kept is None,
+        door and (door.route, door.served),
+        witnessed and (witnessed.tolerance, witnessed.lost),
     )
+    return int.from_bytes(sha256(repr(test).encode()).digest()[:7])
 
 
 def _awaits_repeat(assessed: WorkloadAssessment) -> bool:

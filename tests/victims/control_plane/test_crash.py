@@ -157,18 +157,25 @@ def test_a_halt_is_acknowledged_only_when_the_helper_can_do_no_more(has_leader: 
     assert (restarts(scene), helpers_created(scene)) == ({}, 1)
 
 
-@pytest.mark.parametrize(("seconds", "outcome"), [(16, Outcome.SURVIVED), (50, Outcome.FAILED)])
+@pytest.mark.parametrize(
+    ("seconds", "leads_again", "outcome"),
+    [(16, False, Outcome.SURVIVED), (16, True, Outcome.RECOVERED), (50, False, Outcome.FAILED)],
+)
 def test_the_leading_scheduler_is_crashed_and_judged_by_its_failover(
-    seconds: int, outcome: Outcome
+    seconds: int, leads_again: bool, outcome: Outcome
 ) -> None:
     scene = led_by_first(plane(crashes("kube-scheduler", spare_failed=True)))
     with scene.cluster.edit("pods", SYSTEM, SCHEDULER) as pod:
-        pod["metadata"]["annotations"][elections.FAILOVER] = str(seconds)
+        pod["metadata"]["annotations"][elections.FAILOVER] = "600"  # The test picks the successor.
     process = measuring(scene)
     process.attempt()
     scene.run(15)
     assert "still holds the Lease" in only(scene).seen
-    scene.run(seconds + 30)
+    scene.run(seconds - 15)
+    pods = {pod["metadata"]["name"]: pod for pod in scene.cluster.all("pods", SYSTEM)}
+    other = max(name for name in pods if name.startswith("kube-scheduler"))
+    elections.make_leader(scene.cluster, pods[SCHEDULER if leads_again else other])
+    scene.run(45)
 
     intent = only(scene)
     assert restarts(scene) == {SCHEDULER: 1}
