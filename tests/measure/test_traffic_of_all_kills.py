@@ -52,6 +52,9 @@ def failing(since: int, until: int, successes: float = 0, errors: float = 10) ->
     return lambda second: (successes, errors) if since <= second < until else (10, 0)
 
 
+_SCRAPED_UNTIL = 2400
+"""Seconds after the kill. chaosd finds counters in the newest samples, which must outlast these
+tests on a busy machine."""
 SLICES = "endpointslices.discovery.k8s.io"
 SERVICE_NAME = "kubernetes.io/service-name"
 SERVICES = {
@@ -93,21 +96,21 @@ def scrapes(killed: float) -> Iterator[str]:
             labels = f'code="{code}",service="shop-{name}-80@kubernetes"'
             series = f"traefik_service_requests_total{{{labels}}}"
             total = 0.0
-            for second in range(-1200, int(AFTER) + 300):
+            for second in range(-1200, _SCRAPED_UNTIL):
                 if second % 15 == 0 and total:
                     yield f"{series} {int(total)} {killed + second:.0f}"
                 total += rates(second)[index]
     for name, rates in NAMESAKES.items():
         for index, code in enumerate((200, 502)):
             total = 0.0
-            for second in range(-1200, int(AFTER) + 300):
+            for second in range(-1200, _SCRAPED_UNTIL):
                 if second % 15 == 0 and total:
                     series = name.replace("CODE", str(code)).replace("CLASS", str(code // 100))
                     yield f"{series} {int(total)} {killed + second:.0f}"
                 total += rates(second)[index]
     # A second gateway that sees no errors must not clear what the first one leaves in doubt.
     labels = 'namespace="shop",service="falling",status="200"'
-    for second in range(-1200, int(AFTER) + 300, 15):
+    for second in range(-1200, _SCRAPED_UNTIL, 15):
         yield f"nginx_ingress_controller_requests{{{labels}}} {second + 1201} {killed + second:.0f}"
 
 
