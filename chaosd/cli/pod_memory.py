@@ -86,17 +86,23 @@ class MemoryShare:
             self.end() if issubclass(failure.exc_type, MemoryError) else report_error(failure)
         )
         threading.stack_size(_THREAD_STACK_BYTES)
-        sys.addaudithook(self._make_room_for_thread)
+        self._check_before_each_thread()
         self._check()
         signal.signal(signal.SIGPROF, self._check)
         signal.setitimer(signal.ITIMER_PROF, _CHECK_CPU_SECONDS, _CHECK_CPU_SECONDS)
         # An exiting Python removes its handlers, and the signal would then kill it.
         atexit.register(signal.setitimer, signal.ITIMER_PROF, 0)
 
-    def _make_room_for_thread(self, event: str, _: object) -> None:
+    def _check_before_each_thread(self) -> None:
         """Many threads can start between two checks, and their unused stacks would add up."""
-        if event.startswith("_thread.start_"):
+        start = threading.Thread.start
+
+        def check_and_start(thread: threading.Thread) -> None:
             self._check()
+            start(thread)
+
+        # An audit hook won't do: Python 3.11 has no event for a new thread.
+        threading.Thread.start = check_and_start  # type: ignore[method-assign,assignment]
 
     def _check(self, *_: object) -> None:
         import resource  # noqa: PLC0415 - Windows lacks it
