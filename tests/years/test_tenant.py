@@ -43,6 +43,7 @@ _ADMINS = "only an administrator can write it"
 DECODED_KINDS: dict[str, tuple[str, ...] | str] = {
     "chaosd.k8s.meta.Event": ("Event",),
     "chaosd.tryout.installed._Event": ("Event",),
+    "chaosd.api_client.listing.Selectable": ("Pod",),
     "chaosd.k8s.budgets.Budget": ("PodDisruptionBudget",),
     "chaosd.k8s.custom.CustomObject": ("Rollout",),
     "chaosd.k8s.custom._Spec": "its fields take any JSON",
@@ -59,6 +60,7 @@ DECODED_KINDS: dict[str, tuple[str, ...] | str] = {
     "chaosd.measure.front_door.objects.Ingress": ("Ingress", "Lease"),
     "chaosd.measure.service.services.Service": ("Service",),
     "chaosd.measure.service.services.ServiceSlice": ("EndpointSlice",),
+    "chaosd.measure.traffic.namesakes._Slice": ("EndpointSlice",),
     "chaosd.measure.service.templates.Controller": (
         "ReplicaSet",
         "StatefulSet",
