@@ -52,7 +52,8 @@ def test_another_checkout_runs_its_own_code(
     answer.write_text(answer.read_text().replace("DEFAULT_LIMIT = 20", "DEFAULT_LIMIT = 2"))
     only = "^(history WORKLOAD -o json|history|/api/v1/history)$"
     main(["--deployments", "5", "--policies", "2", "--only", only, "--against", str(tmp_path)])
-    lines = capsys.readouterr().out.splitlines()
+    # The remark about time depends on the machine's load.
+    lines = capsys.readouterr().out.replace("misses 1 s, ", "").splitlines()
     of_workload, text, route = (line.split(" | ") for line in lines if line.startswith("| `"))
     assert (of_workload[1], of_workload[-1]) == ("0", "same JSON |")
     assert 8 <= int(of_workload[2]) <= 30  # the history alone has eight ConfigMaps
