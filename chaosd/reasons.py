@@ -93,6 +93,7 @@ class ReasonFacts(Struct, frozen=True, kw_only=True):
     budgets and failing checks by its own rules, because those reasons may also pass.
     """
     left_out: LeftOut | None = None
+    """Set it for a selector, so that a refusal doesn't list what the policy never selected."""
     meanings: Mapping[Table, str]
     """Its meaning and fix in Markdown, for each table that lists it."""
 

@@ -457,9 +457,9 @@ class Policy(Keys):
     """How long a workload may take to recover, or a node to be drained, held and returned. Nothing
     starts if the window closes before that. For nodes the default is `15m`."""
     hold: types.DurationOrZero = timedelta(minutes=5)
-    """How long a drained node stays out of service (`0s` with `node.partial`). Also how long a
-    freeze (`1m`) or a cut (`40s`) lasts, up to `5m`. It is at most a third of `deadline`, which
-    also shortens these defaults."""
+    """How long a drained node stays out of service, or a freeze or a cut lasts (those at most
+    `5m`). The default is `0s` with `node.partial`, `1m` for a freeze and `40s` for a cut. It is at
+    most a third of `deadline`, which also shortens the default."""
     tolerance: types.Duration = timedelta(seconds=30)
     """With `freeze`: how long requests may fail. Make `hold` 10 seconds longer. With
     `leader.labels`: how long the failover may take."""
