@@ -230,7 +230,8 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
             return self.recovery_code
         if self.failures:
             return self.failures[0].code
-        return self.checks.main.failure_code
+        main = self.checks.main  # real traffic can fail a kill whose failover was quick
+        return main.failure_code if main.result.served is Served.NO else NOT_SERVED
 
     @property
     def recovery_code(self) -> str:

@@ -31,6 +31,7 @@ from msgspec.structs import replace
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
 from chaosd.evidence.codes import (
     IGNORES_SIGTERM,
+    KEEPS_FAILING,
     NOT_SERVED,
     READY_TOO_EARLY,
     Explains,
@@ -135,6 +136,14 @@ class Finding(Struct, frozen=True):
         """Whether it is about what the callers of a Service meet."""
         return self.code == NOT_SERVED or self.facts.explains is not Explains.NOTHING
 
+    @property
+    def _needs_failover(self) -> bool:
+        """Whether it showed when another pod had to lead. A quick restart would hide it."""
+        earlier = self.assessment
+        if not _has_timed_failover(earlier):
+            return False
+        return self.code == KEEPS_FAILING if self.weakness else self.code != earlier.recovery_code
+
     def is_repeated_by(self, later: WorkloadAssessment) -> bool:
         """Whether a later kill caused the same kind of failure, in the same container."""
         earlier = self.assessment
@@ -151,6 +160,8 @@ class Finding(Struct, frozen=True):
         if needs_path and _has_other_page(self.assessment, later):
             return False
         if self._is_seen_at_port and not _is_at_same_port(self.assessment, later):
+            return False
+        if self._needs_failover and not _has_timed_failover(later):
             return False
         if self.facts.is_at_front_door and _route_of(self.assessment) != _route_of(later):
             door = later.shown.front_door
@@ -254,6 +265,11 @@ def _sees_as_much(earlier: WorkloadAssessment, later: WorkloadAssessment) -> boo
     if then.method is now.method is Method.PATH and then.path in (None, now.path):
         was_blind |= {Blind.REQUESTS}  # the fix may be a probe that requests this path
     return Blind.CALLERS in was_blind or _blind_spots(later) <= was_blind
+
+
+def _has_timed_failover(assessment: WorkloadAssessment) -> bool:
+    main = assessment.checks.main
+    return main.basis is Basis.FAILOVER and main.has_met_failure
 
 
 def _rank_method(assessment: WorkloadAssessment) -> int:
