@@ -81,6 +81,8 @@ class WeaknessFacts(Struct, frozen=True, kw_only=True):
     """None unless somebody else's rollout or scale-down could cause the weakness."""
     ruled_out_with: str | None = None
     """Another weakness whose code in ``Shown.passed`` rules out this one too."""
+    needs_repeat: bool = False
+    """Whether it may be chance, until it has failed a kill."""
     hidden_cost: str | None = None
     """A clause for harm that the figures of the Service check don't show."""
     is_at_front_door: bool = False
@@ -447,6 +449,7 @@ FAILS = _add(
         explains=Explains.FAILURES,
         fix_place=FixPlace.RELEASE,
         onset=Onset.UNTIMED,
+        needs_repeat=True,
     )
 )
 KEEPS_FAILING = _add(
@@ -461,6 +464,7 @@ KEEPS_FAILING = _add(
         retest=Retest.RULES_IT_OUT,
         explains=Explains.FAILURES,
         onset=Onset.UNTIMED,
+        needs_repeat=True,
     )
 )
 LOSES_DATA = _add(

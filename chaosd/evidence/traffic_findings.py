@@ -49,7 +49,7 @@ _DOUBTS = {
     " compare that with",
     Doubt.UNANSWERED: "{source} counted no response to {extra:,} requests, so callers may have"
     " timed out",
-    Doubt.OTHER_KILL: "{figures}, but another kill at that time may have caused them",
+    Doubt.OTHER_KILL: "{figures}, but {other_kill}",
     Doubt.SHARED: "{figures}, but they may be those of another Service with a similar name",
 }
 
@@ -68,6 +68,25 @@ def describe_briefly(counts: SourceCounts) -> str:
     """Give the errors in a clause for a result. The weakness has the comparison."""
     errors = f"{counts.after.errors:,.0f} errors in {counts.after.total:,.0f} requests"
     return f"{counts.source} counted {errors} from real {counts.who}{_note_retries(counts)}"
+
+
+def describe_other_kill(counted: Counted | None) -> str | None:
+    """Say which other kill may explain clear harm; None if there is no such kill, or no harm."""
+    reading = judge_traffic(counted) if counted else None
+    if counted and counted.suspects:
+        other = "also testing a workload in another namespace"
+    elif counted and reading and reading.doubt is Doubt.OTHER_KILL:
+        name = counted.other_kill
+        other = f"also testing {name}" if name else "running a second test"
+    else:
+        return None
+    return f"chaosd was {other} at that time, which may have caused the errors"
+
+
+def with_doubt(weakness: Weakness, counted: Counted | None) -> Weakness:
+    """Add why a weakness in real traffic is not certain, if it has failed no kill."""
+    doubt = describe_other_kill(counted) or "That is from only one test, so it may be chance"
+    return replace(weakness, said=f"{weakness.said}. {doubt}")
 
 
 def doubt_drained_checks(shown: Shown) -> dict[str, ServiceCheck]:
@@ -99,7 +118,7 @@ def with_traffic_findings(shown: Shown, workload: str) -> Shown:
     # A kill that must cost errors says nothing about a graceful stop.
     code = KEEPS_FAILING if counted.unavoidable else FAILS
     if reading.doubt:
-        return replace(shown, unknown=shown.unknown | {code: _describe_doubt(reading)})
+        return replace(shown, unknown=shown.unknown | {code: _describe_doubt(reading, counted)})
     if reading.level is Level.CALM:
         limit = "this kill may cost" if counted.unavoidable else "before"
         seen = f"{reading.counts.who} got no more errors than {limit}: {_describe(reading.counts)}"
@@ -126,7 +145,7 @@ def _choose_fix(counts: SourceCounts, moments: Moments) -> str:
 def _describe_errors(reading: Reading, counted: Counted) -> str:
     """Give the figures of a reading that speaks against the workload."""
     if reading.doubt:
-        return _describe_doubt(reading)
+        return _describe_doubt(reading, counted)
     counts, share = reading.counts, reading.counts.before.share
     usual = f"{share:.2%} of requests failed before" if share else "there were none before"
     if counted.unavoidable:
@@ -139,10 +158,14 @@ def _note_retries(counts: SourceCounts) -> str:
     return " (including attempts that it retried)" if counts.has_retries else ""
 
 
-def _describe_doubt(reading: Reading) -> str:
-    counts, extra = reading.counts, math.ceil(reading.extra)
-    text = _DOUBTS[reading.doubt or Doubt.UNCLEAR]
-    return text.format(source=counts.source, why=counts.why, figures=_describe(counts), extra=extra)
+def _describe_doubt(reading: Reading, counted: Counted) -> str:
+    return _DOUBTS[reading.doubt or Doubt.UNCLEAR].format(
+        source=reading.counts.source,
+        why=reading.counts.why,
+        figures=_describe(reading.counts),
+        extra=math.ceil(reading.extra),
+        other_kill=describe_other_kill(counted),
+    )
 
 
 def _describe(counts: SourceCounts) -> str:

@@ -38,6 +38,7 @@ from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outages import explain_outage, explain_sudden_outage
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.survival import has_withstood
+from chaosd.evidence.traffic_findings import with_doubt
 from chaosd.evidence.witness import witness_weaknesses
 from chaosd.history.kinds import nouns
 from chaosd.history.revision import has_new_setup
@@ -161,7 +162,12 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
         if not self.measurement.is_check_judged:
             ignored |= {NO_READY_ENDPOINT}
         counted = (weakness for weakness in self.shown.weaknesses if weakness.code not in ignored)
-        return tuple(for_kind_of(weakness, self.workload) for weakness in counted)
+        return tuple(self._qualify(for_kind_of(weakness, self.workload)) for weakness in counted)
+
+    def _qualify(self, weakness: Weakness) -> Weakness:
+        if self.failed or not facts_of_weakness(weakness.code).needs_repeat:
+            return weakness
+        return with_doubt(weakness, self.shown.traffic.get(self.workload))
 
     @property
     def weaknesses(self) -> tuple[Weakness, ...]:

@@ -110,6 +110,9 @@ class Counted(Struct, frozen=True, rename="camel", omit_defaults=True):
     has_other_kill: bool = False
     """Whether a kill of another cost hit the workload in the same minutes, or its errors came
     during a kill in its namespace, or of a part of the cluster."""
+    other_kill: str | None = None
+    """The workload, node or component of such a kill. Tenants read it, so it is never a workload
+    of another namespace."""
     suspects: tuple[str, ...] = ()
     """The hashes of other namespaces' workloads that were killed during its errors, in this kill
     and in each earlier one of a row with harm. It may depend on them."""

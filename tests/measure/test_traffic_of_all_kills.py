@@ -370,6 +370,25 @@ def test_errors_are_no_harm_if_a_kill_of_a_dependency_may_explain_them(
     assert level_of(read_traffic(shop, own)) is level
 
 
+@pytest.mark.parametrize(
+    ("other", "target", "name"),
+    [
+        (DATABASE, TargetKind.POD, DATABASE),
+        ("Node/n1", TargetKind.NODE, "Node/n1"),
+        (THEIRS, TargetKind.POD, None),
+        (THEIRS, TargetKind.CONTROL_PLANE, None),
+    ],
+)
+def test_the_other_kill_is_named_unless_it_is_of_another_namespace(
+    server: Server, killed: float, other: str, target: TargetKind, name: str | None
+) -> None:
+    shop = Shop(server, killed, "brief")
+    own = only(shop.scene).id
+    shop.hit("brief")
+    add_other_kill(shop, other, 1, target=target)
+    assert read_traffic(shop, own).other_kill == name
+
+
 @pytest.mark.parametrize(("earlier", "is_repeat"), [(THEIRS, False), ("third/Deployment/db", True)])
 def test_harm_does_not_repeat_if_another_namespace_lost_the_same_workload_each_time(
     server: Server, killed: float, earlier: str, is_repeat: bool

@@ -15,7 +15,7 @@ from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult,
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.codes import FAILS, KEEPS_FAILING
 from chaosd.evidence.coverage import Basis, Coverage
-from chaosd.evidence.traffic_findings import describe_briefly, find_real_errors
+from chaosd.evidence.traffic_findings import describe_briefly, describe_other_kill, find_real_errors
 from chaosd.evidence.traffic_rule import is_harm_repeated, judge_traffic
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.shown import Served
@@ -23,10 +23,6 @@ from chaosd.ledger.traffic import Counted, RealErrors
 from chaosd.ledger.witnessed import Witnessed
 
 _MAY_BE_CHANCE = "That may be chance, but if it happens again, the next test fails"
-_BESIDE_OTHER_KILL = (
-    "Another kill at that time may be the cause. If it happens again without that one, the test"
-    " fails"
-)
 
 
 class RealTrafficCheck(AdditionalCheck):
@@ -63,13 +59,13 @@ class RealTrafficCheck(AdditionalCheck):
     @cached_property
     def result(self) -> AdditionalResult:
         counted = self._counted
-        if self._code and counted and (reading := judge_traffic(counted)):
+        other_kill = describe_other_kill(counted)
+        if (self._code or other_kill) and counted and (reading := judge_traffic(counted)):
             seen = describe_briefly(reading.counts)
             if is_harm_repeated(counted):
                 why = f"{seen}. Real requests failed in the previous such test too"
                 return AdditionalResult(Effect.FAILS, why=why)
-            doubt = _BESIDE_OTHER_KILL if counted.suspects else _MAY_BE_CHANCE
-            why = f"{seen}. {doubt}"
+            why = f"{seen}. {other_kill or _MAY_BE_CHANCE}"
         elif self._code == KEEPS_FAILING:
             why = "real traffic had more errors than this kill explains"
         elif self._code:

@@ -119,9 +119,10 @@ class Cause(Struct, frozen=True, rename="camel"):
 
     @property
     def harm(self) -> str | None:
-        """A sentence on how many did not survive; None if all did."""
+        """A sentence on how many did not survive, or that none may need the fix; else None."""
         if not self.failed:
-            return None
+            is_doubted = facts_of_weakness(self.code).needs_repeat
+            return "That may be chance: no retest has confirmed it yet." if is_doubted else None
         if self.backends:
             return f"{several(self.failed_backends, 'service')} did not survive a freeze."
         return f"{'It' if self.services == 1 else f'{self.failed:,}'} did not survive the test."

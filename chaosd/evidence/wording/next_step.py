@@ -7,6 +7,7 @@ tested, and how to test that. Without a result, it is what would give one.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from datetime import UTC
 
 from chaosd.actions import facts_of
 from chaosd.evidence.assessment import Assessment, Caveat, has_callers, list_unproven
@@ -21,6 +22,7 @@ from chaosd.evidence.codes import (
 from chaosd.evidence.coverage import OPEN_CONNECTIONS
 from chaosd.evidence.fixes.weaknesses import Fix, fixes_after
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.traffic_findings import describe_other_kill
 from chaosd.evidence.witness import why_incomplete
 from chaosd.evidence.wording.checks.base import REPEAT
 from chaosd.evidence.wording.checks.combined import CombinedWording
@@ -44,6 +46,8 @@ from chaosd.ledger.worker import SIGKILLED, Hang
 from chaosd.text import as_sentence, listed, several
 
 WAIT = "Next: wait for the result."
+_NO_RESULT = "The test has no result"
+_REPEAT_ALONE = "repeat the test while no other one runs"
 _FIND_EVICTOR = (
     "Next: find out what removed the pods that chaosd didn't evict. The Events of their namespaces,"
     " and the logs of the autoscaler and the descheduler, may say."
@@ -78,10 +82,12 @@ def describe_next_step(kill: Kill, assessment: Assessment, workload: str) -> str
     # These two words alone leave a newcomer in doubt.
     if assessment.outcome.has_passed and assessment.caveats:
         return f"{NEITHER}. {step}"
-    if assessment.outcome is Outcome.RECOVERED and (fixes := fixes_after(assessment)):
+    opening = {Outcome.RECOVERED: NEITHER, Outcome.UNMEASURED: _NO_RESULT}.get(assessment.outcome)
+    fixes = fixes_after(assessment) if opening else ()
+    if fixes and not _is_doubted(fixes[0], assessment):
         whose = "" if fixes[0].workload == workload else f" in {fixes[0].workload}"
         problem = facts_of_weakness(fixes[0].code).problem
-        return f'{NEITHER}, but chaosd found a weakness{whose}: "{problem}". {step}'
+        return f'{opening}, but chaosd found a weakness{whose}: "{problem}". {step}'
     if assessment.outcome is Outcome.RECOVERED:
         is_calm = not (_has_warning(kill) or _find_hurt_by_drain(kill, assessment))
         return f"{describe_recovery(kill, assessment, is_calm=is_calm)} {step}"
@@ -90,7 +96,11 @@ def describe_next_step(kill: Kill, assessment: Assessment, workload: str) -> str
 
 def describe_step_briefly(kill: Kill, assessment: Assessment, workload: str) -> str | None:
     """Give the next step for a table cell. None after a clean survival with nothing to fix."""
+    if _needs_test_alone(assessment):
+        return as_sentence(_REPEAT_ALONE)
     if fixes := fixes_after(assessment):
+        if _is_doubted(fixes[0], assessment):
+            return "Repeat the test."
         changed = fixes[0].caller or fixes[0].workload
         key = WorkloadKey.parse(changed)
         where = "" if changed == workload else f" in {key.namespace or key.kind}/{key.name}"
@@ -116,6 +126,9 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
         return step
     if kill.action == TAINT:
         return step_to_explain(kill.workload)
+    if _needs_test_alone(assessment):
+        command = f"chaosd history --at {kill.at.astimezone(UTC):%Y-%m-%dT%H:%MZ}"
+        return f"Next: {_REPEAT_ALONE}. To see what else chaosd did at that time: {command}"
     if fixes := fixes_after(assessment):
         return _describe_fix(kill, assessment, fixes, workload)
     if outcome is Outcome.UNMEASURED and (assessed := assessment.deciding):
@@ -129,6 +142,21 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
     if not outcome.has_passed:
         return "Next: repeat the test."
     return _step_after_pass(kill, assessment, workload)
+
+
+def _is_doubted(fix: Fix, assessment: Assessment) -> bool:
+    """Whether the fix is for errors in real traffic that a retest has yet to confirm."""
+    return assessment.outcome is Outcome.UNMEASURED and facts_of_weakness(fix.code).needs_repeat
+
+
+def _needs_test_alone(assessment: Assessment) -> bool:
+    """Whether all that was found is errors in real traffic, which another kill may explain."""
+    assessed = assessment.deciding
+    if assessed is None or assessment.outcome is not Outcome.UNMEASURED:
+        return False
+    if not describe_other_kill(assessed.checks.main.shown.traffic.get(assessed.workload)):
+        return False
+    return all(_is_doubted(fix, assessment) for fix in fixes_after(assessment))
 
 
 def _step_after_pass(kill: Kill, assessment: Assessment, workload: str) -> str:
@@ -189,7 +217,10 @@ def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], work
     if fix.caller:
         label += f" in {fix.caller}"
     advice = _advise(fix, assessment.workloads[fix.workload])
-    step = f"{label}: {advice[0].lower()}{advice[1:].removesuffix('.')}."
+    opening = f"{label}:"
+    if _is_doubted(fix, assessment):
+        opening = "Next: repeat the test. If the errors come back,"
+    step = f"{opening} {advice[0].lower()}{advice[1:].removesuffix('.')}."
     if more := sum(other.workload == fix.workload for other in fixes[1:]):
         step += f" chaosd found {several(more, 'more problem')} in this workload."
     if others := {other.workload for other in fixes} - {fix.workload, workload}:

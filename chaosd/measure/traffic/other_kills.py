@@ -38,8 +38,9 @@ def with_other_kills(
         if other.id != intent.id and other.workload != str(workload)
         if _is_during(other, intent, *failing) and _may_have_cost_errors(other)
     ]
-    if any(_is_near(other, workload) for other in kills):
-        return replace(counted, has_other_kill=True)
+    if near := [other.workload for other in kills if _is_near(other, workload)]:
+        names = (it for it in near if WorkloadKey.parse(it).namespace in ("", workload.namespace))
+        return replace(counted, has_other_kill=True, other_kill=min(names, default=None))
     return replace(counted, suspects=tuple(sorted({workload_hash(it.workload) for it in kills})))
 
 

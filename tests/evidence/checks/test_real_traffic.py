@@ -75,7 +75,7 @@ def test_errors_beside_another_kill_doubt_a_pass_but_are_no_weakness() -> None:
     traffic = {WEB: replace(counted(90), has_other_kill=True)}
     assessed = assess_intent(replace(kill, shown=replace(kill.shown, traffic=traffic)))
     assert (assessed.outcome, assessed.weaknesses) == (Outcome.UNMEASURED, [])
-    assert "another kill" in assessed.workloads[WEB].shown.unknown[FAILS]
+    assert "a second test" in assessed.workloads[WEB].shown.unknown[FAILS]
 
 
 def test_the_figures_are_bounded() -> None:

@@ -248,7 +248,7 @@ def test_with_more_than_ten_pods_it_is_not_measured_and_has_the_fix():
     account = tell(kill(1, shown=showed(lagging(25, 11))))
     assert account.word == "not measured"
     assert "among 11 pods" in account.cost
-    assert account.next_step.startswith("Fix:")
+    assert "Fix: make the pod sleep in preStop" in account.next_step
 
 
 def test_a_pass_clears_the_blind_spot_of_that_balancer_only():
