@@ -204,6 +204,7 @@ class Shop:
     def count_all(self) -> None:
         """Let as much virtual time pass as has in Prometheus, and run the queries."""
         self._catch_up()
+        self._catch_up()  # on a busy machine, the first one can take longer than a scrape
         self.run_queries()
 
     def run_queries(self) -> None:
