@@ -24,9 +24,9 @@ PLATFORM = "platform"
 """The team that runs chaosd. It also gets the messages for owners who have no address."""
 TIMEOUT = 30.0
 _SENT = 0
-_NOT_SENT = 1
-_UNREADABLE = 3
+_UNREADABLE = 3  # Python's own failures are 1 and 2
 _NOT_PRIVATE = 4
+_NOT_SENT = 5
 _TO_PROXY = re.compile(rb"[A-Z]+ (http://\S+) HTTP/")
 _SCHEME = re.compile(r"([a-z][a-z0-9]*)://", re.IGNORECASE)
 _STATUS = re.compile(r"error=([1-5]\d\d)\b")
@@ -90,6 +90,8 @@ def send(address: str, title: str, text: str, timeout: float = TIMEOUT) -> str:
         return "chaosd can't read the address: run chaosd check in its pod"
     if process.returncode == _NOT_PRIVATE:
         return f"{REFUSAL}, as in jsons://"
+    if process.returncode != _NOT_SENT:  # its traceback may show the address
+        return f"chaosd's sending process ended with {process.returncode}, perhaps out of memory"
     status = re.fullmatch(rb"[1-5]\d\d", process.stdout.strip())
     return (
         f"the service answered {status[0].decode()}"

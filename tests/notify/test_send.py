@@ -52,6 +52,24 @@ def test_a_hanging_service_times_out() -> None:
     assert time.monotonic() - began < 10
 
 
+@pytest.mark.parametrize(
+    "end", ["raise MemoryError", "import os, signal; os.kill(os.getpid(), signal.SIGKILL)"]
+)
+def test_a_sender_that_dies_does_not_blame_the_service(tmp_path: Path, end: str) -> None:
+    """As in a pod whose memory doesn't hold Apprise."""
+    (tmp_path / "apprise.py").write_text(end)
+    code = "from chaosd.notify.send import send; print(send('json://127.0.0.1:1', 'x', 'y'))"
+    said = subprocess.check_output([sys.executable, "-c", code], env={"PYTHONPATH": str(tmp_path)})
+    assert said.startswith(b"chaosd's sending process ended")
+
+
+@pytest.mark.slow
+def test_a_closed_port_is_unreachable() -> None:
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        assert "unreachable" in send(f"json://127.0.0.1:{closed.getsockname()[1]}", "x", "y")
+
+
 def test_addresses_are_read_from_a_mounted_secret(tmp_path: Path) -> None:
     """Each is a link into a hidden folder. What is wrong is said without the address."""
     (tmp_path / "..data").mkdir()
