@@ -31,7 +31,7 @@ class Lead(Enum):
     """One of its pods names it, and nothing else was read."""
 
 
-Found = tuple[Workload, Lead] | Candidate
+SearchEntry = tuple[Workload, Lead] | Candidate
 """A workload, or a stand-in for those that can't be listed."""
 
 
@@ -48,20 +48,22 @@ class SharedSurveys:
     def __init__(self, policies: int) -> None:
         self.max_unselected = _MAX_UNSELECTED // policies if policies > 1 else None
         """How many unselected workloads one policy judges in full; None for all."""
-        self._found: dict[Hashable, Sequence[Found]] = {}
+        self._searches: dict[Hashable, Sequence[SearchEntry]] = {}
 
-    def find(self, terms: Hashable, search: Callable[[], Iterator[Found]]) -> Iterator[Found]:
+    def find(
+        self, terms: Hashable, search: Callable[[], Iterator[SearchEntry]]
+    ) -> Iterator[SearchEntry]:
         """Yield what ``search`` yields. It runs unless one with the same terms has finished."""
         if self.max_unselected is None:  # for one policy, a second list is the lesser cost
             yield from search()
             return
-        if terms in self._found:
-            yield from self._found[terms]
+        if terms in self._searches:
+            yield from self._searches[terms]
             return
-        if len(self._found) == _MAX_SEARCHES:
-            del self._found[next(iter(self._found))]
-        found = []
+        if len(self._searches) == _MAX_SEARCHES:
+            del self._searches[next(iter(self._searches))]
+        entries = []
         for entry in search():
-            found.append(entry)
+            entries.append(entry)
             yield entry
-        self._found[terms] = found
+        self._searches[terms] = entries

@@ -36,7 +36,7 @@ from chaosd.victims.opt_in import (
 )
 from chaosd.victims.rate import rate_settings
 from chaosd.victims.service_selectors import ServiceSelectors
-from chaosd.victims.shared_surveys import Found, Lead, SharedSurveys, Unselected
+from chaosd.victims.shared_surveys import Lead, SearchEntry, SharedSurveys, Unselected
 from chaosd.victims.target import Candidate, Scope
 from chaosd.victims.unlisted import UnlistedKind
 
@@ -359,11 +359,13 @@ class Survey:
         terms = label, value, places, opted_in, self._select.kinds, self._with_setup
         yield from self._judge_all(self._shared.find(terms, search), self._shared.max_unselected)
 
-    def _judge_all(self, found: Iterable[Found], max_unselected: int | None) -> Iterator[Candidate]:
+    def _judge_all(
+        self, entries: Iterable[SearchEntry], max_unselected: int | None
+    ) -> Iterator[Candidate]:
         """Judge each workload. Beyond ``max_unselected``, those that are excluded come as one."""
         judged = 0
         unselected: dict[Code, list[WorkloadKey]] = {}
-        for entry in found:
+        for entry in entries:
             if isinstance(entry, Candidate):
                 yield entry
                 continue
@@ -380,7 +382,7 @@ class Survey:
             key = WorkloadKey("*", "*", "*")
             yield Unselected(str(key), key, tuple(map(Reason, unselected)), keys=unselected)
 
-    def _search(self, opted_in: frozenset[str]) -> Iterator[Found]:
+    def _search(self, opted_in: frozenset[str]) -> Iterator[SearchEntry]:
         """Find the workloads. ``opted_in`` are the selected namespaces that have the label."""
         label = self._rules.opt_in.label
         value = self._rules.opt_in.value
@@ -410,7 +412,7 @@ class Survey:
             if selector or pod.namespace in opted_in
         )
 
-    def _labelled_customs(self, kind: str, selector: str) -> Iterator[Found]:
+    def _labelled_customs(self, kind: str, selector: str) -> Iterator[SearchEntry]:
         """The objects of a custom kind that have the opt-in label themselves."""
         refusals = []
         for workload in self._reads.customs(kind, _namespaces_to_search(self._rules), selector):
@@ -428,7 +430,7 @@ class Survey:
             return custom
         return custom.with_revision(self._custom_revisions.read(custom.workload))
 
-    def _unseen(self, workloads: Iterable[Workload], lead: Lead) -> Iterator[Found]:
+    def _unseen(self, workloads: Iterable[Workload], lead: Lead) -> Iterator[SearchEntry]:
         return ((workload, lead) for workload in workloads if self._seen.add(workload.key))
 
     def _judge(self, workload: Workload, lead: Lead) -> Candidate:
@@ -482,7 +484,7 @@ class Survey:
                 known.append(labels)
         return by_workload
 
-    def _search_pods(self, pods: Iterable[Pod]) -> Iterator[Found]:
+    def _search_pods(self, pods: Iterable[Pod]) -> Iterator[SearchEntry]:
         """Find the workloads of these pods.
 
         A kind that can be listed is read, in as few lists as possible, if one of its pods has the
