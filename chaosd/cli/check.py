@@ -27,7 +27,7 @@ from chaosd.daemon.missing_consent import find_missing_consent
 from chaosd.daemon.wiring import Connection
 from chaosd.kill.expectation import limit_warnings
 from chaosd.kill.survey import survey_witnessed
-from chaosd.kill.track_record import TrackRecords
+from chaosd.kill.track_record import QuestionRecords
 from chaosd.ledger.store import LedgerStore
 from chaosd.loading.document import Problem, read, render_path
 from chaosd.loading.load import read_file
@@ -172,7 +172,7 @@ def _read_outlook(
     session: Session, configuration: Configuration, connection: Connection, now: datetime
 ) -> Outlook:
     """Forecast each policy's kills, without the workloads that earlier kills spare."""
-    records = TrackRecords(connection.history, connection.clock)
+    records = QuestionRecords(connection.history, connection.clock)
     read = records.with_past(LedgerStore(connection.ledger), connection.targets[TargetKind.POD])
     most = None if session.json else _MAX_POLICIES_DESCRIBED
     return outlook(configuration, connection.targets, now, read, most)

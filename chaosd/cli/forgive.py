@@ -155,13 +155,13 @@ def _describe_forgiving(session: Session, workload: str) -> str | None:
         return None
     past = PastKills.of(stored, ledger, dry_run=False)
     known = KnownFailures(past.all, ledger.forgiven, session.clock.now(), session.zone)
-    callers = known.stuck_callers()
+    callers = known.stuck_callers
     effects = []
-    if any(name == workload for name, _ in known.open()):
+    if any(name == workload for name, _ in known.open):
         effects.append(unspared)
-    if workload in known.unclean_exits():
+    if workload in known.unclean_exits:
         effects.append(f"chaosd may evict {workload} again, although it didn't exit cleanly")
-    falls = known.falls()
+    falls = known.falls
     if workload in falls:
         effects.append(f"chaosd may kill {workload} again, although another workload fell with it")
     if victims := [name for name in falls if any(it.bystander == workload for it in falls[name])]:

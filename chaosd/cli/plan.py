@@ -26,7 +26,7 @@ from chaosd.kill.expectation import kills_left_by_cooldown
 from chaosd.kill.forecast import forecast
 from chaosd.kill.named_rates import rates_by_name
 from chaosd.kill.survey import ReadCandidates, Surveyed, is_awaiting_fix, survey, survey_rates
-from chaosd.kill.track_record import TrackRecords
+from chaosd.kill.track_record import QuestionRecords
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
 from chaosd.loading.document import Problem
@@ -135,7 +135,7 @@ class _CandidateReader:
     @cached_property
     def _read_with_past(self) -> ReadCandidates:
         connection = self.connection
-        records = TrackRecords(connection.history, connection.clock)
+        records = QuestionRecords(connection.history, connection.clock)
         return records.with_past(LedgerStore(connection.ledger), connection.targets[TargetKind.POD])
 
 

@@ -49,7 +49,7 @@ from chaosd.kill.measurement_plan import Subject
 from chaosd.kill.partial_drain import PodScreen
 from chaosd.kill.spare import Sparing
 from chaosd.kill.survey import AWAITING_FIX, ELIGIBLE, NOT_SELECTED, ReasonCounts
-from chaosd.kill.track_record import TrackRecords
+from chaosd.kill.track_record import QuestionRecords, TrackRecords
 from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.measure.own_pod import read_why_blind
 from chaosd.measure.service.containers import ServingPod
@@ -621,7 +621,7 @@ def explain(
         deep=deep,
         most=most,
         closed=closed,
-        records=TrackRecords(connection.history, connection.clock),
+        records=QuestionRecords(connection.history, connection.clock),
         api=connection.api,
         own_pod=connection.own_pod,
         own_namespace=connection.namespace,
@@ -639,7 +639,12 @@ def explain(
         _check_exists(key, connection, configuration)
     part_of = clusters_of(connection, configuration, key, pod)
     clusters = (key.name,) if key.kind == ETCD else part_of
-    policies = tuple(explainer.workload(key, pod, part_of, _component_of(connection, key, pod)))
+    component = _component_of(connection, key, pod)
+    # A drain, a failover and a kill in the control plane also go by other workloads' kills.
+    has_failover = any(policy.has_role for policy in configuration.policies)
+    if key.namespace and not (part_of or component or has_failover):
+        explainer.records = QuestionRecords(connection.history, connection.clock, key)
+    policies = tuple(explainer.workload(key, pod, part_of, component))
     etcd = check_etcd_clusters(connection, configuration, now, clusters)
     return Explanation(str(key), policies, etcd, part_of=part_of)
 

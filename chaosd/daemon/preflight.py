@@ -15,7 +15,7 @@ from chaosd.daemon.loop import RETRY_DELAY
 from chaosd.daemon.wiring import Connection
 from chaosd.kill.context import Context
 from chaosd.kill.stray_taints import StrayWatch
-from chaosd.kill.track_record import TrackRecords
+from chaosd.kill.track_record import QuestionRecords
 from chaosd.ledger.store import LedgerStore
 from chaosd.outputs.pages.outlook import outlook
 from chaosd.reasons import Code, Reason, has_permanent
@@ -142,7 +142,7 @@ class Preflight:
         self._has_logged_outlook = True
         targets = connection.for_one_question().targets  # policies often select the same
         recent = partial(self._context.surveys.candidates, boot=connection.clock.boot())
-        records = TrackRecords(connection.history, connection.clock)
+        records = QuestionRecords(connection.history, connection.clock)
         read = records.with_past(LedgerStore(connection.ledger), targets[TargetKind.POD], recent)
         namespaces = set[str]()
 

@@ -54,13 +54,13 @@ class Sparing(Struct, frozen=True):
     @classmethod
     def of(cls, policy: Policy, known: KnownFailures) -> Sparing:
         """Choose those of the known failures that a policy goes by."""
-        failures = known.open() if policy.spare_failed else {}
-        falls = known.falls()
+        failures = known.open if policy.spare_failed else {}
+        falls = known.falls
         if policy.spare_failed and facts_of(policy.action).hangs:
-            return cls(failures, known.stuck_callers(), falls=falls)
+            return cls(failures, known.stuck_callers, falls=falls)
         if not (policy.spare_failed or policy.draw == "evidence"):
             return cls(falls=falls)
-        exits = known.unclean_exits()
+        exits = known.unclean_exits
         if policy.target is TargetKind.NODE:  # a drain reads no exit code, so it is no retest
             exits = {name: replace(each, fix_place=FixPlace.SETUP) for name, each in exits.items()}
         return cls(failures, exits=exits, falls=falls)

@@ -39,8 +39,10 @@ from chaosd.evidence.selection.prerequisites import is_asked_for, unearned_reaso
 from chaosd.evidence.selection.queue import Change, Turns
 from chaosd.evidence.selection.standings import Standings
 from chaosd.evidence.traffic_rule import has_harm
+from chaosd.history.related import read_related
 from chaosd.history.store import HistoryStore
 from chaosd.interfaces import Clock
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.history_cache import HistoryCache, PieceCache
 from chaosd.kill.measurement_plan import Subject
 from chaosd.kill.spare import Sparing
@@ -209,8 +211,8 @@ class TrackRecords:
         needs_past = policy.goes_by_results or policy.spare_failed or is_harmed
         if not (needs_past or _has_falls(stored, ledger)):
             return TrackRecord(policy, PastKills(()), now, {})  # judging kills takes time
-        past = self._add_ledger(stored, ledger, dry_run=policy.dry_run)
-        sparing = Sparing.of(policy, KnownFailures(past.all, ledger.forgiven, now, zone))
+        past, known = self._judge(stored, ledger, now, dry_run=policy.dry_run)
+        sparing = Sparing.of(policy, known)
         policies = configuration.policies
         return TrackRecord(
             policy, past, now, stored.long_ago, policies, sparing, standings=self._standings
@@ -283,6 +285,12 @@ class TrackRecords:
         self._recent = LedgerSummaries(zone) if keeps_all else None
         self._stored.expire()
 
+    def _judge(
+        self, stored: _Stored, ledger: Ledger, now: datetime, *, dry_run: bool
+    ) -> tuple[PastKills, KnownFailures]:
+        past = self._add_ledger(stored, ledger, dry_run=dry_run)
+        return past, KnownFailures(past.all, ledger.forgiven, now, self._zone)
+
     def _add_ledger(self, stored: _Stored, ledger: Ledger, *, dry_run: bool = False) -> PastKills:
         summaries = self._recent or LedgerSummaries(self._zone)
         return PastKills.of(stored.kills, ledger, dry_run=dry_run, summaries=summaries)
@@ -304,13 +312,13 @@ class TrackRecords:
     def _read(self, ledger: Ledger, *, is_required: bool) -> _Stored:
         """Return the history. If it is unreadable, raise CallFailed or use the last one."""
         try:
-            return self._stored.get(ledger, self._read_history)
+            return self._stored.get(ledger, partial(self._read_history, ledger))
         except CallFailed:
             if is_required:
                 raise
             return self._stored.last or _Stored()
 
-    def _read_history(self) -> _Stored:
+    def _read_history(self, _: Ledger) -> _Stored:
         kills = self._pieces.read(self._history)
         self._standings.keep_only({kill.workload for kill in kills})
         return _Stored(kills, self._read_long_ago() if self._keeps_all else {})
@@ -323,3 +331,35 @@ class TrackRecords:
             return (self._stored.last or _Stored()).long_ago
         totals = sums.workloads if sums else {}
         return {workload: total.last for workload, total in totals.items()}
+
+
+class QuestionRecords(TrackRecords):
+    """The records for one question about many policies, which judge each kill only once.
+
+    With ``about``, they have only the kills that bear on that workload, so they can't answer for
+    another one, or draw.
+    """
+
+    def __init__(
+        self, history: HistoryStore, clock: Clock, about: WorkloadKey | None = None
+    ) -> None:
+        super().__init__(history, clock)
+        self._about = about
+        self._judged: dict[bool, tuple[PastKills, KnownFailures]] = {}
+        self._judged_ledger: Ledger | None = None
+
+    def _judge(
+        self, stored: _Stored, ledger: Ledger, now: datetime, *, dry_run: bool
+    ) -> tuple[PastKills, KnownFailures]:
+        if ledger != self._judged_ledger:
+            self._judged, self._judged_ledger = {}, ledger
+        if dry_run not in self._judged:
+            self._judged[dry_run] = super()._judge(stored, ledger, now, dry_run=dry_run)
+        return self._judged[dry_run]
+
+    def _read_history(self, ledger: Ledger) -> _Stored:
+        self._judged = {}
+        if self._about is None:
+            return super()._read_history(ledger)
+        known = read_related(self._history, ledger, self._clock.now(), self._zone, self._about.name)
+        return _Stored([*summarize_kills(known.kills, self._zone)])

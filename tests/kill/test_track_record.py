@@ -12,9 +12,9 @@ from chaosd.config.model import Action, Configuration
 from chaosd.evidence.selection.past_kills import summarize_for_sparing
 from chaosd.history.records import Piece
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.kill.track_record import TrackRecords
+from chaosd.kill.track_record import QuestionRecords, TrackRecords
 from chaosd.ledger.failure_kind import FailureKind
-from chaosd.ledger.ledger import Ledger
+from chaosd.ledger.ledger import Ledger, workload_hash
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.worker import Worker
 from chaosd.schedule.windows import Windows
@@ -125,3 +125,38 @@ def test_unreadable_totals_dont_stop_sparing_beside_a_queue():
     scene.fault(do="status", status=500, path="chaosd-history-sums", count=99)
     records.of(policy(draw="evidence"), Ledger(), CONFIGURATION)
     assert (WEB, FailureKind.EVICT) in records.of(EVICT, Ledger(), CONFIGURATION).sparing.failures
+
+
+def records_for_a_question(about=None):
+    """Web and web-admin have each failed an eviction."""
+    scene, _ = after_evictions(DOWN)
+    connected = connection(scene.sandbox, scene.clock)
+    other = replace(checked(2, DOWN), at=scene.now() - timedelta(days=2))
+    line = Piece(1).plus([other]).lines[0].replace(WEB, f"{WEB}-admin")
+    history_documents(connected.api, NAMESPACE)[1].create(Piece(1, (line,)).encode(), {})
+    return scene, QuestionRecords(connected.history, connected.clock, about)
+
+
+def test_the_policies_of_a_question_share_one_judgment_until_the_ledger_changes():
+    scene, records = records_for_a_question()
+    first, second = (
+        records.of(policy(name, spare_failed=True), Ledger(), CONFIGURATION).sparing.failures
+        for name in ("first", "second")
+    )
+    assert {name for name, _ in first} == {WEB, f"{WEB}-admin"}
+    assert second is first
+    forgiven = Ledger(forgiven={workload_hash(WEB): int(scene.now().timestamp())})
+    later = records.of(EVICT, forgiven, CONFIGURATION).sparing.failures
+    assert {name for name, _ in later} == {f"{WEB}-admin"}
+
+
+@pytest.mark.parametrize("asked", [EVICT, CRASH])
+def test_a_question_about_one_workload_judges_only_its_kills(asked):
+    whole, narrow = (
+        records_for_a_question(about)[1].of(asked, Ledger(), CONFIGURATION)
+        for about in (None, CANDIDATE.workload)
+    )
+    own = {key: failure for key, failure in whole.sparing.failures.items() if key[0] == WEB}
+    assert narrow.sparing.failures == own
+    assert narrow.reasons(CANDIDATE) == whole.reasons(CANDIDATE)
+    assert own or whole.reasons(CANDIDATE)

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
+from functools import cached_property
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -33,7 +34,7 @@ Failures = Mapping[tuple[str, FailureKind], Failure]
 """By workload and kind of failure."""
 
 
-class KnownFailures(Struct, frozen=True):
+class KnownFailures(Struct, frozen=True, dict=True):
     """What is open at one moment. ``forgiven`` is the ledger's record of who was forgiven when."""
 
     kills: Sequence[PastKill]
@@ -41,25 +42,29 @@ class KnownFailures(Struct, frozen=True):
     now: datetime
     zone: str
 
+    @cached_property
     def open(self) -> Failures:
-        """Return the failures that no later pass has ended."""
+        """The failures that no later pass has ended."""
         failed = {kill.workload for kill in self.kills if kill.failure}
         of_failed = (kill for kill in self.kills if kill.workload in failed)
         return find_open_failures(filter(self._still_counts, of_failed))
 
+    @cached_property
     def unclean_exits(self) -> Mapping[str, Failure]:
-        """Return the workers that didn't exit cleanly."""
+        """The workers that didn't exit cleanly."""
         of_workers = (kill for kill in self.kills if kill.worker)
         return find_unclean_exits(filter(self._still_counts, of_workers), self.zone)
 
+    @cached_property
     def stuck_callers(self) -> CallerRetests:
-        """Return the callers that stayed on frozen pods."""
+        """The callers that stayed on frozen pods."""
         oldest = self.now - EVIDENCE_SPAN
         freezes = (kill.freeze for kill in self.kills if kill.freeze and kill.at > oldest)
         return CallerRetests(StuckCallers(freezes), self.forgiven)
 
+    @cached_property
     def falls(self) -> FallsByVictim:
-        """Return the victims with which other workloads fall."""
+        """The victims with which other workloads fall."""
         watched = [kill for kill in self.kills if kill.beside and self._is_recent(kill)]
         return find_sparing_falls(watched, self._is_forgiven, self.zone)
 
