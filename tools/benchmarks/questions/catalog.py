@@ -128,13 +128,14 @@ def _list_lines(policies: int, night: Mapping[str, str]) -> Iterator[str]:
     yield f"seed: {night['seed']}"
     yield f"timezone: {night['zone']}"
     yield "windows: {allow: always}"
+    # The daemon surveys the cluster for each mean time, and has to come to rest afterwards.
+    yield "surveyEvery: 1h"
     yield "policies:"
     for number in range(policies):
         teams = ", ".join(f"team-{team:02}" for team in range(number % TEAMS, TEAMS, policies))
         yield f"  - name: team-{number:02}"
         yield "    target: pod"
         yield "    action: evict"
-        # The daemon surveys the cluster for each mean time, and has to come to rest afterwards.
         yield f"    schedule: {{{'every' if number % 10 else 'meanTimeBetweenKills'}: 90d}}"
         if policies > 1:
             yield f"    select: {{labels: 'team in ({teams})'}}"

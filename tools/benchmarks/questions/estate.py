@@ -21,6 +21,7 @@ from chaosd.sandbox import scenarios
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.objects import Json
 from chaosd.sandbox.server import SandboxServer
+from chaosd.sandbox.services import SERVICE_LABEL, SLICES
 from tools.benchmarks import children
 from tools.benchmarks.bulk import App, add_deployment, heavy_metadata
 from tools.benchmarks.questions.past import add_past
@@ -84,9 +85,10 @@ def fill(cluster: Cluster, shape: Shape) -> None:
             )
             opt_in = is_first or dice.random() < 0.9
             app = App(number, key.namespace, replicas, nodes, opt_in, fields, template)
-            add_deployment(cluster, app)
+            deployment = add_deployment(cluster, app)
             if is_first or dice.random() < 0.9:
                 _add(cluster, "services", key, {"spec": _service_spec(key)})
+                _add_endpoints(cluster, key, deployment)
             if is_first or dice.random() < 0.6:
                 allowed = int(is_first or dice.random() < 0.9)
                 _add(cluster, "poddisruptionbudgets.policy", key, _budget(key, replicas, allowed))
@@ -98,6 +100,25 @@ def _add(cluster: Cluster, kind: str, key: WorkloadKey, item: Json) -> None:
 
 def _service_spec(key: WorkloadKey) -> Json:
     return {"selector": {"app": key.name}, "ports": [{"name": "http", "port": 8080}]}
+
+
+def _add_endpoints(cluster: Cluster, key: WorkloadKey, deployment: Json) -> None:
+    """The sandbox's controller would search the whole namespace for each Service."""
+    (replica_set,) = cluster.dependents_of(deployment["metadata"]["uid"], "replicasets.apps")
+    endpoints = [
+        {
+            "addresses": [pod["status"]["podIP"]],
+            "conditions": {"ready": True, "serving": True, "terminating": False},
+            "targetRef": {
+                "kind": "Pod",
+                **{field: pod["metadata"][field] for field in ("namespace", "name", "uid")},
+            },
+        }
+        for pod in cluster.dependents_of(replica_set["metadata"]["uid"], "pods")
+    ]
+    meta = {"name": key.name, "namespace": key.namespace, "labels": {SERVICE_LABEL: key.name}}
+    content = {"addressType": "IPv4", "endpoints": endpoints, "ports": _service_spec(key)["ports"]}
+    cluster.add(SLICES, {"metadata": meta, **content})
 
 
 def _budget(key: WorkloadKey, replicas: int, allowed: int) -> Json:
