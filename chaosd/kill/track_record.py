@@ -16,6 +16,7 @@ Once its setup changes, the queue puts its retest first. The rules are pure, and
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from datetime import datetime
 from functools import cache, partial
 
@@ -359,7 +360,9 @@ class QuestionRecords(TrackRecords):
 
     def _read_history(self, ledger: Ledger) -> _Stored:
         self._judged = {}
-        if self._about is None:
-            return super()._read_history(ledger)
-        known = read_related(self._history, ledger, self._clock.now(), self._zone, self._about.name)
-        return _Stored([*summarize_kills(known.kills, self._zone)])
+        if self._about is not None:
+            now, name = self._clock.now(), self._about.name
+            with suppress(CallFailed):  # this needs the totals, which the daemon can do without
+                known = read_related(self._history, ledger, now, self._zone, name)
+                return _Stored([*summarize_kills(known.kills, self._zone)])
+        return super()._read_history(ledger)

@@ -160,3 +160,13 @@ def test_a_question_about_one_workload_judges_only_its_kills(asked):
     assert narrow.sparing.failures == own
     assert narrow.reasons(CANDIDATE) == whole.reasons(CANDIDATE)
     assert own or whole.reasons(CANDIDATE)
+
+
+@pytest.mark.parametrize("status", [403, 500])
+@pytest.mark.parametrize("asked", [EVICT, policy(draw="evidence")])
+def test_unreadable_totals_hide_no_kill_from_a_question_about_one_workload(asked, status):
+    scene, _ = after_evictions(replace(KEPT, worker=Worker("Celery", 137)))
+    connected = connection(scene.sandbox, scene.clock)
+    scene.fault(do="status", status=status, path="chaosd-history-sums", count=99)
+    records = QuestionRecords(connected.history, connected.clock, CANDIDATE.workload)
+    assert WEB in records.of(asked, Ledger(), CONFIGURATION).sparing.exits
