@@ -15,8 +15,8 @@ from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.packing import to_json
 
 _ANY_NODE = f'"{NODE}/'
-_ANY_CALLERS = '"callers":'
-"""What the record of each kill contains that has watched a pod's real callers."""
+_ANY_FREEZE = '"action":"freeze'
+"""What the record of each freeze contains, also of a leader's."""
 
 
 def read_related(
@@ -41,11 +41,12 @@ def _list_series(kill: Kill, ending: str) -> list[str]:
     """What the kills contain that this one is compared with.
 
     A fall beside a victim counts against all kills of that victim, and all nodes count as one
-    victim. A stuck caller is judged by its freezes of any backend.
+    victim. A stuck caller is judged by the freezes of any backend: even one that recorded no
+    callers uses up its retest.
     """
     victim = f'"{kill.workload}"'
     if victim.startswith(_ANY_NODE):
         victim = _ANY_NODE
     elif victim.lower().endswith(ending):
         victim = ending
-    return [victim, _ANY_CALLERS] if kill.shown.callers else [victim]
+    return [victim, _ANY_FREEZE] if kill.shown.callers else [victim]

@@ -6,6 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.api_client.documents import history_documents
+from chaosd.config.model import Action
 from chaosd.evidence.fleet.judgement import Running, judge_workloads
 from chaosd.history.answer import Place, read_known
 from chaosd.history.records import Kill, Piece
@@ -32,7 +33,12 @@ def called_by(workload: str) -> Shown:
 
 def make_kills(*rows: tuple[str, Shown]) -> list[Kill]:
     return [
-        replace(a_kill(number), workload=workload, shown=shown)
+        replace(
+            a_kill(number),
+            workload=workload,
+            shown=shown,
+            action=Action.FREEZE if shown.callers else Action.EVICT,
+        )
         for number, (workload, shown) in enumerate(rows)
     ]
 

@@ -164,6 +164,18 @@ def test_a_release_earns_one_retest_even_while_that_is_under_way():
     assert "Its retest has confirmed no fix" in shop.why_not(CART)
 
 
+def test_explain_counts_a_retest_of_another_backend_whose_callers_were_not_recorded():
+    shop = Shop()
+    assert shop.freeze(workload=ADS)
+    assert shop.freeze(workload=CART)
+    shop.release()
+    shop.process.context.instruments.callers = None
+    assert shop.freeze(workload=ADS)
+    shop.restart_after(days=3)
+    assert shop.freeze(workload=CART) is None
+    assert "Its retest has confirmed no fix" in shop.why_not(CART)
+
+
 @pytest.mark.slow
 def test_a_release_that_redials_is_not_called_fixed_when_it_is_lucky():
     def retest(redials):
