@@ -59,7 +59,7 @@ from chaosd.victims.dependencies import parse_dependencies
 from chaosd.victims.etcd.health import ClusterHealth
 from chaosd.victims.etcd.placement import is_declared_member
 from chaosd.victims.guard import Guard
-from chaosd.victims.kinds import kind_of
+from chaosd.victims.kinds import KINDS, kind_of
 from chaosd.victims.opt_in import ignored_keys
 from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.shared_surveys import Unselected
@@ -640,9 +640,9 @@ def explain(
     part_of = clusters_of(connection, configuration, key, pod)
     clusters = (key.name,) if key.kind == ETCD else part_of
     component = _component_of(connection, key, pod)
-    # A drain, a failover and a kill in the control plane also go by other workloads' kills.
-    has_failover = any(policy.has_role for policy in configuration.policies)
-    if key.namespace and not (part_of or component or has_failover):
+    # A drain, a failover, and a kill in the control plane or by a plug-in may hit other workloads.
+    may_hit_others = any(it.has_role or it.target not in KINDS for it in configuration.policies)
+    if key.namespace and not (part_of or component or may_hit_others):
         explainer.records = QuestionRecords(connection.history, connection.clock, key)
     policies = tuple(explainer.workload(key, pod, part_of, component))
     etcd = check_etcd_clusters(connection, configuration, now, clusters)

@@ -18,21 +18,25 @@ from types import ModuleType
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from chaosd.api_client.cluster import ClusterClient
+from chaosd.api_client.documents import history_documents
 from chaosd.config.model import Action, Configuration, Select, TargetKind
-from chaosd.daemon.explain import Explainer, Explanation
+from chaosd.daemon.explain import Explainer, Explanation, explain
+from chaosd.history.records import Piece
 from chaosd.k8s.selector import Selector
 from chaosd.kill.halt import put_back
-from chaosd.ledger.ledger import Verdict
+from chaosd.ledger.ledger import Ledger, Verdict
 from chaosd.loading.kinds import guard_plugin
 from chaosd.outputs.pages.page import text
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.changes import ChangedWorkloads
+from tests.evidence import kills
 from tests.support import scenarios
 from tests.support.scenes import troubles as on
-from tests.support.scenes.cluster_side import connection
+from tests.support.scenes.cluster_side import NAMESPACE, connection
 from tests.support.scenes.etcd_scene import MAIN, data
 from tests.support.scenes.process import Process
 from tests.support.scenes.scene import Scene, codes, configured, only, policy
@@ -319,6 +323,26 @@ def test_its_permissions_are_asked_for() -> None:
     targets[NAME] = KIND(ClusterClient(known.api), "")
     result = known.needs(struck())
     assert any("patch" in need.verbs for need in result if need.resource == "deployments.apps")
+
+
+def test_explain_names_the_failure_of_another_workload_that_it_would_hit() -> None:
+    other = "shop/Deployment/till"
+
+    class Wider(KIND):  # type: ignore[misc,valid-type]
+        def examine(self, scope: Any, candidate: Any) -> Any:
+            examined = super().examine(scope, candidate)
+            return replace(examined, impact=replace(examined.impact, workloads=(on.WEB, other)))
+
+    configuration = struck(action=Action.EVICT, spare_failed=True)
+    scene = Scene(configuration, fill=on.web(3, opt_in=True))
+    connected = connection(scene.sandbox, scene.clock)
+    targets: Any = connected.targets
+    targets[NAME] = guard_plugin(Wider(ClusterClient(connected.api), ""))
+    failed = replace(kills.checked(2, kills.DOWN), at=scene.now() - timedelta(days=2))
+    line = Piece(0).plus([failed]).lines[0].replace(on.WEB, other)
+    history_documents(connected.api, NAMESPACE)[0].create(Piece(0, (line,)).encode(), {})
+    answer = explain(on.WEB, connected, configuration, Ledger(), {"web": ()}, {})
+    assert [it.code for it in answer.policies[0].workloads[0].reasons] == [Code.NOT_SURVIVED]
 
 
 def test_it_is_explained() -> None:
