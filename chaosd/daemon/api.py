@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
+from copy import copy
 from datetime import datetime, timedelta
 from http import HTTPStatus
 from threading import BoundedSemaphore, Lock
@@ -96,6 +97,7 @@ class Api:
         self.question = Lock()
         """Held while answering a question that needs the API server."""
         self.queue = BoundedSemaphore(MAX_QUESTIONS)
+        self._turn: Connection | None = None  # only in a copy for one question
         self._forecast_lock = Lock()
         self._cached_forecast: tuple[object, Forecast] | None = None  # with its cache key
         self._days_lock = Lock()
@@ -309,8 +311,26 @@ class Api:
             )
 
     @contextmanager
+    def as_one_question(self) -> Iterator[Api]:
+        """Provide a copy whose answers share one turn, and read each object once."""
+        with self._take_turn() as connection:
+            api = copy(self)
+            api._turn = connection
+            yield api
+
+    @contextmanager
     def _exclusive_connection(self) -> Iterator[Connection]:
         """Provide the connection to one question at a time, and map its errors to HTTP."""
+        with nullcontext(self._turn) if self._turn else self._take_turn() as connection:
+            try:
+                yield connection
+            except ValueError as error:
+                raise HTTPException(_BAD_QUERY, str(error)) from None
+            except CallFailed as error:
+                raise _unreachable(error) from None
+
+    @contextmanager
+    def _take_turn(self) -> Iterator[Connection]:
         if not self.queue.acquire(blocking=False):
             raise _busy()
         # A browser that is clicked twice drops the first request, but that is still answered.
@@ -319,10 +339,6 @@ class Api:
             raise _busy()
         try:
             yield self._connection.for_one_question(_QUESTION_TIMEOUT)
-        except ValueError as error:
-            raise HTTPException(_BAD_QUERY, str(error)) from None
-        except CallFailed as error:
-            raise _unreachable(error) from None
         finally:
             self.question.release()
             self.queue.release()

@@ -200,38 +200,16 @@ class Pages:
         try:
             query = read_query(ExplainQuery, parameters)
             question = read_query(HistoryQuery, parameters)
-            history = self._api.history(question)
-            asked = {"target": question.target, "at": question.at, "since": question.since}
-            fields["asked"] = {name: text for name, text in asked.items() if text}
-            lines = describe_answer(history, self._api.now, self._api.zone)
-            fields["history_lines"] = [as_sentence(line) for line in lines]
-            fields |= {"kills": history.kills, "near": history.near, "older": history.token}
-            if not history.known:
-                return self._render("why.html", "./", fields, HTTPStatus.NOT_FOUND)
-            if not at:  # a past time has a history, but nothing to explain
-                fields |= self._explain(query, history)
+            with self._api.as_one_question() as api:
+                history = api.history(question)
+                fields |= _show_history(question, history, api)
+                if history.known and not at:  # a past time has a history, but nothing to explain
+                    fields |= _explain(query, history, api)
         except HTTPException as error:
             fields["trouble"] = error.detail
             return self._render("why.html", "./", fields, error.status_code)
-        return self._render("why.html", "./", fields)
-
-    def _explain(self, query: ExplainQuery, history: Answer) -> dict[str, Any]:
-        """The fields that explain a target. A pod that was killed stands for its workload."""
-        parsed = parse_name(history.target)
-        targets = [query.target] if parse_name(query.target).name else []  # not a namespace
-        name = parsed.name or parsed.namespace
-        owners = {owner for kill in history.kills for owner in _find_owners(name, kill)}
-        if len(owners) == 1:
-            targets += owners
-        why = ""
-        for target in targets:
-            try:
-                return {"explanation": self._api.explain(ExplainQuery(target))}
-            except HTTPException as error:
-                if error.status_code not in _NAME_ERRORS:
-                    raise
-                why = error.detail
-        return {"unexplained": why}
+        code = HTTPStatus.OK if history.known else HTTPStatus.NOT_FOUND
+        return self._render("why.html", "./", fields, code)
 
     def failure(
         self, request: Request, code: HTTPStatus, headers: Mapping[str, str], detail: str
@@ -279,6 +257,38 @@ class Pages:
         }
         text = html(template, self._api.now, self._api.zone, root, {**common, **fields})
         return HTMLResponse(text, code, headers)
+
+
+def _show_history(question: HistoryQuery, history: Answer, api: Api) -> dict[str, Any]:
+    """The fields that say whether chaosd killed a target."""
+    asked = {"target": question.target, "at": question.at, "since": question.since}
+    lines = describe_answer(history, api.now, api.zone)
+    return {
+        "asked": {name: text for name, text in asked.items() if text},
+        "history_lines": [as_sentence(line) for line in lines],
+        "kills": history.kills,
+        "near": history.near,
+        "older": history.token,
+    }
+
+
+def _explain(query: ExplainQuery, history: Answer, api: Api) -> dict[str, Any]:
+    """The fields that explain a target. A pod that was killed stands for its workload."""
+    parsed = parse_name(history.target)
+    targets = [query.target] if parse_name(query.target).name else []  # not a namespace
+    name = parsed.name or parsed.namespace
+    owners = {owner for kill in history.kills for owner in _find_owners(name, kill)}
+    if len(owners) == 1:
+        targets += owners
+    why = ""
+    for target in targets:
+        try:
+            return {"explanation": api.explain(ExplainQuery(target))}
+        except HTTPException as error:
+            if error.status_code not in _NAME_ERRORS:
+                raise
+            why = error.detail
+    return {"unexplained": why}
 
 
 def _find_owners(name: str, kill: Kill) -> Iterator[str]:

@@ -88,6 +88,14 @@ def test_an_unknown_kill_says_what_may_have_happened(shop: Served, kill_id: str,
     assert hint in Page(answer.text).words
 
 
+def test_why_reads_the_history_once_for_both_of_its_answers(shop: Served) -> None:
+    journal = shop.site.api.journal
+    journal.clear()
+    assert "evict" in look(shop, "/why?target=shop/Deployment/web").words
+    paths = [request.path for request in journal.requests if "chaosd-history" in request.path]
+    assert len(paths) == len(set(paths)) == 8
+
+
 def test_a_bad_annotation_is_shown_as_text(shop: Served) -> None:
     """With the reason code in words."""
     state = look(shop, "/why?target=shop/Deployment/other")
