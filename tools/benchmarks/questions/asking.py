@@ -54,8 +54,8 @@ _CLIENT = httpx.Client(
 class Cost(NamedTuple):
     """What one answer cost. ``peak`` is in MiB, and of a path it is that of the whole daemon.
 
-    ``code`` is the exit code, or the HTTP status. ``digest`` is that of an answer in JSON, without
-    its times.
+    ``code`` is the exit code, or the HTTP status, which is 0 without an answer. ``digest`` is that
+    of an answer in JSON, without its times.
     """
 
     code: int
@@ -120,7 +120,10 @@ class Installation:
         children.until(self._is_quiet, "the daemon comes to rest", _SCAN_SECONDS)
         daemon.reset_peak()
         began, cpu_before = time.monotonic(), daemon.cpu_seconds()
-        response = _CLIENT.get(daemon.url(path), headers={"Accept": "text/html"})
+        try:
+            response = _CLIENT.get(daemon.url(path), headers={"Accept": "text/html"})
+        except httpx.TransportError:  # the daemon hangs up on a request that takes too long
+            response = httpx.Response(0)
         cpu, wall = daemon.cpu_seconds() - cpu_before, time.monotonic() - began
         answer.write_bytes(response.content)
         requests, peak = self._count_daemon_requests(), daemon.memory().peak
