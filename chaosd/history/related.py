@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from datetime import datetime
 from itertools import chain
 
 from msgspec.structs import replace
 
-from chaosd.history.answer import KnownKills, read_known
+from chaosd.history.answer import KnownKills, newest_kills, read_known
 from chaosd.history.records import Kill
 from chaosd.history.store import HistoryStore
 from chaosd.k8s.meta import NODE
@@ -27,14 +28,32 @@ def read_related(
     That is the kills that name it, and those with which the rules compare them. It may read the
     history twice, so ``store`` should cache its reads. Raises CallFailed.
     """
-    ending = f'/{name}"'.lower()
+    ending = _ending_of(name)
     known = read_known(store, ledger, now, zone, containing=[ending])
     stored = list(known.kills)
-    newest = (kill for kill in known.ledger.values() if ending in to_json(kill).decode().lower())
+    if more := _find_more(stored, known.ledger.values(), ending):
+        return read_known(store, ledger, now, zone, containing={ending, *more})
+    return replace(known, kills=stored)
+
+
+def read_related_kills(store: HistoryStore, ledger: Ledger, name: str) -> Iterable[Kill]:
+    """Only the stored kills of ``read_related``. It needs no totals. Raises CallFailed."""
+    ending = _ending_of(name)
+    stored = list(store.read_kills(None, lambda _: None, [ending]))
+    if more := _find_more(stored, newest_kills(ledger).values(), ending):
+        return store.read_kills(None, lambda _: None, {ending, *more})
+    return stored
+
+
+def _ending_of(name: str) -> str:
+    return f'/{name}"'.lower()
+
+
+def _find_more(stored: Iterable[Kill], in_ledger: Iterable[Kill], ending: str) -> set[str]:
+    """The texts by which to find the other kills that these are compared with."""
+    newest = (kill for kill in in_ledger if ending in to_json(kill).decode().lower())
     texts = {text for kill in chain(stored, newest) for text in _list_series(kill, ending)}
-    if texts <= {ending}:
-        return replace(known, kills=stored)
-    return read_known(store, ledger, now, zone, containing={ending, *texts})
+    return texts - {ending}
 
 
 def _list_series(kill: Kill, ending: str) -> list[str]:

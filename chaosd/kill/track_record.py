@@ -16,7 +16,6 @@ Once its setup changes, the queue puts its retest first. The rules are pure, and
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from datetime import datetime
 from functools import cache, partial
 
@@ -40,7 +39,7 @@ from chaosd.evidence.selection.prerequisites import is_asked_for, unearned_reaso
 from chaosd.evidence.selection.queue import Change, Turns
 from chaosd.evidence.selection.standings import Standings
 from chaosd.evidence.traffic_rule import has_harm
-from chaosd.history.related import read_related
+from chaosd.history.related import read_related_kills
 from chaosd.history.store import HistoryStore
 from chaosd.interfaces import Clock
 from chaosd.k8s.meta import WorkloadKey
@@ -360,9 +359,7 @@ class QuestionRecords(TrackRecords):
 
     def _read_history(self, ledger: Ledger) -> _Stored:
         self._judged = {}
-        if self._about is not None:
-            now, name = self._clock.now(), self._about.name
-            with suppress(CallFailed):  # this needs the totals, which the daemon can do without
-                known = read_related(self._history, ledger, now, self._zone, name)
-                return _Stored([*summarize_kills(known.kills, self._zone)])
-        return super()._read_history(ledger)
+        if self._about is None:
+            return super()._read_history(ledger)
+        kills = read_related_kills(self._history, ledger, self._about.name)
+        return _Stored([*summarize_kills(kills, self._zone)])
