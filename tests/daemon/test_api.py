@@ -192,10 +192,10 @@ def asked_for(crowd: Served, target: str) -> tuple[Any, list[str]]:
 
 
 def expect_few_reads(asked: list[str]) -> None:
-    """Nothing twice. The history, which may spare a victim, has seven pieces and the totals."""
+    """Nothing twice. The history, which may spare a victim, has at most seven ConfigMaps."""
     assert len(asked) == len(set(asked))
     history = [path for path in asked if "/configmaps/chaosd-history-" in path]
-    assert len(history) <= 8
+    assert len(history) <= 7
     assert 1 < len(asked) - len(history) <= 10
 
 
