@@ -640,13 +640,17 @@ def explain(
     part_of = clusters_of(connection, configuration, key, pod)
     clusters = (key.name,) if key.kind == ETCD else part_of
     component = _component_of(connection, key, pod)
-    # A drain, a failover, and a kill in the control plane or by a plug-in may hit other workloads.
-    may_hit_others = any(it.has_role or it.target not in KINDS for it in configuration.policies)
-    if key.namespace and not (part_of or component or may_hit_others):
+    if not (part_of or component or _may_hit_others(key, configuration)):
         explainer.records = QuestionRecords(connection.history, connection.clock, key)
     policies = tuple(explainer.workload(key, pod, part_of, component))
     etcd = check_etcd_clusters(connection, configuration, now, clusters)
     return Explanation(str(key), policies, etcd, part_of=part_of)
+
+
+def _may_hit_others(key: WorkloadKey, configuration: Configuration) -> bool:
+    """Whether a kill of it may involve other workloads, as a drain, failover or plug-in does."""
+    policies = configuration.policies
+    return not key.namespace or any(it.has_role or it.target not in KINDS for it in policies)
 
 
 def _check_exists(key: WorkloadKey, connection: Connection, configuration: Configuration) -> None:
