@@ -64,6 +64,10 @@ def read_counted(chaosd: Release, *intents: str) -> list[Json] | None:
     return [shown[intent] for intent in intents] if is_counted else None
 
 
+def wait_for_counts(chaosd: Release, *intents: str) -> list[Json]:
+    return until(lambda: read_counted(chaosd, *intents), chaosd.kills, _COUNT_SECONDS)
+
+
 def errors_of_others(shown: Json) -> Mapping[str, int]:
     hurt = shown["bystanders"].get("hurt", ())
     return {other["workload"].rpartition("/")[2]: other.get("errors", 0) for other in hurt}
@@ -93,11 +97,10 @@ def kill_and_compare(cluster: Cluster, chaosd: Release) -> list[Mismatch]:
             script = ("client.py", "http", "traefik", str(port), CONTROL.name)
             clients.callback(count_errors, workload, Client(cluster, chaosd.shop, *script))
         time.sleep(_CALM_SECONDS)
-        kills = [kill(chaosd, "evict", SOUND), kill(chaosd, "crash", CRASHED)]
-        kills.append(kill(chaosd, "evict", BACKEND))
-        sound, crashed, backend = until(
-            lambda: read_counted(chaosd, *kills), chaosd.kills, _COUNT_SECONDS
-        )
+        # Alone, because another kill in its namespace would leave the cause of its errors in doubt.
+        (crashed,) = wait_for_counts(chaosd, kill(chaosd, "crash", CRASHED))
+        evictions = kill(chaosd, "evict", SOUND), kill(chaosd, "evict", BACKEND)
+        sound, backend = wait_for_counts(chaosd, *evictions)
     print(errors, sound, crashed, backend, sep="\n")
 
     # chaosd may report the errors that a sound workload really had.
