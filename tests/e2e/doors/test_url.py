@@ -66,6 +66,6 @@ def test_try_finds_the_lag_and_confirms_its_patch(play) -> None:
         if met.failed_at:
             yield Mismatch(f"after the patch, requests failed: {met.errors}", met.disturbance)
         else:
-            assert (code, answer["verdict"]["result"]) == (4, "recovered")
+            assert (code, answer["verdict"]["result"]) == (0, "survived")
 
     play(scene)
