@@ -361,8 +361,11 @@ class Api:
         if cache is None or call.body is not None:
             return with_retries(lambda: self._send_and_decode(call, into), retry, self.clock)
 
+        lists, subject = self._lists, call.subject
+        if lists and subject and subject.namespace and lists.has(subject):
+            cache = cache.of_namespace(subject.namespace)
+
         def read() -> T:
-            lists, subject = self._lists, call.subject
             if lists and subject and (body := lists.answer(subject, dict(call.query))):
                 return _decode_answer(body, into, f"{call.verb} {call.resource}")
             remaining = cache.seconds - (self.clock.boot() - cache.began) * retry.pace
@@ -529,6 +532,18 @@ class _ReadCache:
         self.began = began
         self._results: dict[Hashable, object] = {}
         self._objects = Counter[str | None]()
+        self._latest: tuple[str, _ReadCache] | None = None
+
+    def of_namespace(self, namespace: str) -> _ReadCache:
+        """A cache that lasts until another namespace is asked for.
+
+        It is for what a shared list can answer again. Decoded, that takes ten times the memory.
+        """
+        latest = self._latest
+        if latest is None or latest[0] != namespace:
+            cache = _ReadCache(self.seconds, self.began, self._max_objects)
+            latest = self._latest = namespace, cache
+        return latest[1]
 
     def get_or_read(self, resource: str, key: Hashable, read: Callable[[], T]) -> T:
         """Return or raise the cached result for ``key``; call ``read`` if there is none."""

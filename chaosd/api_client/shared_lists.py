@@ -94,6 +94,11 @@ class SharedLists:
         self._lock = Lock()
         self._last_selected: tuple[object, Sequence[int]] = None, ()
 
+    def has(self, subject: Subject) -> bool:
+        """Whether the whole objects of this kind and namespace have been listed."""
+        places = (Subject(subject.resource, place) for place in (None, subject.namespace))
+        return any(it and it.listing is not None for it in map(self._demands.get, places))
+
     def answer(self, subject: Subject, query: Mapping[str, str]) -> bytes | None:
         """The body that the API server would send; None if it has to be asked.
 

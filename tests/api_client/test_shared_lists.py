@@ -73,6 +73,20 @@ def test_the_server_decides_what_the_list_cannot() -> None:
     assert len(lab.requests()) == 3
 
 
+def test_what_a_list_can_answer_again_is_kept_for_one_namespace() -> None:
+    lab = lab_with(40)
+    api = lab.api.for_one_question().with_shared_lists(1_000, may_list_all=True)
+    read_pods(api, range(5))
+    lab.requests()
+    first = api.get(PODS, "ns-0", "pod-10", Pod)
+    assert api.get(PODS, "ns-0", "pod-10", Pod) is first
+    read_pods(api, range(11, 12))
+    again = api.get(PODS, "ns-0", "pod-10", Pod)
+    assert again == first
+    assert again is not first
+    assert not lab.requests()
+
+
 def test_a_long_list_waits_until_single_reads_have_cost_as_much() -> None:
     lab = lab_with(600)
     read_pods(sharing(lab, cheap=0), range(100))
