@@ -68,6 +68,8 @@ from chaosd.victims.workloads import WorkloadPods, pods_on, read_workload, read_
 
 DEFAULT_DEPTH = 50
 """How many workloads are checked pod by pod, unless one is named."""
+_DEEP_POLICIES = 20
+"""All policies together check as many as so many policies could. After that, each checks one."""
 _MAX_LISTED = 20_000
 """How many workloads several policies list together."""
 _SUMMARY_FACTOR = 6
@@ -196,6 +198,11 @@ class PolicyExplained(Struct, frozen=True, rename="camel"):
         """The workloads without a reason against them."""
         return tuple(workload for workload in self.workloads if workload.eligible)
 
+    @property
+    def unchecked(self) -> int:
+        """How many count as eligible, although their pods weren't checked."""
+        return self.counts.get(ELIGIBLE, 0) - sum(it.looked for it in self.eligible)
+
 
 class _Named(Struct, frozen=True):
     """The workload to explain. If ``pod`` is set, only that pod of it is explained."""
@@ -232,6 +239,7 @@ class Explainer:
     _unlisted: set[WorkloadKey] = field(default_factory=set)  # by any policy for pods
     _killable: dict[str, tuple[Policy, Candidate]] = field(default_factory=dict)  # now or later
     _sparing: Sparing = field(default_factory=Sparing)  # of the policy that is being explained
+    _looked: int = 0  # eligible workloads whose pods were checked, by all policies
     _with_data: set[str] = field(default_factory=set)  # as far as pods were examined
     _guard_checks: VictimChecks = field(init=False)
 
@@ -373,6 +381,7 @@ class Explainer:
             spare_reasons=partial(self._spare_reasons, scope),
         )
         eligible = 0
+        deep = min(self.deep, max(1, self.deep * _DEEP_POLICIES - self._looked))
         for candidate in self.targets[policy.target].candidates(scope, only.key if only else None):
             if isinstance(candidate, Unselected):
                 counts.add_unjudged(candidate)
@@ -381,13 +390,14 @@ class Explainer:
             # First the workload itself and the ledger; its pods cost further requests.
             reasons = _unique(*candidate.reasons, *checks.all_reasons(candidate, now))
             explained[candidate.key] = WorkloadExplained(candidate.key, reasons)
-            if only or (not reasons and eligible < self.deep):
+            if only or (not reasons and eligible < deep):
                 explained[candidate.key] = self._explain_pods(policy, candidate, reasons, only)
             of_pods = _without(explained[candidate.key].reasons, reasons)
             is_ruled_out = candidate.reasons or (of_pods and not is_only_unchecked(of_pods))
             if policy.target is TargetKind.POD and not is_ruled_out:
                 self._killable.setdefault(candidate.key, (policy, candidate))
             eligible += not explained[candidate.key].reasons
+        self._looked += min(eligible, deep)
 
     def _explain_pods(
         self, policy: Policy, workload: Candidate, reasons: Reasons, only: _Named | None

@@ -110,3 +110,20 @@ def test_json_counts_what_it_leaves_out_and_one_policy_is_whole(shop: Shop, tmp_
     assert among_many["counts"] == alone["counts"] == {"eligible": 1, "labelsNotSelected": 182}
     assert all(workload in alone["workloads"] for workload in among_many["workloads"])
     assert answer.json["summary"]["spared"] == 83
+
+
+def test_many_policies_share_the_checks_of_pods(shop: Shop, tmp_path: Path) -> None:
+    file = write_policies(tmp_path, "all", 22)
+    policies = ask(shop, "explain", "-o", "json", "-f", file)[0].json["policies"]
+    checked = [sum(bool(it["victims"]) for it in policy["workloads"]) for policy in policies]
+    assert checked == [50] * 20 + [1, 1]
+    (alone,) = ask(shop, "explain", "-o", "json", "-f", file, "--policy", "p21")[0].json["policies"]
+    assert sum(bool(it["victims"]) for it in alone["workloads"]) == 50
+
+
+def test_the_table_does_not_promise_what_was_not_checked(shop: Shop, tmp_path: Path) -> None:
+    text = ask(shop, "explain", "-f", write_policies(tmp_path, "by glob", 60))[0].out
+    rows = {line.split()[0]: line for line in text.splitlines() if " of 183" in line}
+    assert "  33 of 183" in rows["p1"]
+    text = ask(shop, "explain", "-f", write_policies(tmp_path, "all", 60))[0].out
+    assert text.count("up to 182 of 183") == 20
