@@ -15,7 +15,7 @@ from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import copy
 from email.utils import parsedate_to_datetime
-from functools import lru_cache
+from functools import lru_cache, partial
 from operator import attrgetter
 from threading import Lock
 from typing import Any, Generic, Protocol, Self, TypeVar, cast
@@ -59,6 +59,9 @@ _CACHED_APART = frozenset(
 )
 """Lists that all workloads of a namespace need, and that come after the long list of workloads."""
 _APART_FACTOR = 10  # these objects are small, and each workload has one
+_RECENT_NAMESPACES = 4
+_DISPLACING_OBJECTS = 250
+"""A namespace's decoded objects are dropped once so many of other namespaces have been read."""
 _SOCKET_MARGIN = 1.0
 """Seconds that the socket waits beyond the timeout that the server is given."""
 
@@ -362,12 +365,13 @@ class Api:
             return with_retries(lambda: self._send_and_decode(call, into), retry, self.clock)
 
         lists, subject = self._lists, call.subject
-        if lists and subject and subject.namespace and lists.has(subject):
-            cache = cache.of_namespace(subject.namespace)
 
-        def read() -> T:
+        def read_list_or(otherwise: Callable[[], T]) -> T:
             if lists and subject and (body := lists.answer(subject, dict(call.query))):
                 return _decode_answer(body, into, f"{call.verb} {call.resource}")
+            return otherwise()
+
+        def ask_server() -> T:
             remaining = cache.seconds - (self.clock.boot() - cache.began) * retry.pace
             if remaining <= 0:
                 raise Unanswered(f"the answer took longer than {cache.seconds:g} s")
@@ -378,7 +382,12 @@ class Api:
             )
 
         key = call.path, call.query, call.accept, cast(Hashable, into)
-        return cache.get_or_read(call.resource, key, read)
+        if lists and subject and subject.namespace and lists.has(subject):
+            # What the list can't answer, such as a name that it lacks, is kept for good.
+            ask_once = partial(cache.get_or_read, call.resource, key, ask_server)
+            recent = cache.of_namespace(subject.namespace)
+            return recent.get_or_read(call.resource, key, partial(read_list_or, ask_once))
+        return cache.get_or_read(call.resource, key, partial(read_list_or, ask_server))
 
     def _write(
         self,
@@ -532,18 +541,28 @@ class _ReadCache:
         self.began = began
         self._results: dict[Hashable, object] = {}
         self._objects = Counter[str | None]()
-        self._latest: tuple[str, _ReadCache] | None = None
+        self._recent: dict[str, _ReadCache] = {}  # by namespace, the latest first
 
     def of_namespace(self, namespace: str) -> _ReadCache:
-        """A cache that lasts until another namespace is asked for.
+        """A cache that lasts until other namespaces need the room.
 
         It is for what a shared list can answer again. Decoded, that takes ten times the memory.
+        It outlasts a few reads elsewhere, such as of chaosd's own pod or a gateway's Service.
         """
-        latest = self._latest
-        if latest is None or latest[0] != namespace:
-            cache = _ReadCache(self.seconds, self.began, self._max_objects)
-            latest = self._latest = namespace, cache
-        return latest[1]
+        earlier = self._recent
+        cache = earlier.get(namespace) or _ReadCache(self.seconds, self.began, self._max_objects)
+        recent = {namespace: cache}
+        for name, other in earlier.items():
+            objects = sum(it._count for it in recent.values())
+            if len(recent) == _RECENT_NAMESPACES or objects >= _DISPLACING_OBJECTS:
+                break
+            recent[name] = other
+        self._recent = recent  # replaced as a whole, because another thread may be reading it
+        return cache
+
+    @property
+    def _count(self) -> int:
+        return self._objects.total()
 
     def get_or_read(self, resource: str, key: Hashable, read: Callable[[], T]) -> T:
         """Return or raise the cached result for ``key``; call ``read`` if there is none."""

@@ -73,18 +73,37 @@ def test_the_server_decides_what_the_list_cannot() -> None:
     assert len(lab.requests()) == 3
 
 
-def test_what_a_list_can_answer_again_is_kept_for_one_namespace() -> None:
-    lab = lab_with(40)
+def listed_and_caching(lab: Lab) -> Api:
     api = lab.api.for_one_question().with_shared_lists(1_000, may_list_all=True)
     read_pods(api, range(5))
     lab.requests()
-    first = api.get(PODS, "ns-0", "pod-10", Pod)
-    assert api.get(PODS, "ns-0", "pod-10", Pod) is first
+    return api
+
+
+def test_what_a_list_can_answer_again_is_kept_until_another_namespace_needs_room() -> None:
+    """Between two workloads of a namespace, ``explain`` reads chaosd's own pod."""
+    lab = lab_with(600)
+    api = listed_and_caching(lab)
+    (first,) = api.pages(PODS, "ns-0", Pod)
     read_pods(api, range(11, 12))
-    again = api.get(PODS, "ns-0", "pod-10", Pod)
+    assert next(api.pages(PODS, "ns-0", Pod)) is first
+    list(api.pages(PODS, "ns-1", Pod, limit=100))
+    read_pods(api, range(13, 14))
+    (again,) = api.pages(PODS, "ns-0", Pod)
     assert again == first
     assert again is not first
     assert not lab.requests()
+
+
+def test_what_only_the_server_can_answer_is_asked_once() -> None:
+    """A tenant's pods may name owners that don't exist, and each policy looks for them."""
+    lab = lab_with(600)
+    api = listed_and_caching(lab)
+    for namespace in ("ns-0", "ns-1") * 3:
+        list(api.pages(PODS, namespace, Pod))
+        with pytest.raises(NotFound):
+            api.get(PODS, namespace, "gone", Pod)
+    assert len(lab.requests()) == 2
 
 
 def test_a_long_list_waits_until_single_reads_have_cost_as_much() -> None:
