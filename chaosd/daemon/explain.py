@@ -6,6 +6,7 @@ every check on every candidate, or on the one that was named.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Collection, Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
@@ -69,7 +70,7 @@ from chaosd.victims.workloads import WorkloadPods, pods_on, read_workload, read_
 DEFAULT_DEPTH = 50
 """How many workloads are checked pod by pod, unless one is named."""
 _DEEP_POLICIES = 20
-"""All policies together check as many as so many policies could. After that, each checks one."""
+"""The policies for one kind of target share the depth of so many. After that, each checks one."""
 _MAX_LISTED = 20_000
 """How many workloads several policies list together."""
 _SUMMARY_FACTOR = 6
@@ -239,7 +240,7 @@ class Explainer:
     _unlisted: set[WorkloadKey] = field(default_factory=set)  # by any policy for pods
     _killable: dict[str, tuple[Policy, Candidate]] = field(default_factory=dict)  # now or later
     _sparing: Sparing = field(default_factory=Sparing)  # of the policy that is being explained
-    _looked: int = 0  # eligible workloads whose pods were checked, by all policies
+    _looked: Counter[TargetKind] = field(default_factory=Counter)  # eligible, and checked in detail
     _with_data: set[str] = field(default_factory=set)  # as far as pods were examined
     _guard_checks: VictimChecks = field(init=False)
 
@@ -269,9 +270,12 @@ class Explainer:
         unread = self._killable.keys() - results.keys()
         # By name, a sample would be the first few namespaces.
         sample = sorted(unread, key=lambda name: (crc32(name.encode()), name))
+        del sample[max(0, most - len(results)) :]
+        # A namespace's workloads need the same lists, which are cached only for a while.
+        sample.sort(key=lambda name: crc32(self._killable[name][1].workload.namespace.encode()))
         began = self.clock.now()
         with suppress(CallFailed):
-            for name in sample[: max(0, most - len(results))]:
+            for name in sample:
                 if (self.clock.now() - began).total_seconds() > _MAX_SUMMARY_SECONDS:
                     break
                 if best := self._foresee(*self._killable[name]):
@@ -351,7 +355,9 @@ class Explainer:
         """A single policy lists all. Several share ``_MAX_LISTED``, or memory would be squared."""
         most = _MAX_LISTED // len(self._policies)
         if len(self._policies) > 1 and len(workloads) > most:
-            ranked = sorted(workloads, key=lambda it: (not it.looked, it.rank, it.workload))
+            ranked = sorted(
+                workloads, key=lambda it: (not it.victims, not it.looked, it.rank, it.workload)
+            )
             workloads = ranked[:most]
             if policy.target is TargetKind.POD:
                 self._unlisted.update(WorkloadKey.parse(it.workload) for it in ranked[most:])
@@ -381,7 +387,7 @@ class Explainer:
             spare_reasons=partial(self._spare_reasons, scope),
         )
         eligible = 0
-        deep = min(self.deep, max(1, self.deep * _DEEP_POLICIES - self._looked))
+        deep = min(self.deep, max(1, self.deep * _DEEP_POLICIES - self._looked[policy.target]))
         for candidate in self.targets[policy.target].candidates(scope, only.key if only else None):
             if isinstance(candidate, Unselected):
                 counts.add_unjudged(candidate)
@@ -389,15 +395,17 @@ class Explainer:
                 continue
             # First the workload itself and the ledger; its pods cost further requests.
             reasons = _unique(*candidate.reasons, *checks.all_reasons(candidate, now))
-            explained[candidate.key] = WorkloadExplained(candidate.key, reasons)
-            if only or (not reasons and eligible < deep):
+            is_detailed = only or (not reasons and eligible < deep)
+            if reasons or not is_detailed:  # or it would stay eligible if its pods are unreadable
+                explained[candidate.key] = WorkloadExplained(candidate.key, reasons)
+            if is_detailed:
                 explained[candidate.key] = self._explain_pods(policy, candidate, reasons, only)
             of_pods = _without(explained[candidate.key].reasons, reasons)
             is_ruled_out = candidate.reasons or (of_pods and not is_only_unchecked(of_pods))
             if policy.target is TargetKind.POD and not is_ruled_out:
                 self._killable.setdefault(candidate.key, (policy, candidate))
             eligible += not explained[candidate.key].reasons
-        self._looked += min(eligible, deep)
+        self._looked[policy.target] += min(eligible, deep)
 
     def _explain_pods(
         self, policy: Policy, workload: Candidate, reasons: Reasons, only: _Named | None

@@ -2,22 +2,25 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from datetime import timedelta
+from itertools import groupby
 
 import pytest
 
 from chaosd.config.model import Configuration
-from chaosd.daemon.explain import PolicyExplained, explain
+from chaosd.daemon.explain import Explainer, PolicyExplained, explain
 from chaosd.daemon.wiring import Connection
 from chaosd.kill.survey import survey
 from chaosd.ledger.ledger import Ledger
 from chaosd.loading.load import load_text
+from chaosd.outputs.pages.page import text as render
 from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.target import Scope
 from tests.measure.kills import PROBED, web
 from tests.support import scenarios
-from tests.support.sandbox import Denial
+from tests.support.sandbox import Denial, Rule
 from tests.support.scenes.scene import Scene, configured, policy
 
 POLICIES = """
@@ -131,3 +134,64 @@ def test_a_workload_with_one_selected_pod_counts_as_selected(scene: Scene) -> No
     (without,) = ask("team-1/StatefulSet/db4").workloads
     assert (with_primary.is_selected, without.is_selected) == (True, False)
     assert ask("").counts["disruptionBudget"] == 1
+
+
+def test_the_summary_reads_one_namespace_after_the_other(scene: Scene) -> None:
+    """Each return to a namespace would decode all its Services again."""
+    configuration = load(POLICIES)
+    daemon = scene.leader(without=("plan",)).connection
+    journal = scene.sandbox.journal
+    journal.clear()
+    explain("", daemon, configuration, Ledger(), {"all": ()}, {}, deep=3)
+    paths = [it.path for it in journal.requests if re.search("team.*/endpointslices", it.path)]
+    assert len(paths) > len(set(paths)) > 1
+    assert len(list(groupby(paths))) <= len(set(paths)) + 2  # two of them precede the summary
+
+
+def test_policies_for_pods_leave_the_nodes_their_checks(scene: Scene) -> None:
+    """Most reasons against a node are only found in detail."""
+    lines = (
+        f"  - {{name: p{number}, target: pod, action: evict, schedule: {{every: 1h}}}}\n"
+        for number in range(21)
+    )
+    configuration = load(f"policies:\n{''.join(lines)}{NODES}")
+    with scene.cluster.backdated(timedelta(days=1)):
+        for number in range(6):
+            scenarios.node(scene.cluster, f"spare-{number}", labels={"chaosd.io/enabled": "true"})
+    command = scene.leader(without=("plan",)).connection.for_command(configuration)
+
+    def ask(*names: str) -> tuple[PolicyExplained, ...]:
+        against = dict.fromkeys(names, ())
+        return explain("", command, configuration, Ledger(), against, {}, deep=3).policies
+
+    *_, last_for_pods, drain = ask(*(each.name for each in configuration.policies))
+    assert sum(bool(it.victims) for it in last_for_pods.workloads) == 1
+    assert sum(bool(it.victims) for it in drain.workloads) == 3
+    assert (drain,) == ask("drain")
+
+
+@pytest.mark.parametrize("target", ["", "shop/Deployment/web"])
+def test_a_workload_whose_check_failed_is_not_eligible(scene: Scene, target: str) -> None:
+    daemon = scene.leader(without=("plan",)).connection
+    scene.sandbox.api.faults.add(Rule("status", path="/poddisruptionbudgets", status=500))
+    answer = explain(target, daemon, load(POLICIES), Ledger(), {"all": ()}, {})
+    (explained,) = answer.policies
+    assert "500" in explained.unread
+    assert not explained.eligible
+    assert "can kill now" not in render(
+        "explain.txt", scene.now(), "UTC", {"explanation": answer, "etcd": ()}
+    )
+
+
+def test_a_list_that_is_cut_keeps_the_victim(scene: Scene) -> None:
+    """Otherwise the table would say that the policy can't kill."""
+    scenarios.pdb(scene.cluster, "shop", "web", min_available=2)
+    scene.settle()
+    daemon = scene.leader(without=("plan",)).connection
+    configuration = load(POLICIES)
+    crowded = replace(configuration, policies=configuration.policies[:1] * 20_000)
+    explainer = Explainer(
+        crowded, daemon.targets, daemon.guards, Ledger(), {"all": ()}, daemon.clock
+    )
+    (listed,) = next(explainer.everything()).workloads
+    assert listed.victims
