@@ -109,6 +109,10 @@ class Daemon:
         ]
         return [record for record in records if record.get("event") == event]
 
+    def has_logged_outlook(self) -> bool:
+        """Whether the surveys of its start are over."""
+        return "Candidates now" in self._log.read_text(errors="replace")
+
     def dry_runs(self, policy: str = "") -> int:
         """Count the dry runs of all policies, or of one. Late attempts don't count."""
         records = [

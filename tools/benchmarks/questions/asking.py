@@ -95,6 +95,8 @@ class Installation:
         """Run the daemon, from the moment that it has the findings of a nightly scan."""
         with self._daemon as daemon:
             children.until(lambda: daemon.ask("risks")["zones"], daemon, _SCAN_SECONDS, every=1)
+            # On a busy machine, it can seem at rest in the middle of these surveys.
+            children.until(daemon.has_logged_outlook, daemon, _SCAN_SECONDS, every=1)
             yield
 
     def run(self, command: str, answer: Path) -> Cost:
