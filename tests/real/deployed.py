@@ -195,8 +195,10 @@ class Deployed:
         return sorted(names) if len(names) == wanted["replicas"] else []
 
     def _own_pods(self) -> list[Json]:
-        result = self.home.admin.ok("GET", self.home.path("pods"))["items"]
-        return [pod for pod in result if pod["status"].get("phase") == "Running"]
+        # The pod of the chart's cleanup Job may run first, and has another environment.
+        pods = self.home.admin.ok("GET", self.home.path("pods"))["items"]
+        replicas = (pod for pod in pods if "pod-template-hash" in pod["metadata"]["labels"])
+        return [pod for pod in replicas if pod["status"].get("phase") == "Running"]
 
     # ---- running
 
