@@ -197,7 +197,7 @@ class Deployed:
     def _own_pods(self) -> list[Json]:
         # The pod of the chart's cleanup Job may run first, and has another environment.
         pods = self.home.admin.ok("GET", self.home.path("pods"))["items"]
-        replicas = (pod for pod in pods if "pod-template-hash" in pod["metadata"]["labels"])
+        replicas = (it for it in pods if "pod-template-hash" in it["metadata"].get("labels", ()))
         return [pod for pod in replicas if pod["status"].get("phase") == "Running"]
 
     # ---- running
