@@ -10,6 +10,7 @@ from typing import Any, ClassVar
 import pytest
 
 from chaosd.evidence.assessment import assess_intent
+from chaosd.ledger.ledger import Result
 from chaosd.ledger.shown import Method, Served
 from chaosd.sandbox import elections
 from chaosd.sandbox.cluster import Cluster
@@ -169,7 +170,7 @@ def veto_the_workload(cluster: Cluster) -> None:
     [
         (EVICT, switch_selector, "the selector of Service web changed"),
         (EVICT, veto_the_workload, "was vetoed"),
-        (FREEZE.replace("24s", "10s"), switch_selector, "the selector of Service web changed"),
+        (FREEZE, switch_selector, "the selector of Service web changed"),
     ],
     ids=["selector", "veto", "selector in a freeze"],
 )
@@ -184,6 +185,8 @@ def test_a_check_stops_without_a_verdict_when_its_service_or_the_consent_changes
     kills = Kills(tmp_path, fill, keys, Counting)
     with kills.site, kills.daemon:
         kills.attempt()
+        # A freeze that is called off before its helper has reported has no check.
+        kills.site.until(lambda: kills.site.intents(result=Result.KILLED))
         change(kills.site.cluster)
         (intent,) = kills.site.until(lambda: [i for i in kills.site.intents() if i.shown.checks])
     check = intent.shown.checks[WEB]
