@@ -160,7 +160,7 @@ def _listen(host: str, port: int) -> socket.socket:
 
 
 class _Connection(H11Protocol):
-    """A connection that is closed after ``seconds``, or after ``silent`` seconds without a request.
+    """A connection that gets ``silent`` seconds for its first request, and ``seconds`` per answer.
 
     By itself, uvicorn waits forever for a request, and for a client that doesn't read. If there are
     too many connections, the oldest is closed, so that a new one is always served.
@@ -175,10 +175,7 @@ class _Connection(H11Protocol):
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
         super().connection_made(transport)
-        self._timers = [
-            self.loop.call_later(self._silent, self._close_if_silent),
-            self.loop.call_later(self._seconds, transport.abort),
-        ]
+        self._restart_timers()
         connections = cast(set[_Connection], self.connections)
         if len(connections) > _MAX_CONNECTIONS:
             _logger.warning(
@@ -188,11 +185,26 @@ class _Connection(H11Protocol):
             connections.discard(oldest)
             oldest.transport.abort()
 
+    def on_response_complete(self) -> None:
+        if not self.transport.is_closing():
+            self._restart_timers()
+        super().on_response_complete()
+
     def connection_lost(self, exc: Exception | None) -> None:
         # On Python 3.11, `abort` raises if the transport was closed with data left to send.
+        self._cancel_timers()
+        super().connection_lost(exc)
+
+    def _restart_timers(self) -> None:
+        self._cancel_timers()
+        self._timers = [
+            self.loop.call_later(self._silent, self._close_if_silent),
+            self.loop.call_later(self._seconds, self.transport.abort),
+        ]
+
+    def _cancel_timers(self) -> None:
         for timer in self._timers:
             timer.cancel()
-        super().connection_lost(exc)
 
     def _close_if_silent(self) -> None:
         if getattr(self, "cycle", None) is None:  # there is one from the first request on
@@ -211,8 +223,8 @@ def serve(
 ) -> HttpServer:
     """Start an HTTP server for untrusted clients. Raises OSError.
 
-    Each client has ``silent`` seconds to send a request, and ``seconds`` in total. ``sockets`` are
-    from an earlier :func:`listen`.
+    Each client has ``silent`` seconds to send a request, and ``seconds`` for each answer.
+    ``sockets`` are from an earlier :func:`listen`.
     """
     sockets = sockets or listen(host, port)
     app = application(answers, names)

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
+from http.client import HTTPConnection
+from select import select
 
 import httpx
 import pytest
@@ -191,6 +193,22 @@ def test_a_client_that_does_not_read_is_disconnected(told: Told) -> None:
         client.sendall(b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n")
         client.recv(1)
     client.close()
+
+
+@pytest.mark.slow
+def test_a_client_that_keeps_asking_on_one_connection_loses_no_answer(told: Told) -> None:
+    """It asks until a connection that was opened later has run out of time."""
+    with (
+        serving(told, seconds=4) as server,
+        closing(HTTPConnection(*where(server), timeout=60)) as client,
+    ):
+        client.connect()
+        with socket.create_connection(where(server)) as later:
+            is_over = False
+            while not is_over:
+                is_over = bool(select([later], [], [], 0.05)[0])
+                client.request("GET", "/healthz")
+                assert client.getresponse().read() == b"ok\n"
 
 
 def test_localhost_means_ipv4_and_ipv6_loopback(told: Told) -> None:
