@@ -26,7 +26,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.calls import CallFailed, Conflict, Forbidden
+from chaosd.calls import CallFailed, Conflict
 from chaosd.kill.context import Context
 from chaosd.kill.own_obstacles import find_obstacles
 from chaosd.kill.state import LastAttempt, Obstacles
@@ -218,10 +218,7 @@ class Lead:
         """Whether a history exists, readable or not. Raises CallFailed if that is unknown."""
         history = self._context.history
         damage: list[str] = []
-        try:
-            has_records = history.sums(damage.append) or any(history.kills(damage.append))
-        except Forbidden:
-            return False  # the permission is optional, and without it chaosd writes no history
+        has_records = history.sums(damage.append) or any(history.kills(damage.append))
         return bool(has_records or damage)
 
     def _trust_ledger(self, lease: Document, uid: str) -> Document:

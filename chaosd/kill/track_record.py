@@ -298,16 +298,18 @@ class TrackRecords:
     def _read_for(self, policy: Policy, ledger: Ledger) -> _Stored:
         """Return the history, which may spare a victim under any policy. Raises CallFailed.
 
-        Without ``after`` and ``spareFailed``, the last copy will do. So will the ledger alone, for
-        a command whose user may not read the history. The daemon kills nothing without that.
+        Without ``after`` and ``spareFailed``, the last copy will do.
         """
         try:
             return self._read(ledger, is_required=True)
         except CallFailed as error:
-            may_go_on = self._stored.last is not None or isinstance(error, Forbidden)
-            if policy.after or policy.spare_failed or not may_go_on:
+            if policy.after or policy.spare_failed or (stored := self._fall_back(error)) is None:
                 raise
-            return self._stored.last or _Stored()
+            return stored
+
+    def _fall_back(self, _: CallFailed) -> _Stored | None:
+        """What stands in for a history that can't be read, if anything does."""
+        return self._stored.last
 
     def _read(self, ledger: Ledger, *, is_required: bool) -> _Stored:
         """Return the history. If it is unreadable, raise CallFailed or use the last one."""
@@ -356,6 +358,10 @@ class QuestionRecords(TrackRecords):
         if dry_run not in self._judged:
             self._judged[dry_run] = super()._judge(stored, ledger, now, dry_run=dry_run)
         return self._judged[dry_run]
+
+    def _fall_back(self, error: CallFailed) -> _Stored | None:
+        """A question kills nothing, so the ledger will do if its user may not read the history."""
+        return self._stored.last or (_Stored() if isinstance(error, Forbidden) else None)
 
     def _read_history(self, ledger: Ledger) -> _Stored:
         self._judged = {}

@@ -26,7 +26,7 @@ class EarlierKills:
             try:
                 known = KnownKills(newest_kills(ledger), self._history.kills(lambda _: None), None)
                 self._kills[key] = [kill for kill in known.all() if workload in kill.workloads]
-            except Forbidden:  # the permission is optional
+            except Forbidden:  # waiting wouldn't help, and the message must go out
                 self._kills[key] = ()
             except CallFailed:  # bad news must not wait for the history
                 return None

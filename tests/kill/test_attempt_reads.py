@@ -59,9 +59,6 @@ def test_any_read_that_fails_stops_the_attempt(error: str, workload: str) -> Non
         scene.asked()
         ended = process.attempt(workload=workload)
         where = f"{error} at read {number}, {failing.verb} {failing.path}"
-        if error == "403" and HISTORY in failing.path:  # that permission is optional
-            assert ended.result == "killed", where
-            continue
         assert ended.result == SKIPPED, where
         assert codes(ended) & {Code.UNREADABLE, Code.FORBIDDEN}, where
         assert all(reason.detail for reason in ended.reasons), where

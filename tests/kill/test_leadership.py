@@ -165,20 +165,15 @@ def test_a_history_without_ledger_and_lease_is_not_a_first_start(left: str) -> N
     assert second.attempt().result == "killed"
 
 
-def test_no_ledger_is_made_until_the_history_could_be_read() -> None:
+@pytest.mark.parametrize("status", [403, 500])
+def test_no_ledger_is_made_until_the_history_could_be_read(status: int) -> None:
     """An error doesn't say that there is no history."""
     scene = lost_while_no_daemon_ran()
-    scene.fault(do="status", status=500, verbs=("get",), path="chaosd-history", count=20)
+    scene.fault(do="status", status=status, verbs=("get",), path="chaosd-history", count=20)
     scene.process("b").start()
     assert ledger_uid(scene) == ""
     scene.run(120)
     assert scene.ledger().halt is not None
-
-
-def test_a_first_start_needs_no_permission_to_read_the_history() -> None:
-    scene = Scene(fill=on.shop)
-    scene.fault(do="status", status=403, path="chaosd-history")
-    assert scene.leader().attempt().result == "killed"
 
 
 def test_a_deleted_lease_is_recreated_and_names_the_same_ledger() -> None:
