@@ -47,10 +47,12 @@ from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import (
     HALT_ANNOTATION,
     LEDGER_UID,
+    Document,
     LedgerNewer,
     LedgerStore,
     LedgerUnusable,
 )
+from chaosd.reasons import Code
 
 if TYPE_CHECKING:
     from chaosd.config.model import Configuration, Policy
@@ -164,7 +166,11 @@ class Session:
         has_ledger_uid = bool(lease and lease.annotations.get(LEDGER_UID))
         if has_ledger_uid or access.ledger.read() is not None:
             return Failed(f"{error}; nothing new is killed until this is fixed")
-        advice = self._point_to_default() or "if it runs in another one, name it with --namespace"
+        advice = (
+            self._point_to_default()
+            or _find_missing_permission(lease)
+            or "if it runs in another one, name it with --namespace"
+        )
         return NotStarted(
             f"chaosd has not started in namespace {access.namespace}, there is no ledger: {advice}"
         )
@@ -336,6 +342,14 @@ class Session:
 
 class NotStarted(Failed):
     """chaosd has never started in this namespace, so there is no ledger."""
+
+
+def _find_missing_permission(lease: Document | None) -> str | None:
+    """The first permission that the Lease's holder lacks, with the command that grants it."""
+    from chaosd.kill.lead import ACTIVITY, Activity  # noqa: PLC0415
+
+    reasons = Activity.read(lease.annotations.get(ACTIVITY)).obstacles.of_all if lease else ()
+    return next((reason.detail for reason in reasons if reason.code is Code.FORBIDDEN), None)
 
 
 def command(function: Callable[..., None]) -> Callable[..., None]:

@@ -34,7 +34,7 @@ from chaosd.ledger.rules import Refusal
 from chaosd.ledger.rules import lead as begin_term
 from chaosd.ledger.store import LEDGER_UID, Document, LedgerLost, LedgerUnusable
 from chaosd.probes.judge import Answer
-from chaosd.reasons import Reason
+from chaosd.reasons import Code, Reason
 
 ACTIVITY = "chaosd.io/activity"
 """An annotation of the Lease: what its holder did and will do, for standbys and commands."""
@@ -160,6 +160,10 @@ class Lead:
         fingerprint = context.loaded.fingerprint
         configuration = context.loaded.configuration
         names = tuple(policy.name for policy in configuration.policies) if configuration else None
+        # Before its term, a process may not have finished its first checks. But a denied permission
+        # is certain, and may be why it has no ledger.
+        missing = context.preflight.missing_permissions
+        is_checked = context.leader.entry or any(it.code is Code.FORBIDDEN for it in missing)
         activity = Activity(
             context.work.attempts,
             context.plan.next_slots,
@@ -167,8 +171,7 @@ class Lead:
             fingerprint,
             names,
             context.lag,
-            # Before its term, a process may not have finished its first checks.
-            find_obstacles(context) if context.leader.entry else Obstacles(),
+            find_obstacles(context) if is_checked else Obstacles(),
         )
         return activity.text()
 
