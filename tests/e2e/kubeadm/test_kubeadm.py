@@ -164,9 +164,12 @@ def test_the_leading_controller_manager_is_replaced(extended: Release, nodes: Co
     before, holder = nodes.restarts(MANAGER), read_holder()
     with writing(nodes) as gaps:
         verdict = kill(extended, MANAGER)
-    assert restarted(nodes, MANAGER, before) == [holder.partition("_")[0]]
-    assert read_holder() != holder
-    assert verdict["summary"].startswith("SURVIVED")
+    victim, successor = holder.partition("_")[0], read_holder()
+    assert restarted(nodes, MANAGER, before) == [victim]
+    assert successor != holder
+    # Its container restarts before the Lease expires, so it may win again. That tests no failover.
+    leads_again = successor.partition("_")[0] == victim
+    assert verdict["summary"].startswith("RECOVERED" if leads_again else "SURVIVED")
     assert verdict["failoverSeconds"] > 0
     assert max(gaps.values()) < LIMIT
 
