@@ -29,6 +29,8 @@ from tests.support.tables import named_rows
 
 SPAN = Span(reserved=5, began=10, ended=50, allowed=60)
 NEVER = 1000
+# For tests that change the cluster during the cut: on a busy machine, they may stall for seconds.
+LONG_CUT = EVICT.replace("evict", "cut, hold: 20s")
 
 
 def watch(unready=(), failing=(), killed=NEVER, restarted=NEVER, unread=(), until=400):
@@ -202,7 +204,7 @@ def test_a_gap_from_failed_reads_is_not_put_on_chaosds_cpu(tmp_path):
 @pytest.mark.slow
 def test_the_kubelets_event_tells_why_a_container_restarted_during_a_cut(tmp_path):
     fill = web(2, PROBED, notes={"chaosd.io/cut": "dns"})
-    kills = Kills(tmp_path, fill, EVICT.replace("evict", "cut, hold: 12s"))
+    kills = Kills(tmp_path, fill, LONG_CUT)
     site = kills.site
     with site, kills.daemon:
         kills.attempt()
@@ -218,7 +220,7 @@ def test_the_kubelets_event_tells_why_a_container_restarted_during_a_cut(tmp_pat
             pod["status"]["containerStatuses"][0]["restartCount"] += 1
         (intent,) = site.until(lambda: [each for each in site.intents() if each.shown.cut_pod])
     assert [each.key for each in intent.shown.weaknesses] == ["livenessNeedsDependency(dns)"]
-    assert (intent.shown.cut_pod.restarts, intent.cut.seconds) == (1, 12)
+    assert (intent.shown.cut_pod.restarts, intent.cut.seconds) == (1, 20)
 
 
 @pytest.mark.slow
@@ -247,7 +249,7 @@ def test_a_cut_without_packets_says_that_its_path_could_not_be_requested(tmp_pat
 )
 def test_a_cut_without_packets_says_what_stopped_its_requests(tmp_path, before, during, why):
     fill = web(2, PROBED, {WHEN_CUT: "unused"}, PATH | {"chaosd.io/cut": "dns"} | before)
-    kills = Kills(tmp_path, fill, EVICT.replace("evict", "cut, hold: 12s"))
+    kills = Kills(tmp_path, fill, LONG_CUT)
     site = kills.site
     with site, kills.daemon:
         kills.attempt()
