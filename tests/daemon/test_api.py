@@ -465,9 +465,10 @@ def test_pages_of_one_policy_or_year(shop: Served, path: str, status: int, words
 
 
 def test_a_history_that_cannot_be_read_is_not_shown_as_no_kills(tmp_path: Path) -> None:
-    faults = Faults([Rule("status", verbs=("get",), path="chaosd-history", status=403)])
+    faults = Faults()
     with served(tmp_path, faults=faults) as daemon:
-        daemon.ready()
+        daemon.ready()  # first, because no ledger is made while the history can't be read
+        faults.add(Rule("status", verbs=("get",), path="chaosd-history", status=403))
         problem(daemon.get("/api/v1/days"), 502)
         page = daemon.html("/calendar")
     assert "Past kills are not known" in page
