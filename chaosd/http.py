@@ -46,6 +46,7 @@ _MAX_IDLE_CONNECTIONS = 8
 _MAX_MESSAGE_LENGTH = 200
 _CHUNK_BYTES = 64 << 10
 _MAX_PASSWORD_BYTES = 64 << 10
+_SHARED_MEMORY = "/dev/shm"  # noqa: S108 - tempfile makes the file, for its owner alone
 _CERTIFICATE_ALERT = re.compile("ALERT.*(CERTIFICATE|UNKNOWN_CA)")
 """OpenSSL's reason codes for a peer that rejects our certificate."""
 
@@ -457,8 +458,9 @@ def as_file(content: bytes) -> Iterator[str]:
             file.write(content)
             file.flush()
             yield f"/proc/self/fd/{file.fileno()}"
-    else:  # macOS
-        with tempfile.NamedTemporaryFile() as named:
+    else:  # macOS, and conda-forge's Python on Linux
+        folder = _SHARED_MEMORY if os.access(_SHARED_MEMORY, os.W_OK) else None
+        with tempfile.NamedTemporaryFile(dir=folder) as named:
             named.write(content)
             named.flush()
             yield named.name

@@ -124,7 +124,8 @@ def test_embedded_certificates_are_never_written_to_disk() -> None:
     """The root file system of chaosd's pod is read-only."""
     with as_file(b"x") as name:
         assert Path(name).read_bytes() == b"x"
-        assert os.readlink(name).startswith("/memfd:") or sys.platform != "linux"
+        in_memory = os.path.realpath(name).startswith(("/memfd:", "/dev/shm/"))
+        assert in_memory or sys.platform != "linux"
 
 
 # ---- credential plugins
