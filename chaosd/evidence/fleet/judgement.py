@@ -304,7 +304,7 @@ class _Kills:
 
     def of(self, workload: str) -> Sequence[WorkloadAssessment]:
         # A lookup assesses kills, and `get` would turn a bug's KeyError into "untested".
-        return self.assessments[workload] if workload in self.assessments else ()  # noqa: SIM401
+        return self.assessments[workload] if workload in self.assessments else ()
 
     def has_setup(self, workload: str) -> bool:
         """Whether a kill has recorded the workload's setup."""

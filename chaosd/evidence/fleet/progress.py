@@ -170,7 +170,7 @@ class Progress:
     ) -> Progress:
         """Follow one workload through those of the kills that hit it, and still count."""
         assessments = RecentAssessments((kill for kill in kills if workload in kill.workloads), now)
-        return cls(assessments[workload] if workload in assessments else (), setup, withdrawals)  # noqa: SIM401
+        return cls(assessments[workload] if workload in assessments else (), setup, withdrawals)
 
     def standing_of_failure(self, kind: FailureKind, subject: str | None = None) -> Standing:
         """Judge its failures of one kind. Without a ``subject``, any dependency counts."""
