@@ -1,7 +1,7 @@
 // What the tests against a real Kubernetes need, built by `make tools`. Nothing of it is shipped.
 module chaosd/tools
 
-go 1.26.0
+go 1.27.0
 
 godebug default=go1.26
 

@@ -1,7 +1,7 @@
 // The other controllers that tests/neighbours runs, built by `tools/build.sh neighbours`. Nothing of it is shipped.
 module chaosd/tools/neighbours
 
-go 1.26.6
+go 1.27.0
 
 tool (
 	sigs.k8s.io/descheduler/cmd/descheduler
