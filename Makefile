@@ -4,14 +4,14 @@ VENV := .venv
 BIN := $(VENV)/bin
 READY := $(VENV)/.ready
 LOCK_VENV := $(VENV)-lock
-LOCK_WITH := uv==0.13.9
+LOCK_WITH := uv==0.14.1
 AUDIT_WITH := pip-audit==2.10.1
 WORKERS ?= 2
 
 # The first Python that starts (a version manager's shim may be there and fail), is new enough,
 # and, if there is one, can make virtual environments. `make PYTHON=...` names another.
 PYTHON ?= $(shell for need in ensurepip sys; do \
-	for python in python3 python3.13 python3.12 python3.11; do \
+	for python in python3.15 python3 python3.14 python3.13 python3.12 python3.11; do \
 	"$$python" -c "import sys, $$need; sys.exit(sys.version_info < (3, 11))" >/dev/null 2>&1 \
 	&& { echo "$$python"; exit; }; done; done)
 
@@ -57,10 +57,8 @@ tests: $(READY) ## Run the quick tests (WORKERS=2 for two cores)
 test-slow: $(READY) ## Run the tests that need real time or a long simulation
 	$(BIN)/pytest -q -m slow -n $$((2 * $(WORKERS))) --dist worksteal --timeout 900
 
-WALKS_PYTHON ?= $(BIN)/python
-
 walks: $(READY) ## Let every request go wrong in every way, and more random weeks pass (minutes)
-	$(WALKS_PYTHON) -m pytest -q --walks -n $(WORKERS) --dist worksteal --timeout 5400 tests/years
+	$(BIN)/pytest -q --walks -n $(WORKERS) --dist worksteal --timeout 5400 tests/years
 
 planted: $(READY) ## Plant bugs into a copy of the code, and check that the tests catch each one
 	$(BIN)/python -m tests.planted
@@ -213,7 +211,7 @@ venv: $(READY) ## Create .venv
 
 find-python:
 	@test -n "$(PYTHON)" || { \
-		echo "chaosd needs Python 3.11 or newer; none of python3, python3.13, python3.12, python3.11 is."; \
+		echo "chaosd needs Python 3.11 or newer, and found none on the PATH."; \
 		echo "Install one (Debian, Ubuntu: apt-get install python3 python3-venv), or say make PYTHON=/path/to/python."; \
 		exit 1; } >&2
 	@"$(PYTHON)" -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { \

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, settings, strategies
+from hypothesis import HealthCheck, given, settings, strategies
 
 from tests.support.summary import Summary
 
@@ -58,6 +58,9 @@ def pytest_collection_finish(session: pytest.Session) -> None:
         # `make test` collects first. In a fresh clone, Hypothesis needs seconds for its table of
         # Unicode, for which some test would be called slow.
         strategies.text().validate()
+    # At its first test, Hypothesis asks the collector what refers to its generator of random
+    # numbers, and warns if that is frozen.
+    given(strategies.none())(lambda _: None)()
     gc.freeze()  # else the collector walks all modules and tests again and again
 
 

@@ -32,7 +32,7 @@ jobs:
       - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
         with:
           # The oldest that chaosd supports, and the image's.
-          python-version: ${{ matrix.suite == 'test-newcomer' && '3.11' || '3.13' }}
+          python-version: ${{ matrix.suite == 'test-newcomer' && '3.11' || '3.15' }}
       # Only tests use this cache. The jobs that publish a release have none.
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:

@@ -29,7 +29,7 @@ from tests.support.missing import lacks
 
 DOCKERFILE = ROOT / "Dockerfile"
 USER = 65532
-INSTALLERS = ("bin/pip3", "lib/python3.13/ensurepip", "lib/python3.13/site-packages/pip")
+INSTALLERS = ("bin/pip3", "lib/python3.15/ensurepip", "lib/python3.15/site-packages/pip")
 """What the base image has below /usr/local, and this one must not have."""
 NOBODY = (
     *("unshare", "--user", "--map-root-user", "--mount", "sh", "-c"),

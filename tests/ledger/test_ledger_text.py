@@ -56,7 +56,8 @@ def test_lone_surrogates_do_not_stop_a_halt() -> None:
         "YAML": ("version: 1", "malformed"),
         "cut short": (encode(led())[:-1], "truncated"),
         "deep array": ("[" * 100_000, "Expected `object`"),
-        "deep version": ('{"version":' + "[" * 100_000, "nested too deeply"),
+        # From Python 3.14 on, only the size of the stack limits the depth.
+        "deep version": ('{"version":' + "[" * 1_000_000, "nested too deeply"),
         "no sections": (
             "{}",
             "it lacks version, revision, halt, paused, leader, intents, outcomes, ",

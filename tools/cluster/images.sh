@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Builds a Dockerfile without Docker or a registry. In the place of python:3.13-slim it uses a base
+# Builds a Dockerfile without Docker or a registry. In the place of python:3.15-slim it uses a base
 # image that it makes from Debian's packages and the Python of .venv. Needs root and Debian.
 #
 #   images.sh FOLDER NAME:TAG ARCHIVE [OPTION...]    builds FOLDER/Dockerfile into an OCI archive
 #
-# That Python must be Debian's, or compiled on this Debian as by pyenv. conda-forge's lacks
-# os.pidfd_open, which the helper pod needs. Layers are kept in .tools/cluster/images.
+# That Python must be Debian's, conda-forge's, or compiled on this Debian as by pyenv. Layers are
+# kept in .tools/cluster/images.
 set -euo pipefail
 (($# >= 3)) || { echo "usage: images.sh FOLDER NAME:TAG ARCHIVE [OPTION...]" >&2; exit 2; }
 # In a mount namespace of its own, so that its mounts end with it.
@@ -37,6 +37,16 @@ build_base() {
     # As in the official image, which has no tests and no compiled standard library.
     tar -C "$PREFIX" -c --exclude={__pycache__,test,'*.a','site-packages/*'} --exclude='lib2to3/tests' bin lib |
       tar -C "$root/usr/local" -x
+    if "$PYTHON" -VV | grep -q conda-forge; then
+      # It finds its own libraries beside it, and Debian's programs must not load them.
+      rm "$root/etc/ld.so.conf.d/libc.conf"
+      # It looks for CAs and time zones where it was installed.
+      local installed
+      installed=$root$(realpath "$PREFIX")
+      mkdir -p "$installed/"{ssl,share}
+      ln -s /etc/ssl/certs/ca-certificates.crt "$installed/ssl/cert.pem"
+      ln -s /usr/share/zoneinfo "$installed/share/zoneinfo"
+    fi
     chroot "$root" sh -c 'ldconfig && /usr/local/bin/python3 -Bm ensurepip --default-pip'
     ln -sf python3 "$root/usr/local/bin/python"
     find "$root/usr/local" -name __pycache__ -prune -exec rm -rf {} +

@@ -40,7 +40,7 @@ VARIABLES = {
 }
 SHORT = timedelta(minutes=30)
 PROGRAMS = {
-    "npm": "NO NODE: install Node.js 20 or newer (https://nodejs.org)",
+    "npm": "NO NODE: install Node.js 26 or newer (https://nodejs.org)",
     "prometheus": "NO PROMETHEUS: install it (Debian, Ubuntu: apt-get install prometheus)",
     "promtool": "NO PROMTOOL: it comes with Prometheus",
 }

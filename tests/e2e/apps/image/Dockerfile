@@ -1,5 +1,5 @@
 # The applications of tests/e2e/apps: Celery with Redis, and Django with gunicorn.
-ARG BASE=python:3.13-slim@sha256:e48f59cdba69a3cbd9ed2cf0f348d90d45a8d350d98134cf1070bc106ee9ed90
+ARG BASE=python:3.15-slim@sha256:65a65fc7b30b06cb6df4930fd4650697cb23f4c2698ab81fc87e4b031bc36928
 
 FROM ${BASE}
 RUN apt-get update -qq \
