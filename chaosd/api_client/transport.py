@@ -259,11 +259,13 @@ class ApiServer:
 
     def _resolve_context(self) -> ResolvedContext:
         """Choose the cluster and the user, from the kubeconfigs or from the pod."""
-        files = [path for path in self._kubeconfig_paths() if Path(path).exists()]
+        files = []
         merged = Kubeconfig()
-        for path in files:
+        for path in self._kubeconfig_paths():
             with self._as_sign_in_error(path):
-                merged.add(path)
+                if not _is_missing(path):
+                    merged.add(path)
+                    files.append(path)
         name = self._context or merged.current
         host = self._environ.get("KUBERNETES_SERVICE_HOST")
         if host and not name and (files or not self._kubeconfig):
@@ -474,6 +476,18 @@ def _saved_oidc(entry: ResolvedContext) -> OidcConfig | None:
             entry.user.auth_provider = user.auth_provider
             return saved
     return None
+
+
+def _is_missing(path: str) -> bool:
+    """Whether there is no such file. Raises OSError if that can't be known.
+
+    ``Path.exists`` would skip an unreadable kubeconfig, and the next may name another cluster.
+    """
+    try:
+        os.stat(path)
+    except (FileNotFoundError, NotADirectoryError):
+        return True
+    return False
 
 
 def _proxy_url(server: str, configured: str, environ: Mapping[str, str]) -> str:

@@ -35,8 +35,13 @@ def _require_file(context: typer.Context, file: Path | None) -> Path | None:
     """Reject a file that doesn't exist, except in commands that stop something."""
     if file == STDIN and context.info_name == "check":
         return file
-    if file and not file.exists() and context.info_name not in ("halt", "undo"):
-        raise typer.BadParameter(f"there is no file {file}")
+    if file and context.info_name not in ("halt", "undo"):
+        try:
+            file.stat()
+        except (FileNotFoundError, NotADirectoryError):
+            raise typer.BadParameter(f"there is no file {file}") from None
+        except OSError as error:
+            raise typer.BadParameter(f"can't read {file}: {error.strerror}") from None
     return file
 
 

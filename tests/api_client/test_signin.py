@@ -256,6 +256,15 @@ def test_a_missing_kubeconfig_entry_is_named(
         ApiServer(edited(tmp_path / "config", **changes), environ={}).where()
 
 
+def test_an_unreadable_kubeconfig_is_not_skipped(tmp_path: Path) -> None:
+    """A command would act on the next file's cluster. A loop is unreadable even for root."""
+    unreadable, other = tmp_path / "loop", kubeconfig(tmp_path / "config")
+    unreadable.symlink_to(unreadable)
+    with pytest.raises(SignInFailed, match=f"symbolic links: {unreadable}$"):
+        ApiServer(environ={"KUBECONFIG": f"{unreadable}:{other}"}).where()
+    assert ApiServer(environ={"KUBECONFIG": f"{tmp_path}/nothing:{other}"}).where()
+
+
 def test_without_any_cluster_it_says_what_to_do(tmp_path: Path) -> None:
     """The first thing that a newcomer may see is a sentence; what was named is named."""
     with pytest.raises(SignInFailed, match=r"no kubeconfig ~/.kube/config \(set KUBECONFIG"):
