@@ -12,8 +12,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.api_client.cluster import FENCED
+from chaosd.api_client.nesting import without_deep_values
 from chaosd.api_client.resources import WORKLOADS
-from chaosd.calls import Conflict, NotFound
+from chaosd.calls import Conflict, Invalid, NotFound
 from chaosd.config.model import BudgetMode, Policy
 from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.ledger.ledger import NOT_SENT, Intent, Step, StepAction, StepState, Victim
@@ -191,6 +192,11 @@ class ChangedWorkloads(PodTarget):
             self._reads.merge(key, _patch(workload, revert, **{STRUCK: None, FENCED: None}), None)
         except (Conflict, NotFound):
             return Undone(done=False, detail=f"{key} changed meanwhile: tried again")
+        except Invalid as error:
+            if not error.fields:  # an admission policy, which may allow it later
+                raise
+            # The server's message may quote the whole workload.
+            return Undone(done=True, detail=f"{key} can't be changed back: {STRUCK} is invalid")
         return Undone(done=True, detail=f"{key} is as it was before")
 
 
@@ -203,8 +209,11 @@ def _mark_of(workload: _Json) -> _Mark | None:
     text = workload["metadata"].get("annotations", {}).get(STRUCK)
     if not text:
         return None
+    raw = text.encode()
+    if without_deep_values(raw) != raw:
+        raise ValueError(STRUCK)
     try:
-        mark = msgspec.json.decode(text, type=_Mark)
+        mark = msgspec.json.decode(raw, type=_Mark)
     except (msgspec.DecodeError, RecursionError) as error:
         raise ValueError(STRUCK) from error
     if mark.before.keys() != mark.after.keys():

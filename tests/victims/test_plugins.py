@@ -291,6 +291,22 @@ def test_an_owner_who_edits_the_mark_blocks_only_that_workload(mark: str) -> Non
     assert len(reason.detail) < 300
 
 
+@pytest.mark.parametrize("value", ['"many"', "-1", "[" * 9_000 + "]" * 9_000], ids=len)
+def test_a_mark_with_a_value_that_cannot_be_restored_ends_the_action(value: str) -> None:
+    """Else its owner could hold the action's share of the limits for ever."""
+    scene = Scene(struck(), fill=on.web(3, opt_in=True))
+    process = installed(scene.leader())
+    process.attempt()
+    with scene.cluster.edit("deployments.apps", "shop", "web") as item:
+        annotations = item["metadata"]["annotations"]
+        mark = annotations["chaosd.io/struck"]
+        assert '"replicas":3' in mark
+        annotations["chaosd.io/struck"] = mark.replace('"replicas":3', f'"replicas":{value}')
+    scene.run(2_000)
+    assert only(scene).verdict
+    assert not process.tape.failures
+
+
 def test_without_the_package_nothing_is_killed() -> None:
     """Nobody can tell what became of an open action, and the reason names what is missing."""
     scene = Scene(struck(), fill=on.web(3, opt_in=True))
