@@ -128,6 +128,8 @@ class Stub:
         except (OSError, ValueError):
             return
         finally:
+            with suppress(OSError):  # the handler's own file keeps the socket open
+                socket.socket.shutdown(connection, socket.SHUT_WR)
             self.hung_up += 1
 
 
