@@ -20,7 +20,7 @@ from chaosd.notify.notifications import SentLog
 from chaosd.risks.night import Night
 from chaosd.victims.pod.freeze_helpers import Report, report_of
 
-# Too deep for every Python. A decoder also descends into a field that it skips.
+# Too deep for a stack of 8 MiB. A decoder also descends into a field that it skips.
 NESTED = b'{"unknown":' + b"[" * 200_000
 NOT_UTF8 = b'{"message":"\xff","metadata":{"name":"\xff"}}'
 SURROGATE = rb'{"message":"\ud800","metadata":{"name":"\ud800"}}'

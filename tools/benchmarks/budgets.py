@@ -22,7 +22,7 @@ from tools.benchmarks.figures import Budget, Figure, full_names
 
 FILE = Path(__file__).with_name(f"budgets-{get_python_version()}.json")
 _DEFAULTS = "budgets-3.13.json"
-"""Those of the image's Python. They apply to each figure that another version hasn't recorded."""
+"""The complete set. It applies to each figure that another version hasn't recorded."""
 _TIME_HEADROOM = 2.0
 """Another processor or a busy neighbor slows one kind of work more than another, so even paired
 times can only show a doubling, or growth that is worse than linear."""
