@@ -192,11 +192,8 @@ class ChangedWorkloads(PodTarget):
             self._reads.merge(key, _patch(workload, revert, **{STRUCK: None, FENCED: None}), None)
         except (Conflict, NotFound):
             return Undone(done=False, detail=f"{key} changed meanwhile: tried again")
-        except Invalid as error:
-            if not error.fields:  # an admission policy, which may allow it later
-                raise
-            # The server's message may quote the whole workload.
-            return Undone(done=True, detail=f"{key} can't be changed back: {STRUCK} is invalid")
+        except Invalid:  # its message may quote the whole workload
+            return Undone(done=False, detail=f"the API server refuses to change {key} back")
         return Undone(done=True, detail=f"{key} is as it was before")
 
 

@@ -291,20 +291,38 @@ def test_an_owner_who_edits_the_mark_blocks_only_that_workload(mark: str) -> Non
     assert len(reason.detail) < 300
 
 
-@pytest.mark.parametrize("value", ['"many"', "-1", "[" * 9_000 + "]" * 9_000], ids=len)
-def test_a_mark_with_a_value_that_cannot_be_restored_ends_the_action(value: str) -> None:
-    """Else its owner could hold the action's share of the limits for ever."""
-    scene = Scene(struck(), fill=on.web(3, opt_in=True))
-    process = installed(scene.leader())
-    process.attempt()
+def edit_mark(scene: Scene, old: str, new: str) -> None:
+    """Change the number of replicas that the mark has saved."""
     with scene.cluster.edit("deployments.apps", "shop", "web") as item:
         annotations = item["metadata"]["annotations"]
         mark = annotations["chaosd.io/struck"]
-        assert '"replicas":3' in mark
-        annotations["chaosd.io/struck"] = mark.replace('"replicas":3', f'"replicas":{value}')
-    scene.run(2_000)
+        assert f'"replicas":{old}' in mark
+        annotations["chaosd.io/struck"] = mark.replace(f'"replicas":{old}', f'"replicas":{new}')
+
+
+def test_a_deeply_nested_value_in_the_mark_ends_the_action() -> None:
+    """Python can decode it, and chaosd would send it back for ever."""
+    scene = Scene(struck(), fill=on.web(3, opt_in=True))
+    process = installed(scene.leader())
+    process.attempt()
+    edit_mark(scene, "3", "[" * 9_000 + "]" * 9_000)
+    scene.run(400)
     assert only(scene).verdict
     assert not process.tape.failures
+
+
+def test_a_refused_change_back_gets_a_result_and_is_tried_again() -> None:
+    """A webhook may refuse it for a while, so chaosd must not give up."""
+    scene = Scene(struck(), fill=on.web(3, opt_in=True))
+    process = installed(scene.leader())
+    process.attempt()
+    edit_mark(scene, "3", '"many"')
+    scene.run(1_000)
+    assert (only(scene).verdict, only(scene).owes_undo) == (Verdict.NOT_RECOVERED, True)
+    assert not process.tape.failures
+    edit_mark(scene, '"many"', "3")
+    scene.run(120)
+    assert (spec(scene)["replicas"], only(scene).owes_undo) == (3, False)
 
 
 def test_without_the_package_nothing_is_killed() -> None:
