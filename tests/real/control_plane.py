@@ -306,6 +306,9 @@ class ControlPlane:
             url = f"{self.url}/readyz"
             with urllib.request.urlopen(url, timeout=5, context=context) as answer:
                 return bool(answer.status == 200)
+        except urllib.error.HTTPError as refusal:
+            refusal.close()
+            return False
         except (OSError, ssl.SSLError):
             return False
 

@@ -41,7 +41,8 @@ def unready(daemon: Daemon) -> str:
     try:
         daemon.get("/readyz")
     except HTTPError as error:
-        return error.read().decode()
+        with error:
+            return error.read().decode()
     return ""
 
 
