@@ -70,7 +70,7 @@ require_digest() {
 package_chart() {
   local copy pin=${2:+@$2}
   copy=$(mktemp -d "$work/chart-XXXXXX")/chaosd
-  cp -r deploy/chart "$copy"
+  cp -R deploy/chart "$copy"
   sed "s|^  repository: \"\"|  repository: \"$place/chaosd\"|" deploy/chart/values.yaml >"$copy/values.yaml"
   grep -qF "repository: \"$place/chaosd\"" "$copy/values.yaml" || fail "values.yaml has no empty image.repository"
   if [ -n "$2" ]; then

@@ -37,7 +37,7 @@ build_base() {
     # As in the official image, which has no tests and no compiled standard library.
     tar -C "$PREFIX" -c --exclude={__pycache__,test,'*.a','site-packages/*'} --exclude='lib2to3/tests' bin lib |
       tar -C "$root/usr/local" -x
-    if "$PYTHON" -VV | grep -q conda-forge; then
+    if [[ $("$PYTHON" -VV) == *conda-forge* ]]; then
       # It finds its own libraries beside it, and Debian's programs must not load them.
       rm "$root/etc/ld.so.conf.d/libc.conf"
       # It looks for CAs and time zones where it was installed.

@@ -94,7 +94,7 @@ kubeadm_node() {  # N: on that node, before its kubelet starts
   cp --remove-destination "$RUN/resolv.conf" /etc/resolv.conf
   mkdir -p /etc/kubernetes
   mount -t tmpfs tmpfs /etc/kubernetes
-  cp -r "$PKI/shared" /etc/kubernetes/pki
+  cp -R "$PKI/shared" /etc/kubernetes/pki
   ln -s "$home/manifests" /etc/kubernetes/manifests
   for component in "${COMPONENTS[@]}"; do kubeadm_patch "$component" >"$home/patches/$component.yaml"; done
   kubeadm_configuration "$n" >"$home/kubeadm.yaml"

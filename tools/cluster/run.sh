@@ -64,7 +64,7 @@ build_release() {  # COMMIT
 # Programs from conda-forge and Go are put into a copy of the folder by its prepare.sh, on this
 # machine: a build has neither their tools nor this machine's settings for them.
 build_extra() {  # NAME
-  cp -r "tests/e2e/$1/image" "$work/$1" || return 1
+  cp -R "tests/e2e/$1/image" "$work/$1" || return 1
   [[ ! -e $work/$1/prepare.sh ]] || (cd "$work/$1" && bash prepare.sh) || return 1
   build "$work/$1" "${E2E_WORKLOAD_IMAGE%/*}/$1:e2e" "$archives/$1.tar"
 }
