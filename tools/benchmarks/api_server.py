@@ -19,6 +19,7 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 from typing import Self
+from urllib.error import HTTPError
 
 from chaosd.api_client.api import Api
 from chaosd.api_client.clock import ServerClock
@@ -231,6 +232,9 @@ def _is_healthy(url: str, context: ssl.SSLContext | None = None) -> bool:
     try:
         with urllib.request.urlopen(url, timeout=5, context=context) as answer:
             return bool(answer.status == 200)
+    except HTTPError as refusal:
+        refusal.close()
+        return False
     except OSError:
         return False
 
