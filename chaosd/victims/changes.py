@@ -192,8 +192,9 @@ class ChangedWorkloads(PodTarget):
             self._reads.merge(key, _patch(workload, revert, **{STRUCK: None, FENCED: None}), None)
         except (Conflict, NotFound):
             return Undone(done=False, detail=f"{key} changed meanwhile: tried again")
-        except Invalid:  # its message may quote the whole workload
-            return Undone(done=False, detail=f"the API server refuses to change {key} back")
+        except Invalid as error:  # its message may quote the whole workload
+            refused = f"the API server refuses to change {key} back ({error.status})"
+            return Undone(done=False, detail=f"{refused}: check {STRUCK} and admission policies")
         return Undone(done=True, detail=f"{key} is as it was before")
 
 
