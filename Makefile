@@ -11,7 +11,7 @@ WORKERS ?= 2
 # The first Python that starts (a version manager's shim may be there and fail), is new enough,
 # and, if there is one, can make virtual environments. `make PYTHON=...` names another.
 PYTHON ?= $(shell for need in ensurepip sys; do \
-	for python in python3.15 python3 python3.14 python3.13 python3.12 python3.11; do \
+	for python in python3 python3.15 python3.14 python3.13 python3.12 python3.11; do \
 	"$$python" -c "import sys, $$need; sys.exit(sys.version_info < (3, 11))" >/dev/null 2>&1 \
 	&& { echo "$$python"; exit; }; done; done)
 
